@@ -12,7 +12,8 @@ package) packages="binutils dpkg-dev rpm" ;;
 esac
 [ "$1" = test ] && packages="$packages wrk iproute2 docker-registry slapd ldap-utils chromium chromium-driver python3-selenium"
 [ "$1" = test ] && ! command -v npm >/dev/null && packages="$packages npm"
-[ "$1" = bench ] && packages="$packages docker-compose"
+[ "$1" = test ] && packages="$packages bind9 bind9-dnsutils unbound dnsmasq-base mariadb-server galera-4 rsync lsof postgresql"
+[ "$1" = bench ] && packages="$packages docker-compose bind9 knot dnsperf"
 if [ "$1" = test ] || [ "$1" = bench ]; then
     packages="$packages busybox-static"
     # Debian's package would replace a Docker from its makers.
@@ -90,6 +91,7 @@ newer() { # FOLDER PACKAGE
 if [ "$1" = test ]; then
     newer valkey-9 valkey-server=9
     newer redis-8 redis-server=8
+    newer consul consul
 fi
 
 # A certified OpenID provider.
