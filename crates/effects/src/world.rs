@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 use tokio::sync::mpsc;
 
 /// The world of one node: does actions, tells what is seen, decides nothing. Cheap to clone.
@@ -148,6 +148,16 @@ impl World {
     /// within the runtime.
     pub fn check(&self, targets: Vec<CheckTarget>) {
         self.inner.checks.replace(targets);
+    }
+
+    /// Sets how many milliseconds this node's clock is ahead of the cluster's; negative: behind; `None`: unknown.
+    pub fn set_clock_offset(&self, ahead_ms: Option<i64>) {
+        self.inner.checks.clock.set_offset(ahead_ms);
+    }
+
+    /// Whether this node's clock is within `limit` of the cluster's, and a text for people. An unknown offset passes.
+    pub fn look_clock(&self, limit: Duration) -> (bool, String) {
+        self.inner.checks.clock.look(limit)
     }
 
     /// The set of a template that is in place, with its contents in the order of its files; `None` when nothing was put

@@ -4,9 +4,12 @@
 //! endpoint waits for it; the second is moved by a share of the interval that the check's name gives, so that a hundred
 //! checks that began together do not go on together. Every result is an [`Observation::Checked`].
 
+mod clock;
+
 use crate::http::{self, Target};
 use crate::probe;
 use crate::provider::docker::Containers;
+use clock::Clock;
 use regrow_model::plan::CheckTarget;
 use regrow_model::spec::{Check, CheckKind};
 use regrow_model::{Digest, InstanceId, Name, Observation};
@@ -32,6 +35,7 @@ const STARTING_EXEC_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct Checks {
     seen: mpsc::Sender<Observation>,
     containers: Arc<Containers>,
+    pub(crate) clock: Arc<Clock>,
     running: Mutex<BTreeMap<Id, Running>>,
     room: Arc<Limits>,
 }
@@ -71,7 +75,7 @@ struct Limits {
 impl Checks {
     pub(crate) fn new(seen: mpsc::Sender<Observation>, containers: Arc<Containers>) -> Checks {
         let room = Limits { connections: Semaphore::new(CONNECTIONS_MAX), scripts: Semaphore::new(SCRIPTS_MAX) };
-        Checks { seen, containers, running: Mutex::default(), room: Arc::new(room) }
+        Checks { seen, containers, clock: Arc::default(), running: Mutex::default(), room: Arc::new(room) }
     }
 
     /// Runs the checks of these targets and no others. Those that have not changed keep their schedule.
