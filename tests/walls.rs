@@ -11,7 +11,7 @@ const MAY_KNOW: [(&str, &[&str]); 13] = [
     ("gossip", &["model"]),
     ("store", &["model", "text"]),
     ("control", &["model"]),
-    ("effects", &["model", "control", "text"]),
+    ("effects", &["model", "control", "redis-client", "text"]),
     ("serve", &["model", "control", "store", "gossip", "text"]),
     ("redis-client", &["text"]),
     ("redis", &["redis-client", "text"]),

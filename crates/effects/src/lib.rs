@@ -40,6 +40,8 @@ mod tidy;
 mod usage;
 mod world;
 
+pub use checks::protocol::look as look_protocol;
+pub use checks::request::look as look_request;
 pub use handler::{Handled, Script, handle};
 pub use logs::Reader;
 pub use open_files::raise as raise_open_files;

@@ -5,12 +5,15 @@
 //! checks that began together do not go on together. Every result is an [`Observation::Checked`].
 
 mod clock;
+pub(crate) mod protocol;
+pub(crate) mod request;
 
 use crate::http::{self, Target};
 use crate::probe;
 use crate::provider::docker::Containers;
 use clock::Clock;
 use regrow_model::plan::CheckTarget;
+use regrow_model::spec::protocol::Protocol;
 use regrow_model::spec::{Check, CheckKind};
 use regrow_model::{Digest, InstanceId, Name, Observation};
 use std::collections::BTreeMap;
@@ -114,7 +117,8 @@ impl Checks {
     fn begin(&self, id: Id, what: What, starting: bool) -> Running {
         let pace = Arc::new(Pace { starting: AtomicBool::new(starting), changed: Notify::new() });
         let (seen, room) = (self.seen.clone(), self.room.clone());
-        let task = tokio::spawn(run(id, what.clone(), pace.clone(), seen, room, self.containers.clone()));
+        let task =
+            tokio::spawn(run(id, what.clone(), pace.clone(), seen, room, self.containers.clone(), self.clock.clone()));
         Running { what, pace, task }
     }
 }
@@ -167,9 +171,10 @@ async fn run(
     seen: mpsc::Sender<Observation>,
     room: Arc<Limits>,
     containers: Arc<Containers>,
+    clock: Arc<Clock>,
 ) {
     let (service, instance, incarnation, label) = id;
-    let look = Probe::of(&what, &instance);
+    let look = Probe::of(&what, &instance, clock);
     // A share of the interval from 0 to a half, always the same for the same check.
     let share = Digest::of_json(&(&service, &instance, &label)).number() % 512;
     let mut begun_at = Instant::now();
@@ -177,7 +182,12 @@ async fn run(
     loop {
         let room = match look {
             Probe::Script { .. } | Probe::Exec(_) => &room.scripts,
-            Probe::Http(_) | Probe::Tcp(_) | Probe::Health | Probe::Never(_) => &room.connections,
+            Probe::Http(_)
+            | Probe::Tcp(_)
+            | Probe::Health
+            | Probe::Protocol(_)
+            | Probe::Clock { .. }
+            | Probe::Never(_) => &room.connections,
         };
         // The time that a check may take begins when it has room: a busy agent is no failing endpoint.
         let Ok(permit) = room.acquire().await else { return };
@@ -212,12 +222,17 @@ enum Probe {
     Exec(Vec<String>),
     /// As Docker reports it.
     Health,
+    Protocol(Protocol),
+    Clock {
+        clock: Arc<Clock>,
+        limit: Duration,
+    },
     /// It can never pass.
     Never(String),
 }
 
 impl Probe {
-    fn of(what: &What, instance: &InstanceId) -> Probe {
+    fn of(what: &What, instance: &InstanceId, clock: Arc<Clock>) -> Probe {
         match what.check.kind() {
             CheckKind::Http(url) if url.contains("://") => Target::url(url).map_or_else(Probe::Never, Probe::Http),
             CheckKind::Http(path) => {
@@ -234,6 +249,8 @@ impl Probe {
             },
             CheckKind::Exec(command) => Probe::Exec(command.to_vec()),
             CheckKind::Health => Probe::Health,
+            CheckKind::Protocol(protocol) => Probe::Protocol(protocol),
+            CheckKind::Clock(limit) => Probe::Clock { clock, limit: limit.0 },
             CheckKind::Process => Probe::Never("the end of the process is watched, not checked".to_owned()),
         }
     }
@@ -265,6 +282,16 @@ impl Probe {
             }
             Probe::Exec(command) => containers.exec(instance, incarnation, command, timeout).await?,
             Probe::Health => containers.health(instance, incarnation).await?,
+            Probe::Protocol(protocol) => {
+                match protocol::look(protocol, &what.address, what.port, &what.directory, timeout).await {
+                    // `unreachable` knows only TCP listeners.
+                    (false, said) if !matches!(protocol, Protocol::Udp(_) | Protocol::Dns(_)) => {
+                        (false, unreachable().unwrap_or(said))
+                    }
+                    result => result,
+                }
+            }
+            Probe::Clock { clock, limit } => clock.look(*limit),
             Probe::Never(why) => (false, why.clone()),
         })
     }

@@ -84,13 +84,9 @@ impl<'a> Answer<'a> {
                 bytes = rest;
                 continue;
             }
-            let header = |wanted: &str| {
-                let mut all = head.lines().skip(1).filter_map(|line| line.split_once(':'));
-                all.find(|(name, _)| name.trim().eq_ignore_ascii_case(wanted)).map(|(_, value)| value.trim().to_owned())
-            };
             let chunked =
-                header("transfer-encoding").is_some_and(|value| value.to_ascii_lowercase().ends_with("chunked"));
-            let length = header("content-length").and_then(|length| length.parse::<usize>().ok());
+                header(&head, "transfer-encoding").is_some_and(|value| value.to_ascii_lowercase().ends_with("chunked"));
+            let length = header(&head, "content-length").and_then(|length| length.parse::<usize>().ok());
             let (body, end) = match length {
                 _ if matches!(code, 101 | 204 | 304) => (Cow::Borrowed(&rest[..0]), End::Here),
                 _ if chunked => {
@@ -104,6 +100,12 @@ impl<'a> Answer<'a> {
             return Some(Answer { head, code, body, end });
         }
     }
+}
+
+/// The value of the first header with this name.
+pub(super) fn header<'a>(head: &'a str, wanted: &str) -> Option<&'a str> {
+    let mut all = head.lines().skip(1).filter_map(|line| line.split_once(':'));
+    all.find(|(name, _)| name.trim().eq_ignore_ascii_case(wanted)).map(|(_, value)| value.trim())
 }
 
 /// The code in the first line of an answer; 0 for what is no code.

@@ -1,20 +1,21 @@
 //! The HTTP client of checks, probes and jobs: HTTP/1.1, with TLS for `https://`, one connection for each request.
 //!
-//! Redirects are not followed: a check that is sent elsewhere proves nothing about the endpoint.
+//! Redirects are not followed here: a check that is sent elsewhere proves nothing about the endpoint.
 
 mod answer;
 pub(crate) mod tls;
+mod unverified;
 
 use answer::Answer;
 pub(crate) use answer::ReadMode;
 use http::{HeaderName, HeaderValue};
 use std::borrow::Cow;
-use std::path::PathBuf;
+use tls::Tls;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// Most of a check's answer that is read; enough for any reason, and the rest is not asked for.
-const CHECK_BYTES_MAX: usize = 16 << 10;
+pub(crate) const CHECK_BYTES_MAX: usize = 16 << 10;
 /// Most of a body that is quoted.
 const QUOTED_BYTES_MAX: usize = 256;
 
@@ -91,10 +92,11 @@ pub(crate) struct Request<'a> {
     pub(crate) target: &'a Target,
     /// `GET`, `POST` …
     pub(crate) method: &'a str,
+    /// `Host` and `User-Agent` replace the defaults.
     pub(crate) headers: Vec<(HeaderName, HeaderValue)>,
     pub(crate) body: &'a [u8],
-    /// PEM file of the authorities that the server's certificate must come from. Default: those of the system.
-    pub(crate) ca: Option<PathBuf>,
+    /// For an `https://` target.
+    pub(crate) tls: Tls,
     pub(crate) mode: ReadMode,
 }
 
@@ -105,6 +107,8 @@ pub(crate) struct Response {
     pub(crate) code: u16,
     /// Code and reason, as the server wrote them: `404 Not Found`.
     pub(crate) status: String,
+    /// Its `Location` header.
+    pub(crate) location: Option<String>,
     /// The beginning of the body.
     pub(crate) body: Vec<u8>,
 }
@@ -114,6 +118,15 @@ impl Response {
     pub(crate) fn is_success(&self) -> bool {
         (200..300).contains(&self.code)
     }
+
+    /// The status, and for a failure the first line of the body.
+    pub(crate) fn summary(&self) -> String {
+        let body = String::from_utf8_lossy(&self.body);
+        match body.lines().map(str::trim).find(|line| !line.is_empty() && !self.is_success()) {
+            Some(reason) => format!("{}: {}", self.status, cut(reason)),
+            None => self.status.clone(),
+        }
+    }
 }
 
 /// Sends a request and reads at most `limit` bytes of the answer. The caller bounds the time.
@@ -121,8 +134,13 @@ impl Response {
 /// Errors: there is no connection, or what came is not HTTP; for people.
 pub(crate) async fn send(request: Request<'_>, limit: usize) -> Result<Response, String> {
     let Target { is_secure, authority, address, path } = request.target;
-    let mut text = format!("{} {path} HTTP/1.1\r\nHost: {authority}\r\n", request.method).into_bytes();
-    text.extend(b"User-Agent: regrow\r\nConnection: close\r\n");
+    let mut text = format!("{} {path} HTTP/1.1\r\n", request.method).into_bytes();
+    for (name, default) in [("Host", authority.as_str()), ("User-Agent", "regrow")] {
+        if !request.headers.iter().any(|(given, _)| given == name) {
+            text.extend(format!("{name}: {default}\r\n").bytes());
+        }
+    }
+    text.extend(b"Connection: close\r\n");
     for (name, value) in &request.headers {
         text.extend([name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"].concat());
     }
@@ -136,7 +154,7 @@ pub(crate) async fn send(request: Request<'_>, limit: usize) -> Result<Response,
     let answer = match is_secure {
         false => exchange(stream, &text, bodiless, mode, limit).await?,
         true => {
-            let stream = tls::secure(stream, request.target.host(), request.ca).await?;
+            let stream = tls::secure(stream, request.target.host(), request.tls).await?;
             exchange(stream, &text, bodiless, mode, limit).await?
         }
     };
@@ -173,9 +191,10 @@ fn response(answer: &[u8]) -> Result<Response, String> {
             (head, code, Vec::new())
         }
     };
+    let location = answer::header(&head, "location").map(str::to_owned);
     let line = head.lines().next().unwrap_or_default();
     match line.split_once(' ').filter(|(version, _)| version.starts_with("HTTP/1.")) {
-        Some((_, status)) => Ok(Response { code, status: cut(status), body }),
+        Some((_, status)) => Ok(Response { code, status: cut(status), location, body }),
         None => {
             let got = cut(line);
             let got = if got.is_empty() { Cow::Borrowed("nothing") } else { Cow::Owned(format!("`{got}`")) };
@@ -191,7 +210,7 @@ fn cut(text: &str) -> String {
 /// One look: whether the answer is 2xx, and what was answered. The caller bounds the time.
 pub(crate) async fn get(target: &Target) -> (bool, String) {
     let headers = vec![(http::header::ACCEPT, HeaderValue::from_static("*/*"))];
-    let request = Request { target, method: "GET", headers, body: &[], ca: None, mode: ReadMode::Status };
+    let request = Request { target, method: "GET", headers, body: &[], tls: Tls::default(), mode: ReadMode::Status };
     match send(request, CHECK_BYTES_MAX).await {
         Ok(response) => judge(&response),
         Err(why) if why.starts_with("no HTTP answer") => (false, why),
@@ -200,11 +219,7 @@ pub(crate) async fn get(target: &Target) -> (bool, String) {
 }
 
 fn judge(response: &Response) -> (bool, String) {
-    let (passing, body) = (response.is_success(), String::from_utf8_lossy(&response.body));
-    match body.lines().map(str::trim).find(|line| !line.is_empty() && !passing) {
-        Some(reason) => (passing, format!("{}: {}", response.status, cut(reason))),
-        None => (passing, response.status.clone()),
-    }
+    (response.is_success(), response.summary())
 }
 
 #[cfg(test)]

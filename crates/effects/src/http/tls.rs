@@ -1,21 +1,75 @@
 //! TLS to the server of a request, and the certificate authorities that it is checked against.
 
+use super::unverified::AnyCertificate;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 /// How long the system's authorities are used before they are read again: checks would read them each second.
 const ROOTS_KEPT: Duration = Duration::from_secs(60);
 
-/// A handshake over `stream`. `ca`: PEM file of the authorities to trust; `None`: those of the system.
-pub(super) async fn secure(stream: TcpStream, host: &str, ca: Option<PathBuf>) -> Result<TlsStream<TcpStream>, String> {
-    let config = trusting(ca).await?;
+/// The client's side of a handshake.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tls {
+    pub(crate) trust: Trust,
+    /// The name to ask for and to verify. Default: the host.
+    pub(crate) server_name: Option<String>,
+    /// The application protocol to ask for.
+    pub(crate) alpn: Option<&'static str>,
+}
+
+/// Which certificates are accepted.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Trust {
+    /// Those from the system's authorities.
+    #[default]
+    System,
+    /// Those from the authorities in a PEM file.
+    File(PathBuf),
+    /// All.
+    Any,
+}
+
+impl Tls {
+    pub(crate) fn new(trust: Trust) -> Tls {
+        Tls { trust, server_name: None, alpn: None }
+    }
+
+    /// `ca`: PEM file of the authorities to trust; `None`: those of the system.
+    pub(crate) fn with_ca(ca: Option<PathBuf>) -> Tls {
+        Tls::new(ca.map_or(Trust::System, Trust::File))
+    }
+}
+
+impl Trust {
+    pub(crate) fn system_unless(skip_verify: bool) -> Trust {
+        if skip_verify { Trust::Any } else { Trust::System }
+    }
+}
+
+/// A handshake over `stream`.
+pub(crate) async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: S,
+    host: &str,
+    tls: Tls,
+) -> Result<TlsStream<S>, String> {
+    let mut config = match tls.trust {
+        Trust::System => trusting(None).await?,
+        Trust::File(ca) => trusting(Some(ca)).await?,
+        Trust::Any => Arc::new(
+            builder()?.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate)).with_no_client_auth(),
+        ),
+    };
+    if let Some(protocol) = tls.alpn {
+        Arc::make_mut(&mut config).alpn_protocols = vec![protocol.into()];
+    }
+    let host = tls.server_name.as_deref().unwrap_or(host);
     let name = ServerName::try_from(host.to_owned()).map_err(|error| format!("`{host}`: {error}"))?;
     TlsConnector::from(config).connect(name, stream).await.map_err(|error| error.to_string())
 }
@@ -62,9 +116,12 @@ fn config(ca: Option<&Path>) -> Result<ClientConfig, String> {
             }
         }
     }
+    Ok(builder()?.with_root_certificates(roots).with_no_client_auth())
+}
+
+fn builder() -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, String> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
+    ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())?;
-    Ok(config.with_root_certificates(roots).with_no_client_auth())
+        .map_err(|error| error.to_string())
 }

@@ -3,6 +3,7 @@
 //! Nothing is kept between two requests, so any node can finish a login, and the provider can change its keys at any time.
 
 use super::id_token::{self, Expected};
+use crate::http::tls::Tls;
 use crate::http::{self, ReadMode, Request, Target};
 use ::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use base64::Engine as _;
@@ -152,8 +153,14 @@ impl Provider {
         );
         headers.extend(authorization.and_then(|value| Some((AUTHORIZATION, value.parse().ok()?))));
         let (method, body) = form.as_ref().map_or(("GET", &[][..]), |form| ("POST", form.as_bytes()));
-        let request =
-            Request { target: &Target::url(url)?, method, headers, body, ca: self.ca.clone(), mode: ReadMode::Whole };
+        let request = Request {
+            target: &Target::url(url)?,
+            method,
+            headers,
+            body,
+            tls: Tls::with_ca(self.ca.clone()),
+            mode: ReadMode::Whole,
+        };
         let answer = tokio::time::timeout(ANSWER_MAX, http::send(request, ANSWER_BYTES_MAX)).await;
         let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {ANSWER_MAX:?}")));
         let answer = answer.map_err(|why| format!("cannot reach {url}: {why}"))?;

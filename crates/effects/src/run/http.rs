@@ -4,6 +4,7 @@ use super::limits::ANSWER_BYTES_MAX;
 use super::process::Ended;
 use super::sink::Lines;
 use super::{TaskResult, Try};
+use crate::http::tls::Tls;
 use crate::http::{ReadMode, Request, Response, Target, send};
 use http::{HeaderName, HeaderValue};
 use regrow_model::run::{HttpTask, Stream};
@@ -41,8 +42,8 @@ impl Try<'_> {
             headers.push((header_name(name)?, value));
         }
         let body = task.body.as_deref().unwrap_or_default().as_bytes();
-        let ca = task.ca.as_ref().map(|ca| self.path(ca));
-        let request = Request { target: &target, method: &task.method, headers, body, ca, mode: ReadMode::Whole };
+        let tls = Tls::with_ca(task.ca.as_ref().map(|ca| self.path(ca)));
+        let request = Request { target: &target, method: &task.method, headers, body, tls, mode: ReadMode::Whole };
         let mut response = send(request, ANSWER_BYTES_MAX).await?;
         response.body.truncate(ANSWER_BYTES_MAX);
         Ok(response)

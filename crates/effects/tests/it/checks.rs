@@ -3,6 +3,7 @@
 use crate::bench::{Bench, WAIT_MAX, id, is_alive, process_of, until};
 use regrow_model::duration::Span;
 use regrow_model::plan::CheckTarget;
+use regrow_model::spec::protocol::{Protocol, Redis};
 use regrow_model::spec::{Check, CheckKind};
 use regrow_model::{Name, Observation};
 use std::io::{Read, Write};
@@ -224,4 +225,26 @@ async fn no_connection_is_left() {
     }
     // At most one connection a check is open at any time, at either end.
     assert!(open() <= before + 60, "{} descriptors, {before} before", open());
+}
+
+/// Shows that a protocol check of the spec runs against its endpoint.
+#[tokio::test]
+async fn protocol() {
+    let redis = check(CheckKind::Protocol(Protocol::Redis(Redis::default())));
+    assert_eq!(once(redis, server("+PONG\r\n").0).await, (true, "Redis answers PING".to_owned()));
+}
+
+/// Shows that the clock may be off by the limit in both directions, and that an unknown offset passes.
+#[tokio::test]
+async fn clock() {
+    let (mut bench, limit) = (Bench::new(), Span::secs(2));
+    for (ahead_ms, passing) in [(None, true), (Some(-2000), true), (Some(2001), false), (Some(i64::MIN), false)] {
+        bench.world().set_clock_offset(ahead_ms);
+        assert_eq!(bench.world().look_clock(limit.0).0, passing, "{ahead_ms:?}");
+    }
+    bench.world().set_clock_offset(Some(-3000));
+    bench.world().check(vec![target("web-0", 0, vec![check(CheckKind::Clock(limit))])]);
+    let (_, label, passing, output) = next(&mut bench).await;
+    assert_eq!((label.as_str(), passing), ("clock 2s", false));
+    assert_eq!(output, "this node's clock is 3s behind the cluster's; the limit is 2s");
 }

@@ -1,11 +1,12 @@
 //! A check: what proves health.
 
+use super::protocol::{Dns, Galera, Grpc, Mysql, Postgres, Protocol, Redis, Udp};
 use crate::duration::Span;
 use crate::{Digest, limits};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// One check of a service's endpoints. Exactly one of `http`, `tcp`, `script`, `exec`, `health` and `process` says how.
+/// One check of a service's endpoints. Exactly one key names its kind, such as `http`, `tcp`, `script` or `postgres`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Check {
@@ -28,6 +29,30 @@ pub struct Check {
     /// `true`: the process is there. Its end is noticed at once, whatever the interval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     process: bool,
+    /// The endpoint's gRPC health service reports `SERVING`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    grpc: Option<Grpc>,
+    /// The endpoint answers a DNS query with a record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    dns: Option<Dns>,
+    /// The endpoint's UDP port is not reported as unreachable, or answers as expected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    udp: Option<Udp>,
+    /// Redis answers `PING` and has loaded its data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    redis: Option<Redis>,
+    /// PostgreSQL accepts connections.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    postgres: Option<Postgres>,
+    /// MySQL or MariaDB accepts connections.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    mysql: Option<Mysql>,
+    /// The Galera node is ready, synced and in the primary component.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    galera: Option<Galera>,
+    /// The clock of the endpoint's node differs from the cluster's by at most this much.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    clock: Option<Span>,
     /// Time between the starts of two checks. 100 ms to 7 days; default 1 s.
     #[serde(default = "default_interval")]
     pub interval: Span,
@@ -62,7 +87,7 @@ fn default_fall() -> u32 {
 
 /// How a check proves health. A file names it by one key of [`Check`]; code reads it here, so that the compiler lists what a
 /// new kind needs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CheckKind<'a> {
     /// A path of the endpoint, or a whole URL, answers 2xx.
     Http(&'a str),
@@ -76,11 +101,15 @@ pub enum CheckKind<'a> {
     Health,
     /// The process runs. The kernel reports its end, so nothing is run for this check.
     Process,
+    /// The endpoint answers in its own protocol.
+    Protocol(Protocol),
+    /// The node's clock is within this limit of the cluster's.
+    Clock(Span),
 }
 
 impl CheckKind<'_> {
     /// The key that names it.
-    pub fn key(self) -> &'static str {
+    pub fn key(&self) -> &'static str {
         match self {
             CheckKind::Http(_) => "http",
             CheckKind::Tcp => "tcp",
@@ -88,6 +117,8 @@ impl CheckKind<'_> {
             CheckKind::Exec(_) => "exec",
             CheckKind::Health => "health",
             CheckKind::Process => "process",
+            CheckKind::Protocol(protocol) => protocol.key(),
+            CheckKind::Clock(_) => "clock",
         }
     }
 }
@@ -102,6 +133,14 @@ impl Check {
             exec: Vec::new(),
             health: false,
             process: false,
+            grpc: None,
+            dns: None,
+            udp: None,
+            redis: None,
+            postgres: None,
+            mysql: None,
+            galera: None,
+            clock: None,
             interval: default_interval(),
             timeout: default_timeout(),
             rise: default_rise(),
@@ -114,20 +153,58 @@ impl Check {
             CheckKind::Exec(command) => check.exec = command.to_vec(),
             CheckKind::Health => check.health = true,
             CheckKind::Process => check.process = true,
+            CheckKind::Protocol(Protocol::Grpc(options)) => check.grpc = Some(options),
+            CheckKind::Protocol(Protocol::Dns(options)) => check.dns = Some(options),
+            CheckKind::Protocol(Protocol::Udp(options)) => check.udp = Some(options),
+            CheckKind::Protocol(Protocol::Redis(options)) => check.redis = Some(options),
+            CheckKind::Protocol(Protocol::Postgres(options)) => check.postgres = Some(options),
+            CheckKind::Protocol(Protocol::Mysql(options)) => check.mysql = Some(options),
+            CheckKind::Protocol(Protocol::Galera(options)) => check.galera = Some(options),
+            CheckKind::Clock(limit) => check.clock = Some(limit),
         }
         check
     }
 
     /// The kinds that the file names. The rules accept a check that names one.
     pub(super) fn kinds(&self) -> impl Iterator<Item = CheckKind<'_>> {
-        let Check { http, tcp, script, exec, health, process, interval: _, timeout: _, rise: _, fall: _ } = self;
+        let Check {
+            http,
+            tcp,
+            script,
+            exec,
+            health,
+            process,
+            grpc,
+            dns,
+            udp,
+            redis,
+            postgres,
+            mysql,
+            galera,
+            clock,
+            interval: _,
+            timeout: _,
+            rise: _,
+            fall: _,
+        } = self;
         let http = http.as_deref().map(CheckKind::Http);
         let tcp = tcp.then_some(CheckKind::Tcp);
         let script = (!script.is_empty()).then_some(CheckKind::Script(script));
         let exec = (!exec.is_empty()).then_some(CheckKind::Exec(exec));
         let health = health.then_some(CheckKind::Health);
         let process = process.then_some(CheckKind::Process);
-        [http, tcp, script, exec, health, process].into_iter().flatten()
+        let clock = clock.map(CheckKind::Clock);
+        let protocols = [
+            grpc.clone().map(Protocol::Grpc),
+            dns.clone().map(Protocol::Dns),
+            udp.clone().map(Protocol::Udp),
+            redis.clone().map(Protocol::Redis),
+            postgres.clone().map(Protocol::Postgres),
+            mysql.clone().map(Protocol::Mysql),
+            galera.clone().map(Protocol::Galera),
+        ];
+        let protocols = protocols.into_iter().flatten().map(CheckKind::Protocol);
+        [http, tcp, script, exec, health, process, clock].into_iter().flatten().chain(protocols)
     }
 
     /// How it proves health.
@@ -140,9 +217,13 @@ impl Check {
     pub fn is_process(&self) -> bool {
         match self.kind() {
             CheckKind::Process => true,
-            CheckKind::Http(_) | CheckKind::Tcp | CheckKind::Script(_) | CheckKind::Exec(_) | CheckKind::Health => {
-                false
-            }
+            CheckKind::Http(_)
+            | CheckKind::Tcp
+            | CheckKind::Script(_)
+            | CheckKind::Exec(_)
+            | CheckKind::Health
+            | CheckKind::Protocol(_)
+            | CheckKind::Clock(_) => false,
         }
     }
 
@@ -154,7 +235,9 @@ impl Check {
             CheckKind::Tcp => "tcp".to_owned(),
             CheckKind::Health => "health".to_owned(),
             CheckKind::Process => "process".to_owned(),
-            kind @ (CheckKind::Script(command) | CheckKind::Exec(command)) => {
+            CheckKind::Protocol(protocol) => command_label(&protocol.label_words()),
+            CheckKind::Clock(limit) => format!("clock {limit}"),
+            ref kind @ (CheckKind::Script(command) | CheckKind::Exec(command)) => {
                 format!("{} {}", kind.key(), command_label(command))
             }
         }

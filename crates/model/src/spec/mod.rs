@@ -18,6 +18,7 @@ mod load;
 mod lookalike;
 mod near;
 mod placement;
+pub mod protocol;
 mod schedule;
 mod schema;
 mod scripts;

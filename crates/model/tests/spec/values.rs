@@ -110,3 +110,13 @@ fn instances_of_groups_that_end_in_numbers() {
     texts.dedup();
     assert_eq!(texts.len(), ids.len());
 }
+
+/// Shows that a stored check has no keys of other kinds, so that a new kind changes no existing record.
+#[test]
+fn stored_checks() {
+    for kind in [r#""tcp":true"#, r#""redis":{}"#, r#""clock":"2s""#] {
+        let stored = format!(r#"{{{kind},"interval":"1s","timeout":"1s","rise":1,"fall":2}}"#);
+        let check: regrow_model::spec::Check = serde_json::from_str(&stored).unwrap();
+        assert_eq!(serde_json::to_string(&check).unwrap(), stored);
+    }
+}

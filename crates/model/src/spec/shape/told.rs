@@ -51,7 +51,10 @@ pub(super) fn example(wanted: &Wanted<'_>, schema: &Json) -> String {
 
 pub(super) fn mismatch(wanted: &Wanted<'_>, schema: &Json, here: Here<'_>) -> Wrong {
     let Here { node, path, key } = here;
-    let message = format!("`{}` must be {}, found {}", last(path), wording(wanted), node.found());
+    let message = match last(path) {
+        "password" => format!("`password` must be {}", wording(wanted)),
+        name => format!("`{name}` must be {}, found {}", wording(wanted), node.found()),
+    };
     let help = match (wanted, &node.value) {
         (Wanted::Text, Value::Map(members)) if members.len() == 1 && members[0].node.is_nothing() => {
             format!("text that begins with `{{` must be quoted: \"{{{}}}\"", clipped(&members[0].key))
@@ -73,6 +76,12 @@ pub(super) fn mismatch(wanted: &Wanted<'_>, schema: &Json, here: Here<'_>) -> Wr
         (Wanted::List(_), Value::Map(_)) => "begin each entry with `- `".to_owned(),
         (Wanted::Named(_) | Wanted::Object(_), Value::List(_)) => {
             "leave out the `- `: each entry has a key of its own".to_owned()
+        }
+        (Wanted::Object(_), Value::Scalar(_, Scalar::Flag(true))) if !last(path).contains('[') => {
+            format!("write `{}: {{}}`, with its options between the braces", last(path))
+        }
+        (Wanted::Object(_), Value::Scalar(..)) if last(path) == "password" => {
+            "a spec holds no passwords: write `password: {file: PATH}` or `password: {env: NAME}`".to_owned()
         }
         _ if last(path).contains('[') => format!("for example `{}`", example(wanted, schema)),
         _ => format!("for example `{}: {}`", last(path), example(wanted, schema)),

@@ -73,11 +73,11 @@ pub(super) fn group(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
 pub(super) fn checks(spec: &Spec, written: &Written<'_>, wrong: &mut Wrongs) {
     for (name, group) in spec.groups.iter().filter(|(_, group)| group.provider == Provider::Docker) {
         let Some(service) = group.service.as_ref().and_then(|service| spec.services.get(service)) else { continue };
-        let is_inside = |check: &Check| match check.kind() {
-            CheckKind::Exec(_) | CheckKind::Health | CheckKind::Process => true,
-            CheckKind::Http(_) | CheckKind::Tcp | CheckKind::Script(_) => false,
+        let needs_no_port = |check: &Check| match check.kind() {
+            CheckKind::Exec(_) | CheckKind::Health | CheckKind::Process | CheckKind::Clock(_) => true,
+            CheckKind::Http(_) | CheckKind::Tcp | CheckKind::Script(_) | CheckKind::Protocol(_) => false,
         };
-        let needs_none = !service.checks.is_empty() && service.checks.iter().all(is_inside);
+        let needs_none = !service.checks.is_empty() && service.checks.iter().all(needs_no_port);
         let at = written.groups.get(name.as_str());
         let at = at.filter(|at| !at.get("port").is_written() && !group.is_on_host_network() && !needs_none);
         if let Some(at) = at {

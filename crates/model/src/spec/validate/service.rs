@@ -1,6 +1,7 @@
 //! Rules of services and their checks.
 
 use super::super::diagnostic::{Wrongs, quoted};
+use super::super::protocol::Protocol;
 use super::super::tree::At;
 use super::super::{Check, CheckKind, Service};
 use super::field;
@@ -45,7 +46,7 @@ fn one(check: &Check, at: &At<'_>, wrong: &mut Wrongs) -> bool {
     match kinds.as_slice() {
         [_] => {}
         [] => {
-            let help = "add one of `http: /healthz`, `tcp: true`, `script: [check-it]` and `process: true`";
+            let help = "add a kind, such as `http: /healthz`, `tcp: true`, `script: [check-it]` or `redis: {}`";
             wrong.key(at, "the check does not say how", help);
         }
         [first, second, ..] => {
@@ -63,6 +64,12 @@ fn one(check: &Check, at: &At<'_>, wrong: &mut Wrongs) -> bool {
                 wrong.value(&at, format!("the path {} has a space in it", quoted(target)), "write it as `%20`");
             }
             CheckKind::Script(command) | CheckKind::Exec(command) => field::command(&at, command, wrong),
+            CheckKind::Protocol(protocol) => {
+                if let Err(message) = protocol.validate() {
+                    wrong.key(&at, message, format!("for example `{}: {}`", protocol.key(), example(protocol)));
+                }
+            }
+            CheckKind::Clock(limit) => field::positive(&at, *limit, wrong),
             CheckKind::Http(_) | CheckKind::Tcp | CheckKind::Health | CheckKind::Process => {}
         }
     }
@@ -74,4 +81,15 @@ fn one(check: &Check, at: &At<'_>, wrong: &mut Wrongs) -> bool {
     field::span(&interval, check.interval, wrong);
     field::positive(&at.get("timeout"), check.timeout, wrong);
     kinds.len() == 1
+}
+
+fn example(protocol: &Protocol) -> &'static str {
+    match protocol {
+        Protocol::Grpc(_) => "{service: shop.Cart, tls: true}",
+        Protocol::Dns(_) => "{name: db.example.com, type: A, expect: 10.0.0.5}",
+        Protocol::Udp(_) => "{send: ping, expect: pong}",
+        Protocol::Redis(_) | Protocol::Postgres(_) | Protocol::Mysql(_) | Protocol::Galera(_) => {
+            "{user: monitor, password: {file: monitor.password}}"
+        }
+    }
 }
