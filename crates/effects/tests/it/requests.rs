@@ -21,7 +21,8 @@ async fn headers() {
         ("X-Regrow-Check", "0"),
     ];
     let request = post(&format!("http://me:p%40ss@{address}/429"), &headers);
-    assert_eq!(look_request(&request, WAIT_MAX).await, Ok((429, "429 Status: reason".to_owned())));
+    let answer = tokio::spawn(async move { look_request(&request, WAIT_MAX).await });
+    assert_eq!(answer.await.unwrap(), Ok((429, "429 Status: reason".to_owned())));
     assert_eq!(
         received.try_recv().unwrap(),
         "POST /429 HTTP/1.1\r\nConnection: close\r\nhost: shop\r\nuser-agent: probe\r\naccept: */*\r\n\
