@@ -197,7 +197,7 @@ fn messages() -> Vec<Vec<u8>> {
     let response = QueryResponse { ltime: 3, id: 4, from: "node-2".into(), flags: 0, payload: vec![5; 20] };
     let (node, from) = ("node-2".to_owned(), "node-3".to_owned());
     let mut all = vec![
-        Ping { seq: 1, node: "node-1".into(), source, source_node: node.clone(), brief: false }.encode(),
+        Ping { seq: 1, node: "node-1".into(), source, source_node: node.clone(), ..Ping::default() }.encode(),
         IndirectPing {
             seq: 2,
             target: SocketAddr::from(([10, 0, 0, 8], 7946)),

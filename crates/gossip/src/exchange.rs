@@ -216,7 +216,8 @@ impl Gossip {
                     self.drop_message(from, "ping for another node");
                     return;
                 }
-                let ack = Ack { seq: ping.seq, payload: Vec::new() }.encode();
+                let payload = if ping.diagnostic { self.diagnostics.payload(ping.seq) } else { Vec::new() };
+                let ack = Ack { seq: ping.seq, payload }.encode();
                 let bytes = self.config.envelope.seal_stream(&ack, &mut self.rng);
                 self.put(Output::Write { stream: id, bytes });
             }

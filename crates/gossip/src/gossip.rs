@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::broadcast::Broadcasts;
 use crate::config::{Config, ConfigError};
 use crate::coordinate::{Coordinate, Position};
+use crate::diagnose::Diagnostics;
 use crate::directory::Name;
 use crate::event::{Change, Event, Member, Status};
 use crate::exchange::Streams;
@@ -74,6 +75,7 @@ pub struct Gossip {
     pub(crate) probes: BTreeMap<u32, Probe>,
     pub(crate) relays: BTreeMap<u32, Relay>,
     pub(crate) streams: Streams,
+    pub(crate) diagnostics: Diagnostics,
 
     pub(crate) clock: Clock,
     pub(crate) event_clock: Clock,
@@ -157,6 +159,7 @@ impl Gossip {
             probes: BTreeMap::new(),
             relays: BTreeMap::new(),
             streams: Streams::default(),
+            diagnostics: Diagnostics::default(),
             clock: Clock::default(),
             event_clock: Clock::default(),
             query_clock: Clock::default(),

@@ -24,6 +24,7 @@ mod choice;
 mod config;
 mod conflict;
 mod coordinate;
+mod diagnose;
 mod directory;
 mod event;
 mod exchange;

@@ -143,6 +143,7 @@ impl Gossip {
             source: Some(self.config.address),
             source_node: self.config.name.clone(),
             brief: false,
+            diagnostic: false,
         }
     }
 
@@ -165,7 +166,8 @@ impl Gossip {
             Aim::Extra => (None, String::new()),
             Aim::Round | Aim::Claim | Aim::Twin => (Some(self.config.address), self.config.name.clone()),
         };
-        let ping = Ping { seq, node: name.as_str().to_owned(), source, source_node, brief: aim == Aim::Extra };
+        let brief = aim == Aim::Extra;
+        let ping = Ping { seq, node: name.as_str().to_owned(), source, source_node, brief, diagnostic: false };
         let wait = self.direct_wait(name);
         let probe = Probe {
             name: name.clone(),
@@ -357,6 +359,9 @@ impl Gossip {
         if !ping.node.is_empty() && !self.is_me(&ping.node) {
             self.on_misdirected(&ping.node);
             return;
+        }
+        if ping.diagnostic {
+            return self.on_diagnostic_ping(from, ping.seq);
         }
         let payload = self.position.own().encode_payload();
         let payload = if ping.brief { Vec::new() } else { payload };

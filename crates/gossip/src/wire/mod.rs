@@ -7,6 +7,7 @@
 mod compound;
 mod compress;
 mod crypt;
+mod diagnosis;
 mod intent;
 mod internal;
 mod label;
@@ -24,6 +25,7 @@ pub(crate) use compound::Bundle;
 pub use compound::{join_compound, split_compound};
 pub use compress::{compress, decompress};
 pub use crypt::{EncryptionVersion, Key, Keyring, KeyringError};
+pub use diagnosis::Diagnosis;
 pub(crate) use intent::IntentRef;
 pub use intent::{JoinIntent, LeaveIntent};
 pub use internal::{ConflictMember, KeyReply, KeyRequest};

@@ -67,18 +67,25 @@ pub struct Ping {
     pub source_node: String,
     /// Our addition, which Serf reads over: the ack needs no payload.
     pub brief: bool,
+    /// Our addition, which Serf reads over: the payload of the ack is to be a [`super::Diagnosis`].
+    pub diagnostic: bool,
 }
 
 impl Ping {
     /// The message, type byte included.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::message(swim_type::PING);
-        writer.map(2 + source_len(self.source, &self.source_node) + usize::from(self.brief));
+        writer.map(
+            2 + source_len(self.source, &self.source_node) + usize::from(self.brief) + usize::from(self.diagnostic),
+        );
         writer.uint_field("SeqNo", u64::from(self.seq));
         writer.raw_field("Node", self.node.as_bytes());
         source_fields(&mut writer, self.source, &self.source_node);
         if self.brief {
             writer.bool_field("Brief", true);
+        }
+        if self.diagnostic {
+            writer.bool_field("Diagnostic", true);
         }
         writer.finish()
     }
@@ -96,6 +103,7 @@ impl Ping {
                 b"SourcePort" => port = reader.u16("SourcePort")?,
                 b"SourceNode" => ping.source_node = reader.text("SourceNode", NAME_BYTES_MAX)?,
                 b"Brief" => ping.brief = reader.bool()?,
+                b"Diagnostic" => ping.diagnostic = reader.bool()?,
                 _ => reader.skip()?,
             }
         }
@@ -387,7 +395,14 @@ mod tests {
     #[test]
     fn messages_round_trip() {
         for source in [None, Some(address(1))] {
-            let ping = Ping { seq: 9, node: "b".into(), source, source_node: "a".into(), brief: source.is_none() };
+            let ping = Ping {
+                seq: 9,
+                node: "b".into(),
+                source,
+                source_node: "a".into(),
+                brief: source.is_none(),
+                diagnostic: source.is_none(),
+            };
             assert_eq!(Ping::decode(&ping.encode()[1..]).unwrap().0, ping);
             for refused in [false, true] {
                 let ping = IndirectPing {
