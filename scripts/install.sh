@@ -10,7 +10,7 @@ bench) packages="ansible-core python3-rq pssh clustershell openssh-server openss
 package) packages="binutils dpkg-dev rpm" ;;
 *) echo "install.sh: $1 is not run, test, bench or package" >&2; exit 2 ;;
 esac
-[ "$1" = test ] && packages="$packages wrk iproute2 docker-registry slapd ldap-utils chromium chromium-driver python3-selenium"
+[ "$1" = test ] && packages="$packages wrk iproute2 iptables docker-registry slapd ldap-utils chromium chromium-driver python3-selenium"
 [ "$1" = test ] && ! command -v npm >/dev/null && packages="$packages npm"
 [ "$1" = test ] && packages="$packages bind9 bind9-dnsutils unbound dnsmasq-base mariadb-server galera-4 rsync lsof postgresql"
 [ "$1" = bench ] && packages="$packages docker-compose bind9 knot dnsperf"

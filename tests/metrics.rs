@@ -180,6 +180,7 @@ fn compare_names(pair: &Pair) {
         assert!(head.contains("content-type: text/plain; version=0.0.4"), "{text}");
         page.to_owned()
     };
+    until("the clock is measured", || scrape(&pair.other).contains("regrow_clock_offset_seconds").then_some(()));
     let pages = [scrape(&pair.store), scrape(&pair.other)];
     for page in &pages {
         let mut linter = Command::new("promtool");

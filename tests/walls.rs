@@ -42,7 +42,9 @@ const BANNED: [(&str, &str); 13] = [
 
 /// Sources with a `read_to_string`: of files that the kernel or Regrow itself writes, and of what programs say. What people
 /// save is read through `text`, which knows byte-order marks and other encodings.
-const READS_OWN_FILES: [&str; 11] = [
+const READS_OWN_FILES: [&str; 13] = [
+    "effects/src/doctor/resources.rs",
+    "effects/src/doctor/system.rs",
     "effects/src/haproxy.rs",
     "effects/src/port.rs",
     "effects/src/proc.rs",

@@ -12,6 +12,7 @@
 
 pub mod cgi;
 mod checks;
+pub mod doctor;
 mod durable;
 mod error;
 mod exec;

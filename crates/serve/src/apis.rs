@@ -3,6 +3,7 @@
 use crate::access::tokens::{self, Registry};
 use crate::agent::{self, Agent};
 use crate::docker::{self, Docker};
+use crate::doctor::{self, Doctor};
 use crate::jobs::{self, Jobs};
 use crate::login::{self, LimitedLogins, Logins};
 use crate::membership::{self, Membership};
@@ -24,6 +25,8 @@ pub struct Backends {
     pub jobs: Arc<dyn Jobs>,
     /// The Docker of each node.
     pub docker: Arc<dyn Docker>,
+    /// The checks of `regrow doctor`.
+    pub doctor: Arc<dyn Doctor>,
     /// What the web page shows.
     pub dashboard: Arc<dyn Dashboard>,
     /// Company accounts and sessions.
@@ -36,7 +39,7 @@ pub struct Backends {
 
 /// All HTTP APIs, for [`crate::mount::mount`].
 pub fn apis(backends: Backends) -> Vec<Api> {
-    let Backends { agent, membership, registry, jobs, docker, dashboard, logins, scripts, metrics } = backends;
+    let Backends { agent, membership, registry, jobs, docker, doctor, dashboard, logins, scripts, metrics } = backends;
     let logins = LimitedLogins::new(logins);
     let [first_page, other_pages] = page::apis(Pages {
         dashboard,
@@ -58,6 +61,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         jobs::webhooks::api(jobs.clone()),
         jobs::ansible::api(jobs),
         docker::http::api(docker),
+        doctor::api(doctor),
         metrics::api(metrics),
     ]
 }

@@ -5,6 +5,7 @@
 //! - [`mount`]: HTTP APIs beside each other on one listener; [`apis()`]: the list of them.
 //! - [`agent`]: status, plans, changes and events.
 //! - [`docker`]: images, and the state of Docker on each node.
+//! - [`Doctor`]: what is wrong on each node and between nodes.
 //! - [`page`]: the web page; [`login`]: sessions; [`scripts`]: CGI.
 //! - [`jobs`]: jobs and their runs.
 //! - [`Metrics`]: what monitoring reads.
@@ -16,6 +17,7 @@ pub mod access;
 pub mod agent;
 mod apis;
 pub mod docker;
+mod doctor;
 pub mod etcd;
 pub mod http;
 pub mod jobs;
@@ -31,6 +33,7 @@ pub mod wire;
 
 pub use agent::{Agent, AgentError, BoxFuture, Lines, OutputOf};
 pub use apis::{Backends, apis};
+pub use doctor::Doctor;
 pub use listener::Listener;
 pub use metrics::Metrics;
 

@@ -1,15 +1,17 @@
 use super::Target;
 use super::each_node::Nodes;
-use crate::exit::{Failure, plain, print, print_json};
+use crate::client::Client;
+use crate::exit::{Code, Failure, plain, print, print_json};
 use clap::Args;
 use regrow_control::doctor::{Finding, Severity};
 use regrow_model::Name;
 use serde::Serialize;
 
-/// Check Docker on each node, and say how to fix what is wrong
+/// Check the nodes and their network, and say how to fix what is wrong
 ///
-/// Finds a stopped Docker, a full disk, images that cannot be pulled, paused containers,
-/// and unused images and volumes. It changes nothing. Exits with code 1 if there is a problem.
+/// Between nodes: UDP and TCP ports in both directions, MTU, clock skew and name resolution.
+/// On each node: time synchronisation, open files, disk, memory, denials by SELinux or
+/// AppArmor, and Docker. It changes nothing. Exits with code 1 if there is a problem.
 ///
 /// Examples:
 ///   regrow doctor
@@ -32,9 +34,9 @@ struct Report {
 
 impl Doctor {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        let answers = self.nodes.ask(&target.client()?, "findings").await?;
-        let silent =
-            |why| vec![Finding { severity: Severity::Problem, text: format!("cannot check it: {why}"), fix: None }];
+        let client = target.client()?;
+        let answers = self.nodes.each(&client, async |node| findings(&client, node).await).await?;
+        let silent = |why| vec![Finding::problem(format!("cannot check it: {why}"))];
         let reports: Vec<Report> = answers
             .into_iter()
             .map(|(node, answer)| Report { node, findings: answer.unwrap_or_else(silent) })
@@ -49,6 +51,19 @@ impl Doctor {
             1 => Err(Failure::failed("found 1 problem")),
             count => Err(Failure::failed(format!("found {count} problems"))),
         }
+    }
+}
+
+async fn findings(client: &Client, node: &Name) -> Result<Vec<Finding>, Failure> {
+    match client.get(&format!("/api/doctor/nodes/{node}/findings")).await {
+        // An older agent lacks the route, and refuses unknown routes to all but administrators.
+        Err(failure) if matches!(failure.code, Code::NotFound | Code::Refused) => {
+            let mut findings: Vec<Finding> = client.get(&format!("/api/docker/nodes/{node}/findings")).await?;
+            let note = Finding::note("only Docker was checked: this node's agent, or the one that was asked, is older");
+            findings.push(note.with_fix("upgrade Regrow there, then: systemctl restart regrow"));
+            Ok(findings)
+        }
+        answer => answer,
     }
 }
 

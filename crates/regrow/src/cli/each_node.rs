@@ -1,4 +1,4 @@
-//! Commands that ask each node's Docker.
+//! Commands that ask each node.
 
 use crate::client::{Client, escaped};
 use crate::exit::{Code, Failure};
@@ -37,8 +37,17 @@ impl Nodes {
         client: &Client,
         route: &str,
     ) -> Result<Vec<(Name, Result<T, Failure>)>, Failure> {
+        self.each(client, async |node| client.get(&format!("/api/docker/nodes/{node}/{route}")).await).await
+    }
+
+    /// The result of `request` for each, in the order of their names.
+    pub(super) async fn each<T>(
+        &self,
+        client: &Client,
+        request: impl AsyncFn(&Name) -> T,
+    ) -> Result<Vec<(Name, T)>, Failure> {
         let ask = async |node: Name| {
-            let answer = client.get(&format!("/api/docker/nodes/{node}/{route}")).await;
+            let answer = request(&node).await;
             (node, answer)
         };
         Ok(futures_util::stream::iter(self.names(client, None).await?).map(&ask).buffered(AT_ONCE).collect().await)

@@ -8,6 +8,7 @@ mod backups;
 mod clock;
 mod dashboard;
 mod docker;
+mod doctor;
 mod driver;
 mod events;
 mod folder;
@@ -226,11 +227,13 @@ impl Runtime {
         let queue = queue.await.map_err(|error| Failure::failed(format!("cannot open the queue of runs: {error}")))?;
         handle.knows_runs(queue.clone());
         keepers.spawn(handle.samples().clone().record(handle.clone(), queue.clone()));
+        let doctor = doctor::DoctorApi::new(handle.clone(), gossip_handle.clone(), &data, &settings);
+        let clock_offset = doctor.monitor_clock(&mut keepers);
         let drain = settings.jobs.drain;
         let worker = work(&data, &node, settings.jobs, secrets.clone()).await?;
         tokio::spawn(jobs::follow_hooks(handle.clone(), queue.clone(), inbox.clone()));
         let workers = jobs::Workers::start(&queue, Arc::new(handle.clone()), worker);
-        let exporter = metrics::Exporter::new(handle.clone(), store_contact, timed_store, queue.clone());
+        let exporter = metrics::Exporter::new(handle.clone(), store_contact, timed_store, queue.clone(), clock_offset);
         let jobs_api = Arc::new(jobs::JobsApi::new(handle.clone(), queue, secrets));
         let backends = regrow_serve::Backends {
             agent: Arc::new(handle.clone()),
@@ -241,6 +244,7 @@ impl Runtime {
             scripts: Arc::new(handle.clone()),
             jobs: jobs_api,
             docker: Arc::new(handle.docker()),
+            doctor: Arc::new(doctor),
             metrics: Arc::new(exporter),
         };
         let listeners = listeners.among(cluster_id, members).serve(backends, Arc::new(switch), access.guard);

@@ -89,7 +89,7 @@ async fn resolve(what: &str, host: &str) -> Vec<(String, Option<IpAddr>)> {
 }
 
 /// The host of `URL`, `HOST:PORT` or `HOST`; empty for a Unix socket.
-fn host(text: &str) -> &str {
+pub(super) fn host(text: &str) -> &str {
     if text.starts_with("unix:") {
         return "";
     }

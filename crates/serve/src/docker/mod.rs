@@ -28,7 +28,7 @@ pub type Archive = BoxStream<'static, std::io::Result<Bytes>>;
 pub trait Docker: Send + Sync + 'static {
     /// The nodes that may need an image, or all nodes.
     fn nodes(&self, image: Option<String>) -> Answer<'_, Vec<Name>>;
-    /// What `regrow doctor` finds there.
+    /// What `regrow doctor` finds about Docker there.
     fn findings(&self, at: Addressee) -> Answer<'_, Vec<Finding>>;
     /// What `regrow prune` can remove there.
     fn unused(&self, at: Addressee) -> Answer<'_, Vec<Resource>>;

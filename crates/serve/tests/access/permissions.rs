@@ -74,6 +74,7 @@ fn requests_ask() {
         (Method::POST, "/api/docker/nodes/layers/find", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/docker/nodes/n1/prune", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::PUT, "/api/docker/nodes/n1/image?name=/layers", Some(Asked::Objects(Write, Kind::Cluster))),
+        (Method::GET, "/api/doctor/nodes/n1/findings", Some(Asked::Objects(Read, Kind::Cluster))),
         (Method::POST, "/api/gossip/event", Some(Asked::Objects(Write, Kind::Node))),
         (Method::POST, "/api/gossip/keys", Some(Asked::Members("read or change the keys of gossip"))),
         (Method::POST, "/ansible/role/", Some(Asked::Objects(Write, Kind::Job))),

@@ -173,6 +173,12 @@ impl Jobs for Unavailable {
     }
 }
 
+impl regrow_serve::Doctor for Unavailable {
+    fn findings(&self, _: Addressee) -> regrow_serve::Answer<'_, Vec<Finding>> {
+        unavailable()
+    }
+}
+
 impl Docker for Unavailable {
     fn nodes(&self, _: Option<String>) -> regrow_serve::Answer<'_, Vec<Name>> {
         unavailable()
@@ -264,6 +270,7 @@ pub(crate) fn apis(jobs: Arc<dyn Jobs>) -> Vec<Api> {
         registry,
         jobs,
         docker: agent.clone(),
+        doctor: agent.clone(),
         dashboard: agent.clone(),
         logins: agent.clone(),
         scripts: agent.clone(),

@@ -4,6 +4,7 @@ use super::address;
 use super::disk::{self, Disk};
 use super::history::MemberHistory;
 use super::node::{self, ASKS, Ask, Bound, Parts};
+use super::ping::Pinger;
 use super::settings::GossipSettings;
 use crate::exit::Failure;
 use crate::runtime::handlers;
@@ -12,6 +13,7 @@ use regrow_serve::BoxFuture;
 use regrow_serve::membership::{
     EVENTS_KEPT, JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent,
 };
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
@@ -30,6 +32,8 @@ pub(crate) struct GossipHandle {
     history: MemberHistory,
     /// Where its keys are, if it has some.
     key_file: Option<PathBuf>,
+    /// The address that its sockets are bound to.
+    source: IpAddr,
 }
 
 pub(super) fn start(name: &str, data: &Path, bound: Bound, settings: GossipSettings) -> Result<GossipHandle, Failure> {
@@ -50,6 +54,7 @@ pub(super) fn start(name: &str, data: &Path, bound: Bound, settings: GossipSetti
     let sink = inbox.clone();
     let disk = Disk::start(state, key_file, Box::new(move |event| sink.take(event)));
     let disk = disk.map_err(|error| refuse(error.to_string()))?;
+    let source = bound.address.ip();
     let parts = Parts { bound, config, snapshot, asks: asked, events: events.clone(), disk };
     let (ready, started) = std::sync::mpsc::sync_channel(1);
     // Subscribed before the thread begins, so that nothing is missed.
@@ -64,7 +69,7 @@ pub(super) fn start(name: &str, data: &Path, bound: Bound, settings: GossipSetti
         Err(_) => return Err(refuse("its thread has ended".to_owned())),
     }
     let gossip_handle =
-        GossipHandle { asks, events, thread: Arc::new(Mutex::new(Some(thread))), history, key_file: keys_from };
+        GossipHandle { asks, events, thread: Arc::new(Mutex::new(Some(thread))), history, key_file: keys_from, source };
     inbox.run(gossip_handle.clone());
     if !settings.join.is_empty() {
         tokio::spawn(keep_joining(gossip_handle.clone(), settings.join));
@@ -85,6 +90,17 @@ impl GossipHandle {
         look: impl FnOnce(&Gossip) -> T + Send + 'static,
     ) -> Result<T, MembershipError> {
         self.ask(|answer| Ask::Look(Box::new(move |gossip| drop(answer.send(look(gossip)))))).await
+    }
+
+    /// How many members are alive or suspect, this one included.
+    pub(crate) async fn living(&self) -> Result<usize, MembershipError> {
+        self.look(|gossip| gossip.stats().living).await
+    }
+
+    /// A pinger for a member, with the current keys. `None`: gossip is ending, or the system has no entropy.
+    pub(crate) async fn pinger(&self, name: &str, address: SocketAddr) -> Option<Pinger> {
+        let envelope = self.look(|gossip| gossip.envelope().clone()).await.ok()?;
+        Pinger::new(envelope, self.source, name, address).ok()
     }
 
     /// What became of each member, and why.
@@ -123,7 +139,7 @@ async fn keep_joining(gossip_handle: GossipHandle, seeds: Vec<String>) {
             Err(_) => return,
         }
         tokio::time::sleep(JOIN_INTERVAL).await;
-        match gossip_handle.look(|gossip| gossip.stats().living).await {
+        match gossip_handle.living().await {
             Ok(1) => {}
             _ => return,
         }

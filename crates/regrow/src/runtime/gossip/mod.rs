@@ -16,12 +16,14 @@ mod history;
 mod join;
 mod keys;
 mod node;
+mod ping;
 mod settings;
 mod stream;
 
 pub(super) use address::source_address;
 pub(crate) use handle::GossipHandle;
 pub(crate) use history::{MemberHistory, reason};
+pub(super) use ping::Pinger;
 pub(crate) use settings::{DEFAULT, GossipFlags, GossipSettings, MessageLimits};
 
 use crate::exit::Failure;

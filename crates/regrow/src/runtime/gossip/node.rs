@@ -143,7 +143,7 @@ fn incarnation(snapshot: Option<&Snapshot>) -> u32 {
     persisted.max(u32::try_from(seconds).unwrap_or(1))
 }
 
-fn seeded() -> Result<Rng, String> {
+pub(super) fn seeded() -> Result<Rng, String> {
     let mut seed = [0; 32];
     let read = rustix::rand::getrandom(&mut seed, rustix::rand::GetRandomFlags::empty());
     match read {
@@ -235,6 +235,7 @@ impl Node {
 
     /// Feeds the machine and does what it says. The error is the machine's refusal of this input.
     fn feed(&mut self, input: Input) -> Option<CommandError> {
+        self.gossip.set_wall_clock(crate::runtime::now().0);
         let outputs = self.gossip.handle(input, self.now());
         self.carry_out(outputs)
     }

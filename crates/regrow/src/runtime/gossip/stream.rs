@@ -56,7 +56,7 @@ pub(super) fn open(
     writes
 }
 
-async fn connect(from: IpAddr, to: SocketAddr) -> std::io::Result<TcpStream> {
+pub(super) async fn connect(from: IpAddr, to: SocketAddr) -> std::io::Result<TcpStream> {
     let socket = if to.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     // Peers and firewalls know us by the address that we advertise.
     if !from.is_unspecified() && from.is_ipv4() == to.is_ipv4() {

@@ -8,6 +8,7 @@ mod timed_store;
 pub(super) use timed_store::TimedStore;
 
 use super::agent::Handle;
+use super::doctor::ClockOffset;
 use super::now;
 use super::store_contact::StoreContact;
 use MetricKind::{Counter, Gauge};
@@ -34,11 +35,18 @@ pub(super) struct Exporter {
     contact: StoreContact,
     store: Arc<TimedStore>,
     queue: Arc<dyn Queue>,
+    clock_offset: ClockOffset,
 }
 
 impl Exporter {
-    pub(super) fn new(agent: Handle, contact: StoreContact, store: Arc<TimedStore>, queue: Arc<dyn Queue>) -> Exporter {
-        Exporter { agent, contact, store, queue }
+    pub(super) fn new(
+        agent: Handle,
+        contact: StoreContact,
+        store: Arc<TimedStore>,
+        queue: Arc<dyn Queue>,
+        clock_offset: ClockOffset,
+    ) -> Exporter {
+        Exporter { agent, contact, store, queue, clock_offset }
     }
 
     async fn gather(&self) -> Result<Page, AgentError> {
@@ -57,6 +65,7 @@ impl Exporter {
         let help = "Whether the store answers this agent.";
         page.single("regrow_store_reachable", Gauge, help, f64::from(u8::from(is_reachable)));
         self.store.write(&mut page);
+        self.clock_offset.write(&mut page);
         let mut metric =
             page.metric("regrow_job_runs_total", Counter, "Runs of jobs that this agent ended, by result.");
         let ended = self.queue.ended();

@@ -1,9 +1,9 @@
-//! `regrow doctor`: what is wrong on a node, each with what mends it.
+//! The Docker of a node.
 
+use super::{Finding, Severity};
 use crate::features::image::unused::{Resource, ResourceKind, is_unused};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::{InstanceId, Name, View, Workload};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// Less room than this on Docker's disk is a problem: many images are larger.
@@ -24,30 +24,6 @@ pub struct DockerFacts {
     pub paused: Vec<(InstanceId, String)>,
     /// What Regrow has put there and no container uses.
     pub idle: Vec<Resource>,
-}
-
-/// The result of one check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Finding {
-    /// How bad it is.
-    pub severity: Severity,
-    /// What was found.
-    pub text: String,
-    /// What to do about it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fix: Option<String>,
-}
-
-/// How bad a finding is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Severity {
-    /// All is well.
-    Ok,
-    /// It works, and could be better.
-    Note,
-    /// Something does not work, or soon will not.
-    Problem,
 }
 
 /// Judges the Docker of a node.

@@ -1,0 +1,27 @@
+//! Gathers the facts that [`regrow_control::doctor`] judges. Changes nothing, and every call has a time limit.
+
+mod network;
+mod resources;
+mod system;
+
+pub use network::{connect, resolve};
+pub use resources::{disk, memory, open_files};
+pub use system::{audit_log, is_clock_synchronised};
+
+use regrow_control::doctor::Reading;
+use std::io;
+use std::time::Duration;
+
+/// Time limit for one fact. TCP repeats a lost SYN within it.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+async fn in_time<T>(read: impl Future<Output = io::Result<T>>) -> Reading<T> {
+    match tokio::time::timeout(TIMEOUT, read).await {
+        Ok(result) => result.map_err(|error| error.to_string()),
+        Err(_) => Err(format!("no answer within {} s", TIMEOUT.as_secs())),
+    }
+}
+
+async fn blocking_in_time<T: Send + 'static>(read: impl FnOnce() -> io::Result<T> + Send + 'static) -> Reading<T> {
+    in_time(async { tokio::task::spawn_blocking(read).await? }).await
+}

@@ -1,0 +1,133 @@
+//! `regrow doctor` in the agent: gathers facts, and lets [`regrow_control::doctor`] judge them.
+//!
+//! Each node checks itself and the way to its peers; together their reports cover both directions. A node whose agent
+//! cannot be asked is checked from outside. Nothing here waits for the store.
+
+mod host;
+mod names;
+mod prober;
+mod skew;
+
+pub(super) use skew::ClockOffset;
+
+use super::Handle;
+use super::docker::DockerApi;
+use super::gossip::GossipHandle;
+use super::other_agents::{self, refused};
+use crate::config::Settings;
+use futures_util::future::join_all;
+use names::Names;
+use prober::Prober;
+use regrow_control::doctor::clock::{self, Offset};
+use regrow_control::doctor::{Finding, docker, links, peers};
+use regrow_model::Name;
+use regrow_model::observed::{WorldError, WorldErrorKind};
+use regrow_serve::docker::{Addressee, Docker};
+use regrow_serve::{AgentError, Answer, Doctor};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+/// Time limit for Docker, the slowest of a node's checks.
+const DOCKER_TIMEOUT: Duration = Duration::from_secs(20);
+/// Time limit for the findings of another agent.
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(25);
+
+/// Answers requests for the findings of any node.
+pub(super) struct DoctorApi {
+    agent: Handle,
+    node: Name,
+    data: PathBuf,
+    names: Names,
+    prober: Prober,
+    docker: DockerApi,
+}
+
+impl DoctorApi {
+    pub(super) fn new(agent: Handle, gossip: Option<GossipHandle>, data: &Path, settings: &Settings) -> DoctorApi {
+        DoctorApi {
+            node: settings.node.clone(),
+            data: data.to_owned(),
+            names: Names::of(settings),
+            prober: Prober { agent: agent.clone(), gossip },
+            docker: agent.docker(),
+            agent,
+        }
+    }
+
+    /// Starts to measure this node's clock periodically.
+    pub(super) fn monitor_clock(&self, tasks: &mut JoinSet<()>) -> ClockOffset {
+        skew::monitor(self.prober.clone(), self.node.clone(), self.docker.world.clone(), tasks)
+    }
+
+    async fn check_here(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
+        let all = self.prober.peers().await?;
+        let sample = peers::sample(&all, self.node.as_str());
+        let (links, ahead_ms, names, host, docker) = tokio::join!(
+            join_all(sample.iter().map(|peer| self.prober.link(peer))),
+            self.prober.clocks(&sample),
+            self.names.check(&sample),
+            host::check(&self.data),
+            self.check_docker(at),
+        );
+        let mut findings = links::judge(self.node.as_str(), &links);
+        findings.extend(peers::coverage(sample.len(), all.len()));
+        findings.extend(names);
+        findings.extend((!all.is_empty()).then(|| clock::skew(Offset::median(&ahead_ms))));
+        findings.extend(host);
+        findings.extend(docker?);
+        Ok(findings)
+    }
+
+    async fn check_docker(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
+        if let Ok(findings) = timeout(DOCKER_TIMEOUT, self.docker.findings(at)).await {
+            return findings;
+        }
+        let text = format!("Docker did not answer within {} s", DOCKER_TIMEOUT.as_secs());
+        let facts = Err(WorldError { kind: WorldErrorKind::Unavailable, text });
+        self.agent.look(|it| docker(it.view(), it.node(), facts)).await
+    }
+
+    async fn forward(&self, node: Name) -> Result<Vec<Finding>, AgentError> {
+        let path = format!("/api/doctor/nodes/{node}/findings?forwarded=true");
+        let url = self.agent.look(move |it| other_agents::url(it.view(), &node)).await?;
+        let url = url.map_err(AgentError::Unavailable)?;
+        let client = self.docker.others.client(&url)?;
+        let slow = |_| AgentError::Unavailable(format!("the agent at {url} did not answer in time"));
+        timeout(FORWARD_TIMEOUT, client.get(&path)).await.map_err(slow)?.map_err(refused)
+    }
+
+    /// The ports and the clock of a node, as this node sees them.
+    async fn check_from_outside(&self, node: &Name) -> Result<Vec<Finding>, AgentError> {
+        let all = self.prober.peers().await?;
+        let Some(peer) = all.iter().find(|peer| peer.name == node.as_str()) else { return Ok(Vec::new()) };
+        let mut others = peers::sample(&all, self.node.as_str());
+        others.retain(|other| other.name != peer.name);
+        let offset = async { Offset::of_peer(self.prober.clock(peer).await?, &self.prober.clocks(&others).await) };
+        let (link, offset) = tokio::join!(self.prober.link(peer), offset);
+        let mut findings = links::faults(self.node.as_str(), &link);
+        findings.extend(offset.is_some().then(|| clock::skew(offset)));
+        Ok(findings)
+    }
+}
+
+impl Doctor for DoctorApi {
+    fn findings(&self, at: Addressee) -> Answer<'_, Vec<Finding>> {
+        Box::pin(async move {
+            if at.forwarded || at.node == self.node {
+                other_agents::check_addressee(Some(&at.node), &self.node)?;
+                return self.check_here(at).await;
+            }
+            match self.forward(at.node.clone()).await {
+                Err(AgentError::Unavailable(why)) => {
+                    let fix = format!("on {0}: regrow doctor --node {0}", at.node);
+                    let mut findings = vec![Finding::problem(format!("cannot check it: {why}")).with_fix(fix)];
+                    findings.extend(self.check_from_outside(&at.node).await?);
+                    Ok(findings)
+                }
+                answer => answer,
+            }
+        })
+    }
+}
