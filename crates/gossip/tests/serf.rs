@@ -315,7 +315,9 @@ fn three_and_three() {
     });
     let second = Key::new(&[8; 16]).expect("length");
     for (at, verb, key) in [(0, "-install", &second), (1, "-use", &second), (2, "-remove", &key)] {
-        let printed = during_all(&mut nodes, serfs[at].command(&["keys", &format!("{verb}={}", key.to_base64())]));
+        // A query spreads by chance and can miss a member. Serf then reports that, and the command is repeated.
+        let change = |_| during_all(&mut nodes, serfs[at].command(&["keys", &format!("{verb}={}", key.to_base64())]));
+        let printed = (0..5).map(change).find(|printed| !printed.contains("/6 nodes reported")).expect("all answer");
         assert!(!printed.contains("Error"), "{verb}: {printed}");
     }
     assert!(nodes.iter().all(|node| node.gossip.keys() == [second.to_base64()]));
