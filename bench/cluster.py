@@ -35,7 +35,7 @@ def until(what, look, every=0.02):
 class Cluster:
     """`regrow up` on a spec and its files."""
 
-    def __init__(self, spec, files=()):
+    def __init__(self, spec, files=(), flags=()):
         self.folder = Path(tempfile.mkdtemp(prefix="regrow-bench-"))
         (self.folder / "run").mkdir()
         (self.folder / "regrow.yaml").write_text(spec)
@@ -46,7 +46,7 @@ class Cluster:
         self.log = open(self.folder / "log", "wb")
         self.started = time.time()
         self.agent = subprocess.Popen(
-            [REGROW, "up"], cwd=self.folder, env=self.env, stdout=self.log, stderr=self.log
+            [REGROW, "up", *flags], cwd=self.folder, env=self.env, stdout=self.log, stderr=self.log
         )
 
     def status(self):

@@ -92,6 +92,8 @@ if [ "$1" = test ]; then
     newer valkey-9 valkey-server=9
     newer redis-8 redis-server=8
     newer consul consul
+    # Debian builds Prometheus without discovery by Consul.
+    newer prometheus prometheus
 fi
 
 # A certified OpenID provider.

@@ -42,6 +42,7 @@ mod usage;
 mod world;
 
 pub use checks::protocol::look as look_protocol;
+pub use checks::registered::Prober;
 pub use checks::request::look as look_request;
 pub use handler::{Handled, Script, handle};
 pub use logs::Reader;

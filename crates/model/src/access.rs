@@ -70,6 +70,8 @@ pub enum LocalUsers {
     /// See the status and use keys outside Regrow's own, as with an etcd that has no users.
     #[default]
     Keys,
+    /// The same, and register endpoints with checks that run no programs.
+    Services,
     /// What this role may.
     As(Role),
 }
@@ -79,6 +81,7 @@ impl fmt::Display for LocalUsers {
         f.pad(match self {
             LocalUsers::Nothing => "none",
             LocalUsers::Keys => "keys",
+            LocalUsers::Services => "services",
             LocalUsers::As(role) => role.as_str(),
         })
     }
@@ -90,10 +93,11 @@ impl FromStr for LocalUsers {
         match text {
             "none" => Ok(LocalUsers::Nothing),
             "keys" => Ok(LocalUsers::Keys),
+            "services" => Ok(LocalUsers::Services),
             role => role
                 .parse()
                 .map(LocalUsers::As)
-                .map_err(|_| format!("`{text}` is not none, keys, reader, operator or admin")),
+                .map_err(|_| format!("`{text}` is not none, keys, services, reader, operator or admin")),
         }
     }
 }

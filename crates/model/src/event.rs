@@ -98,6 +98,10 @@ pub enum EventKind {
     Exited,
     /// An instance is in a crash loop and waits.
     BackingOff,
+    /// An endpoint was registered.
+    Registered,
+    /// A registered endpoint was removed.
+    Deregistered,
     /// An endpoint is healthy.
     Passing,
     /// An endpoint is no longer healthy.

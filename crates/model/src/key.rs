@@ -10,6 +10,7 @@
 //! /regrow/agent/<name>                         the agent that has this name; under its lease
 //! /regrow/cluster-id                           the cluster's id for clients of the etcd API, in hexadecimal, as JSON
 //! /regrow/access/…                             credentials, see `serve::access`
+//! /regrow/consul/…                             sessions and locks, see `serve::consul`
 //! /regrow/desired/removed                      written with every removal of a desired record
 //! /regrow/staged/<id>/<rest of a key>          a change that waits for its decision; empty is a removal
 //! /regrow/decided                              the staged changes that are in force
@@ -62,6 +63,11 @@ pub const JOBS: &str = "/regrow/job/";
 /// A part of a key, between two slashes.
 pub(crate) trait KeyPart: fmt::Display + Sized {
     fn read(text: &str) -> Option<Self>;
+
+    /// Writes it behind a slash.
+    fn write(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "/{self}")
+    }
 
     #[cfg(test)]
     fn example() -> Self;

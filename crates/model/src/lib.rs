@@ -26,6 +26,7 @@ pub mod peer;
 pub mod plan;
 pub mod process;
 pub mod records;
+pub mod registry;
 pub mod revision;
 pub mod run;
 pub mod spec;

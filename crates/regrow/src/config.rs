@@ -5,6 +5,7 @@ use crate::keys::Folder;
 use crate::quota::Quota;
 use crate::runtime::gossip::{self, GossipFlags, GossipSettings};
 use crate::runtime::jobs::JobSettings;
+use crate::runtime::registry::{RegistryFlags, RegistrySettings};
 use clap::Args;
 use regrow_model::Name;
 use regrow_model::access::LocalUsers;
@@ -73,7 +74,7 @@ pub(crate) struct Flags {
     pub(crate) gossip: Option<ListenAddress>,
     /// Members to join at the start, as HOST[:PORT], separated by commas
     #[arg(long, env = "REGROW_JOIN", value_name = "ADDR", value_delimiter = ',')]
-    #[serde(deserialize_with = "members")]
+    #[serde(deserialize_with = "comma_list")]
     pub(crate) join: Vec<String>,
     /// Tag of this node as NAME=VALUE; can be repeated
     #[arg(long, value_name = "NAME=VALUE")]
@@ -102,7 +103,10 @@ pub(crate) struct Flags {
     #[arg(long, env = "REGROW_RPC_AUTH", value_name = "KEY", hide_env_values = true, value_parser = secret)]
     #[serde(alias = "rpc_auth", deserialize_with = "masked")]
     pub(crate) rpc_auth: Option<Secret>,
-    /// Access of other users on this machine while the agent has no TLS keys: none, keys (see the status, and read and write the store's keys outside /regrow/), reader, operator or admin. Default: keys
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub(crate) registry: RegistryFlags,
+    /// Access of other users on this machine while the agent has no TLS keys: none, keys (see the status, and read and write the store's keys outside /regrow/), services (also register endpoints), reader, operator or admin. Default: keys
     #[arg(long, env = "REGROW_LOCAL_USERS", value_name = "WHAT")]
     pub(crate) local_users: Option<LocalUsers>,
     /// Requests a second to the HTTP listener, for each client and each login; 0: no limit. Root, the agent's user and other nodes have none. Default: 1000
@@ -187,8 +191,8 @@ fn one_or_many<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Err
     })
 }
 
-/// Members in the settings file: a list, or separated by commas as on the command line.
-fn members<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
+/// Values in the settings file: a list, or separated by commas as on the command line.
+pub(crate) fn comma_list<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
     let all = one_or_many(file)?;
     Ok(all.iter().flat_map(|text| text.split(',')).map(|text| text.trim().to_owned()).collect())
 }
@@ -382,6 +386,7 @@ pub(crate) struct Settings {
     pub(crate) insecure: bool,
     pub(crate) rates: Rates,
     pub(crate) jobs: JobSettings,
+    pub(crate) registry: RegistrySettings,
     /// `None`: clients are not asked for credentials.
     pub(crate) keys: Option<Folder>,
 }
@@ -435,6 +440,10 @@ impl Flags {
         };
         let rpc = rpc.open("RPC", "--rpc", guard)?;
         let jobs = self.work.or(file.work).settle(self.jobs.or(file.jobs), store.is_none())?;
+        let local_users = self.local_users.or(file.local_users).unwrap_or_default();
+        // An agent that has left port 8500 to Consul, or to another agent, must not take 8600 from it after an upgrade.
+        let is_dns_default =
+            local_users != LocalUsers::Nothing && http.is_some_and(|it| it.port() == HTTP_DEFAULT.port());
         Ok(Settings {
             quota: self.quota_backend_bytes.or(file.quota_backend_bytes).unwrap_or_default(),
             node,
@@ -454,7 +463,8 @@ impl Flags {
                 http: NonZeroU32::new(self.http_rate.or(file.http_rate).unwrap_or(HTTP_RATE_DEFAULT)),
                 etcd: self.etcd_rate.or(file.etcd_rate).and_then(NonZeroU32::new),
             },
-            local_users: self.local_users.or(file.local_users).unwrap_or_default(),
+            local_users,
+            registry: self.registry.settle(file.registry, is_dns_default)?,
             jobs,
             keys,
         })
@@ -462,7 +472,7 @@ impl Flags {
 }
 
 /// A duration with its unit.
-fn span(text: &str) -> Result<Span, String> {
+pub(crate) fn span(text: &str) -> Result<Span, String> {
     let read = humantime::parse_duration(text).map(Span);
     read.map_err(|_| format!("`{text}` is not a duration with a unit, such as 500ms, 10s or 2m"))
 }
@@ -557,13 +567,13 @@ mod tests {
             }
             let value = match flag {
                 "address" => "10.0.0.11",
-                "http" | "etcd" | "etcd-legacy" | "gossip" | "rpc" => "127.0.0.1:0",
+                "http" | "etcd" | "etcd-legacy" | "gossip" | "rpc" | "dns" => "127.0.0.1:0",
                 "server" | "insecure" => "true",
                 "jobs" | "http-rate" | "etcd-rate" => "3",
                 "local-users" => "keys",
                 limit if limit.ends_with("-limit") => "700",
                 size if size.ends_with("-bytes") => "2GiB",
-                "drain" => "10s",
+                "drain" | "dns-ttl" => "10s",
                 _ => "text",
             };
             file(&format!("{flag}: {value}\n")).unwrap_or_else(|error| panic!("{flag}: {error}"));

@@ -2,6 +2,7 @@
 
 use crate::access::tokens::{self, Registry};
 use crate::agent::{self, Agent};
+use crate::consul::{self, Consul, ConsulBackend};
 use crate::docker::{self, Docker};
 use crate::doctor::{self, Doctor};
 use crate::jobs::{self, Jobs};
@@ -10,6 +11,7 @@ use crate::membership::{self, Membership};
 use crate::metrics::{self, Metrics};
 use crate::mount::Api;
 use crate::page::{self, Dashboard, Pages};
+use crate::registry::{self, ServiceRegistry};
 use crate::scripts::{self, Scripts};
 use std::sync::Arc;
 
@@ -33,13 +35,30 @@ pub struct Backends {
     pub logins: Arc<dyn Logins>,
     /// The scripts below `/cgi-bin`.
     pub scripts: Arc<dyn Scripts>,
+    /// The service registry.
+    pub services: Arc<dyn ServiceRegistry>,
+    /// What Consul's API needs beside the others.
+    pub consul: ConsulBackend,
     /// What monitoring reads.
     pub metrics: Arc<dyn Metrics>,
 }
 
 /// All HTTP APIs, for [`crate::mount::mount`].
 pub fn apis(backends: Backends) -> Vec<Api> {
-    let Backends { agent, membership, registry, jobs, docker, doctor, dashboard, logins, scripts, metrics } = backends;
+    let Backends {
+        agent,
+        membership,
+        registry,
+        jobs,
+        docker,
+        doctor,
+        dashboard,
+        logins,
+        scripts,
+        services,
+        consul,
+        metrics,
+    } = backends;
     let logins = LimitedLogins::new(logins);
     let [first_page, other_pages] = page::apis(Pages {
         dashboard,
@@ -54,6 +73,8 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         other_pages,
         login::http::api(logins),
         scripts::api(scripts),
+        consul::api(Consul::new(consul, services.clone(), agent.clone(), membership.clone(), metrics.clone())),
+        registry::http::api(services),
         agent::http::api(agent),
         membership::http::api(membership),
         tokens::api(registry),

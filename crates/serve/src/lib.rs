@@ -10,12 +10,15 @@
 //! - [`jobs`]: jobs and their runs.
 //! - [`Metrics`]: what monitoring reads.
 //! - [`membership`]: members, events, queries and keys over HTTP; [`serf`]: the same as Serf's RPC.
+//! - [`registry`]: registered services; [`consul`]: Consul's HTTP API; [`dns`]: the services as names.
 //! - [`etcd`]: the store as an etcd member.
 //! - [`wire`]: the types that travel between the command line and the agent.
 
 pub mod access;
 pub mod agent;
 mod apis;
+pub mod consul;
+pub mod dns;
 pub mod docker;
 mod doctor;
 pub mod etcd;
@@ -27,6 +30,7 @@ pub mod membership;
 mod metrics;
 pub mod mount;
 pub mod page;
+pub mod registry;
 pub mod scripts;
 pub mod serf;
 pub mod wire;

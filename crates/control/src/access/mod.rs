@@ -130,6 +130,9 @@ impl Visibility {
     }
 }
 
+/// What a change of the service registry asks for.
+pub const REGISTER: Asked<'static> = Asked::Objects(Access::Write, Kind::Service);
+
 /// Keys that only unrestricted administrators write. Staged changes later become any of Regrow's own keys.
 const GUARDED: [&str; 3] = [ACCESS, STAGED, DECIDED];
 
@@ -146,7 +149,8 @@ pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refu
             narrowed = Grant::whole(*role);
             &narrowed
         }
-        (Identity::LocalUser { may: LocalUsers::Keys, .. }, _) => {
+        (Identity::LocalUser { may: LocalUsers::Services, .. }, &REGISTER) => return Ok(Visibility::Whole),
+        (Identity::LocalUser { may: LocalUsers::Keys | LocalUsers::Services, .. }, _) => {
             return with_own_keys(asked).ok_or_else(|| Refusal::denied(identity, asked, None));
         }
         (Identity::LocalUser { may: LocalUsers::Nothing, .. }, _) => {
@@ -171,6 +175,9 @@ pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refu
 fn least_local_users(asked: &Asked<'_>) -> LocalUsers {
     if with_own_keys(asked).is_some() {
         return LocalUsers::Keys;
+    }
+    if *asked == REGISTER {
+        return LocalUsers::Services;
     }
     let allows = |role: &Role| by_grant(&Grant::whole(*role), asked).is_ok();
     LocalUsers::As([Role::Reader, Role::Operator].into_iter().find(allows).unwrap_or(Role::Admin))

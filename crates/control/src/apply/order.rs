@@ -8,6 +8,9 @@ use std::time::Duration;
 /// Why an order is refused. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OrderError {
+    /// The registry refuses it.
+    #[error(transparent)]
+    Registry(#[from] crate::features::registry::RegistryError),
     /// There is no such group; the caller's fault.
     #[error("there is no group `{name}`{}", known(.groups))]
     NoGroup {

@@ -3,8 +3,10 @@
 use super::text::ago;
 use crate::features::member::{OTHER_STORE, on_other_store};
 use crate::features::{Member, Roster, backup, ending, image};
+use crate::status::RegisteredStatus;
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::{EndpointState, Phase};
+use regrow_model::registry::Health;
 use regrow_model::{CauseId, InstanceId, Kind, Name, Ref, Standing, Time, View, desired, observed};
 
 /// What is known of an object.
@@ -236,17 +238,22 @@ fn group(view: &View, name: &Name, now: Time) -> Option<State> {
 fn service(view: &View, name: &Name, now: Time) -> Option<State> {
     let endpoints = view.endpoints.get(name);
     let wanted = view.services.get(name);
-    if endpoints.is_none() && wanted.is_none() {
+    let registered = crate::status::registered(view).remove(name).unwrap_or_default();
+    if endpoints.is_none() && wanted.is_none() && registered.is_empty() {
         return None;
     }
-    let all = endpoints.map_or(0, |endpoints| endpoints.len());
-    let healthy = view.healthy(name).count();
+    let all = endpoints.map_or(0, |endpoints| endpoints.len()) + registered.len();
+    let healthy = view.healthy(name).count() + registered.iter().filter(|it| it.state != Health::Critical).count();
     let mut lines = Vec::new();
     let mut parts = Vec::new();
     for (id, endpoint) in endpoints.into_iter().flatten() {
         let (address, port, state) = (&endpoint.address, endpoint.port, endpoint_state(endpoint));
         lines.push(format!("{id} at {address}:{port}: {state} for {}", ago(endpoint.since, now)));
         parts.push(Ref::instance(id));
+    }
+    for RegisteredStatus { node, id, address, state, reason, file, .. } in registered {
+        let from = file.map(|file| format!(", from {file}")).unwrap_or_default();
+        lines.push(format!("{id} on {node} at {address}{from}: {}", reason.as_deref().unwrap_or(state.as_str())));
     }
     for (group, _) in view.groups.iter().filter(|(_, group)| group.spec.service.as_ref() == Some(name)) {
         parts.push(Ref::new(Kind::Group, group));

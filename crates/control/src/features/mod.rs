@@ -9,6 +9,7 @@ pub mod image;
 pub mod instance;
 pub mod job;
 pub mod member;
+pub mod registry;
 mod roster;
 pub mod service;
 pub mod store;

@@ -252,8 +252,8 @@ fn groups(page: &mut Page, known: Known<'_>) {
 fn services(page: &mut Page, view: &View) {
     let help = "Endpoints of a service that get traffic, on all nodes.";
     let mut metric = page.metric("regrow_service_endpoints_in_rotation", Gauge, help);
-    for name in view.services.keys() {
-        metric.add(&[("service", name.as_str())], view.healthy(name).count() as f64);
+    for service in crate::status::services(view) {
+        metric.add(&[("service", service.name.as_str())], service.healthy as f64);
     }
 }
 

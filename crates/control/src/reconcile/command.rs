@@ -1,6 +1,7 @@
 //! What can be asked of a reconciler.
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
+use crate::features::registry;
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
 use serde::Serialize;
@@ -49,6 +50,8 @@ pub enum Command {
         /// Why, for people.
         why: String,
     },
+    /// Change the service registry.
+    Registry(Box<registry::Request>),
     /// Hold planned changes back.
     Pause {
         /// Why.
@@ -129,6 +132,7 @@ impl Command {
             Command::Replicate(Some(wanted)) => plain(apply::replicate(view, wanted, cause)?),
             Command::Replicate(None) => plain(apply::end_replication(view, cause)?),
             Command::StoreMembers { record, why } => plain(apply::change_members(view, record.as_deref(), why, cause)?),
+            Command::Registry(request) => plain(request.work_out(view, cause)?),
             Command::Pause { why, length } => plain(apply::pause(view, why, *length, cause, now)),
             Command::Resume => plain(apply::resume(view, cause)?),
             Command::Halt => plain(apply::halt(view, cause, now)),

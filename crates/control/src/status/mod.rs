@@ -3,12 +3,15 @@
 mod backups;
 mod drain;
 mod instances;
+mod services;
 mod store_members;
 mod text;
 pub mod usage;
 
 pub use backups::BackupStatus;
 pub use drain::{Drained, Effect, drained};
+pub use services::{EndpointStatus, RegisteredStatus, ServiceStatus};
+pub(crate) use services::{registered, services};
 pub use store_members::StoreMemberStatus;
 pub use text::{render, render_wide};
 
@@ -123,32 +126,6 @@ pub struct MemberStatus {
     /// It runs an agent that does not use this store: it cannot reach it, or it uses another one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub on_other_store: bool,
-}
-
-/// A service.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ServiceStatus {
-    /// Its name.
-    pub name: Name,
-    /// Endpoints in the pool.
-    pub healthy: usize,
-    /// All its endpoints.
-    pub endpoints: Vec<EndpointStatus>,
-}
-
-/// An endpoint.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct EndpointStatus {
-    /// The instance behind it.
-    pub instance: InstanceId,
-    /// Where it serves, as `address:port`.
-    pub address: String,
-    /// Whether it may be sent traffic.
-    pub state: EndpointState,
-    /// Since when.
-    pub since: Time,
-    /// What a failing check said.
-    pub reason: Option<String>,
 }
 
 /// A group.
@@ -377,32 +354,6 @@ fn members(view: &View, now: Time) -> Vec<MemberStatus> {
         }
     };
     view.members.iter().map(status).collect()
-}
-
-fn services(view: &View) -> Vec<ServiceStatus> {
-    let endpoints = |name: &Name| -> Vec<EndpointStatus> {
-        let all = view.endpoints.get(name).into_iter().flatten();
-        all.map(|(id, endpoint)| EndpointStatus {
-            instance: id.clone(),
-            address: format!("{}:{}", endpoint.address, endpoint.port),
-            state: endpoint.state,
-            since: endpoint.since,
-            reason: endpoint
-                .checks
-                .iter()
-                .find(|(_, check)| !check.passing)
-                .map(|(label, check)| format!("{label}: {}", check.output)),
-        })
-        .collect()
-    };
-    view.services
-        .keys()
-        .map(|name| ServiceStatus {
-            name: name.clone(),
-            healthy: view.healthy(name).count(),
-            endpoints: endpoints(name),
-        })
-        .collect()
 }
 
 fn groups(view: &View, now: Time) -> Vec<GroupStatus> {

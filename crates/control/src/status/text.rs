@@ -69,12 +69,7 @@ fn text(status: &Status, usage: Option<&Usage>, colour: bool) -> String {
         let _ = writeln!(out, "\n{}", paint.paint("1", "services"));
         let width = status.services.iter().map(|service| service.name.as_str().len()).max().unwrap_or(0).max(8);
         for service in &status.services {
-            let addresses: Vec<&str> = service
-                .endpoints
-                .iter()
-                .filter(|endpoint| endpoint.state == regrow_model::observed::EndpointState::Passing)
-                .map(|endpoint| endpoint.address.as_str())
-                .collect();
+            let addresses: Vec<&str> = service.addresses().collect();
             let shown = addresses.iter().take(6).copied().collect::<Vec<_>>().join(" ");
             let more = if addresses.len() > 6 { format!(" and {} more", addresses.len() - 6) } else { String::new() };
             let count = format!("{} healthy", service.healthy);

@@ -6,6 +6,7 @@
 
 mod clock;
 pub(crate) mod protocol;
+pub(crate) mod registered;
 pub(crate) mod request;
 
 use crate::http::{self, Target};

@@ -12,6 +12,7 @@ mod table;
 mod tests;
 
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
+use crate::registry::{Id, RegisteredNode, Registration, Registrations};
 use crate::view::{Entry, Local, UserKey};
 use crate::{Event, EventId, InstanceId, Name, Revision, desired, observed};
 use serde::{Deserialize, Serialize};
@@ -102,6 +103,11 @@ records! {
     Images(node: Name) = "observed/images", observed::Images, images: BTreeMap<Name, Entry<observed::Images>>;
     /// The governor's memory.
     Governor = "observed/governor", observed::Governor, governor: Option<Entry<observed::Governor>>;
+    /// A registered endpoint, by node and id.
+    Registration(node: Id, id: Id) = "registry/service", Box<Registration>, registrations: Registrations;
+    /// What is registered for a whole node.
+    RegisteredNode(node: Id) = "registry/node", Box<RegisteredNode>,
+        registered_nodes: BTreeMap<Id, Entry<RegisteredNode>>;
     /// An event. The view has only its id; the event itself stays in the store.
     Event(id: EventId) = "events", Box<Event>, events: BTreeSet<EventId>;
 }

@@ -88,7 +88,7 @@ macro_rules! records {
                     $(Key::$kind $(($($part),+))? => {
                         f.write_str(ROOT)?;
                         f.write_str($path)?;
-                        $($(write!(f, "/{}", $part)?;)+)?
+                        $($(KeyPart::write($part, f)?;)+)?
                         Ok(())
                     })*
                     Key::Listing(key) => f.write_str(key),

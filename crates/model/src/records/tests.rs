@@ -38,6 +38,8 @@ fn keys_stay() {
         "/regrow/observed/template/web/web",
         "/regrow/observed/backup/web",
         "/regrow/observed/governor",
+        "/regrow/registry/service/App%2F1%252F/App%2F1%252F",
+        "/regrow/registry/node/App%2F1%252F",
         "/regrow/events/0000000000007-000001-web",
     ];
     for expected in expected {

@@ -14,4 +14,7 @@ pub struct Service {
     /// Labels that templates and DNS can select by.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,
+    /// `false`: DNS does not answer for this service. Default: true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dns: Option<bool>,
 }

@@ -6,6 +6,7 @@ mod apply;
 mod audit;
 mod completions;
 mod confirm;
+mod dns;
 mod doctor;
 mod down;
 mod each_node;
@@ -107,6 +108,7 @@ enum Command {
     Down(down::Down),
     Group(group::Group),
     Service(service::Service),
+    Dns(dns::Dns),
     Template(template::Template),
     Pause(pause::Pause),
     Resume(pause::Resume),
@@ -190,6 +192,7 @@ async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Exec(command) => command.run(&target).await,
         Command::Job(command) => command.run(&target).await,
         Command::Group(command) => command.run(&target).await,
+        Command::Dns(command) => command.run(&target),
         Command::Service(command) => command.run(&target).await,
         Command::Template(command) => command.run(&target).await,
         Command::Pause(command) => command.run(&target).await,

@@ -3,6 +3,7 @@ use crate::client::Client;
 use crate::exit::{Code, Failure, print, print_json, say};
 use clap::{Args, Subcommand};
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};
+use regrow_model::registry::Health;
 use regrow_model::{InstanceId, Name, Revision};
 use regrow_serve::wire::{Applied, NodeOrder};
 use std::collections::BTreeSet;
@@ -85,12 +86,15 @@ impl Node {
             }
             Verb::Drain { name, dry_run: true, .. } => {
                 let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
-                print(&effects(&name, &drained, false))
+                print(&effects(&name, &drained, false))?;
+                say_registered(&client, &name).await;
+                Ok(())
             }
             Verb::Drain { name, why, wait, .. } => {
                 let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
                 let since = order(&client, &name, "drain", why).await?;
                 say(effects(&name, &drained, false).trim_end());
+                say_registered(&client, &name).await;
                 match wait {
                     Some(wait) => {
                         until_empty(&client, &name, since, wait).await?;
@@ -275,6 +279,17 @@ fn effects(node: &Name, drained: &[Drained], removed: bool) -> String {
         format!("{:<width$}  {effect}\n", drained.instance.to_string())
     };
     drained.iter().map(line).collect()
+}
+
+/// Names the registered endpoints of a node, which a drain cannot move.
+async fn say_registered(client: &Client, node: &Name) {
+    let Ok(status) = client.get::<Status>("/api/status").await else { return };
+    let all = status.services.iter().flat_map(|service| &service.registered);
+    for id in all.filter(|it| it.node.as_str() == node.as_str() && it.state != Health::Critical).map(|it| &it.id) {
+        say(format!(
+            "The registered endpoint {id} on {node} stays in rotation: `regrow service disable` takes it out."
+        ));
+    }
 }
 
 fn list(status: &Status) -> String {

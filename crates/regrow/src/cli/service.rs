@@ -1,12 +1,17 @@
 use super::Target;
-use crate::exit::{Failure, print, print_json, say};
+use crate::exit::{Failure, plain, print, print_json, say};
 use clap::{Args, Subcommand};
-use regrow_control::status::Status;
+use regrow_control::status::{ServiceStatus, Status};
+use regrow_serve::registry::definition;
+use regrow_serve::registry::http::{RegistryChange, RegistryRequest};
+use std::path::PathBuf;
 
-/// List services and their endpoints
+/// List services, and register endpoints that Regrow does not run
 ///
-/// Example:
+/// Examples:
 ///   regrow service ls
+///   regrow service register db.json --node db1 --address 10.0.0.31
+///   regrow service deregister db --node db1
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Service {
@@ -22,34 +27,119 @@ enum Verb {
         #[arg(long)]
         json: bool,
     },
+    /// Register the services and checks of a Consul service file
+    Register {
+        /// The file, in JSON
+        file: PathBuf,
+        /// IP address or host name of a --node without an agent. One of the agents runs its checks
+        #[arg(long, value_name = "HOST", requires = "node")]
+        address: Option<String>,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Remove a registered endpoint, also from a node that is gone
+    Deregister {
+        /// Its id, as `regrow service ls` shows it
+        #[arg(required_unless_present = "all")]
+        id: Option<String>,
+        /// Remove everything that is registered on --node
+        #[arg(long, requires = "node", conflicts_with = "id")]
+        all: bool,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Take a registered endpoint out of rotation, for maintenance
+    Disable {
+        /// Its id
+        id: String,
+        /// The reason, for others to read
+        #[arg(long, value_name = "TEXT", default_value = "in maintenance")]
+        why: String,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// End the maintenance of a registered endpoint
+    Enable {
+        /// Its id
+        id: String,
+        #[command(flatten)]
+        options: Options,
+    },
+}
+
+#[derive(Args)]
+struct Options {
+    /// The endpoint's node. Default: that of the agent
+    #[arg(long, value_name = "NAME")]
+    node: Option<String>,
+    /// Show what would change, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Print JSON instead of text
+    #[arg(long)]
+    json: bool,
 }
 
 impl Service {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        let Verb::Ls { json } = self.verb;
-        let status: Status = target.client()?.get("/api/status").await?;
-        if let Some(outage) = &status.store_outage {
-            say(format!("Warning: {}", super::status::old(&outage.reason)));
+        let (change, Options { node, dry_run, json }) = match self.verb {
+            Verb::Ls { json } => return ls(target, json).await,
+            Verb::Register { file: path, address, options } => {
+                let file = regrow_text::read(&path).map_err(Failure::usage)?;
+                definition::file(&file).map_err(|why| Failure::usage(format!("{}: {why}", path.display())))?;
+                (RegistryChange::Register { file, address }, options)
+            }
+            Verb::Deregister { id, options, .. } => {
+                (id.map_or(RegistryChange::DeregisterNode, RegistryChange::Deregister), options)
+            }
+            Verb::Disable { id, why, options } => (RegistryChange::Maintenance { id, reason: Some(why) }, options),
+            Verb::Enable { id, options } => (RegistryChange::Maintenance { id, reason: None }, options),
+        };
+        let changes: Vec<String> =
+            target.client()?.post("/api/registry", &RegistryRequest { node, change, dry_run }).await?;
+        if json {
+            return print_json(&serde_json::json!({"changes": changes, "dry_run": dry_run}));
         }
-        if json { print_json(&status.services) } else { print(&list(&status)) }
+        print(&changes.iter().map(|change| plain(change) + "\n").collect::<String>())?;
+        if changes.is_empty() {
+            say("Nothing to change.");
+        } else if dry_run {
+            say("Nothing was changed (--dry-run).");
+        }
+        Ok(())
     }
 }
 
-fn list(status: &Status) -> String {
-    let names = status.services.iter().map(|service| service.name.as_str().len());
-    let width = names.max().unwrap_or(0).max(7);
+async fn ls(target: &Target, json: bool) -> Result<(), Failure> {
+    let status: Status = target.client()?.get("/api/status").await?;
+    if let Some(outage) = &status.store_outage {
+        say(format!("Warning: {}", super::status::old(&outage.reason)));
+    }
+    if json { print_json(&status.services) } else { print(&list(&status.services)) }
+}
+
+fn list(services: &[ServiceStatus]) -> String {
+    let width = services.iter().map(|service| service.name.as_str().len()).max().unwrap_or(0).max(7);
     let mut out = format!("{:<width$}  {:<21}  {:<9}  INSTANCE\n", "SERVICE", "ENDPOINT", "STATE");
-    for service in &status.services {
-        if service.endpoints.is_empty() {
-            out.push_str(&format!("{:<width$}  none\n", service.name.as_str()));
+    for ServiceStatus { name, endpoints, registered, .. } in services {
+        if endpoints.is_empty() && registered.is_empty() {
+            out += &format!("{name:<width$}  none\n");
         }
-        for endpoint in &service.endpoints {
-            let state = format!("{:?}", endpoint.state).to_lowercase();
-            let (name, address) = (service.name.as_str(), &endpoint.address);
-            out.push_str(&format!("{name:<width$}  {address:<21}  {state:<9}  {}\n", endpoint.instance));
-            if let Some(reason) = &endpoint.reason {
-                out.push_str(&format!("{:width$}    {}\n", "", reason.trim_end()));
-            }
+        let mut line = |name: &str, address: &str, state: &str, id: String, reason: &Option<String>| {
+            out += &format!("{name:<width$}  {address:<21}  {state:<9}  {id}\n");
+            out.extend(reason.iter().map(|reason| format!("{:width$}    {}\n", "", reason.trim_end())));
+        };
+        for it in endpoints {
+            line(
+                name.as_str(),
+                &it.address,
+                &format!("{:?}", it.state).to_lowercase(),
+                it.instance.to_string(),
+                &it.reason,
+            );
+        }
+        for it in registered {
+            line(it.service.as_str(), &it.address, it.state.as_str(), format!("{} on {}", it.id, it.node), &it.reason);
         }
     }
     out

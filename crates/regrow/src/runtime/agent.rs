@@ -12,6 +12,7 @@ use super::usage::UsageGatherer;
 use super::{events, jobs, now};
 use regrow_control::apply::{self, Difference, Replication, Resolved};
 use regrow_control::explain::{self, Explanation};
+use regrow_control::features::registry::RegistryError;
 use regrow_control::metrics::Tally;
 use regrow_control::reconcile::{Answer, Command, CommandError, Reconciler};
 use regrow_control::status::usage::Usage;
@@ -237,9 +238,10 @@ impl Agent for Handle {
 pub(super) fn order(error: &regrow_control::apply::OrderError) -> AgentError {
     use regrow_control::apply::OrderError;
     match error {
-        OrderError::NoGroup { .. } | OrderError::NoInstance(_) | OrderError::NoNode { .. } => {
-            AgentError::NotFound(error.to_string())
-        }
+        OrderError::NoGroup { .. }
+        | OrderError::NoInstance(_)
+        | OrderError::NoNode { .. }
+        | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),
         _ => AgentError::Refused(error.to_string()),
     }
 }

@@ -3,6 +3,7 @@
 use super::follower::Follower;
 use super::jobs::Secrets;
 use super::record_store::{NODES, RecordStore};
+use super::registry::Publisher;
 use super::staged_commits::StagedCommits;
 use super::{ClockSteps, Ending, now};
 use regrow_control::features::template;
@@ -78,6 +79,7 @@ pub(super) struct Driver {
     /// The agents that serve the etcd API, by name.
     etcd_members: tokio::sync::watch::Sender<Vec<etcd::Member>>,
     clock: ClockSteps,
+    pub(super) publisher: Publisher,
 }
 
 impl Driver {
@@ -95,6 +97,7 @@ impl Driver {
         let read_again_at = Instant::now();
         let (etcd_members, _) = tokio::sync::watch::channel(etcd_members(reconciler.view()));
         Driver {
+            publisher: Publisher::new(&reconciler),
             reconciler,
             record_store,
             world,
@@ -147,7 +150,8 @@ impl Driver {
 
     pub(super) async fn run(mut self) -> Ending {
         loop {
-            // First: what is planned without the keys that a template reads would be wrong.
+            self.publisher.publish(&self.reconciler);
+            // Before the poll: what is planned without the keys that a template reads would be wrong.
             let unread = self.read_new_prefixes().await;
             let now = self.now();
             for output in self.reconciler.poll(now) {
@@ -204,7 +208,7 @@ impl Driver {
                     nodes = changes.iter().any(|change| change.key.starts_with(NODES));
                 }
                 let now = self.now();
-                self.reconciler.input(input, now);
+                self.publisher.feed(&mut self.reconciler, input, now);
                 if nodes {
                     self.etcd_members.send_replace(etcd_members(self.reconciler.view()));
                 }
@@ -240,7 +244,7 @@ impl Driver {
         self.remember(&changes);
         self.reconciler.revert(revision);
         let now = self.now();
-        self.reconciler.input(Input::Changed { changes, revision }, now);
+        self.publisher.feed(&mut self.reconciler, Input::Changed { changes, revision }, now);
         self.etcd_members.send_replace(etcd_members(self.reconciler.view()));
         self.prefixes.send_replace(Vec::new());
         self.read.clear();

@@ -1,12 +1,16 @@
 //! The listeners of an agent: bound before anything starts, served when everything is ready.
 
-use crate::config::Settings;
+use super::registry::DNS_DEFAULT;
+use crate::config::{ListenAddress, Settings};
 use crate::exit::Failure;
+use regrow_model::Name;
 use regrow_serve::access::{Guard, Keys};
+use regrow_serve::dns::{DnsConfig, DnsListener};
 use regrow_serve::mount::mount;
 use regrow_serve::wire::{Refusal, RefusalKind};
 use regrow_serve::{Backends, Listener, apis, etcd, http, serf};
 use regrow_store::Store;
+use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -23,6 +27,9 @@ const SOCKET_PATH_BYTES_MAX: usize = 107;
 /// How long a request that is refused may take to arrive.
 const REQUEST_MAX: Duration = Duration::from_secs(1);
 
+/// How long DNS queries wait for an agent that starts.
+const QUICK_START: Duration = Duration::from_secs(2);
+
 /// The listeners of one agent.
 pub(super) struct Listeners {
     unix: Option<UnixListener>,
@@ -33,6 +40,7 @@ pub(super) struct Listeners {
     /// Of this agent among the members of the etcd API.
     pub(super) identity: etcd::Identity,
     rpc: Option<(TcpListener, Option<Arc<str>>)>,
+    dns: Option<(DnsListener, DnsConfig)>,
     socket: PathBuf,
     serving: JoinSet<()>,
     /// Where other nodes reach them.
@@ -126,6 +134,10 @@ impl Listeners {
                 Some((listener, settings.rpc_auth.as_ref().map(|key| Arc::from(key.expose()))))
             }
         };
+        let dns = listen_dns(settings.registry.dns_address)?.map(|listener| (listener, settings.registry.dns.clone()));
+        if let Some((listener, _)) = &dns {
+            addresses.insert("dns".into(), listener.address.to_string().into());
+        }
         if let Some(address) = gossip {
             addresses.insert("gossip".into(), address.to_string().into());
         }
@@ -133,7 +145,7 @@ impl Listeners {
         let path = data.join("doors.json");
         std::fs::write(&path, format!("{addresses}\n"))
             .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
-        Ok(Listeners { unix: Some(unix), http, etcd, keys, identity, rpc, socket, serving: JoinSet::new(), urls })
+        Ok(Listeners { unix: Some(unix), http, etcd, keys, identity, rpc, dns, socket, serving: JoinSet::new(), urls })
     }
 
     /// Tells clients of the etcd API the cluster's id and its members.
@@ -141,9 +153,22 @@ impl Listeners {
         Listeners { identity: self.identity.among(cluster, members), ..self }
     }
 
+    /// Whether DNS has its address.
+    pub(super) fn has_dns(&self) -> bool {
+        self.dns.is_some()
+    }
+
     /// Starts to serve the APIs.
     pub(super) fn serve(mut self, backends: Backends, store: Arc<dyn Store>, guard: Guard) -> Listeners {
         let membership = backends.membership.clone();
+        if let Some((listener, config)) = self.dns.take() {
+            let (catalogs, node) = (backends.services.catalogs(), backends.services.node());
+            self.serving.spawn(async move {
+                if let Err(error) = listener.serve(config, catalogs, node).await {
+                    tracing::error!("DNS has ended: {error}");
+                }
+            });
+        }
         let routes = mount(apis(backends), guard.clone());
         if let (Some((listener, auth)), Some(membership)) = (self.rpc.take(), membership) {
             let api = serf::RpcApi { membership, auth, guard: guard.clone() };
@@ -161,6 +186,16 @@ impl Listeners {
             self.serving.spawn(etcd::serve(listener, etcd_api.clone()));
         }
         self
+    }
+
+    /// Serves DNS without a catalog while a start waits for the store: SERVFAIL for the zones, and other names are
+    /// forwarded. During a quick start, queries wait in the kernel and get their real answers.
+    pub(super) async fn serve_dns_early(&self, node: &Name) -> Infallible {
+        tokio::time::sleep(QUICK_START).await;
+        if let Some((listener, config)) = &self.dns {
+            let _ = listener.serve(config.clone(), watch::channel(Arc::default()).1, node.into()).await;
+        }
+        std::future::pending().await
     }
 
     /// Tells commands on this machine for some time why the agent does not serve them yet.
@@ -200,11 +235,23 @@ async fn refuse(mut stream: UnixStream, answer: String) -> std::io::Result<()> {
 
 /// Binds a listener; also returns its address, with the port that the kernel chose for port 0.
 async fn listen(name: &str, flag: &str, address: SocketAddr) -> Result<(TcpListener, SocketAddr), Failure> {
-    let refuse = |error: std::io::Error| {
-        let hint = format!("choose another with {flag} IP:PORT, any free one with {flag} 127.0.0.1:0, or {flag} off");
-        Failure::failed(format!("cannot bind the {name} listener to {address}: {error}\n  {hint}"))
-    };
+    let refuse = |error| cannot_bind(name, flag, address, &error);
     let listener = TcpListener::bind(address).await.map_err(refuse)?;
     let address = listener.local_addr().map_err(refuse)?;
     Ok((listener, address))
+}
+
+/// `wanted`: `None` for the default address, which may be taken.
+fn listen_dns(wanted: Option<ListenAddress>) -> Result<Option<DnsListener>, Failure> {
+    let bind = |address| DnsListener::bind(address).map_err(|error| cannot_bind("DNS", "--dns", address, &error));
+    match wanted {
+        Some(ListenAddress::Off) => Ok(None),
+        Some(ListenAddress::At(address)) => bind(address).map(Some),
+        None => Ok(bind(DNS_DEFAULT).inspect_err(|failure| tracing::warn!("DNS is off: {failure}")).ok()),
+    }
+}
+
+fn cannot_bind(name: &str, flag: &str, address: SocketAddr, error: &std::io::Error) -> Failure {
+    let hint = format!("choose another with {flag} IP:PORT, any free one with {flag} 127.0.0.1:0, or {flag} off");
+    Failure::failed(format!("cannot bind the {name} listener to {address}: {error}\n  {hint}"))
 }

@@ -27,6 +27,7 @@ mod other_agents;
 mod other_store;
 mod peers;
 mod record_store;
+pub(crate) mod registry;
 mod revocation;
 mod scripts;
 mod service_manager;
@@ -51,6 +52,7 @@ use crate::exit::{Code, Failure};
 use driver::{Driver, INBOX, Message, SEEN};
 use leadership::{Leadership, LeadershipError};
 use record_store::{Lease, RecordStore};
+use registry::RegistryApi;
 use regrow_control::reconcile::{Input, Reconciler};
 use regrow_effects::run::Runs;
 use regrow_effects::{ShimCommand, World};
@@ -158,7 +160,10 @@ impl Runtime {
         let node = settings.node.clone();
         let mut leadership = Leadership::new(store.clone(), node.clone(), folder.id(), record.clone(), lease.clone());
         let (moved, led) = (switch.changes(), switch.clone());
-        let lead = take_place(&mut leadership, &listeners).await?;
+        let lead = tokio::select! {
+            lead = take_place(&mut leadership, &listeners) => lead?,
+            never = listeners.serve_dns_early(&node) => match never {},
+        };
         let mut reconciler = Reconciler::new(node.clone(), record.clone(), environment);
         let record_store = RecordStore::new(store.clone(), lease.clone(), &node, switch.clone());
         record_store.recover().await.map_err(unavailable)?;
@@ -201,10 +206,20 @@ impl Runtime {
         };
         keepers.spawn(member_supervisor.run());
         keepers.spawn(backups::run(handle.clone(), store.clone(), inbox.clone()));
-        let driver =
-            Driver::new(reconciler, record_store.clone(), world, secrets.clone(), inbox.clone(), messages, known);
+        let driver = Driver::new(
+            reconciler,
+            record_store.clone(),
+            world.clone(),
+            secrets.clone(),
+            inbox.clone(),
+            messages,
+            known,
+        );
         driver.follow(overlay, watch, seen, moved);
         let members = driver.etcd_members();
+        let (published, files) = (driver.publisher.subscribe(), settings.registry.folder.clone());
+        let services =
+            RegistryApi::new(handle.clone(), published, store.clone(), files, (&node).into(), store_contact.clone());
         tokio::spawn(leadership.keep(inbox.clone(), led, store_contact.clone()));
         hosted.open_socket(&settings.node, &mut keepers)?;
         if let Some(gossip_handle) = &gossip_handle {
@@ -220,6 +235,8 @@ impl Runtime {
             driver.run().await
         });
         let membership = gossip_handle.clone().map(|gossip_handle| Arc::new(gossip_handle) as Arc<dyn Membership>);
+        let datacenter = settings.registry.dns.datacenter.clone();
+        let consul = registry::start(&services, world, membership.as_deref(), datacenter, &mut keepers);
         let journal = Journal::new(&data);
         let access = Access::open(&data, &settings, store.clone(), &journal, handle.clone(), secrets.clone()).await?;
         tokio::spawn(journal.clone().run());
@@ -227,7 +244,8 @@ impl Runtime {
         let queue = queue.await.map_err(|error| Failure::failed(format!("cannot open the queue of runs: {error}")))?;
         handle.knows_runs(queue.clone());
         keepers.spawn(handle.samples().clone().record(handle.clone(), queue.clone()));
-        let doctor = doctor::DoctorApi::new(handle.clone(), gossip_handle.clone(), &data, &settings);
+        let doctor =
+            doctor::DoctorApi::new(handle.clone(), gossip_handle.clone(), &data, &settings, listeners.has_dns());
         let clock_offset = doctor.monitor_clock(&mut keepers);
         let drain = settings.jobs.drain;
         let worker = work(&data, &node, settings.jobs, secrets.clone()).await?;
@@ -239,6 +257,8 @@ impl Runtime {
             agent: Arc::new(handle.clone()),
             membership,
             registry: access.registry,
+            services,
+            consul,
             dashboard: Arc::new(dashboard::DashboardApi::new(handle.clone(), jobs_api.clone(), record_store)),
             logins: access.logins,
             scripts: Arc::new(handle.clone()),

@@ -35,6 +35,7 @@ use tokio::{
 use tonic::codegen::Service;
 
 use crate::BoxFuture;
+use crate::access::{Origin, Peer};
 use crate::listener::{Connection, Incoming, Listener, while_valid};
 use authority::RepairAuthority;
 use limits::{CONNECTIONS_MAX, HANDSHAKE_TIMEOUT, HEADERS_BYTES_MAX};
@@ -66,6 +67,9 @@ impl ConnectionApi for Router {
         self.clone()
     }
 }
+
+/// Marks the requests of registered checks. The agent sends them for another user, so they do not have its rights.
+const CHECK_HEADER: &str = "x-regrow-check";
 
 /// The pause after an error of `accept`, as when there are too many open files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -121,6 +125,12 @@ async fn serve_connection(incoming: Incoming, make_api: MakeApi) {
     }
     let service = hyper::service::service_fn(move |mut request: Request<hyper::body::Incoming>| {
         request.extensions_mut().extend(extensions.clone());
+        if request.headers().contains_key(CHECK_HEADER)
+            && let Some(Peer { origin: Origin::Tcp { user, .. }, .. }) = request.extensions_mut().get_mut()
+        {
+            *user = None;
+            return make_api(request.extensions()).routes(request.headers()).call(request);
+        }
         api.routes(request.headers()).call(request)
     });
     let mut server = hyper::server::conn::http1::Builder::new();

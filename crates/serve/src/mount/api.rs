@@ -10,12 +10,22 @@ pub struct Api<S = ()> {
     permissions: &'static [Permission],
     cross_origin: CrossOrigin,
     refusal_page: Option<RefusalPage>,
+    dialect: Option<Dialect>,
     paths: Vec<String>,
     routes: Router<S>,
 }
 
 /// What a browser is shown when its request for an address is refused.
 pub type RefusalPage = fn(&axum::http::Uri, crate::wire::Refusal) -> axum::response::Response;
+
+/// How the clients of another product's API send a token, and expect a refusal.
+#[derive(Clone, Copy)]
+pub struct Dialect {
+    /// Finds the token of a request, where it is not in `Authorization`.
+    pub token: fn(&axum::http::Uri, &axum::http::HeaderMap) -> Option<String>,
+    /// Writes a refusal.
+    pub refuse: fn(crate::wire::Refusal) -> axum::response::Response,
+}
 
 /// How an API keeps out requests that a web page of another origin sends from a user's browser.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +46,15 @@ impl<S: Clone + Send + Sync + 'static> Api<S> {
     /// for the table, with whole paths.
     pub fn new(prefix: &'static str, permissions: &'static [Permission]) -> Api<S> {
         let cross_origin = CrossOrigin::JsonOnly;
-        Api { prefix, permissions, cross_origin, refusal_page: None, paths: Vec::new(), routes: Router::new() }
+        Api {
+            prefix,
+            permissions,
+            cross_origin,
+            refusal_page: None,
+            dialect: None,
+            paths: Vec::new(),
+            routes: Router::new(),
+        }
     }
 
     /// Chooses the rule for web pages of other origins. Default: [`CrossOrigin::JsonOnly`].
@@ -49,6 +67,11 @@ impl<S: Clone + Send + Sync + 'static> Api<S> {
         Api { refusal_page: Some(refusal_page), ..self }
     }
 
+    /// For the clients of another product.
+    pub fn with_dialect(self, dialect: Dialect) -> Api<S> {
+        Api { dialect: Some(dialect), ..self }
+    }
+
     /// Adds a route. `path`: whole, with the prefix, as axum writes it: `/api/groups/{name}/scale`.
     pub fn route(mut self, path: &str, methods: MethodRouter<S>) -> Api<S> {
         self.paths.push(path.to_owned());
@@ -57,8 +80,8 @@ impl<S: Clone + Send + Sync + 'static> Api<S> {
 
     /// Gives the handlers their state.
     pub fn with_state(self, state: S) -> Api {
-        let Api { prefix, permissions, cross_origin, refusal_page, paths, routes } = self;
-        Api { prefix, permissions, cross_origin, refusal_page, paths, routes: routes.with_state(state) }
+        let Api { prefix, permissions, cross_origin, refusal_page, dialect, paths, routes } = self;
+        Api { prefix, permissions, cross_origin, refusal_page, dialect, paths, routes: routes.with_state(state) }
     }
 }
 
@@ -79,6 +102,10 @@ impl Api {
 
     pub(super) fn refusal_page(&self) -> Option<RefusalPage> {
         self.refusal_page
+    }
+
+    pub(super) fn dialect(&self) -> Option<Dialect> {
+        self.dialect
     }
 
     pub(super) fn rule(&self) -> CrossOrigin {

@@ -5,7 +5,7 @@
 //! still going on ends with the caller's credentials.
 
 use super::permissions::is_below;
-use super::{Permissions, RefusalPage, RequestLine};
+use super::{Dialect, Permissions, RefusalPage, RequestLine};
 use crate::access::{Caller, Credentials, Guard, Outcome, Peer, Refused, RequestContext, Source, Target, cookie};
 use crate::wire::{Refusal, RefusalKind};
 use axum::body::Body;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// Why a request failed: an extension of its response, for the audit log.
 #[derive(Clone)]
-pub(super) struct FailureReason(pub(super) String);
+pub(crate) struct FailureReason(pub(crate) String);
 
 /// Longest path in the audit log, characters.
 const PATH_LENGTH_MAX: usize = 256;
@@ -31,8 +31,11 @@ const UNKNOWN: Asked<'static> = Asked::Maintenance("request a path that is not k
 /// The APIs for browsers, by their prefixes.
 pub(super) type Browsers = Arc<[(&'static str, RefusalPage)]>;
 
+/// The APIs of other products, by their prefixes.
+pub(super) type Dialects = Arc<[(&'static str, Dialect)]>;
+
 pub(super) async fn check(
-    State((guard, permissions, browsers)): State<(Guard, Permissions, Browsers)>,
+    State((guard, permissions, browsers, dialects)): State<(Guard, Permissions, Browsers, Dialects)>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -43,6 +46,9 @@ pub(super) async fn check(
         Some(peer) => (guard.caller(peer, Credentials::of(request.headers())), Source::of("http", peer)),
         None => (guard.without_peer(), Source { api: "http", remote: None }),
     };
+    let dialect = dialects.iter().find(|(prefix, _)| is_below(prefix, uri.path())).map(|(_, dialect)| *dialect);
+    let token = dialect.filter(|_| guard.asks_for_credentials()).and_then(|it| (it.token)(uri, request.headers()));
+    let caller = token.map_or(caller, |token| guard.token_holder(&token));
     let page = browsers.iter().find(|(prefix, _)| is_below(prefix, uri.path())).map(|(_, page)| *page);
     let session =
         page.filter(|_| guard.asks_for_credentials()).and_then(|_| cookie::get(request.headers(), cookie::SESSION));
@@ -56,7 +62,10 @@ pub(super) async fn check(
     let did = verb(method);
     let what = Target::Named(uri.path().chars().take(PATH_LENGTH_MAX).collect());
     if let Err(why) = context.may(&asked, did, || what.clone()) {
-        return refuse(uri, request.headers(), page, why);
+        return match dialect {
+            Some(dialect) => (dialect.refuse)(why.into()),
+            None => refuse(uri, request.headers(), page, why),
+        };
     }
     request.extensions_mut().insert(context.clone());
     let response = next.run(request).await;

@@ -13,9 +13,9 @@ mod guard;
 mod permissions;
 mod same_origin;
 
-pub use api::{Api, CrossOrigin, RefusalPage};
+pub use api::{Api, CrossOrigin, Dialect, RefusalPage};
 pub(crate) use body::{FORM_BYTES_MAX, is_json, lines, name, not_found, read, usage};
-pub(crate) use guard::refuse;
+pub(crate) use guard::{FailureReason, refuse};
 pub use permissions::{Permission, Permissions, RequestLine};
 pub(crate) use same_origin::host;
 
@@ -32,10 +32,11 @@ use same_origin::Origins;
 pub fn mount(apis: Vec<Api>, guard: Guard) -> Router {
     let (permissions, origins) = (Permissions::of(&apis), Origins::of(&apis));
     let browsers: guard::Browsers = apis.iter().filter_map(|api| Some((api.prefix(), api.refusal_page()?))).collect();
+    let dialects: guard::Dialects = apis.iter().filter_map(|api| Some((api.prefix(), api.dialect()?))).collect();
     let routes = apis.into_iter().fold(Router::new(), |routes, api| routes.merge(api.into_routes()));
     routes
         .fallback(async |request: Request| not_found(format!("there is no {}", request.uri().path())))
-        .layer(from_fn_with_state((guard, permissions, browsers), guard::check))
+        .layer(from_fn_with_state((guard, permissions, browsers, dialects), guard::check))
         .layer(axum::middleware::map_request(body::with_deadline))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(from_fn_with_state(origins, same_origin::check))

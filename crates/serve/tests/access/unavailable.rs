@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use regrow_control::features::registry;
 use regrow_control::{
     apply::{Difference, Replication, Resolved},
     explain::Explanation,
@@ -12,6 +13,7 @@ use regrow_control::{
 };
 use regrow_control::{doctor::Finding, features::image::unused::Resource};
 use regrow_gossip::{Coordinate, Input, KeyOp, KeyReport, QueryRequest};
+use regrow_model::registry::Id;
 use regrow_model::{
     Name, Plan, Ref, RunId,
     desired::StoreMember,
@@ -19,7 +21,9 @@ use regrow_model::{
     spec::Job,
 };
 use regrow_model::{observed::WorldError, spec::ScriptFolder};
+use regrow_serve::consul::ConsulBackend;
 use regrow_serve::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
+use regrow_serve::registry::{Catalogs, ServiceRegistry};
 use regrow_serve::{
     Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf,
     access::tokens::Registry,
@@ -260,10 +264,36 @@ impl Scripts for Unavailable {
     }
 }
 
+impl ServiceRegistry for Unavailable {
+    fn node(&self) -> Id {
+        Id::derived("n1")
+    }
+    fn catalogs(&self) -> Catalogs {
+        tokio::sync::watch::channel(Arc::default()).1
+    }
+    fn change(&self, _: registry::Request) -> regrow_serve::Answer<'_, ()> {
+        unavailable()
+    }
+    fn preview(&self, _: registry::Request) -> regrow_serve::Answer<'_, Vec<String>> {
+        unavailable()
+    }
+    fn catch_up(&self) -> regrow_serve::Answer<'_, regrow_model::Revision> {
+        unavailable()
+    }
+    fn reload(&self) -> regrow_serve::Answer<'_, ()> {
+        unavailable()
+    }
+    fn store_silence(&self) -> Option<std::time::Duration> {
+        None
+    }
+}
+
 /// All HTTP APIs, over backends that cannot be reached, and `jobs`.
 pub(crate) fn apis(jobs: Arc<dyn Jobs>) -> Vec<Api> {
     let agent = Arc::new(Unavailable);
     let (membership, registry) = (Some(agent.clone() as Arc<dyn Membership>), agent.clone());
+    let store =
+        regrow_store::Remote::with_options(&["http://127.0.0.1:1".to_owned()], &Default::default()).expect("a URL");
     regrow_serve::apis(Backends {
         agent: agent.clone(),
         membership,
@@ -274,6 +304,8 @@ pub(crate) fn apis(jobs: Arc<dyn Jobs>) -> Vec<Api> {
         dashboard: agent.clone(),
         logins: agent.clone(),
         scripts: agent.clone(),
+        services: agent.clone(),
+        consul: ConsulBackend { datacenter: "dc1".to_owned(), store: Arc::new(store), events: Default::default() },
         metrics: agent,
     })
 }

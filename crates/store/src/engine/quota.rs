@@ -13,6 +13,10 @@ use crate::{
 const OWN: &[u8] = b"/regrow/";
 /// Runs of jobs. Anybody may ask for those, so they get half of the room that is kept.
 const RUNS: &[u8] = b"/regrow/job/";
+/// Registered services, which applications write: like runs, they get half.
+const REGISTRY: &[u8] = b"/regrow/registry/";
+/// Flags, locks and sessions of Consul's API. They belong to the keys of users.
+const CONSUL: &[u8] = b"/regrow/consul/";
 /// What runs print. The bulk of all that Regrow writes, and the least important: it has no room of its own.
 const OUTPUT: &[u8] = b"/regrow/job/log/";
 
@@ -21,7 +25,7 @@ const OUTPUT: &[u8] = b"/regrow/job/log/";
 pub(crate) enum Claim {
     /// Keys of users, and the output of runs.
     Users,
-    /// Records of runs.
+    /// Records of runs, and registered services.
     Runs,
     /// Regrow's other records, and leases: an agent begins with one.
     Own,
@@ -44,11 +48,15 @@ impl Claim {
     pub(crate) fn of(op: &Op) -> Claim {
         match op {
             Op::Range(_) | Op::DeleteRange(_) => Claim::Shrinks,
-            Op::Put(put) if put.key.starts_with(OUTPUT) => Claim::Users,
-            Op::Put(put) if put.key.starts_with(RUNS) => Claim::Runs,
+            Op::Put(put) if put.key.starts_with(OUTPUT) || put.key.starts_with(CONSUL) => Claim::Users,
+            Op::Put(put) if put.key.starts_with(RUNS) || put.key.starts_with(REGISTRY) => Claim::Runs,
             Op::Put(put) if put.key.starts_with(OWN) => Claim::Own,
             Op::Put(_) => Claim::Users,
             Op::Txn(txn) => {
+                // The event of a registration gives it no more room.
+                if txn.success.iter().any(|op| matches!(op, Op::Put(put) if put.key.starts_with(REGISTRY))) {
+                    return Claim::Runs;
+                }
                 let claims = txn.success.iter().chain(&txn.failure).map(Claim::of);
                 claims.filter(|claim| *claim != Claim::Shrinks).max().unwrap_or(Claim::Shrinks)
             }
@@ -106,6 +114,8 @@ mod tests {
             (put("/regrow/job/queue/live/r1"), Claim::Runs),
             (put("/regrow/desired/job/greet"), Claim::Own),
             (put("/regrow/observed/instance/web-0"), Claim::Own),
+            (txn(vec![put("/color"), put("/regrow/consul/meta/color")], vec![]), Claim::Users),
+            (txn(vec![put("/regrow/registry/service/n1/db"), put("/regrow/events/1")], vec![]), Claim::Runs),
             (delete(), Claim::Shrinks),
             (txn(vec![delete()], vec![]), Claim::Shrinks),
             (txn(vec![], vec![put("color"), delete()]), Claim::Users),

@@ -45,7 +45,7 @@ impl<'a> Ready<'a> {
                 (healthy < size as usize).then(|| format!("{healthy} of {size} of {object} are healthy"))
             }
             Kind::Service => {
-                let none = self.view.healthy(&object.name).next().is_none();
+                let none = crate::features::registry::in_rotation(self.view, &object.name) == 0;
                 none.then(|| format!("{object} has no healthy endpoint"))
             }
             // A spec that names another kind is refused.

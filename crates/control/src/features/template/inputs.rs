@@ -1,6 +1,7 @@
 //! What a set was rendered from, and whether that has changed: without rendering anything.
 
 use super::render::keys;
+use crate::features::registry::{self, Endpoint};
 use regrow_model::observed::Inputs;
 use regrow_model::{CauseId, Digest, Entry, Key, Name, Ref, Revision, Time, View, desired, key, observed};
 use std::cell::RefCell;
@@ -11,6 +12,9 @@ pub(super) const ALL_SERVICES: &str = "/regrow/desired/service";
 
 /// Begins a single key of the users in [`Reads::others`].
 pub(super) const ONE_KEY: &str = "key:";
+
+/// Begins the entry for the registered endpoints of a service in [`Inputs::keys`].
+const REGISTERED: &str = "registered:";
 
 /// What is below folders of users' keys, counted once for all templates of a plan.
 #[derive(Debug, Default)]
@@ -40,7 +44,8 @@ pub(super) struct Reads {
 impl Reads {
     /// What a recorded set had looked at.
     pub(super) fn of(inputs: &Inputs) -> Reads {
-        Reads { services: inputs.services.keys().cloned().collect(), others: inputs.keys.keys().cloned().collect() }
+        let others = inputs.keys.keys().filter(|key| !key.starts_with(REGISTERED)).cloned().collect();
+        Reads { services: inputs.services.keys().cloned().collect(), others }
     }
 }
 
@@ -55,13 +60,15 @@ pub(super) fn current(
     let mut inputs = Inputs { template: template.revision, ..Inputs::default() };
     for service in reads.services.iter().chain(template.spec.guard.min.keys()) {
         let index = index(view, service);
-        let counted = known.and_then(|known| {
+        let (key, registered) = (format!("{REGISTERED}{service}"), registered(view, service));
+        let counted = known.filter(|known| known.keys.get(&key) == registered.as_ref()).and_then(|known| {
             let same = index > Revision::ZERO && known.services.get(service) == Some(&index);
             same.then(|| known.healthy.get(service)).flatten()
         });
         let healthy = counted.copied().unwrap_or_else(|| healthy(view, service));
         inputs.services.insert(service.clone(), index);
         inputs.healthy.insert(service.clone(), healthy);
+        inputs.keys.extend(registered.map(|registered| (key, registered)));
     }
     for other in &reads.others {
         inputs.keys.insert(other.clone(), other_input(view, folders, other));
@@ -71,7 +78,15 @@ pub(super) fn current(
 
 /// How many endpoints of a service may be sent traffic.
 pub(super) fn healthy(view: &View, service: &Name) -> u32 {
-    u32::try_from(view.healthy(service).count()).unwrap_or(u32::MAX)
+    u32::try_from(registry::in_rotation(view, service)).unwrap_or(u32::MAX)
+}
+
+/// A digest of the registered endpoints in rotation, which also change without a write when their node fails.
+fn registered(view: &View, service: &Name) -> Option<(Revision, u64)> {
+    let all: Vec<Endpoint> = registry::registered(view, service.as_str()).filter(Endpoint::is_in_rotation).collect();
+    let read: Vec<_> =
+        all.iter().map(|it| (&it.node.name, &it.id, it.address(), it.record.port, &it.record.tags)).collect();
+    (!read.is_empty()).then(|| (Revision::ZERO, Digest::of_json(&read).number()))
 }
 
 fn index(view: &View, service: &Name) -> Revision {
@@ -141,10 +156,14 @@ pub(super) fn newest_change(
         if before.services.get(service) != Some(revision) {
             take(*revision, of_service(service, view.service_index.get(service).map(|index| &*index.value)));
         }
+        let registered = format!("{REGISTERED}{service}");
+        if before.keys.get(&registered) != now.keys.get(&registered) {
+            take(Revision::ZERO, of_service(service, None));
+        }
     }
     for (key, entry) in &now.keys {
-        // A variable has a hash where others have a revision.
-        if before.keys.get(key) != Some(entry) && !key.starts_with("env:") {
+        // These have a hash where others have a revision.
+        if before.keys.get(key) != Some(entry) && !key.starts_with("env:") && !key.starts_with(REGISTERED) {
             take(entry.0, of_key(view, key));
         }
     }

@@ -14,6 +14,7 @@ use super::Handle;
 use super::docker::DockerApi;
 use super::gossip::GossipHandle;
 use super::other_agents::{self, refused};
+use super::registry::{DNS_DEFAULT, wrong_files};
 use crate::config::Settings;
 use futures_util::future::join_all;
 use names::Names;
@@ -40,15 +41,27 @@ pub(super) struct DoctorApi {
     node: Name,
     data: PathBuf,
     names: Names,
+    /// The folder of service files.
+    services: Option<PathBuf>,
+    /// The default address of DNS was taken when the agent started.
+    lacks_dns: bool,
     prober: Prober,
     docker: DockerApi,
 }
 
 impl DoctorApi {
-    pub(super) fn new(agent: Handle, gossip: Option<GossipHandle>, data: &Path, settings: &Settings) -> DoctorApi {
+    pub(super) fn new(
+        agent: Handle,
+        gossip: Option<GossipHandle>,
+        data: &Path,
+        settings: &Settings,
+        has_dns: bool,
+    ) -> DoctorApi {
         DoctorApi {
             node: settings.node.clone(),
             data: data.to_owned(),
+            services: settings.registry.folder.clone(),
+            lacks_dns: settings.registry.dns_address.is_none() && !has_dns,
             names: Names::of(settings),
             prober: Prober { agent: agent.clone(), gossip },
             docker: agent.docker(),
@@ -76,8 +89,18 @@ impl DoctorApi {
         findings.extend(names);
         findings.extend((!all.is_empty()).then(|| clock::skew(Offset::median(&ahead_ms))));
         findings.extend(host);
+        findings.extend(self.check_registry().await);
         findings.extend(docker?);
         Ok(findings)
+    }
+
+    async fn check_registry(&self) -> impl Iterator<Item = Finding> {
+        let wrong = |why| Finding::problem(format!("--services: {why}")).with_fix("correct the file, or remove it");
+        let dns = self.lacks_dns.then(|| {
+            Finding::problem(format!("DNS is off: {DNS_DEFAULT} was taken when the agent started"))
+                .with_fix("free the port or set --dns, then: systemctl restart regrow")
+        });
+        wrong_files(self.services.clone()).await.into_iter().map(wrong).chain(dns)
     }
 
     async fn check_docker(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {

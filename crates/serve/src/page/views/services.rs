@@ -6,6 +6,7 @@ use crate::page::widgets::{Tone, age, badge, empty, link, sentence, state, table
 use maud::{Markup, html};
 use regrow_control::status::{ServiceStatus, TemplateStatus};
 use regrow_model::observed::EndpointState;
+use regrow_model::registry::Health;
 
 pub(super) fn view(from: Sources<'_>) -> Content {
     let status = &from.snapshot.status;
@@ -23,7 +24,8 @@ pub(super) fn services<'a>(all: impl Iterator<Item = &'a ServiceStatus>) -> Mark
         &["Service", "In rotation", "Endpoints"],
         html! {
             @for service in all {
-                @let tone = match (service.healthy, service.endpoints.len()) {
+                @let count = service.endpoints.len() + service.registered.len();
+                @let tone = match (service.healthy, count) {
                     (_, 0) => Tone::Idle,
                     (0, _) => Tone::Bad,
                     (healthy, all) if healthy < all => Tone::Warning,
@@ -31,12 +33,24 @@ pub(super) fn services<'a>(all: impl Iterator<Item = &'a ServiceStatus>) -> Mark
                 };
                 tr {
                     th { (link("service", &service.name)) }
-                    td { (badge(tone, &format!("{} of {}", service.healthy, service.endpoints.len()))) }
+                    td { (badge(tone, &format!("{} of {}", service.healthy, count))) }
                     td.wrap {
                         @for endpoint in &service.endpoints {
                             @let tone = tone_of(endpoint.state);
                             a class={ "tile " (tone.class()) } href={ "/ui/instance/" (endpoint.instance) }
                                 title={ (endpoint.instance) " at " (endpoint.address) } { (tone.sign()) }
+                        }
+                        @for endpoint in &service.registered {
+                            @let tone = match endpoint.state {
+                                Health::Passing => Tone::Good,
+                                Health::Warning => Tone::Warning,
+                                Health::Critical => Tone::Bad,
+                            };
+                            a class={ "tile " (tone.class()) } href={ "/ui/service/" (service.name) }
+                                title={ (endpoint.id) " on " (endpoint.node) " at " (endpoint.address) } { (tone.sign()) }
+                        }
+                        @if let Some((it, why)) = service.registered.iter().find_map(|it| Some((it, it.reason.as_ref()?))) {
+                            small.why { (it.id) " on " (it.node) ": " (why) }
                         }
                         @if let Some((id, why)) = service.endpoints.iter().find_map(|it| Some((&it.instance, it.reason.as_ref()?))) {
                             small.why { (id) ": " (why) }

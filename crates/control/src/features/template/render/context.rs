@@ -4,8 +4,9 @@ use super::budget::Budget;
 use super::error::hint;
 use super::keys::{Keys, Pair, literal};
 use super::words::Words;
+use crate::features::registry::{self, Endpoint};
 use crate::features::template::inputs::{ALL_SERVICES, ONE_KEY, Reads};
-use regrow_model::{Entry, InstanceId, Key, Name, Time, View, desired, observed};
+use regrow_model::{Entry, Key, Name, Time, View, desired, observed};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 #[expect(
@@ -16,15 +17,45 @@ use std::sync::Mutex;
 
 /// One endpoint that may be sent traffic.
 #[derive(Clone, Debug)]
-pub(super) struct Member {
-    pub(super) id: InstanceId,
-    pub(super) endpoint: Arc<observed::Endpoint>,
-    pub(super) service: Option<Arc<desired::Service>>,
+pub(super) enum Member {
+    Instance(Arc<observed::Endpoint>, Option<Arc<desired::Service>>),
+    Registered(Endpoint),
 }
 
 impl Member {
+    pub(super) fn id(&self) -> String {
+        match self {
+            Member::Instance(endpoint, _) => endpoint.instance.to_string(),
+            Member::Registered(endpoint) => endpoint.unique_name(),
+        }
+    }
+
+    pub(super) fn node(&self) -> &str {
+        match self {
+            Member::Instance(endpoint, _) => endpoint.node.as_str(),
+            Member::Registered(endpoint) => endpoint.node.name.as_str(),
+        }
+    }
+
+    pub(super) fn address(&self) -> &str {
+        match self {
+            Member::Instance(endpoint, _) => &endpoint.address,
+            Member::Registered(endpoint) => endpoint.address(),
+        }
+    }
+
+    pub(super) fn port(&self) -> u16 {
+        match self {
+            Member::Instance(endpoint, _) => endpoint.port,
+            Member::Registered(endpoint) => endpoint.record.port,
+        }
+    }
+
     pub(super) fn tags(&self) -> &[String] {
-        self.service.as_ref().map_or(&[], |service| &service.spec.tags)
+        match self {
+            Member::Instance(_, service) => service.as_ref().map_or(&[], |service| &service.spec.tags),
+            Member::Registered(endpoint) => &endpoint.record.tags,
+        }
     }
 }
 
@@ -45,12 +76,9 @@ impl World {
         let known = view.services.keys().chain(view.service_index.keys()).chain(view.endpoints.keys());
         let members = |name: &Name| {
             let service = view.services.get(name).map(|service| service.value.clone());
-            let member = |(id, endpoint): (&InstanceId, &Entry<observed::Endpoint>)| Member {
-                id: id.clone(),
-                endpoint: endpoint.value.clone(),
-                service: service.clone(),
-            };
-            view.healthy(name).map(member).collect()
+            let instances = view.healthy(name).map(|(_, it)| Member::Instance(it.value.clone(), service.clone()));
+            let registered = registry::registered(view, name.as_str()).filter(Endpoint::is_in_rotation);
+            instances.chain(registered.map(Member::Registered)).collect()
         };
         let mut services: BTreeMap<Name, Arc<[Member]>> = BTreeMap::new();
         for name in known {

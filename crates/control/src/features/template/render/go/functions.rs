@@ -265,15 +265,14 @@ fn pair((key, value): (String, String)) -> Value {
 }
 
 fn member(member: &Member) -> Value {
-    let endpoint = &member.endpoint;
-    let id = text(member.id.to_string());
+    let id = text(member.id());
     map([
         ("Id", id.clone()),
         ("Name", id.clone()),
         ("Instance", id),
-        ("Node", text(endpoint.node.as_str())),
-        ("Address", text(&endpoint.address)),
-        ("Port", Value::Int(i64::from(endpoint.port))),
+        ("Node", text(member.node())),
+        ("Address", text(member.address())),
+        ("Port", Value::Int(i64::from(member.port()))),
         ("Tags", all(member.tags().iter().map(text))),
     ])
 }

@@ -171,10 +171,10 @@ impl Object for Member {
 
     fn get_value_by_str(self: &Arc<Self>, key: &str) -> Option<Value> {
         Some(match key {
-            "id" | "name" | "instance" => Value::from(self.id.to_string()),
-            "node" => Value::from(self.endpoint.node.as_str()),
-            "address" => Value::from(self.endpoint.address.as_str()),
-            "port" => Value::from(self.endpoint.port),
+            "id" | "name" | "instance" => Value::from(self.id()),
+            "node" => Value::from(self.node()),
+            "address" => Value::from(self.address()),
+            "port" => Value::from(self.port()),
             "tags" => self.tags().iter().map(String::as_str).collect(),
             _ => return None,
         })

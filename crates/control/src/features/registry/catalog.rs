@@ -1,0 +1,180 @@
+//! A snapshot of all services for the listeners, which share it without a lock.
+
+use super::{Endpoint, Node, Origin};
+use regrow_model::registry::{Id, Registration};
+use regrow_model::{Entry, Key, Name, Revision, View};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The service of the agents that hold the store, or of all agents if the store is elsewhere. Consul's clients expect it.
+pub const SERVERS: &str = "consul";
+
+/// All nodes and services. Cloning shares them.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Catalog {
+    /// The revision at which anything in it changed last.
+    pub index: Revision,
+    /// The nodes, by name.
+    pub nodes: Arc<BTreeMap<Id, Arc<Node>>>,
+    /// The services that have endpoints, by their names in lower case.
+    pub services: BTreeMap<Arc<str>, Arc<Service>>,
+    /// The revision at which a service disappeared last.
+    removed: Revision,
+}
+
+/// A service with at least one endpoint.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Service {
+    /// The revision at which it changed last.
+    pub index: Revision,
+    /// Its endpoints, healthy or not, by node and id.
+    pub endpoints: Vec<Endpoint>,
+    /// Whether DNS answers for it.
+    pub in_dns: bool,
+}
+
+/// The parts of a catalog that changes of the view have outdated.
+#[derive(Debug, Default)]
+pub struct Stale {
+    nodes: BTreeSet<Id>,
+    services: BTreeSet<String>,
+}
+
+impl Stale {
+    /// Notes a key that changes. Call it before and after the view takes the change in: a registration can move to
+    /// another service.
+    pub fn note(&mut self, view: &View, key: &Key) {
+        let service = match key {
+            Key::DesiredService(service) | Key::Endpoint(service, _) => service.as_str(),
+            Key::Registration(node, id) => match view.registrations.get(node, id) {
+                Some(registration) => registration.service.as_str(),
+                None => return,
+            },
+            Key::Node(node) | Key::Member(node) | Key::StoreMember(node) => {
+                self.nodes.insert(node.into());
+                SERVERS
+            }
+            Key::RegisteredNode(node) => return self.nodes.extend([node.clone()]),
+            _ => return,
+        };
+        self.services.insert(service.to_ascii_lowercase());
+    }
+}
+
+impl Catalog {
+    /// The catalog of a view. Everything counts as changed at the view's revision, which is not below any index that
+    /// was given out before a restart.
+    pub fn of(view: &View) -> Catalog {
+        let agents = view.nodes.keys().chain(view.members.keys()).map(Id::from);
+        let services = view.endpoints.keys().map(Name::as_str).chain(view.registrations.services()).chain([SERVERS]);
+        let stale = Stale {
+            nodes: agents.chain(view.registered_nodes.keys().cloned()).collect(),
+            services: services.map(str::to_owned).collect(),
+        };
+        let empty = Catalog { index: view.revision, removed: view.revision, ..Catalog::default() };
+        empty.updated(view, stale).unwrap_or(empty)
+    }
+
+    /// The catalog with its stale parts built again; `None` if they come out the same.
+    pub fn updated(&self, view: &View, Stale { nodes, mut services }: Stale) -> Option<Catalog> {
+        let mut next: Option<Catalog> = None;
+        let copy = || Catalog { index: view.revision, ..self.clone() };
+        let mut changed_nodes = BTreeSet::new();
+        for name in nodes {
+            let node = Node::of(view, &name).map(Arc::new);
+            if node.as_ref() != self.nodes.get(&name) {
+                set(Arc::make_mut(&mut next.get_or_insert_with(copy).nodes), name.clone(), node);
+                changed_nodes.insert(name);
+            }
+        }
+        services.extend(services_on(view, &changed_nodes));
+        for name in services {
+            let service = next.as_ref().unwrap_or(self).build(view, &name);
+            if service.as_ref().map(Service::content) != self.services.get(name.as_str()).map(|old| old.content()) {
+                let next = next.get_or_insert_with(copy);
+                if service.is_none() {
+                    next.removed = view.revision;
+                }
+                set(&mut next.services, name.into(), service.map(Arc::new));
+            }
+        }
+        next
+    }
+
+    /// The revision at which a service changed last, and its endpoints.
+    pub fn service(&self, name: &str) -> (Revision, &[Endpoint]) {
+        let service = self.services.get(name.to_ascii_lowercase().as_str());
+        service.map_or((self.removed, &[]), |service| (service.index, &service.endpoints))
+    }
+
+    /// A node, by its name in any case.
+    pub fn node(&self, name: &str) -> Option<&Arc<Node>> {
+        self.nodes.get(name).or_else(|| self.nodes.values().find(|node| node.name.as_str().eq_ignore_ascii_case(name)))
+    }
+
+    /// The endpoints of all services.
+    pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
+        self.services.values().flat_map(|service| &service.endpoints)
+    }
+
+    /// The endpoints on a node.
+    pub fn endpoints_on<'a>(&'a self, node: &'a Id) -> impl Iterator<Item = &'a Endpoint> {
+        self.endpoints().filter(move |endpoint| endpoint.node.name == *node)
+    }
+
+    fn build(&self, view: &View, name: &str) -> Option<Service> {
+        let registered = view.registrations.of(name).filter_map(|((node, id), record)| {
+            let node = self.nodes.get(node)?.clone();
+            Some(Endpoint { node, id: id.clone(), record: record.clone(), origin: Origin::Registered })
+        });
+        let mut endpoints: Vec<Endpoint> = registered.collect();
+        let mut in_dns = true;
+        if let Ok(name) = Name::new(name) {
+            in_dns = view.services.get(&name).and_then(|service| service.spec.dns).unwrap_or(true);
+            for endpoint in view.endpoints.get(&name).into_iter().flat_map(BTreeMap::values) {
+                let node = self.nodes.get(endpoint.node.as_str()).cloned();
+                let node = node.unwrap_or_else(|| Arc::new(Node::left(&Id::from(&endpoint.node))));
+                endpoints.push(Endpoint::of_instance(view, &name, endpoint, node));
+            }
+        }
+        if name == SERVERS {
+            endpoints.extend(self.servers(view));
+        }
+        endpoints.sort_by(|a, b| (&a.node.name, &a.id).cmp(&(&b.node.name, &b.id)));
+        (!endpoints.is_empty()).then_some(Service { index: view.revision, endpoints, in_dns })
+    }
+
+    fn servers(&self, view: &View) -> impl Iterator<Item = Endpoint> {
+        let holds_store = |name: &Name| view.nodes[name].hosts_store || view.store_member_status.contains_key(name);
+        let is_elsewhere = !view.nodes.keys().any(holds_store);
+        view.nodes.iter().filter(move |(name, _)| is_elsewhere || holds_store(name)).filter_map(|(name, agent)| {
+            let port = agent.http.as_ref().and_then(|url| url.rsplit(':').next()?.parse().ok()).unwrap_or(0);
+            let (id, node) = (Id::derived(SERVERS), self.nodes.get(name.as_str())?.clone());
+            let value = Arc::new(Registration { port, ..Registration::new(id.clone()) });
+            Some(Endpoint { node, id, record: Entry { revision: agent.revision, value }, origin: Origin::Server })
+        })
+    }
+}
+
+impl Service {
+    fn content(&self) -> (&[Endpoint], bool) {
+        (&self.endpoints, self.in_dns)
+    }
+}
+
+/// The services that have endpoints on any of these nodes.
+fn services_on(view: &View, nodes: &BTreeSet<Id>) -> Vec<String> {
+    if nodes.is_empty() {
+        return Vec::new();
+    }
+    let registered = nodes.iter().flat_map(|node| view.registrations.on(node)).map(|(_, it)| it.service.as_str());
+    let of_groups = view.endpoints.iter().filter(|(_, all)| all.values().any(|it| nodes.contains(it.node.as_str())));
+    registered.chain(of_groups.map(|(name, _)| name.as_str())).chain([SERVERS]).map(str::to_ascii_lowercase).collect()
+}
+
+fn set<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
+}

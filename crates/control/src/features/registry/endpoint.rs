@@ -1,0 +1,123 @@
+//! The endpoints of the catalog.
+
+use super::Node;
+use regrow_model::observed::{self, EndpointState};
+use regrow_model::registry::{Check, Health, Id, Registration};
+use regrow_model::{Digest, Entry, Name, View};
+use std::sync::Arc;
+
+/// An endpoint with its node.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Endpoint {
+    /// Its node.
+    pub node: Arc<Node>,
+    /// Its id there.
+    pub id: Id,
+    /// Its address, labels and checks.
+    pub record: Entry<Registration>,
+    /// Why it is in the catalog.
+    pub origin: Origin,
+}
+
+/// Why an endpoint is in the catalog.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// It is an instance of a group.
+    Group,
+    /// It was registered.
+    Registered,
+    /// It is an agent; see [`super::SERVERS`].
+    Server,
+}
+
+impl Endpoint {
+    /// The endpoint of an instance. One check stands for its state.
+    pub(super) fn of_instance(
+        view: &View,
+        service: &Name,
+        endpoint: &Entry<observed::Endpoint>,
+        node: Arc<Node>,
+    ) -> Endpoint {
+        let (status, state) = match endpoint.state {
+            EndpointState::Passing => (Health::Passing, "passing"),
+            EndpointState::Starting => (Health::Critical, "starting"),
+            EndpointState::Failing => (Health::Critical, "failing"),
+            EndpointState::Draining => (Health::Critical, "draining"),
+            EndpointState::Down => (Health::Critical, "down"),
+        };
+        let failing = endpoint.checks.iter().find(|(_, check)| !check.passing);
+        let output = failing.map_or(state.to_owned(), |(label, check)| format!("{state}: {label}: {}", check.output));
+        let check = Check::fixed(&format!("Service '{service}' check"), status, &output);
+        let registration = Registration {
+            address: Some(endpoint.address.clone()),
+            port: endpoint.port,
+            tags: view.services.get(service).map(|service| service.spec.tags.clone()).unwrap_or_default(),
+            meta: [("group".to_owned(), endpoint.instance.group.to_string())].into(),
+            checks: [(Id::derived(format_args!("service:{}", endpoint.instance)), check)].into(),
+            ..Registration::new(service.into())
+        };
+        let record = Entry { revision: endpoint.revision, value: Arc::new(registration) };
+        Endpoint { node, id: Id::derived(&endpoint.instance), record, origin: Origin::Group }
+    }
+
+    /// Where it serves: an IP address or a host name.
+    pub fn address(&self) -> &str {
+        self.record.address.as_deref().unwrap_or(&self.node.host.address)
+    }
+
+    /// Its address and port, with brackets for IPv6.
+    pub fn authority(&self) -> String {
+        let (address, port) = (self.address(), self.record.port);
+        if address.contains(':') { format!("[{address}]:{port}") } else { format!("{address}:{port}") }
+    }
+
+    /// The checks of its node that count for it. Only the planners take an instance out of rotation, so that DNS and
+    /// templates agree and `min_healthy` holds.
+    pub fn node_checks(&self) -> impl Iterator<Item = (&Id, &Check)> {
+        self.node.checks.iter().filter(|(_, check)| self.origin != Origin::Group || check.status == Health::Passing)
+    }
+
+    /// The check with the worst status; of equal ones, that of the node.
+    pub fn worst_check(&self) -> Option<(&Id, &Check)> {
+        self.record.checks.iter().chain(self.node_checks()).max_by_key(|(_, check)| check.status)
+    }
+
+    /// The worst status of its checks and those of its node.
+    pub fn health(&self) -> Health {
+        self.worst_check().map_or(Health::Passing, |(_, check)| check.status)
+    }
+
+    /// Whether it may be sent traffic.
+    pub fn is_in_rotation(&self) -> bool {
+        self.health() != Health::Critical
+    }
+
+    /// Whether it has a tag, in any case.
+    pub fn has_tag(&self, tag: &str) -> bool {
+        self.record.tags.iter().any(|own| own.eq_ignore_ascii_case(tag))
+    }
+
+    /// A name for configuration files that no other endpoint has: `NODE.ID`, of `a-z 0-9 - _ .`.
+    pub fn unique_name(&self) -> String {
+        let (node, id) = (self.node.name.to_name(), self.id.to_name());
+        match node.as_str() == self.node.name.as_str() && id.as_str() == self.id.as_str() {
+            true => format!("{node}.{id}"),
+            false => format!("{node}.{id}.{}", Digest::of_json(&(&self.node.name, &self.id)).short()),
+        }
+    }
+}
+
+/// The registered endpoints of a service, also those on nodes that have left. `service`: in lower case.
+pub fn registered<'a>(view: &'a View, service: &str) -> impl Iterator<Item = Endpoint> + use<'a> {
+    let mut last: Option<Arc<Node>> = None;
+    view.registrations.of(service).map(move |((name, id), record)| {
+        last.take_if(|node| node.name != *name);
+        let node = last.get_or_insert_with(|| Arc::new(Node::of(view, name).unwrap_or_else(|| Node::left(name))));
+        Endpoint { node: node.clone(), id: id.clone(), record: record.clone(), origin: Origin::Registered }
+    })
+}
+
+/// How many endpoints of a service may be sent traffic: instances, and registered ones.
+pub fn in_rotation(view: &View, service: &Name) -> usize {
+    view.healthy(service).count() + registered(view, service.as_str()).filter(Endpoint::is_in_rotation).count()
+}

@@ -1,0 +1,63 @@
+//! One run of a registered check. Unlike those of a spec, it can also warn.
+
+use super::{CONNECTIONS_MAX, Limits, SCRIPTS_MAX, protocol, request};
+use crate::exec::{self, Exec, Leftovers};
+use crate::{World, http, probe};
+use regrow_model::registry::{Definition, Health, Probe};
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// Where scripts run, and where relative paths start.
+const DIRECTORY: &str = "/";
+
+/// Runs registered checks. They have limits of their own, so that slow ones delay no check of an instance.
+#[derive(Debug)]
+pub struct Prober {
+    world: World,
+    room: Limits,
+}
+
+impl Prober {
+    /// One for a node.
+    pub fn new(world: World) -> Prober {
+        Prober {
+            world,
+            room: Limits { connections: Semaphore::new(CONNECTIONS_MAX), scripts: Semaphore::new(SCRIPTS_MAX) },
+        }
+    }
+
+    /// The result, and what the check said. `None` for the kinds that do not look at the world.
+    pub async fn run(&self, Definition { probe, timeout, .. }: &Definition) -> Option<(Health, String)> {
+        let room = if matches!(probe, Probe::Script(_)) { &self.room.scripts } else { &self.room.connections };
+        let _permit = room.acquire().await.ok()?;
+        let plain = |(passes, output)| (if passes { Health::Passing } else { Health::Critical }, output);
+        Some(match probe {
+            Probe::Ttl | Probe::Alias { .. } => return None,
+            Probe::Tcp { host, port } => plain(probe::look_tcp(&http::authority(host, *port), timeout.0).await),
+            Probe::Protocol { host, port, protocol } => {
+                plain(protocol::look(protocol, host, *port, DIRECTORY, timeout.0).await)
+            }
+            Probe::Clock(limit) => plain(self.world.look_clock(limit.0)),
+            Probe::Script(command) => script(command, timeout.0).await,
+            Probe::Http(wanted) => match request::look(wanted, timeout.0).await {
+                Ok((200..300, output)) => (Health::Passing, output),
+                Ok((429, output)) => (Health::Warning, output),
+                Ok((_, output)) | Err(output) => (Health::Critical, output),
+            },
+        })
+    }
+}
+
+/// Exit codes are those of Nagios plugins.
+async fn script(command: &[String], timeout: Duration) -> (Health, String) {
+    match exec::run(Exec { command, directory: DIRECTORY, environment: &[], timeout, leftovers: Leftovers::Kill }).await
+    {
+        Ok(ran) if ran.status.success() => (Health::Passing, ran.output),
+        Ok(ran) if ran.status.code() == Some(1) => (Health::Warning, ran.says()),
+        Ok(ran) => (Health::Critical, ran.says()),
+        // The error quotes the arguments, and those of such scripts often have a password.
+        Err(error) => {
+            (Health::Critical, error.text.replace(&exec::shown(command), command.first().map_or("", |it| it)))
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Reads of `/v1/catalog`.
+
+use super::call::{Call, json};
+use super::error::Result;
+use super::{coordinate, wire};
+use regrow_control::features::registry::Endpoint;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) async fn datacenters(call: Call) -> Result {
+    Ok(call.json([call.datacenter()]))
+}
+
+pub(super) async fn nodes(call: Call) -> Result {
+    let (index, catalog) = call.block(|catalog| catalog.index).await?;
+    let nodes = catalog.nodes.values().filter(|node| call.selects_node(node));
+    let nodes = call.filtered(nodes.map(|node| wire::node(node, call.datacenter())))?;
+    Ok(call.indexed(index, call.json(coordinate::nearest_first(&call, nodes).await?)))
+}
+
+/// Each service with the tags of all its endpoints.
+pub(super) async fn services(call: Call) -> Result {
+    let (index, catalog) = call.block(|catalog| catalog.index).await?;
+    let body = call.consul.bodies.get("services", &call, &catalog, || {
+        let describe = |endpoint: &Endpoint| match call.get("filter") {
+            Some(_) => wire::catalog_service(endpoint, call.datacenter()),
+            None => json!({"ServiceName": endpoint.record.service, "ServiceTags": endpoint.record.tags}),
+        };
+        let endpoints = call.filtered(catalog.endpoints().filter(|it| call.selects_node(&it.node)).map(describe))?;
+        let mut services: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        for endpoint in &endpoints {
+            let tags = endpoint["ServiceTags"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            services.entry(endpoint["ServiceName"].as_str().unwrap_or_default()).or_default().extend(tags);
+        }
+        Ok(call.body(&services))
+    })?;
+    Ok(call.indexed(index, json(body)))
+}
+
+pub(super) async fn service(call: Call) -> Result {
+    of_service(&call, "catalog", |endpoint| vec![wire::catalog_service(endpoint, call.datacenter())]).await
+}
+
+/// Answers a query about one service with the items that `describe` makes of its selected endpoints.
+pub(super) async fn of_service(call: &Call, route: &str, describe: impl Fn(&Endpoint) -> Vec<Value>) -> Result {
+    let (index, catalog) = call.block(|catalog| catalog.service(&call.subject).0).await?;
+    let (_, endpoints) = catalog.service(&call.subject);
+    let items = || call.filtered(endpoints.iter().filter(|endpoint| call.selects(endpoint)).flat_map(&describe));
+    let body = match call.get("near") {
+        Some(_) => call.body(&coordinate::nearest_first(call, items()?).await?),
+        None => call.consul.bodies.get(route, call, &catalog, || Ok(call.body(&items()?)))?,
+    };
+    Ok(call.indexed(index, json(body)))
+}
+
+pub(super) async fn node(call: Call) -> Result {
+    node_with(call, |services| wire::by("ID", services)).await
+}
+
+pub(super) async fn node_services(call: Call) -> Result {
+    node_with(call, Value::Array).await
+}
+
+async fn node_with(call: Call, shape: fn(Vec<Value>) -> Value) -> Result {
+    let (index, catalog) = call.block(|catalog| catalog.index).await?;
+    let Some(node) = catalog.node(&call.subject) else { return Ok(call.indexed(index, call.json(()))) };
+    let services = shape(call.filtered(catalog.endpoints_on(&node.name).map(wire::node_service))?);
+    Ok(call.indexed(index, call.json(json!({"Node": wire::node(node, call.datacenter()), "Services": services}))))
+}
+
+/// The proxies and gateways of a service: none can be registered.
+pub(super) async fn mesh(call: Call) -> Result {
+    of_service(&call, "mesh", |_| Vec::new()).await
+}

@@ -1,0 +1,41 @@
+//! DNS for the zones `consul` and `regrow`.
+//!
+//! **Flow.** [`listen`] reads a packet. [`responder`] checks it, asks [`zone`] for the records in the newest catalog, and
+//! fits them into the size that the client may get. Other names go to [`forward`], or are refused.
+//!
+//! **Guarantees.** No query reaches the store, so DNS goes on while the store is down. A source address over UDP can be
+//! forged, so an untrusted one gets at most [`AMPLIFICATION_MAX`] times the bytes that it sent, and nothing is
+//! forwarded for it.
+
+mod cache;
+mod forward;
+mod listen;
+mod responder;
+#[cfg(test)]
+mod tests;
+mod udp;
+mod zone;
+
+pub use listen::DnsListener;
+
+use ipnet::IpNet;
+use std::net::SocketAddr;
+
+/// The zones. Both have the same names.
+pub const ZONES: [&str; 2] = ["consul", "regrow"];
+
+/// How many times larger than its question an answer to an untrusted address may be.
+pub const AMPLIFICATION_MAX: usize = 4;
+
+/// How DNS answers.
+#[derive(Clone, Debug, Default)]
+pub struct DnsConfig {
+    /// A label that may stand before the zone, as `dc1` in `web.service.dc1.consul`.
+    pub datacenter: String,
+    /// Seconds for which answers may be cached, negative ones too.
+    pub ttl: u32,
+    /// Resolvers for other names, in the order in which they are tried.
+    pub forwarders: Vec<SocketAddr>,
+    /// Networks whose addresses nobody forges, besides loopback.
+    pub trusted: Vec<IpNet>,
+}

@@ -1,0 +1,50 @@
+//! The service registry as the APIs use it, Consul's definitions of services and checks, and Regrow's own routes.
+
+mod check;
+pub mod definition;
+pub(crate) mod fields;
+pub mod http;
+#[cfg(test)]
+mod tests;
+
+use crate::Answer;
+use crate::access::{RequestContext, Target};
+use crate::wire::Refusal;
+use regrow_control::access::{Access, Asked};
+use regrow_control::features::registry::{Catalog, Definitions, Request};
+use regrow_model::registry::Id;
+use regrow_model::{Kind, Revision};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// The newest catalog, and its changes.
+pub type Catalogs = watch::Receiver<Arc<Catalog>>;
+
+/// The registry of one agent.
+pub trait ServiceRegistry: Send + Sync + 'static {
+    /// This node.
+    fn node(&self) -> Id;
+    /// The catalog. It stays as it is while the store does not answer.
+    fn catalogs(&self) -> Catalogs;
+    /// Commits a change, and returns when this agent's catalog has it.
+    fn change(&self, request: Request) -> Answer<'_, ()>;
+    /// What a change would do, as the messages of its events.
+    fn preview(&self, request: Request) -> Answer<'_, Vec<String>>;
+    /// Waits until the catalog has all that was committed before the call. Returns the store's revision.
+    fn catch_up(&self) -> Answer<'_, Revision>;
+    /// Reads the service files again. The error names those that are wrong.
+    fn reload(&self) -> Answer<'_, ()>;
+    /// For how long the store has not answered; `None`: it answers.
+    fn store_silence(&self) -> Option<Duration>;
+}
+
+/// A check that runs a program or reads a password needs as much as applying a spec.
+pub(crate) fn check_privileges(context: &RequestContext, definitions: &Definitions) -> Result<(), Refusal> {
+    let Some((id, _)) = definitions.checks.iter().find(|(_, (_, check))| check.is_privileged()) else { return Ok(()) };
+    let asked = Asked::Objects(Access::Write, Kind::Cluster);
+    context.may(&asked, "register", || Target::Named(format!("check/{id}"))).map(drop).map_err(|why| {
+        let error = format!("check {id} runs a program or reads a password: {why}");
+        Refusal { error, ..why.into() }
+    })
+}

@@ -1,0 +1,50 @@
+#!/bin/bash
+# Who may register what, and use which keys. A check gives nobody the rights of the agent.
+# shellcheck source=tests/registry/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+nobody() { setpriv --reuid 65534 --regid 65534 --clear-groups curl -qsS "localhost:8500/v1/$1" "${@:2}"; }
+script='{"name": "a", "check": {"args": ["id"], "interval": "1s"}}'
+password='{"name": "a", "check": {"redis": {"address": ":1", "password": {"file": "/secret"}}, "interval": "1s"}}'
+
+agent 1
+register '{"name": "ttl", "check": {"ttl": "1h"}}'
+has ttl nobody catalog/services
+has 'denied.*--local-users services' nobody agent/service/register -X PUT -d '{"name": "a"}'
+has denied nobody agent/check/pass/service:ttl -X PUT
+has denied nobody kv/regrow/leader
+has denied nobody kv/%2Fregrow%2Fleader -X DELETE
+is true nobody 'kv/?recurse' -X DELETE
+has n1 regrow kv get /regrow/leader
+is '' nobody 'kv/reg?recurse'
+has 'another origin' put agent/service/register "$script" -H 'Origin: http://other.example'
+stop TERM n1
+
+agent 1 --local-users services
+has 'runs a program' nobody agent/service/register -X PUT -d "$script"
+has 'reads a password' nobody agent/service/register -X PUT -d "$password"
+has 'runs a program' nobody catalog/register -X PUT -d "{\"Node\": \"x\", \"Address\": \"x\", \"Service\": $script}"
+for target in 8500/v1/agent/leave 2379/v2/keys/regrow/x; do
+    check="{\"http\": \"http://127.0.0.1:$target\", \"method\": \"PUT\", \"interval\": \"1s\"}"
+    is '' nobody agent/service/register -X PUT -d "{\"name\": \"a\", \"check\": $check}"
+    soon has '"Output":"[^"]*40[13]' get health/checks/a
+done
+stop TERM n1
+
+regrow init --node n1 --address 127.0.0.1
+agent 1
+get() { curl -sS --cacert n1/keys/ca.pem "https://127.0.0.1:8500/v1/$1" "${@:2}"; }
+as() { put "$2" "${3:-}" -H "X-Consul-Token: $1"; }
+app=$(regrow token create app --role operator --kind service --prefix /app/)
+admin=$(regrow token create root --role admin)
+has ' 403' get catalog/services -i
+has ttl get "catalog/services?token=$app"
+is '' as "$app" agent/service/register '{"name": "b"}'
+has 'runs a program' as "$app" agent/service/register "$script"
+is true as "$app" kv/app/a
+has denied as "$app" txn '[{"KV": {"Verb": "delete", "Key": "app/a"}}, {"KV": {"Verb": "get", "Key": "other"}}]'
+session=$(as "$admin" session/create | cut -d '"' -f 4)
+is true as "$admin" "kv/other?acquire=$session"
+has denied as "$app" "session/destroy/$session"
+soon has 'token/app.*/app/a' regrow audit
+is '' grep -rF "$app" n1 n1.log

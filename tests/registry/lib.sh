@@ -1,0 +1,81 @@
+#!/bin/bash
+# What the scripts share. Host N has the address 10.77.0.N. All processes end with their hosts.
+set -Eeuo pipefail
+trap 'echo "failed: line $LINENO ${BASH_LINENO[*]}: $BASH_COMMAND" >&2' ERR
+trap '[ $? = 0 ] || tail -n 15 ./*.log' EXIT
+export REGROW_DATA=$PWD/n1 PYTHONDONTWRITEBYTECODE=1
+unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY
+
+on() { # HOST COMMAND…
+    local namespace=HOST$1
+    ip netns exec "${!namespace}" "${@:2}"
+}
+
+start() { # HOST NAME COMMAND…: in the background, with NAME.log and NAME.pid
+    local namespace=HOST$1
+    ip netns exec "${!namespace}" "${@:3}" >>"$2.log" 2>&1 &
+    echo $! >"$2.pid"
+}
+
+stop() { # SIGNAL NAME
+    kill "-$1" "$(<"$2.pid")"
+    wait "$(<"$2.pid")" || true
+}
+
+agent() { # HOST FLAG…
+    start "$1" "n$1" regrow agent --node "n$1" --data "n$1" "${@:2}"
+    soon regrow node ls --data "n$1"
+}
+
+member() { # HOST FLAG…: an agent of a cluster whose store is on host 1
+    local store=(--store http://10.77.0.1:2379 --join 10.77.0.1)
+    [ "$1" != 1 ] || store=(--etcd 10.77.0.1:2379)
+    agent "$1" --insecure --gossip "10.77.0.$1:7946" "${store[@]}" "${@:2}"
+}
+
+is() { # TEXT COMMAND…: it prints exactly this
+    local printed
+    printed=$("${@:2}" 2>&1) || true
+    [ "$printed" = "$1" ] || { echo "${*:2}: printed '$printed', not '$1'"; return 1; }
+}
+
+has() { # PATTERN COMMAND…
+    local printed
+    printed=$("${@:2}" 2>&1) || true
+    [[ $printed =~ $1 ]] || { echo "${*:2}: printed '$printed', without '$1'"; return 1; }
+}
+
+soon() { # COMMAND…: it succeeds within a minute
+    local end=$((SECONDS + 60))
+    until "$@" >/dev/null 2>&1; do
+        [ $SECONDS -lt $end ] || { "$@"; return; }
+        sleep 0.05
+    done
+}
+
+get() { curl -sS "localhost:8500/v1/$1" "${@:2}"; }
+put() { get "$1" -X PUT --data-binary "${2:-}" "${@:3}"; }
+index() { get "$1" -o /dev/null -w '%header{x-consul-index}'; }
+register() { is '' put agent/service/register "$1"; }
+session() { put session/create "$1" | cut -d '"' -f 4; }
+
+lookup() { # NAME OPTION…: the sorted answers on one line
+    dig +short +tries=1 +timeout=2 @127.0.0.1 -p 8600 "$@" | sort | xargs
+}
+
+# BIND on port 53, with the zone `example` of its own.
+start_bind() {
+    regrow dns setup bind --write=regrow.conf
+    printf '%s\n' '@ 60 SOA ns root 1 1 1 1 1' '@ 60 NS ns' 'ns 60 A 10.0.0.53' >example.zone
+    cat >named.conf <<END
+options {
+    directory "$PWD"; pid-file none; session-keyfile none; validate-except { "consul"; "regrow"; };
+    forward only; forwarders { 127.0.0.1 port 1; };
+};
+controls { };
+zone "example" { type primary; file "example.zone"; };
+include "regrow.conf";
+END
+    start 1 named named -g -n 1 -c named.conf
+    soon is 10.0.0.53 lookup ns.example -p 53
+}
