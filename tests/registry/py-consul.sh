@@ -5,4 +5,5 @@
 
 tar -xf "$SOURCE"/*.tar.gz --strip-components 1
 cp "$REPOSITORY/tests/python/py_consul.py" conftest.py
-"$PYTHON" -m pytest -q --tb=short -c /dev/null --rootdir . --basetemp tmp --asyncio-mode=auto -W ignore tests/api tests/test_aio.py
+"$PYTHON" -m pytest -q --tb=short -c /dev/null --rootdir . --basetemp tmp --asyncio-mode=auto -W ignore \
+    -o 'python_classes=[Tt]est*' tests/api tests/test_aio.py

@@ -53,6 +53,15 @@ all_have() { # ADDRESSES COUNT LIST
 
 all_have '10.77.0.1 10.77.0.2' 3 'web-0:9000 web-1:9001 far.web:80 '
 is 10.77.0.1 lookup ours.web.service.consul
+# shellcheck disable=SC2016 # the variables of a prepared query
+query='{"Name": "not-", "Template": {"Type": "name_prefix_match", "Regexp": "not-(.+)-(.+)"}, "DNS": {"TTL": "5s"},
+    "Service": {"Service": "${match(2)}", "Tags": ["!${match(1)}"]}}'
+id=$(get query -d "$query" | cut -d '"' -f 4)
+has 'another query' get query -d "$query"
+has 'ANSWER: 1,.*5.IN.A.10.77.0.2' dig @127.0.0.1 -p 8600 not-ours-web.query.consul
+has '"Node":"far"' get 'query/not-ours-web/execute?limit=1'
+is '' get "query/$id" -X DELETE
+is '' lookup not-ours-web.query.consul
 stop KILL outside
 regrow group scale web 1
 all_have 10.77.0.1 1 'web-0:9000 '

@@ -39,6 +39,9 @@ pub const BACKUPS: &str = "/regrow/observed/backup/";
 /// The prefix of the keys of [`crate::observed::StoreMember`].
 pub const STORE_MEMBERS: &str = "/regrow/observed/store-member/";
 
+/// The prefix of the keys of [`crate::registry::PreparedQuery`].
+pub const QUERIES: &str = "/regrow/registry/query/";
+
 /// The node that plans for the cluster.
 pub const LEADER: &str = "/regrow/leader";
 

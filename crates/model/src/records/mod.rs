@@ -12,7 +12,7 @@ mod table;
 mod tests;
 
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
-use crate::registry::{Id, RegisteredNode, Registration, Registrations};
+use crate::registry::{Id, PreparedQuery, RegisteredNode, Registration, Registrations};
 use crate::view::{Entry, Local, UserKey};
 use crate::{Event, EventId, InstanceId, Name, Revision, desired, observed};
 use serde::{Deserialize, Serialize};
@@ -108,6 +108,8 @@ records! {
     /// What is registered for a whole node.
     RegisteredNode(node: Id) = "registry/node", Box<RegisteredNode>,
         registered_nodes: BTreeMap<Id, Entry<RegisteredNode>>;
+    /// A prepared query.
+    Query(id: Id) = "registry/query", Box<PreparedQuery>, queries: BTreeMap<Id, Entry<PreparedQuery>>;
     /// An event. The view has only its id; the event itself stays in the store.
     Event(id: EventId) = "events", Box<Event>, events: BTreeSet<EventId>;
 }

@@ -4,10 +4,12 @@
 
 mod check;
 mod id;
+mod query;
 mod table;
 
 pub use check::{Check, Checks, Definition, Health, Probe};
 pub use id::Id;
+pub use query::PreparedQuery;
 pub use table::Registrations;
 
 use serde::{Deserialize, Serialize};

@@ -19,6 +19,7 @@ mod filter;
 mod health;
 mod kv;
 mod operator;
+mod query;
 mod register;
 mod routes;
 mod session;

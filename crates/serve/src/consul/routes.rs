@@ -1,7 +1,7 @@
 //! The routes, and who may use them.
 
 use super::error::Error;
-use super::{Consul, agent, catalog, coordinate, event, health, kv, operator, register, session};
+use super::{Consul, agent, catalog, coordinate, event, health, kv, operator, query, register, session};
 use crate::mount::{Api, CrossOrigin, Dialect, Permission, RequestLine};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::IntoResponse;
@@ -96,6 +96,10 @@ pub(crate) fn api(consul: Consul) -> Api {
         .route("/v1/session/info/{id}", get(session::info))
         .route("/v1/session/node/{*node}", get(session::list))
         .route("/v1/session/list", get(session::list))
+        .route("/v1/query", get(query::list).post(query::save))
+        .route("/v1/query/{query}", get(query::list).put(query::save).delete(query::delete))
+        .route("/v1/query/{query}/execute", get(query::execute))
+        .route("/v1/query/{query}/explain", get(query::explain))
         .route("/v1/event/fire/{*name}", put(event::fire))
         .route("/v1/event/list", get(event::list))
         .route("/v1/coordinate/datacenters", get(coordinate::datacenters))

@@ -1,13 +1,20 @@
 //! Nodes, services and checks in the shapes of Consul's API.
 
+use super::error::{Error, Result};
 use regrow_control::features::registry::{Endpoint, Node};
 use regrow_model::registry::{Check, Id};
+use ring::rand::SystemRandom;
 use serde_json::{Value, json};
 
 /// 16 bytes, written as a UUID.
 pub(super) fn uuid(bytes: [u8; 16]) -> String {
     let hex = format!("{:032x}", u128::from_be_bytes(bytes));
     [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
+}
+
+pub(super) fn random_id() -> Result<String> {
+    let bytes = ring::rand::generate(&SystemRandom::new()).map_err(|_| Error::failed("the system gave no entropy"))?;
+    Ok(uuid(bytes.expose()))
 }
 
 /// An id that every agent derives alike from the same content.

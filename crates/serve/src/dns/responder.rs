@@ -175,7 +175,8 @@ impl Response {
     fn add(&mut self, name: &Name, ttl: u32, found: Vec<Found>) {
         let mut seen = HashSet::new();
         self.message.answers.reserve(found.len());
-        for Found { data, glue } in found {
+        for Found { data, glue, ttl: own_ttl } in found {
+            let ttl = own_ttl.unwrap_or(ttl);
             if let Some((target, address)) = glue.filter(|(target, _)| seen.insert(target.clone())) {
                 self.glue.push((self.message.answers.len(), Record::from_rdata(target, ttl, address.into())));
             }

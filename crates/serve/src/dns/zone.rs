@@ -13,11 +13,13 @@ pub(super) struct Found {
     pub(super) data: RData,
     /// The address of the name in `data`, for the additional section.
     pub(super) glue: Option<(Name, IpAddr)>,
+    /// Its time to live in seconds, if that is not the usual one.
+    pub(super) ttl: Option<u32>,
 }
 
 impl From<RData> for Found {
     fn from(data: RData) -> Found {
-        Found { data, glue: None }
+        Found { data, glue: None, ttl: None }
     }
 }
 
@@ -43,15 +45,16 @@ impl Zone<'_> {
             [] if labels.is_empty() && wants(RecordType::NS) => {
                 let server = self.name(&["ns"])?;
                 let address = self.catalog.nodes.get(self.own).and_then(|node| node.host.address.parse().ok());
-                Some(vec![Found { data: RData::NS(NS(server.clone())), glue: Some(server).zip(address) }])
+                Some(vec![Found { data: RData::NS(NS(server.clone())), glue: Some(server).zip(address), ttl: None }])
             }
-            [] | ["service" | "node" | "addr"] => Some(Vec::new()),
+            [] | ["service" | "node" | "addr" | "query"] => Some(Vec::new()),
             ["ns"] => Some(node_records(self.catalog.nodes.get(self.own)?, kind)),
             [hex, "addr"] => Some(Vec::from_iter(address_record(from_hex(hex)?, kind))),
             [name @ .., "node"] => match self.catalog.node(&name.join(".")) {
                 Some(node) => Some(node_records(node, kind)),
                 None => self.catalog.nodes.keys().any(|node| is_below(node.as_str(), name)).then(Vec::new),
             },
+            [name @ .., "query"] => self.query(name, kind, most),
             [protocol] | [protocol, "service"] if protocol.starts_with('_') => Some(Vec::new()),
             [name, tag] | [name, tag, "service"] if name.starts_with('_') && tag.starts_with('_') => {
                 let tag = [&tag[1..]];
@@ -78,12 +81,26 @@ impl Zone<'_> {
     fn service(&self, name: &str, tag: &[&str], kind: RecordType, most: usize) -> Option<Vec<Found>> {
         let service = self.catalog.services.get(name).filter(|service| service.in_dns)?;
         let (serving, wanted) = (service.endpoints.iter().filter(|it| it.is_in_rotation()), tag.join("."));
-        let mut endpoints: Vec<&Endpoint> =
-            serving.clone().filter(|it| tag.is_empty() || it.has_tag(&wanted)).collect();
+        let endpoints: Vec<&Endpoint> = serving.clone().filter(|it| tag.is_empty() || it.has_tag(&wanted)).collect();
         if endpoints.is_empty() {
             return serving.flat_map(|it| &it.record.tags).any(|longer| is_below(longer, tag)).then(Vec::new);
         }
+        self.records(endpoints, kind, most)
+    }
+
+    fn query(&self, labels: &[&str], kind: RecordType, most: usize) -> Option<Vec<Found>> {
+        let (_, query) = self.catalog.query(&labels.join("."))?;
+        self.catalog.services.get(query.service.to_ascii_lowercase().as_str()).filter(|service| service.in_dns)?;
+        let ttl = query.dns_ttl.and_then(|ttl| ttl.0.as_secs().try_into().ok());
+        Some(
+            self.records(self.catalog.execute(&query), kind, most)?.into_iter().map(|it| Found { ttl, ..it }).collect(),
+        )
+    }
+
+    /// The shuffled records of endpoints; `None` if there is no endpoint.
+    fn records(&self, mut endpoints: Vec<&Endpoint>, kind: RecordType, most: usize) -> Option<Vec<Found>> {
         fastrand::shuffle(&mut endpoints);
+        let first = *endpoints.first()?;
         let mut seen = HashSet::new();
         if kind == RecordType::SRV {
             let distinct = endpoints.into_iter().filter(|it| seen.insert((it.address(), it.record.port)));
@@ -94,7 +111,7 @@ impl Zone<'_> {
         Some(match addresses.peek() {
             Some(_) => addresses.filter_map(|address| address_record(address, kind)).take(most).collect(),
             // A name can have one CNAME, and no addresses beside it.
-            None => Vec::from_iter(alias(endpoints[0].address())),
+            None => Vec::from_iter(alias(first.address())),
         })
     }
 
@@ -112,7 +129,7 @@ impl Zone<'_> {
         let weights = endpoint.record.weights;
         let weight = if endpoint.health() == Health::Passing { weights.passing } else { weights.warning };
         let glue = address.map(|address| (target.clone(), address));
-        Some(Found { data: RData::SRV(SRV::new(1, weight, endpoint.record.port, target)), glue })
+        Some(Found { data: RData::SRV(SRV::new(1, weight, endpoint.record.port, target)), glue, ttl: None })
     }
 }
 

@@ -7,7 +7,7 @@ use regrow_model::registry::{Host, Id, Registration, Weights};
 use serde_json::{Map, Value, json};
 
 /// Keys that mean nothing here, and that clients send.
-pub(super) const IGNORED: &[&str] =
+pub(crate) const IGNORED: &[&str] =
     &["token", "namespace", "partition", "datacenter", "create_index", "modify_index", "content_hash", "peer_name"];
 
 /// Settings of Consul's agent that have a `name`, as a service does.

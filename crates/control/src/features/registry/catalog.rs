@@ -1,7 +1,7 @@
 //! A snapshot of all services for the listeners, which share it without a lock.
 
 use super::{Endpoint, Node, Origin};
-use regrow_model::registry::{Id, Registration};
+use regrow_model::registry::{Id, PreparedQuery, Registration};
 use regrow_model::{Entry, Key, Name, Revision, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,6 +18,8 @@ pub struct Catalog {
     pub nodes: Arc<BTreeMap<Id, Arc<Node>>>,
     /// The services that have endpoints, by their names in lower case.
     pub services: BTreeMap<Arc<str>, Arc<Service>>,
+    /// The prepared queries, by id.
+    pub queries: Arc<BTreeMap<Id, Entry<PreparedQuery>>>,
     /// The revision at which a service disappeared last.
     removed: Revision,
 }
@@ -38,12 +40,14 @@ pub struct Service {
 pub struct Stale {
     nodes: BTreeSet<Id>,
     services: BTreeSet<String>,
+    queries: bool,
 }
 
 impl Stale {
     /// Notes a key that changes. Call it before and after the view takes the change in: a registration can move to
     /// another service.
     pub fn note(&mut self, view: &View, key: &Key) {
+        self.queries |= matches!(key, Key::Query(_));
         let service = match key {
             Key::DesiredService(service) | Key::Endpoint(service, _) => service.as_str(),
             Key::Registration(node, id) => match view.registrations.get(node, id) {
@@ -70,15 +74,19 @@ impl Catalog {
         let stale = Stale {
             nodes: agents.chain(view.registered_nodes.keys().cloned()).collect(),
             services: services.map(str::to_owned).collect(),
+            queries: true,
         };
         let empty = Catalog { index: view.revision, removed: view.revision, ..Catalog::default() };
         empty.updated(view, stale).unwrap_or(empty)
     }
 
     /// The catalog with its stale parts built again; `None` if they come out the same.
-    pub fn updated(&self, view: &View, Stale { nodes, mut services }: Stale) -> Option<Catalog> {
+    pub fn updated(&self, view: &View, Stale { nodes, mut services, queries }: Stale) -> Option<Catalog> {
         let mut next: Option<Catalog> = None;
         let copy = || Catalog { index: view.revision, ..self.clone() };
+        if queries {
+            next.get_or_insert_with(copy).queries = Arc::new(view.queries.clone());
+        }
         let mut changed_nodes = BTreeSet::new();
         for name in nodes {
             let node = Node::of(view, &name).map(Arc::new);

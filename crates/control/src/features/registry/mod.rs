@@ -15,6 +15,7 @@ mod checks;
 mod edit;
 mod endpoint;
 mod node;
+mod query;
 mod request;
 #[cfg(test)]
 mod tests;
@@ -23,4 +24,5 @@ pub use catalog::{Catalog, SERVERS, Service, Stale};
 pub use checks::{CheckRef, Streak, targets};
 pub use endpoint::{Endpoint, Origin, in_rotation, registered};
 pub use node::{AGENT_CHECK, Node};
+pub use query::template_pattern;
 pub use request::{Definitions, Operation, RegistryError, Request};

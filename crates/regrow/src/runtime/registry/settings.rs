@@ -83,7 +83,7 @@ impl RegistryFlags {
             forwarders: either(self.dns_forward, file.dns_forward).map(forwarder).collect::<Result<_, _>>()?,
             trusted: either(self.dns_trust, file.dns_trust).map(network).collect::<Result<_, _>>()?,
         };
-        if matches!(dns.datacenter.as_str(), "service" | "node" | "addr" | "ns") {
+        if matches!(dns.datacenter.as_str(), "service" | "node" | "addr" | "query" | "ns") {
             return Err(Failure::usage(format!("--datacenter: `{}` has another meaning in DNS", dns.datacenter)));
         }
         Ok(RegistrySettings { folder, dns_address, dns })

@@ -17,7 +17,6 @@ use record::Session;
 use regrow_control::access::{Access, Asked};
 use regrow_control::features::registry::AGENT_CHECK;
 use regrow_store::{LeaseId, PutRequest, RangeRequest};
-use ring::rand::SystemRandom;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -75,9 +74,8 @@ fn read(call: &Call, mut fields: Fields) -> Result<Session> {
         small if small.as_nanos() < 1000 => Duration::from_secs(small.subsec_nanos().into()),
         delay => delay,
     };
-    let id = ring::rand::generate(&SystemRandom::new()).map_err(|_| Error::failed("the system gave no entropy"))?;
     Ok(Session {
-        id: wire::uuid(id.expose()),
+        id: wire::random_id()?,
         name: fields.text("Name")?.unwrap_or_default(),
         node: fields.id("Node")?.unwrap_or_else(|| call.consul.registry.node()),
         checks,
