@@ -19,6 +19,9 @@ const WAIT_MAX: Duration = Duration::from_secs(600);
 /// keeps a client that never lowers its index from spinning.
 const FOREIGN_INDEX_PAUSE: Duration = Duration::from_secs(1);
 
+/// Woken queries that are ready to run at a time.
+pub(super) const WAKING_MAX: usize = 16;
+
 /// Bytes of rendered answers that are kept.
 const BODIES_BYTES_MAX: usize = 16 << 20;
 
@@ -32,10 +35,14 @@ impl Call {
     pub(super) async fn wait<T>(&self, change: impl Future<Output = T>) -> Result<Option<T>> {
         let wait = self.get("wait").map(|text| duration(text).ok_or_else(|| Error::bad("`wait` must be a duration")));
         let wait = wait.transpose()?.filter(|wait| !wait.is_zero()).unwrap_or(WAIT).min(WAIT_MAX);
-        tokio::select! {
-            changed = tokio::time::timeout(wait, change) => Ok(changed.ok()),
-            why = self.context.caller().ended() => Err(why.into()),
-        }
+        let changed = tokio::select! {
+            changed = tokio::time::timeout(wait, change) => changed.ok(),
+            why = self.context.caller().ended() => return Err(why.into()),
+        };
+        // Thousands wake at once. They go on a few at a time, so that the agent's heartbeat does not queue behind them.
+        let _turn = self.consul.waking.acquire().await;
+        tokio::task::yield_now().await;
+        Ok(changed)
     }
 
     /// The catalog to answer from, and the index of the answer. `changed`: when the part that is asked for changed.

@@ -45,13 +45,20 @@ impl Events {
                 Err(RecvError::Lagged(_)) => None,
                 Err(RecvError::Closed) => return,
             };
-            if let Some(event) = event.filter(|event| event.is_for(&*registry)) {
-                self.0.send_modify(|all| {
-                    all.push_back(event);
-                    all.drain(..all.len().saturating_sub(KEPT));
-                });
+            if let Some(event) = event {
+                self.remember(event, &*registry);
             }
         }
+    }
+
+    fn remember(&self, event: UserEvent, registry: &dyn ServiceRegistry) {
+        let is_ours = event.is_for(registry);
+        self.0.send_if_modified(|all| {
+            let is_new = is_ours && all.iter().all(|known| known.id != event.id);
+            all.extend(is_new.then_some(event));
+            all.drain(..all.len().saturating_sub(KEPT));
+            is_new
+        });
     }
 }
 
@@ -111,7 +118,11 @@ pub(super) async fn fire(call: Call, body: Bytes) -> Result {
     // Gossip has delivered it to this node by now, with the time that its id is made from.
     let mut events = std::iter::from_fn(|| delivered.try_recv().ok()).filter_map(|timed| UserEvent::of(&timed.event));
     let event = events.find(|event| event.name == call.subject && event.payload == body);
-    Ok(call.json(event.ok_or_else(|| Error::failed("the event was sent, but its id is not known"))?.describe()))
+    let event = event.ok_or_else(|| Error::failed("the event was sent, but its id is not known"))?;
+    let response = call.json(event.describe());
+    // The caller's next request may come before `follow` has had its turn.
+    call.consul.events.remember(event, &*call.consul.registry);
+    Ok(response)
 }
 
 pub(super) async fn list(call: Call) -> Result {

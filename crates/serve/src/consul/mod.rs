@@ -34,6 +34,7 @@ use crate::registry::ServiceRegistry;
 use crate::{Agent, Metrics};
 use regrow_store::Store;
 use std::sync::Arc;
+use tokio::sync::Semaphore;
 
 /// What only this API works with.
 pub struct ConsulBackend {
@@ -55,6 +56,7 @@ pub(crate) struct Consul {
     membership: Option<Arc<dyn Membership>>,
     metrics: Arc<dyn Metrics>,
     bodies: blocking::Bodies,
+    waking: Semaphore,
 }
 
 impl Consul {
@@ -65,6 +67,7 @@ impl Consul {
         membership: Option<Arc<dyn Membership>>,
         metrics: Arc<dyn Metrics>,
     ) -> Consul {
-        Consul { datacenter, store, events, registry, agent, membership, metrics, bodies: Default::default() }
+        let (bodies, waking) = (blocking::Bodies::default(), Semaphore::new(blocking::WAKING_MAX));
+        Consul { datacenter, store, events, registry, agent, membership, metrics, bodies, waking }
     }
 }
