@@ -178,10 +178,15 @@ fn refused_by_registry(what: &str, source: &bollard::errors::Error) -> WorldErro
 
 async fn must_have_room(client: &Docker) -> Result<(), WorldError> {
     let root = client.info().await.ok().and_then(|info| info.docker_root_dir).unwrap_or_default();
-    match super::inventory::free_bytes(&root) {
+    match free_bytes(&root) {
         Some(..FREE_BYTES_MIN) => {
             Err(error(WorldErrorKind::DiskFull, format!("Docker's disk is full: free some space in {root}")))
         }
         _ => Ok(()),
     }
+}
+
+/// Room for Docker, which is root, on the disk of a folder; `None`: the agent may not look.
+pub(super) fn free_bytes(folder: &str) -> Option<u64> {
+    rustix::fs::statvfs(folder).ok().map(|disk| disk.f_bfree.saturating_mul(disk.f_frsize))
 }

@@ -46,7 +46,7 @@ impl Containers {
         let paused = watched.iter().filter(|(_, watched)| watched.paused.load(Ordering::Relaxed));
         Ok(DockerFacts {
             version: info.server_version.unwrap_or_default(),
-            free_bytes: free_bytes(&root),
+            free_bytes: super::image::free_bytes(&root),
             root,
             live_restore: info.live_restore_enabled == Some(true),
             paused: paused.map(|(instance, watched)| (instance.clone(), watched.container.id.short())).collect(),
@@ -132,11 +132,6 @@ impl Containers {
             listed.into_iter().filter_map(|network| Some(resource(ResourceKind::Network, network.id?, network.name?)));
         Ok(networks.filter(|network| !used.contains(&network.name)).collect())
     }
-}
-
-/// Room for Docker, which is root, on the disk of a folder; `None`: the agent may not look.
-pub(super) fn free_bytes(folder: &str) -> Option<u64> {
-    rustix::fs::statvfs(folder).ok().map(|disk| disk.f_bfree.saturating_mul(disk.f_frsize))
 }
 
 fn resource(kind: ResourceKind, id: String, name: String) -> Resource {
