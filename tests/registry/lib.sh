@@ -2,7 +2,7 @@
 # What the scripts share. Host N has the address 10.77.0.N. All processes end with their hosts.
 set -Eeuo pipefail
 trap 'echo "failed: line $LINENO ${BASH_LINENO[*]}: $BASH_COMMAND" >&2' ERR
-trap '[ $? = 0 ] || tail -n 15 ./*.log' EXIT
+trap '[ $? = 0 ] || tail -n 15 ./*.log || true' EXIT
 export REGROW_DATA=$PWD/n1 PYTHONDONTWRITEBYTECODE=1
 unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY
 

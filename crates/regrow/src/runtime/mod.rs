@@ -253,6 +253,7 @@ impl Runtime {
         let workers = jobs::Workers::start(&queue, Arc::new(handle.clone()), worker);
         let exporter = metrics::Exporter::new(handle.clone(), store_contact, timed_store, queue.clone(), clock_offset);
         let jobs_api = Arc::new(jobs::JobsApi::new(handle.clone(), queue, secrets));
+        services.until_listed().await;
         let backends = regrow_serve::Backends {
             agent: Arc::new(handle.clone()),
             membership,

@@ -70,6 +70,11 @@ impl RegistryApi {
         Ok(())
     }
 
+    /// Waits until this node is in the catalog. Before that, nothing can be registered on it.
+    pub(in crate::runtime) async fn until_listed(&self) {
+        drop(timeout(CATCH_UP_MAX, self.catalogs().wait_for(|catalog| catalog.nodes.contains_key(&self.node))).await);
+    }
+
     async fn reach(&self, revision: Revision) {
         drop(self.published.revision.clone().wait_for(|reached| *reached >= revision).await);
     }
