@@ -25,8 +25,8 @@
 #rpc-auth:
 # Whether listeners may accept other machines without TLS keys. These then have full access.
 #insecure: false
-# Folder of Consul's JSON service files.
-#services: /etc/consul.d
+# Folder of Consul's JSON service files, such as /etc/consul.d.
+#services:
 # Name of the datacenter in DNS and in Consul's API.
 #datacenter: dc1
 # DNS for the zones consul and regrow, UDP and TCP, or `off`.
@@ -34,9 +34,9 @@
 # How long resolvers may cache its answers.
 #dns-ttl: 0s
 # Resolvers for other names.
-#dns-forward: [10.0.0.2]
+#dns-forward: []
 # Networks that get large answers over UDP, and may have other names forwarded.
-#dns-trust: [10.0.0.0/8]
+#dns-trust: []
 # Rights of this machine's other users while there are no TLS keys: none, keys, services, reader, operator or admin.
 #local-users: keys
 # Requests a second to the HTTP listener, for each client and each login; 0: no limit.

@@ -7,7 +7,7 @@ use regrow_control::doctor::{Finding, Severity};
 use regrow_model::Name;
 use serde::Serialize;
 
-/// Check the nodes and their network, and say how to fix what is wrong
+/// Check the nodes and their network, and suggest fixes
 ///
 /// Between nodes: UDP and TCP ports in both directions, MTU, clock skew and name resolution.
 /// On each node: time synchronisation, open files, disk, memory, denials by SELinux or

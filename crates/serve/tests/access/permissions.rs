@@ -21,8 +21,8 @@ use crate::{
 };
 
 /// Every route of every API has an entry in the table, and lies below the prefix of its API.
-#[test]
-fn every_route_has_an_entry() {
+#[tokio::test]
+async fn every_route_has_an_entry() {
     let apis = apis(Arc::new(Unavailable));
     let permissions = Permissions::of(&apis);
     for api in &apis {
@@ -50,8 +50,8 @@ async fn a_route_without_an_entry_is_shut() {
 }
 
 /// What requests ask for, and that unknown paths have no entry.
-#[test]
-fn requests_ask() {
+#[tokio::test]
+async fn requests_ask() {
     let permissions = Permissions::of(&apis(Arc::new(Unavailable)));
     for (method, path, expect) in [
         (Method::GET, "/api/health", Some(Asked::Health)),
