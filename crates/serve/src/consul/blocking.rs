@@ -23,7 +23,7 @@ const FOREIGN_INDEX_PAUSE: Duration = Duration::from_secs(1);
 pub(super) const WAKING_MAX: usize = 16;
 
 /// Bytes of rendered answers that are kept.
-const BODIES_BYTES_MAX: usize = 16 << 20;
+const CACHE_BYTES_MAX: usize = 16 << 20;
 
 impl Call {
     /// The index that the client has; `None`: it does not want to wait.
@@ -128,7 +128,7 @@ pub(super) async fn read(
 
 /// The answers that were rendered from one catalog, so that a thousand watchers of a service cost one rendering.
 #[derive(Default)]
-pub(super) struct Bodies(Mutex<Rendered>);
+pub(super) struct ResponseCache(Mutex<Rendered>);
 
 #[derive(Default)]
 struct Rendered {
@@ -137,7 +137,7 @@ struct Rendered {
     bytes: usize,
 }
 
-impl Bodies {
+impl ResponseCache {
     /// The body for a call to `route`, rendered only if no equal call was answered from this catalog.
     pub(super) fn get(
         &self,
@@ -155,7 +155,7 @@ impl Bodies {
         }
         let body = render()?;
         let mut rendered = lock();
-        if !Arc::ptr_eq(&rendered.catalog, catalog) || rendered.bytes > BODIES_BYTES_MAX {
+        if !Arc::ptr_eq(&rendered.catalog, catalog) || rendered.bytes > CACHE_BYTES_MAX {
             *rendered = Rendered { catalog: catalog.clone(), ..Rendered::default() };
         }
         rendered.bytes += question.len() + body.len();

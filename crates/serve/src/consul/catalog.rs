@@ -21,7 +21,7 @@ pub(super) async fn nodes(call: Call) -> Result {
 /// Each service with the tags of all its endpoints.
 pub(super) async fn services(call: Call) -> Result {
     let (index, catalog) = call.block(|catalog| catalog.index).await?;
-    let body = call.consul.bodies.get("services", &call, &catalog, || {
+    let body = call.consul.responses.get("services", &call, &catalog, || {
         let describe = |endpoint: &Endpoint| match call.get("filter") {
             Some(_) => wire::catalog_service(endpoint, call.datacenter()),
             None => json!({"ServiceName": endpoint.record.service, "ServiceTags": endpoint.record.tags}),
@@ -48,7 +48,7 @@ pub(super) async fn of_service(call: &Call, route: &str, describe: impl Fn(&Endp
     let items = || call.filtered(endpoints.iter().filter(|endpoint| call.selects(endpoint)).flat_map(&describe));
     let body = match call.get("near") {
         Some(_) => call.body(&coordinate::nearest_first(call, items()?).await?),
-        None => call.consul.bodies.get(route, call, &catalog, || Ok(call.body(&items()?)))?,
+        None => call.consul.responses.get(route, call, &catalog, || Ok(call.body(&items()?)))?,
     };
     Ok(call.indexed(index, json(body)))
 }

@@ -55,7 +55,7 @@ pub(crate) struct Consul {
     agent: Arc<dyn Agent>,
     membership: Option<Arc<dyn Membership>>,
     metrics: Arc<dyn Metrics>,
-    bodies: blocking::Bodies,
+    responses: blocking::ResponseCache,
     waking: Semaphore,
 }
 
@@ -67,7 +67,7 @@ impl Consul {
         membership: Option<Arc<dyn Membership>>,
         metrics: Arc<dyn Metrics>,
     ) -> Consul {
-        let (bodies, waking) = (blocking::Bodies::default(), Semaphore::new(blocking::WAKING_MAX));
-        Consul { datacenter, store, events, registry, agent, membership, metrics, bodies, waking }
+        let (responses, waking) = (blocking::ResponseCache::default(), Semaphore::new(blocking::WAKING_MAX));
+        Consul { datacenter, store, events, registry, agent, membership, metrics, responses, waking }
     }
 }

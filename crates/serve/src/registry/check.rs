@@ -20,7 +20,7 @@ const PROTOCOLS: [&str; 6] = ["udp", "dns", "redis", "postgres", "mysql", "galer
 
 /// Where a check is defined.
 #[derive(Clone, Copy)]
-pub(super) enum Place<'a> {
+pub(super) enum CheckScope<'a> {
     /// Inside a service; `number` if it has several.
     Service { service: &'a Id, id: &'a Id, number: Option<usize> },
     /// By itself.
@@ -30,28 +30,28 @@ pub(super) enum Place<'a> {
 }
 
 /// Reads a check, and adds it to `definitions`.
-pub(super) fn add(definitions: &mut Definitions, mut fields: Fields, place: Place<'_>) -> Result<(), String> {
+pub(super) fn add(definitions: &mut Definitions, mut fields: Fields, scope: CheckScope<'_>) -> Result<(), String> {
     let (id, name, endpoint) =
         (fields.id("check_id")?.or(fields.id("id")?), fields.id("name")?, fields.id("service_id")?);
-    let (id, name, endpoint) = match place {
-        Place::Service { service, id: endpoint, number } => {
+    let (id, name, endpoint) = match scope {
+        CheckScope::Service { service, id: endpoint, number } => {
             let number = number.map(|number| format!(":{number}")).unwrap_or_default();
             let name = name.map_or_else(|| format!("Service '{service}' check"), |name| name.to_string());
             (id.map_or_else(|| Id::new(&format!("service:{endpoint}{number}")), Ok)?, name, Some(endpoint.clone()))
         }
-        Place::Alone | Place::Catalog => {
+        CheckScope::Alone | CheckScope::Catalog => {
             let id = id.or(name.clone()).ok_or("a check needs a `name`")?;
             (id.clone(), name.unwrap_or(id).to_string(), endpoint)
         }
     };
-    let check = read(name, fields, place).map_err(|why| format!("check {id}: {why}"))?;
+    let check = read(name, fields, scope).map_err(|why| format!("check {id}: {why}"))?;
     match definitions.checks.insert(id.clone(), (endpoint, check)) {
         Some(_) => Err(format!("check {id} is defined twice: give each its own `id`")),
         None => Ok(()),
     }
 }
 
-fn read(name: String, mut fields: Fields, place: Place<'_>) -> Result<Check, String> {
+fn read(name: String, mut fields: Fields, scope: CheckScope<'_>) -> Result<Check, String> {
     fields.objects(&["Definition"])?.into_iter().for_each(|definition| fields.merge(definition));
     let check = Check {
         name,
@@ -62,11 +62,11 @@ fn read(name: String, mut fields: Fields, place: Place<'_>) -> Result<Check, Str
         file: None,
     };
     fields.finish(&[IGNORED, &["output_max_size", "node", "type", "service_name", "service_tags"]].concat())?;
-    match (&check.definition, place) {
-        (None, Place::Service { .. } | Place::Alone) => {
+    match (&check.definition, scope) {
+        (None, CheckScope::Service { .. } | CheckScope::Alone) => {
             Err("add one of `http`, `tcp`, `grpc`, `args` and `ttl`".into())
         }
-        (Some(Definition { probe: Probe::Ttl, .. }), Place::Catalog) => Err("`ttl` needs /v1/agent".into()),
+        (Some(Definition { probe: Probe::Ttl, .. }), CheckScope::Catalog) => Err("`ttl` needs /v1/agent".into()),
         _ => Ok(check),
     }
 }

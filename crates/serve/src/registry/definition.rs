@@ -23,7 +23,7 @@ pub fn file(text: &str) -> Result<Definitions, String> {
         add_service(&mut definitions, service)?;
     }
     for check in fields.objects(&["check", "checks"])? {
-        check::add(&mut definitions, check, check::Place::Alone)?;
+        check::add(&mut definitions, check, check::CheckScope::Alone)?;
     }
     // Ignoring a misspelt `service` would deregister it.
     fields.retain(|key, value| {
@@ -43,7 +43,7 @@ pub(crate) fn service(body: &[u8]) -> Result<Definitions, String> {
 /// Reads the body of `/v1/agent/check/register`.
 pub(crate) fn check(body: &[u8]) -> Result<Definitions, String> {
     let mut definitions = Definitions::default();
-    check::add(&mut definitions, Fields::parse(body)?, check::Place::Alone).map(|()| definitions)
+    check::add(&mut definitions, Fields::parse(body)?, check::CheckScope::Alone).map(|()| definitions)
 }
 
 /// Reads the body of `/v1/catalog/register`. `is_known`: whether a node exists.
@@ -62,7 +62,7 @@ pub(crate) fn catalog(mut fields: Fields, is_known: impl Fn(&Id) -> bool) -> Res
         add_service(&mut definitions, service)?;
     }
     for check in fields.objects(&["Check", "Checks"])? {
-        check::add(&mut definitions, check, check::Place::Catalog)?;
+        check::add(&mut definitions, check, check::CheckScope::Catalog)?;
     }
     Ok(Request { node, operation: Operation::Register { definitions, host, replace_checks: false } })
 }
@@ -78,8 +78,8 @@ fn add_service(definitions: &mut Definitions, mut fields: Fields) -> Result<(), 
     }
     let is_numbered = checks.len() > 1;
     for (index, check) in checks.into_iter().enumerate() {
-        let place = check::Place::Service { service: &service, id: &id, number: is_numbered.then_some(index + 1) };
-        check::add(definitions, check, place)?;
+        let scope = check::CheckScope::Service { service: &service, id: &id, number: is_numbered.then_some(index + 1) };
+        check::add(definitions, check, scope)?;
     }
     Ok(())
 }
