@@ -1,6 +1,7 @@
 """The control API under /test/. The fields of a request are the arguments of the function."""
 
 import inspect
+import re
 import time
 from collections.abc import Callable
 from typing import Any
@@ -22,7 +23,8 @@ def channel_name(channel: str) -> str:
 async def say(text: str, user: str = "U0ALICE", channel: str = "C0OPS", thread_ts: str = "", **options: Any) -> Json:
     require(user in USERS and channel in CHANNELS | DIRECT and channel != NOT_JOINED, "unknown user, or the bot is not in the channel")
     require(channel in DIRECT or f"<@{BOT_USER}>" in text, f"text in a channel must contain <@{BOT_USER}>")
-    message = store.add(channel, {"text": escape(text)}, thread_ts, user)
+    linked = re.sub(r"(?<!\S)\w+\.example(?!\S)", r"<http://\g<0>|\g<0>>", escape(text))
+    message = store.add(channel, {"text": linked}, thread_ts, user)
     event = {**render(message), "channel": channel, "team": TEAM, "event_ts": message["ts"], "client_msg_id": str(uuid4())}
     event.update({"channel_type": "im"} if channel in DIRECT else {"type": "app_mention"})
     payload = {

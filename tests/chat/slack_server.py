@@ -20,7 +20,7 @@ Slack
       After a click it replaces the clicked message unless `replace_original` is false. A new message is ephemeral by default.
     - A Socket Mode URL (ws://) works once. Envelopes go to the open connections in turn, and wait if there is none.
     - An event without an ack is sent up to 3 more times, with the same `event_id` and a new `envelope_id`. Commands and clicks are not.
-    - Unlike Slack: HTTP deliveries are repeated only on request, and links in a user's text are not marked up.
+    - Unlike Slack: HTTP deliveries are repeated only on request, and only `NAME.example` in a message becomes a link.
 
 Other services (the name for /test/fault and `calls` comes first)
     mattermost.post     POST /api/v4/posts; 201; the same `pending_post_id` within 30 s returns the first post

@@ -189,6 +189,11 @@ impl World {
         self.put(Record::DesiredGroup(name(group), Box::new(wanted)));
     }
 
+    pub(crate) fn job(&mut self, job: &str, spec: Value) {
+        let (spec, cause) = (serde_json::from_value(spec).expect("a job's spec"), self.cause());
+        self.put(Record::DesiredJob(name(job), Box::new(desired::Job { spec, root: "/srv".into(), cause })));
+    }
+
     pub(crate) fn template(&mut self, template: &str, services: &[&str]) {
         let spec = serde_json::from_value(json!({"source": "a", "destination": "b"})).expect("a template's spec");
         let cause = self.cause();
@@ -229,16 +234,18 @@ impl World {
 
     pub(crate) fn governor(&mut self, governor: Value) {
         let cause = self.cause();
-        self.put(Record::Cluster(desired::Cluster {
+        self.put(Record::Cluster(Box::new(desired::Cluster {
             access: Default::default(),
             scripts: Default::default(),
+            notify: Default::default(),
+            chat: None,
             name: name("shop"),
             root: "/srv".into(),
             governor: serde_json::from_value(governor).expect("a governor's spec"),
             store: spec::Store::default(),
             cause,
             at: self.now,
-        }));
+        })));
     }
 
     pub(crate) fn pause(&mut self, until: Option<Time>) {

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
+/// Crockford's base 32.
+const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
+
 /// The id of a chain of causes: given to the first event of the chain and carried by everything that follows from it.
 ///
 /// Shape: 13 lower-case letters and digits, time first, so ids sort by birth.
@@ -16,7 +19,6 @@ impl CauseId {
     /// Makes an id from when the chain began and a number that differs for each chain begun in that millisecond
     /// anywhere in the cluster (the maker mixes its node and a counter into it).
     pub fn new(born: Time, salt: u64) -> CauseId {
-        const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
         let mut bits = ((born.0 & ((1 << 42) - 1)) << 22) | (salt & ((1 << 22) - 1));
         let mut text = [0u8; 13];
         for slot in text.iter_mut().rev() {
@@ -24,6 +26,12 @@ impl CauseId {
             bits >>= 5;
         }
         CauseId(std::str::from_utf8(&text).expect("ASCII digits").into())
+    }
+
+    /// When the chain began.
+    pub fn born(&self) -> Time {
+        let value = |digit| DIGITS.iter().position(|known| *known == digit).unwrap_or_default() as u64;
+        Time(self.0.bytes().fold(0, |bits, digit| (bits << 5) | value(digit)) >> 22)
     }
 
     /// The id as text.

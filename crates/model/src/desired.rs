@@ -23,6 +23,12 @@ pub struct Cluster {
     /// Folders of executables that answer web requests by CGI.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub scripts: BTreeMap<Name, spec::ScriptFolder>,
+    /// Where incidents are reported.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub notify: BTreeMap<Name, spec::NotifyTarget>,
+    /// Commands in chat.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chat: Option<Box<spec::Chat>>,
     /// The change that wrote it.
     pub cause: CauseId,
     /// When.

@@ -11,6 +11,8 @@
 //! /regrow/cluster-id                           the cluster's id for clients of the etcd API, in hexadecimal, as JSON
 //! /regrow/access/…                             credentials, see `serve::access`
 //! /regrow/consul/…                             sessions and locks, see `serve::consul`
+//! /regrow/notify/<target>                      incidents and what was sent, see `control::features::notify`
+//! /regrow/chat/…                               commands from chat, see `regrow::runtime::chat`
 //! /regrow/desired/removed                      written with every removal of a desired record
 //! /regrow/staged/<id>/<rest of a key>          a change that waits for its decision; empty is a removal
 //! /regrow/decided                              the staged changes that are in force

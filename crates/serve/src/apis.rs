@@ -2,6 +2,7 @@
 
 use crate::access::tokens::{self, Registry};
 use crate::agent::{self, Agent};
+use crate::chat::{self, ChatInbox};
 use crate::consul::{self, Consul, ConsulBackend};
 use crate::docker::{self, Docker};
 use crate::doctor::{self, Doctor};
@@ -10,6 +11,7 @@ use crate::login::{self, LimitedLogins, Logins};
 use crate::membership::{self, Membership};
 use crate::metrics::{self, Metrics};
 use crate::mount::Api;
+use crate::notify::{self, Notifications};
 use crate::page::{self, Dashboard, Pages};
 use crate::registry::{self, ServiceRegistry};
 use crate::scripts::{self, Scripts};
@@ -35,6 +37,10 @@ pub struct Backends {
     pub logins: Arc<dyn Logins>,
     /// The scripts below `/cgi-bin`.
     pub scripts: Arc<dyn Scripts>,
+    /// The notification targets.
+    pub notifications: Arc<dyn Notifications>,
+    /// Commands from chat.
+    pub chat: Arc<dyn ChatInbox>,
     /// The service registry.
     pub services: Arc<dyn ServiceRegistry>,
     /// What Consul's API needs beside the others.
@@ -55,6 +61,8 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         dashboard,
         logins,
         scripts,
+        notifications,
+        chat,
         services,
         consul,
         metrics,
@@ -73,6 +81,8 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         other_pages,
         login::http::api(logins),
         scripts::api(scripts),
+        notify::api(notifications),
+        chat::api(chat),
         consul::api(Consul::new(consul, services.clone(), agent.clone(), membership.clone(), metrics.clone())),
         registry::http::api(services),
         agent::http::api(agent),

@@ -8,6 +8,7 @@
 //! - [`Doctor`]: what is wrong on each node and between nodes.
 //! - [`page`]: the web page; [`login`]: sessions; [`scripts`]: CGI.
 //! - [`jobs`]: jobs and their runs.
+//! - [`notify`]: notification targets; [`chat`]: Slack's Events API.
 //! - [`Metrics`]: what monitoring reads.
 //! - [`membership`]: members, events, queries and keys over HTTP; [`serf`]: the same as Serf's RPC.
 //! - [`registry`]: registered services; [`consul`]: Consul's HTTP API; [`dns`]: the services as names.
@@ -17,6 +18,7 @@
 pub mod access;
 pub mod agent;
 mod apis;
+pub mod chat;
 pub mod consul;
 pub mod dns;
 pub mod docker;
@@ -29,6 +31,7 @@ pub mod login;
 pub mod membership;
 mod metrics;
 pub mod mount;
+pub mod notify;
 pub mod page;
 pub mod registry;
 pub mod scripts;

@@ -100,6 +100,11 @@ impl Applied {
         let (actions, held) = (actions.collect(), held.collect());
         Applied { differences, actions, held, revision: None, cause: None }
     }
+
+    /// The actions that somebody who approves the plan is shown. The rest is bookkeeping.
+    pub fn instance_actions(&self) -> impl Iterator<Item = &PlannedAction> {
+        self.actions.iter().filter(|action| action.object.starts_with("instance/"))
+    }
 }
 
 /// A new size.

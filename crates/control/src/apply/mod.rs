@@ -135,16 +135,21 @@ fn cluster(view: &View, resolved: &Resolved, cause: &CauseId, now: Time, applied
         store: spec.store.clone(),
         access: spec.access.clone(),
         scripts: spec.scripts.clone(),
+        notify: spec.notify.clone(),
+        chat: spec.chat.clone(),
         cause: cause.clone(),
         at: same.map_or(now, |same| same.at),
     };
-    if same.is_none_or(|same| same.root != wanted.root || same.access != spec.access || same.scripts != spec.scripts) {
+    let settings = |cluster: &desired::Cluster| {
+        let desired::Cluster { governor, store, access, scripts, notify, chat, .. } = cluster;
+        serde_json::json!([governor, store, {"access": access, "scripts": scripts, "notify": notify, "chat": chat}])
+    };
+    if same.is_none_or(|same| same.root != wanted.root || settings(same) != settings(&wanted)) {
         let object = Ref::new(Kind::Cluster, &wanted.name);
-        let settings = |cluster: &desired::Cluster| serde_json::json!([cluster.governor, cluster.store, {"access": cluster.access, "scripts": cluster.scripts}]);
         let difference = Difference::between(object, old.map(settings).as_ref(), &settings(&wanted))
             .with("folder", old.map(|old| old.root.as_str()), &wanted.root)
             .with("name", old.map(|old| old.name.as_str()), wanted.name.as_str());
-        applied.put(difference, Record::Cluster(wanted));
+        applied.put(difference, Record::Cluster(Box::new(wanted)));
     }
 }
 

@@ -251,9 +251,9 @@ schedules: {schedules: {job: jobs, every: 1h}}
     let schema = regrow_model::spec::schema();
     let sections = schema["properties"].as_object().expect("sections").keys();
     let created = told(&View::default(), all);
-    for section in
-        sections.filter(|section| !matches!(section.as_str(), "cluster" | "governor" | "store" | "access" | "scripts"))
-    {
+    for section in sections.filter(|section| {
+        !matches!(section.as_str(), "cluster" | "governor" | "store" | "access" | "scripts" | "notify" | "chat")
+    }) {
         let object = created.iter().any(|line| line.starts_with("Create ") && line.ends_with(&format!("/{section}")));
         assert!(object, "`{section}` of the spec is not applied: {created:?}");
     }

@@ -4,11 +4,13 @@
 //! plan out. What must be remembered is a record.
 
 pub mod backup;
+pub mod chat;
 pub mod group;
 pub mod image;
 pub mod instance;
 pub mod job;
 pub mod member;
+pub mod notify;
 pub mod registry;
 mod roster;
 pub mod service;

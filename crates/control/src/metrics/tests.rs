@@ -153,7 +153,7 @@ fn backups_of_the_store() {
     assert_eq!(told(&world, "n1"), (None, None));
     let mut cluster = regrow_model::desired::Cluster::clone(world.view.cluster.as_ref().expect("applied"));
     cluster.store = serde_json::from_value(json!({"backup": {"every": "30m", "to": "/b"}})).expect("a store's spec");
-    world.put(Record::Cluster(cluster));
+    world.put(Record::Cluster(Box::new(cluster)));
     let file = observed::BackupFile { at: Time(90_500), file: "/b/1.db".into(), bytes: 1, revision: Revision(1) };
     let backup = observed::Backup { newest: Some(file), failure: None };
     world.put(Record::Backup(name("n2"), backup));

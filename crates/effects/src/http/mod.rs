@@ -109,6 +109,8 @@ pub(crate) struct Response {
     pub(crate) status: String,
     /// Its `Location` header.
     pub(crate) location: Option<String>,
+    /// Its `Retry-After` header.
+    pub(crate) retry_after: Option<String>,
     /// The beginning of the body.
     pub(crate) body: Vec<u8>,
 }
@@ -192,9 +194,10 @@ fn response(answer: &[u8]) -> Result<Response, String> {
         }
     };
     let location = answer::header(&head, "location").map(str::to_owned);
+    let retry_after = answer::header(&head, "retry-after").map(str::to_owned);
     let line = head.lines().next().unwrap_or_default();
     match line.split_once(' ').filter(|(version, _)| version.starts_with("HTTP/1.")) {
-        Some((_, status)) => Ok(Response { code, status: cut(status), location, body }),
+        Some((_, status)) => Ok(Response { code, status: cut(status), location, retry_after, body }),
         None => {
             let got = cut(line);
             let got = if got.is_empty() { Cow::Borrowed("nothing") } else { Cow::Owned(format!("`{got}`")) };

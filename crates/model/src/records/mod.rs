@@ -43,7 +43,7 @@ objects! {
 
 records! {
     /// The cluster's own record; none before the first spec was applied.
-    Cluster = "desired/cluster", desired::Cluster, cluster: Option<Entry<desired::Cluster>>;
+    Cluster = "desired/cluster", Box<desired::Cluster>, cluster: Option<Entry<desired::Cluster>>;
     /// The governor's pause.
     Pause = "desired/pause", desired::Pause, pause: Option<Entry<desired::Pause>>;
     /// The request that everything stops.

@@ -7,6 +7,7 @@
 //! schema, `validate` applies the rules that a schema cannot say. Each tells all that it finds as [`Diagnostic`]s.
 
 mod access;
+mod chat;
 mod check;
 pub mod command;
 mod diagnostic;
@@ -17,6 +18,7 @@ mod job;
 mod load;
 mod lookalike;
 mod near;
+mod notify;
 mod placement;
 pub mod protocol;
 mod schedule;
@@ -34,6 +36,7 @@ mod yaml;
 
 pub use crate::workload::Provider;
 pub use access::{Access, Ldap, LdapBind, Oidc, is_loopback_url};
+pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
 pub use diagnostic::Diagnostic;
 pub use extra_port::ExtraPort;
@@ -45,6 +48,10 @@ pub use job::{
 };
 pub use load::{SourceFile, load};
 pub use lookalike::doubts;
+pub use notify::{
+    Destination, Email, MattermostChannel, NotifyTarget, SlackChannel, SmtpLogin, SmtpTls, TeamsWorkflow, Topic,
+    Webhook,
+};
 pub use placement::{NodeSelector, Placement};
 pub use schedule::{Misfire, Overlap, Schedule};
 pub use schema::schema;
@@ -92,4 +99,10 @@ pub struct Spec {
     /// Folders of executables that answer web requests by CGI.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub scripts: BTreeMap<Name, ScriptFolder>,
+    /// Where incidents are reported.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub notify: BTreeMap<Name, NotifyTarget>,
+    /// Commands in chat.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chat: Option<Box<Chat>>,
 }

@@ -31,6 +31,7 @@ mod man;
 mod members;
 mod monitor;
 mod node;
+mod notify;
 mod pause;
 mod plan;
 mod prune;
@@ -105,6 +106,7 @@ enum Command {
     Logs(logs::Logs),
     Explain(explain::Explain),
     Events(events::Events),
+    Notify(notify::Notify),
     Down(down::Down),
     Group(group::Group),
     Service(service::Service),
@@ -188,6 +190,7 @@ async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Status(command) => command.run(&target).await,
         Command::Explain(command) => command.run(&target).await,
         Command::Events(command) => command.run(&target).await,
+        Command::Notify(command) => command.run(&target).await,
         Command::Logs(command) => command.run(&target).await,
         Command::Exec(command) => command.run(&target).await,
         Command::Job(command) => command.run(&target).await,

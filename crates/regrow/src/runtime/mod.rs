@@ -5,6 +5,7 @@
 mod access;
 mod agent;
 mod backups;
+mod chat;
 mod clock;
 mod dashboard;
 mod docker;
@@ -16,6 +17,8 @@ mod follower;
 pub(crate) mod gossip;
 pub(crate) mod handlers;
 pub(crate) mod jobs;
+mod json_key;
+mod leader_task;
 mod leadership;
 mod listeners;
 mod listing;
@@ -23,6 +26,7 @@ mod logging;
 mod logs;
 mod metrics;
 mod node_address;
+mod notify;
 mod other_agents;
 mod other_store;
 mod peers;
@@ -252,6 +256,7 @@ impl Runtime {
         tokio::spawn(jobs::follow_hooks(handle.clone(), queue.clone(), inbox.clone()));
         let workers = jobs::Workers::start(&queue, Arc::new(handle.clone()), worker);
         let exporter = metrics::Exporter::new(handle.clone(), store_contact, timed_store, queue.clone(), clock_offset);
+        let notifier = notify::start(&handle, &store, &queue, &data, &mut keepers);
         let jobs_api = Arc::new(jobs::JobsApi::new(handle.clone(), queue, secrets));
         services.until_listed().await;
         let backends = regrow_serve::Backends {
@@ -263,6 +268,8 @@ impl Runtime {
             dashboard: Arc::new(dashboard::DashboardApi::new(handle.clone(), jobs_api.clone(), record_store)),
             logins: access.logins,
             scripts: Arc::new(handle.clone()),
+            chat: chat::start(&handle, &store, &jobs_api, access.guard.audit(), &notifier.pacer, &mut keepers),
+            notifications: notifier,
             jobs: jobs_api,
             docker: Arc::new(handle.docker()),
             doctor: Arc::new(doctor),

@@ -35,7 +35,7 @@ pub const NAME_BYTES_MAX: usize = 256;
 /// Where a request came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Source {
-    /// The API: `etcd`, `http` or `rpc`; `unix` for any API on the Unix socket. The log calls this field `door`.
+    /// The API: `etcd`, `http`, `rpc` or `chat`; `unix` for any API on the Unix socket. The log calls this field `door`.
     pub api: &'static str,
     /// The client's address; `None` on the Unix socket.
     pub remote: Option<SocketAddr>,

@@ -230,8 +230,7 @@ impl Change {
                 return Ok(vec![html! { "a run of " b { (job) } " by " (run.order.by) ", now " (state) }]);
             }
         };
-        let Applied { actions, held, .. } =
-            Applied::planned(Vec::new(), pages.dashboard.preview(command.clone()).await?);
+        let plan = Applied::planned(Vec::new(), pages.dashboard.preview(command.clone()).await?);
         if let Command::NodeGoal { node, goal: Some(_), .. } = command {
             let all = pages.agent.drained(node.clone()).await?;
             return Ok(all
@@ -239,15 +238,15 @@ impl Change {
                 .map(|it| html! { (link("instance", &it.instance)) " " (drained(it.effect)) })
                 .collect());
         }
-        // The rest is bookkeeping.
-        let actions = actions.iter().filter(|step| step.object.starts_with("instance/"));
-        let mut steps: Vec<Markup> = actions.map(|step| html! { b { (step.object) } ": " (step.why) }).collect();
+        let mut steps: Vec<Markup> =
+            plan.instance_actions().map(|step| html! { b { (step.object) } ": " (step.why) }).collect();
         if let Command::Replace { group, .. } | Command::Restart(Restart::Group(group)) = command {
             let snapshot = pages.dashboard.snapshot().await?;
             let all = snapshot.status.groups.iter().filter(|it| it.name == *group).flat_map(|it| &it.instances);
             steps = all.map(|it| html! { b { (it.id) } " on " (it.node) ", now " (it.state) }).collect();
         }
-        let held = held.iter().map(|held| html! { b { "later " (held.what) } ": " (widgets::sentence(&held.why)) });
+        let held =
+            plan.held.iter().map(|held| html! { b { "later " (held.what) } ": " (widgets::sentence(&held.why)) });
         Ok(steps.into_iter().chain(held).collect())
     }
 

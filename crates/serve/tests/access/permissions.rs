@@ -90,6 +90,8 @@ async fn requests_ask() {
         (Method::GET, "/api/workers", Some(Asked::Objects(Read, Kind::Job))),
         (Method::GET, "/api/openapi.json", Some(Asked::Objects(Read, Kind::Job))),
         (Method::GET, "/api/schedules", Some(Asked::Objects(Read, Kind::Schedule))),
+        (Method::POST, "/api/chat/slack", Some(Asked::Signed)),
+        (Method::POST, "/api/notify/ops/test", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/hooks/nightly", Some(Asked::Signed)),
         (Method::GET, "/api/tokens", Some(Asked::Credentials(Read))),
         (Method::POST, "/api/tokens/ci/revoke", Some(Asked::Credentials(Write))),

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use regrow_control::features::registry;
+use regrow_control::features::{chat, notify::Notice, registry};
 use regrow_control::{
     apply::{Difference, Replication, Resolved},
     explain::Explanation,
@@ -36,7 +36,9 @@ use regrow_serve::{
     wire::{AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery},
 };
 use regrow_serve::{
+    chat::ChatInbox,
     login::{Logins, Methods, Proof, Session},
+    notify::{Notifications, TargetStatus},
     page::{Dashboard, LogSource, Snapshot},
     scripts::Scripts,
 };
@@ -264,6 +266,24 @@ impl Scripts for Unavailable {
     }
 }
 
+impl Notifications for Unavailable {
+    fn targets(&self) -> regrow_serve::Answer<'_, Vec<TargetStatus>> {
+        unavailable()
+    }
+    fn test(&self, _: Name, _: String) -> regrow_serve::Answer<'_, Notice> {
+        unavailable()
+    }
+}
+
+impl ChatInbox for Unavailable {
+    fn signing_secret(&self) -> regrow_serve::Answer<'_, Option<Secret>> {
+        unavailable()
+    }
+    fn accept(&self, _: chat::Request) -> regrow_serve::Answer<'_, ()> {
+        unavailable()
+    }
+}
+
 impl ServiceRegistry for Unavailable {
     fn node(&self) -> Id {
         Id::derived("n1")
@@ -304,6 +324,8 @@ pub(crate) fn apis(jobs: Arc<dyn Jobs>) -> Vec<Api> {
         dashboard: agent.clone(),
         logins: agent.clone(),
         scripts: agent.clone(),
+        notifications: agent.clone(),
+        chat: agent.clone(),
         services: agent.clone(),
         consul: ConsulBackend { datacenter: "dc1".to_owned(), store: Arc::new(store), events: Default::default() },
         metrics: agent,

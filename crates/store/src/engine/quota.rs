@@ -15,6 +15,8 @@ const OWN: &[u8] = b"/regrow/";
 const RUNS: &[u8] = b"/regrow/job/";
 /// Registered services, which applications write: like runs, they get half.
 const REGISTRY: &[u8] = b"/regrow/registry/";
+/// Commands from chat, which any member of a workspace can send: they get half, too.
+const CHAT: &[u8] = b"/regrow/chat/";
 /// Flags, locks and sessions of Consul's API. They belong to the keys of users.
 const CONSUL: &[u8] = b"/regrow/consul/";
 /// What runs print. The bulk of all that Regrow writes, and the least important: it has no room of its own.
@@ -25,7 +27,7 @@ const OUTPUT: &[u8] = b"/regrow/job/log/";
 pub(crate) enum Claim {
     /// Keys of users, and the output of runs.
     Users,
-    /// Records of runs, and registered services.
+    /// Records of runs, registered services, and commands from chat.
     Runs,
     /// Regrow's other records, and leases: an agent begins with one.
     Own,
@@ -49,7 +51,7 @@ impl Claim {
         match op {
             Op::Range(_) | Op::DeleteRange(_) => Claim::Shrinks,
             Op::Put(put) if put.key.starts_with(OUTPUT) || put.key.starts_with(CONSUL) => Claim::Users,
-            Op::Put(put) if put.key.starts_with(RUNS) || put.key.starts_with(REGISTRY) => Claim::Runs,
+            Op::Put(put) if [RUNS, REGISTRY, CHAT].iter().any(|prefix| put.key.starts_with(prefix)) => Claim::Runs,
             Op::Put(put) if put.key.starts_with(OWN) => Claim::Own,
             Op::Put(_) => Claim::Users,
             Op::Txn(txn) => {
@@ -112,6 +114,8 @@ mod tests {
             (put("/regrowth"), Claim::Users),
             (put("/regrow/job/log/r1/0001-00000000"), Claim::Users),
             (put("/regrow/job/queue/live/r1"), Claim::Runs),
+            (put("/regrow/chat/request/1"), Claim::Runs),
+            (put("/regrow/notify/ops"), Claim::Own),
             (put("/regrow/desired/job/greet"), Claim::Own),
             (put("/regrow/observed/instance/web-0"), Claim::Own),
             (txn(vec![put("/color"), put("/regrow/consul/meta/color")], vec![]), Claim::Users),

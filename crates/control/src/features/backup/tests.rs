@@ -18,7 +18,7 @@ fn world(nodes: usize, mut backup: Value) -> World {
     let store = serde_json::from_value(json!({ "backup": backup })).expect("a store's spec");
     let cluster =
         desired::Cluster { store, ..desired::Cluster::clone(world.view.cluster.as_ref().expect("a cluster")) };
-    world.put(Record::Cluster(cluster));
+    world.put(Record::Cluster(Box::new(cluster)));
     world
 }
 
@@ -103,7 +103,7 @@ fn failures_are_tried_again() {
         let applied = world.now.after(MINUTE);
         let cluster = world.view.cluster.as_ref().expect("a cluster");
         let cluster = desired::Cluster { at: applied, ..desired::Cluster::clone(cluster) };
-        world.put(Record::Cluster(cluster));
+        world.put(Record::Cluster(Box::new(cluster)));
         assert_eq!(next(&world.view, &name("n1")).map(|(due, _)| due), Some(applied));
     }
 }

@@ -46,7 +46,8 @@ pub(super) fn check(access: &Access, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-fn secret(place: &Secret, at: &At<'_>, wrong: &mut Wrongs) {
+/// A secret that readers of the store must not see.
+pub(super) fn secret(place: &Secret, at: &At<'_>, wrong: &mut Wrongs) {
     match place.key {
         Some(_) => wrong.value(&at.get("key"), "every reader could read this key of the store", "use `file` or `env`"),
         None => job::secret(place, at, wrong),

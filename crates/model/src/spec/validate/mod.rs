@@ -1,10 +1,12 @@
 //! The rules that a spec of the right shape must still keep: values in range, names that exist, an order that ends.
 
 mod access;
+mod chat;
 mod container;
 mod field;
 mod group;
 mod job;
+mod notify;
 mod order;
 mod port;
 mod schedule;
@@ -60,6 +62,12 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     store::check(&spec.store, &root.get("store"), wrong);
     access::check(&spec.access, &root.get("access"), wrong);
     scripts::check(spec, &root.get("scripts"), wrong);
+    for (name, target) in &spec.notify {
+        notify::check(target, &root.get("notify").get(name.as_str()), wrong);
+    }
+    if let Some(settings) = &spec.chat {
+        chat::check(spec, settings, &root.get("chat"), &written, wrong);
+    }
     if whole {
         order::check(spec, &written, wrong);
     }

@@ -33,6 +33,8 @@ impl Cluster {
         let record = desired::Cluster {
             access: Default::default(),
             scripts: Default::default(),
+            notify: Default::default(),
+            chat: None,
             name: name("shop"),
             root: "/srv".to_owned(),
             governor: spec::Governor::default(),
@@ -40,7 +42,7 @@ impl Cluster {
             cause,
             at: cluster.now,
         };
-        cluster.put(Record::Cluster(record));
+        cluster.put(Record::Cluster(Box::new(record)));
         cluster
     }
 

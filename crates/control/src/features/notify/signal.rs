@@ -1,0 +1,48 @@
+//! What an event means for notifications.
+
+use regrow_model::event::EventKind;
+use regrow_model::spec::Topic;
+use regrow_model::{CauseId, Event, Kind, Ref, Time};
+
+/// Something that opens an incident, or is a detail of one.
+pub(super) struct Signal {
+    /// `None`: it opens no incident.
+    pub(super) topic: Option<Topic>,
+    /// The object of the incident: for an instance its group.
+    pub(super) object: Ref,
+    pub(super) text: String,
+    pub(super) at: Time,
+    pub(super) cause: Option<CauseId>,
+}
+
+impl Signal {
+    pub(super) fn new(topic: Topic, object: Ref, text: String, at: Time) -> Signal {
+        Signal { topic: Some(topic), object, text, at, cause: None }
+    }
+
+    /// The event's `detail` is left out: it is the output of a program, which may contain secrets.
+    pub(super) fn of(event: &Event) -> Signal {
+        let group = event.object.instance_id().map(|id| Ref::new(Kind::Group, &id.group));
+        Signal {
+            topic: topic(event.kind),
+            object: group.unwrap_or_else(|| event.object.clone()),
+            text: format!("{}: {}", event.object, event.message),
+            at: event.at,
+            cause: Some(event.cause.clone()),
+        }
+    }
+}
+
+fn topic(kind: EventKind) -> Option<Topic> {
+    use EventKind::*;
+    match kind {
+        Exited | StartFailed | Failing | Refused | PullFailed | DockerFailed | BackupFailed => Some(Topic::Failed),
+        RolledBack | Restored => Some(Topic::RolledBack),
+        Held => Some(Topic::Held),
+        MemberFailed | NodeDead => Some(Topic::NodeLost),
+        AgentStarted | MemberJoined | MemberLeft | MemberReturned | NodeDraining | NodeReady | StoreMembers
+        | MoveAsked | Applied | Removed | Scaled | ReplaceAsked | Paused | Resumed | Halted | Assigned | Started
+        | Adopted | Hooked | BackingOff | Registered | Deregistered | Passing | Draining | Stopping | Stopped
+        | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered => None,
+    }
+}

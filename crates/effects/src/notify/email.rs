@@ -1,0 +1,69 @@
+//! Incidents by e-mail. A follow-up refers to the first message (RFC 5322, section 3.6.4).
+
+use super::Credentials;
+use super::request::in_time;
+use lettre::message::{Mailbox, SinglePart};
+use lettre::transport::smtp::client::{Certificate, CertificateStore, Tls, TlsParameters};
+use lettre::transport::smtp::{SMTP_PORT, SUBMISSION_PORT, SUBMISSIONS_PORT};
+use lettre::{AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
+use regrow_control::features::notify::{Delivery, MessageId, Operation, SendError};
+use regrow_model::spec::{Email, SmtpTls};
+
+pub(super) async fn send(
+    email: &Email,
+    credentials: &Credentials,
+    delivery: &Delivery,
+) -> Result<MessageId, SendError> {
+    let from = mailbox(&email.from)?;
+    let id = format!("<{}@{}>", delivery.id, from.email.domain());
+    let mut message = Message::builder().from(from).message_id(Some(id.clone())).subject(&delivery.notice.title);
+    for recipient in &email.to {
+        message = message.to(mailbox(recipient)?);
+    }
+    if let Operation::Reply(first) = &delivery.operation {
+        message = message.in_reply_to(first.id.clone()).references(first.id.clone());
+    }
+    let message = message.singlepart(SinglePart::plain(delivery.notice.body())).map_err(refused)?;
+    match in_time(&email.host, transport(email, credentials).await?.send(message)).await? {
+        Ok(_) => Ok(MessageId { id, ..MessageId::default() }),
+        Err(error) => Err(SendError::Unavailable(format!("{}: {error}", email.host))),
+    }
+}
+
+async fn transport(email: &Email, credentials: &Credentials) -> Result<AsyncSmtpTransport<Tokio1Executor>, SendError> {
+    if email.exposes_password() {
+        return Err(refused("the password would be sent unencrypted"));
+    }
+    let (tls, port) = match email.tls {
+        SmtpTls::Starttls => (Tls::Required(tls_parameters(email, credentials).await?), SUBMISSION_PORT),
+        SmtpTls::Implicit => (Tls::Wrapper(tls_parameters(email, credentials).await?), SUBMISSIONS_PORT),
+        SmtpTls::None => (Tls::None, SMTP_PORT),
+    };
+    let mut transport =
+        AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(&email.host).port(email.port.unwrap_or(port)).tls(tls);
+    if let Some(login) = &email.login {
+        transport = transport.credentials((&login.user, credentials.secret.expose()).into());
+    }
+    Ok(transport.build())
+}
+
+async fn tls_parameters(email: &Email, credentials: &Credentials) -> Result<TlsParameters, SendError> {
+    let (mut parameters, ca) = (TlsParameters::builder(email.host.clone()), credentials.ca.clone());
+    let read = move || {
+        if let Some(ca) = ca {
+            let authority =
+                Certificate::from_pem(regrow_text::read(&ca).map_err(refused)?.as_bytes()).map_err(refused)?;
+            parameters = parameters.certificate_store(CertificateStore::None).add_root_certificate(authority);
+        }
+        parameters.build().map_err(refused)
+    };
+    crate::blocking(read).await.map_err(refused)?
+}
+
+fn mailbox(address: &str) -> Result<Mailbox, SendError> {
+    address.parse().map_err(|error| refused(format!("`{address}` is not an e-mail address: {error}")))
+}
+
+fn refused(why: impl ToString) -> SendError {
+    SendError::Refused(why.to_string())
+}

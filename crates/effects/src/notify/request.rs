@@ -1,0 +1,90 @@
+//! A request to a chat server or a webhook.
+
+use super::Credentials;
+use crate::http::tls::Tls;
+use crate::http::{ReadMode, Request, Target};
+use http::{HeaderName, HeaderValue};
+use jiff::Timestamp;
+use regrow_control::features::notify::SendError;
+use serde_json::Value;
+use std::time::Duration;
+
+/// Time limit of a request.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(15);
+/// Enough for a page of a channel's history.
+const RESPONSE_BYTES_MAX: usize = 8 << 20;
+/// A longer `Retry-After` would silence a target.
+const RETRY_AFTER_SECONDS_MAX: i64 = 3_600;
+
+/// Calls an API of JSON, with the secret as the bearer token.
+pub(crate) async fn call(
+    credentials: &Credentials,
+    method: &str,
+    url: &str,
+    body: Option<&Value>,
+) -> Result<Value, SendError> {
+    let headers = [("authorization", format!("Bearer {}", credentials.secret.expose().trim()))];
+    let response = send(credentials, method, url, &headers, &body.map(Value::to_string).unwrap_or_default()).await?;
+    serde_json::from_slice(&response).map_err(|_| SendError::Unavailable("the response is not JSON".to_owned()))
+}
+
+/// Sends JSON, and returns the body of a successful response. Errors quote neither the URL nor that body: both may contain
+/// the secret.
+pub(super) async fn send(
+    credentials: &Credentials,
+    method: &str,
+    url: &str,
+    headers: &[(&'static str, String)],
+    body: &str,
+) -> Result<Vec<u8>, SendError> {
+    let refused = |why: &str| SendError::Refused(why.to_owned());
+    let target = Target::url(url).map_err(|_| refused("the URL is not a valid http:// or https:// URL"))?;
+    let content_type = (!body.is_empty()).then(|| ("content-type", "application/json; charset=utf-8".to_owned()));
+    let headers = headers.iter().chain(&content_type).map(|(name, value)| {
+        let value = HeaderValue::from_str(value).map_err(|_| refused("the token contains a control character"))?;
+        Ok((HeaderName::from_static(name), value))
+    });
+    let (headers, tls) = (headers.collect::<Result<_, SendError>>()?, Tls::with_ca(credentials.ca.clone()));
+    let request = Request { target: &target, method, headers, body: body.as_bytes(), tls, mode: ReadMode::Whole };
+    let response = in_time(&target.authority, crate::http::send(request, RESPONSE_BYTES_MAX)).await?;
+    let response = response.map_err(|why| SendError::Unavailable(format!("{}: {why}", target.authority)))?;
+    let why = format!("{} responded with status {}", target.authority, response.code);
+    match (response.code, response.retry_after.and_then(|text| retry_after(&text, Timestamp::now()))) {
+        (200..300, _) => Ok(response.body),
+        (429 | 503, Some(wait)) => Err(SendError::RateLimited(wait)),
+        (400 | 409 | 413 | 422, _) => Err(SendError::Rejected(why)),
+        (408 | 429 | 500.., _) => Err(SendError::Unavailable(why)),
+        _ => Err(SendError::Refused(why)),
+    }
+}
+
+/// Gives a server [`TIMEOUT`].
+pub(crate) async fn in_time<T>(server: &str, exchange: impl Future<Output = T>) -> Result<T, SendError> {
+    let late = |_| SendError::Unavailable(format!("{server} did not respond within {} s", TIMEOUT.as_secs()));
+    tokio::time::timeout(TIMEOUT, exchange).await.map_err(late)
+}
+
+/// Seconds, or a date. Source: RFC 9110, section 10.2.3.
+fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
+    let until_date = || Some(jiff::fmt::rfc2822::parse(text).ok()?.timestamp().as_second() - now.as_second());
+    let seconds: i64 = text.trim().parse().ok().or_else(until_date)?;
+    Some(Duration::from_secs(seconds.clamp(1, RETRY_AFTER_SECONDS_MAX).unsigned_abs()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        for (text, seconds) in [
+            ("30", Some(30)),
+            ("0", Some(1)),
+            ("999999", Some(3_600)),
+            ("Thu, 01 Jan 1970 00:02:00 GMT", Some(120)),
+            ("soon", None),
+        ] {
+            assert_eq!(retry_after(text, Timestamp::UNIX_EPOCH), seconds.map(Duration::from_secs), "{text}");
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Commands in chat.
+//!
+//! **Flow.** The node that receives a request stores it ([`inbox`]), and then acknowledges it. The leader has a task for each
+//! stored request ([`worker`]): it carries it out ([`execute`]), stores the reply, posts it ([`reply`]), and deletes the request.
+//!
+//! ```text
+//! /regrow/chat/seen/<id>       a request has arrived; under a lease
+//! /regrow/chat/request/<id>    a request and its reply, until that is posted
+//! /regrow/chat/plan/<id>       a plan that waits for approval; under a lease
+//! ```
+//!
+//! **Guarantees.** Nothing runs twice: a run has its request's id as its key, and a plan is deleted before it is carried out.
+//!
+//! **Caveats.** If the leader is killed just after it has deleted a plan, the approval is lost, and the reply says that the
+//! plan is no longer valid.
+
+mod approval;
+mod execute;
+mod inbox;
+mod progress;
+mod reply;
+mod socket;
+mod worker;
+
+use super::jobs::{JobsApi, Secrets};
+use super::{Handle, leader_task};
+use regrow_control::features::notify::SendError;
+use regrow_effects::notify::{Credentials, Pacer};
+use regrow_model::desired::Cluster;
+use regrow_model::spec::{Chat, Secret};
+use regrow_serve::access::Audit;
+use regrow_store::Store;
+use std::sync::Arc;
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
+
+/// What chat needs of an agent.
+pub(super) struct ChatApi {
+    agent: Handle,
+    store: Arc<dyn Store>,
+    jobs: Arc<JobsApi>,
+    audit: Audit,
+    secrets: Secrets,
+    pacer: Pacer,
+}
+
+/// The leader's side of chat, for one version of its settings.
+struct Bot {
+    api: Arc<ChatApi>,
+    settings: Box<Chat>,
+    /// The folder that paths of secrets start from.
+    root: String,
+    /// Held during a click, so that a plan is checked against the result of the previous approval.
+    approvals: Mutex<()>,
+}
+
+/// Starts the task that answers commands while this agent leads.
+pub(super) fn start(
+    agent: &Handle,
+    store: &Arc<dyn Store>,
+    jobs: &Arc<JobsApi>,
+    audit: &Audit,
+    pacer: &Pacer,
+    tasks: &mut JoinSet<()>,
+) -> Arc<ChatApi> {
+    let api = Arc::new(ChatApi {
+        agent: agent.clone(),
+        store: store.clone(),
+        jobs: jobs.clone(),
+        audit: audit.clone(),
+        secrets: Secrets::new(None),
+        pacer: pacer.clone(),
+    });
+    let leader = api.clone();
+    tasks.spawn(leader_task::run(agent.clone(), |it| &it.chat, move |cluster| lead(leader.clone(), cluster)));
+    api
+}
+
+async fn lead(api: Arc<ChatApi>, cluster: Arc<Cluster>) {
+    let Some(settings) = cluster.chat.clone() else { return };
+    let bot = Arc::new(Bot { api, settings, root: cluster.root.clone(), approvals: Mutex::default() });
+    tokio::join!(socket::run(&bot), worker::run(&bot));
+}
+
+impl Bot {
+    async fn credentials(&self, name: &str, secret: &Secret) -> Result<Credentials, SendError> {
+        let secret = self.api.secrets.one(name, secret, &self.root).await.map_err(SendError::Refused)?;
+        Ok(Credentials { secret, ca: None })
+    }
+}

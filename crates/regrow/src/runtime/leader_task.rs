@@ -1,0 +1,34 @@
+//! A task that runs only on the leader, with a part of the spec.
+
+use super::Handle;
+use regrow_model::desired::Cluster;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+/// Time between two looks at the leadership and the spec.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs `task` while this agent leads. It is restarted when its `section` of the spec changes, or the cluster's name or
+/// folder.
+pub(super) async fn run<S: PartialEq, F: Future<Output = ()> + Send + 'static>(
+    agent: Handle,
+    section: fn(&Cluster) -> &S,
+    task: impl Fn(Arc<Cluster>) -> F,
+) {
+    let (mut running, mut current) = (JoinSet::new(), None::<Arc<Cluster>>);
+    while let Ok(wanted) = agent.look(|it| it.view().cluster.clone().filter(|_| it.leads())).await {
+        let is_same = current
+            .as_ref()
+            .zip(wanted.as_ref())
+            .is_some_and(|(old, new)| old.name == new.name && old.root == new.root && section(old) == section(new));
+        if !is_same {
+            running.shutdown().await;
+            current = wanted.map(|cluster| cluster.value);
+            if let Some(cluster) = &current {
+                running.spawn(task(cluster.clone()));
+            }
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}

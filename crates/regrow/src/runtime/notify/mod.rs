@@ -1,0 +1,103 @@
+//! Notifications. The leader runs one task for each target, so a target that does not respond delays no other.
+
+mod api;
+mod readings;
+mod target;
+
+use super::jobs::Secrets;
+use super::{Handle, json_key, leader_task};
+use regrow_control::features::notify::{Delivery, MessageId, Readings, SendError};
+use regrow_effects::notify::{self, Attempt, Credentials, Pacer};
+use regrow_jobs::Queue;
+use regrow_model::desired::Cluster;
+use regrow_model::spec::{NotifyTarget, Topic};
+use regrow_store::{DeleteRangeRequest, Error, Store};
+use regrow_text::Secret;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+/// The prefix of the targets' ledgers.
+const LEDGERS: &str = "/regrow/notify/";
+
+/// Sends the notifications of an agent.
+pub(super) struct Notifier {
+    agent: Handle,
+    store: Arc<dyn Store>,
+    queue: Arc<dyn Queue>,
+    /// The agent's data folder.
+    data: PathBuf,
+    secrets: Secrets,
+    pub(super) pacer: Pacer,
+}
+
+/// Starts the task that notifies while this agent leads.
+pub(super) fn start(
+    agent: &Handle,
+    store: &Arc<dyn Store>,
+    queue: &Arc<dyn Queue>,
+    data: &Path,
+    tasks: &mut JoinSet<()>,
+) -> Arc<Notifier> {
+    let notifier = Arc::new(Notifier {
+        agent: agent.clone(),
+        store: store.clone(),
+        queue: queue.clone(),
+        data: data.to_owned(),
+        secrets: Secrets::new(None),
+        pacer: Pacer::default(),
+    });
+    let leader = notifier.clone();
+    tasks.spawn(leader_task::run(agent.clone(), |it| &it.notify, move |cluster| leader.clone().lead(cluster)));
+    notifier
+}
+
+impl Notifier {
+    async fn lead(self: Arc<Self>, cluster: Arc<Cluster>) {
+        let (mut tasks, readings) = (JoinSet::new(), watch::Sender::new(Readings::default()));
+        let is_wanted = |topic| cluster.notify.values().any(|target| target.wants(topic));
+        if is_wanted(Topic::JobFailed) {
+            tasks.spawn(readings::poll_runs(self.queue.clone(), readings.clone()));
+        }
+        if is_wanted(Topic::DiskFull) {
+            tasks.spawn(readings::poll_own_disk(self.clone(), readings.clone()));
+            tasks.spawn(readings::poll_other_disks(self.agent.clone(), readings.clone()));
+        }
+        for name in cluster.notify.keys().cloned() {
+            let (notifier, cluster, readings) = (self.clone(), cluster.clone(), readings.subscribe());
+            tasks.spawn(target::TargetTask { notifier, cluster, name, readings }.run());
+        }
+        if let Err(error) = self.forget_removed(&cluster).await {
+            tracing::debug!("cannot delete the ledgers of removed notification targets: {error}");
+        }
+        tasks.join_all().await;
+    }
+
+    async fn forget_removed(&self, cluster: &Cluster) -> Result<(), Error> {
+        for name in json_key::list(&*self.store, LEDGERS).await? {
+            if !name.parse().is_ok_and(|name| cluster.notify.contains_key(&name)) {
+                self.store.delete_range(DeleteRangeRequest::key(format!("{LEDGERS}{name}"))).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The secret is read each time, so a new token needs no restart.
+    async fn send(
+        &self,
+        root: &str,
+        target: &NotifyTarget,
+        delivery: &Delivery,
+        attempt: Attempt,
+    ) -> Result<MessageId, SendError> {
+        let destination = target.destination().ok_or_else(|| SendError::Refused("it has no destination".to_owned()))?;
+        let secret = match destination.secret() {
+            Some(secret) => self.secrets.one(destination.key(), secret, root).await.map_err(SendError::Refused)?,
+            None => Secret::new(""),
+        };
+        let credentials = Credentials { secret, ca: target.ca.as_ref().map(|ca| Path::new(root).join(ca)) };
+        let send = notify::send(destination, &credentials, delivery, attempt);
+        self.pacer.run(&destination.address(), send).await
+    }
+}

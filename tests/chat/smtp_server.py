@@ -1,0 +1,47 @@
+"""An SMTP server that requires the login `regrow` with the password `hunter2`.
+
+Run it in a folder with `smtp.pem` and `smtp.key`. It prints three ports: with STARTTLS, with implicit TLS, and without TLS. It
+appends each message to `mail.jsonl`, and exits when stdin closes.
+"""
+
+import asyncio
+import email
+import email.policy
+import json
+import ssl
+import sys
+from typing import Any
+
+from aiosmtpd.smtp import SMTP, AuthResult, Envelope, LoginPassword, Session
+
+
+class Mailbox:
+    async def handle_DATA(self, server: SMTP, session: Session, envelope: Envelope) -> str:
+        message = email.message_from_bytes(envelope.original_content or b"", policy=email.policy.default)
+        fields = {name.lower(): str(value).strip() for name, value in message.items()}
+        with open("mail.jsonl", "a") as file:
+            print(json.dumps({**fields, "body": message.get_content()}), file=file)
+        return "250 OK"
+
+
+def authenticate(server: SMTP, session: Session, envelope: Envelope, mechanism: str, given: LoginPassword) -> AuthResult:
+    return AuthResult(success=(given.login, given.password) == (b"regrow", b"hunter2"), handled=False)
+
+
+async def listen(implicit_tls: ssl.SSLContext | None, **options: Any) -> Any:
+    def protocol() -> SMTP:
+        return SMTP(Mailbox(), hostname="localhost", authenticator=authenticate, auth_required=True, **options)
+
+    server = await asyncio.get_running_loop().create_server(protocol, "127.0.0.1", 0, ssl=implicit_tls)
+    return server.sockets[0].getsockname()[1]
+
+
+async def main() -> None:
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    tls.load_cert_chain("smtp.pem", "smtp.key")
+    starttls = await listen(None, tls_context=tls, require_starttls=True)
+    print(starttls, await listen(tls, auth_require_tls=False), await listen(None, auth_require_tls=False), flush=True)
+    await asyncio.to_thread(sys.stdin.buffer.read)
+
+
+asyncio.run(main())

@@ -1,0 +1,113 @@
+//! Mattermost, Teams, webhooks and e-mail.
+
+use crate::servers::{Server, Slack, has, list, script};
+use crate::support::{Cluster, until};
+use serde_json::{Value, json};
+
+const MATTERMOST: &str =
+    "mattermost: {url: 'BASE', token: {file: mattermost.token}, channel: ops00000000000000000000000}";
+const TEAMS: &str = "teams: {url: {file: teams.url}}";
+const WEBHOOK: &str = "webhook: {url: 'BASE/webhook/x', secret: {file: webhook.secret}}";
+
+/// A spec with a job `backup`, and targets named `t0`, `t1` and so on.
+fn spec(targets: &[&str]) -> String {
+    let line = |(n, target)| format!("  t{n}: {{{target}, on: [job-failed, healed], resolve_after: 0s}}\n");
+    let targets: String = targets.iter().enumerate().map(line).collect();
+    format!("cluster: shop\njobs:\n  backup: {{exec: {{command: [test, -e, works]}}}}\nnotify:\n{targets}")
+}
+
+fn repair(cluster: &Cluster) {
+    cluster.write("works", "");
+    cluster.ok(&["job", "run", "backup"]);
+}
+
+#[test]
+fn after_a_kill_mattermost_has_one_post_and_a_webhook_the_same_id() {
+    let Some(slack) = Slack::start() else { return };
+    let mut cluster = slack.cluster(&spec(&[MATTERMOST, WEBHOOK]));
+    slack.control("withhold", json!({"method": "mattermost.post"}));
+    slack.control("withhold", json!({"method": "webhook"}));
+    cluster.up_healthy();
+    cluster.run(&["job", "run", "backup"]);
+    slack.until_withheld(2);
+    assert!(!cluster.log().contains("did not respond"), "neither target has waited for the other");
+    cluster.kill_agent();
+    cluster.up_healthy();
+    repair(&cluster);
+    let state =
+        slack.until("both are resolved", |it| list(&it["mattermost"]).len() >= 2 && list(&it["webhooks"]).len() >= 3);
+
+    let [post, reply] = list(&state["mattermost"]) else { panic!("one post and one reply") };
+    assert!(has(&post["message"], "Resolved after") && reply["root_id"] == post["id"]);
+    let [opened, again, resolved] = list(&state["webhooks"]) else { panic!("three requests") };
+    let id = |request: &Value| request["headers"]["webhook-id"].clone();
+    assert_eq!((id(opened), &opened["body"]), (id(again), &again["body"]));
+    assert_ne!(id(opened), id(resolved));
+    assert!(has(&opened["body"], "incident.opened") && has(&resolved["body"], "incident.resolved"));
+    let mut verify = script("verify_webhooks.py").expect("the packages are installed");
+    assert!(
+        verify
+            .args([cluster.read("webhook.secret"), state["webhooks"].to_string()])
+            .status()
+            .expect("it runs")
+            .success()
+    );
+}
+
+#[test]
+fn teams_gets_two_cards_and_its_url_stays_secret() {
+    let Some(slack) = Slack::start() else { return };
+    let mut cluster = slack.cluster(&spec(&[TEAMS]));
+    slack.control("fault", json!({"method": "teams", "count": 1000}));
+    cluster.up_healthy();
+    cluster.run(&["job", "run", "backup"]);
+    let listed = cluster.until_shown(&["notify", "ls"], "status 500");
+    for shown in [listed, cluster.fails(3, &["notify", "test", "t0"]), cluster.log()] {
+        assert!(shown.contains("status 500") && !shown.contains("hidden"), "{shown}");
+    }
+    cluster.fails(4, &["notify", "test", "other"]);
+    slack.control("fault", json!({"method": "teams", "count": 0}));
+    repair(&cluster);
+    let state = slack.until("two cards", |state| list(&state["teams"]).len() == 2);
+    let title = |n: usize| &state["teams"][n]["attachments"][0]["content"]["body"][0]["text"];
+    assert!(title(0) == "[shop] job/backup has failed" && has(title(1), "Resolved after"));
+}
+
+#[test]
+fn mail_is_threaded_and_never_falls_back_to_clear_text() {
+    let Some(mut smtp) = script("smtp_server.py") else { return };
+    let mut cluster = Cluster::empty();
+    let keys = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
+    cluster.write("smtp.pem", &keys.cert.pem());
+    cluster.write("smtp.key", &keys.signing_key.serialize_pem());
+    cluster.write("password", "hunter2\n");
+    cluster.write("mail.jsonl", "");
+    let server = Server::start(smtp.current_dir(cluster.path("")));
+    let ports: Vec<&str> = server.address.split(' ').collect();
+    let target = |n: usize, tls| {
+        let sender = "from: Regrow <regrow@example.com>, login: {user: regrow, password: {file: password}}";
+        format!(
+            "ca: smtp.pem, email: {{host: 127.0.0.1, port: {}, tls: {tls}, to: [t{n}@example.com], {sender}}}",
+            ports[n]
+        )
+    };
+    cluster.write_spec(&spec(&[&target(0, "starttls"), &target(1, "implicit"), &target(2, "starttls")]));
+    cluster.up_healthy();
+    let mail = |count| {
+        until("mail arrives", || {
+            let all: Vec<Value> = cluster.read("mail.jsonl").lines().flat_map(serde_json::from_str).collect();
+            (all.len() == count).then_some(all)
+        })
+    };
+    cluster.run(&["job", "run", "backup"]);
+    mail(2);
+    repair(&cluster);
+    for recipient in ["t0@example.com", "t1@example.com"] {
+        let own: Vec<Value> = mail(4).into_iter().filter(|message| message["to"] == recipient).collect();
+        assert_eq!(own[0]["subject"], "[shop] job/backup has failed");
+        assert!(has(&own[1]["in-reply-to"], own[0]["message-id"].as_str().expect("an id")), "{own:?}");
+    }
+    assert!(cluster.fails(3, &["notify", "test", "t2"]).contains("STARTTLS"));
+    cluster.ok(&["notify", "test", "t0"]);
+    assert_eq!(mail(5)[4]["subject"], "[shop] Test notification");
+}
