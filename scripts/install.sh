@@ -13,6 +13,7 @@ esac
 [ "$1" = test ] && packages="$packages wrk iproute2 iptables docker-registry slapd ldap-utils chromium chromium-driver python3-selenium"
 [ "$1" = test ] && ! command -v npm >/dev/null && packages="$packages npm"
 [ "$1" = test ] && packages="$packages bind9 bind9-dnsutils unbound dnsmasq-base mariadb-server galera-4 rsync lsof postgresql"
+[ "$1" = test ] && packages="$packages git gpg gpg-agent age jq"
 [ "$1" = bench ] && packages="$packages docker-compose bind9 knot dnsperf"
 if [ "$1" = test ] || [ "$1" = bench ]; then
     packages="$packages busybox-static"
@@ -92,6 +93,8 @@ if [ "$1" = test ]; then
     newer valkey-9 valkey-server=9
     newer redis-8 redis-server=8
     newer consul consul
+    newer gitea gitea
+    newer sops go-sops
     # Debian builds Prometheus without discovery by Consul.
     newer prometheus prometheus
 fi

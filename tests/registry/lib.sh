@@ -1,57 +1,7 @@
 #!/bin/bash
-# What the scripts share. Host N has the address 10.77.0.N. All processes end with their hosts.
-set -Eeuo pipefail
-trap 'echo "failed: line $LINENO ${BASH_LINENO[*]}: $BASH_COMMAND" >&2' ERR
-trap '[ $? = 0 ] || tail -n 15 ./*.log || true' EXIT
-export REGROW_DATA=$PWD/n1 PYTHONDONTWRITEBYTECODE=1
-unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY
-
-on() { # HOST COMMAND…
-    local namespace=HOST$1
-    ip netns exec "${!namespace}" "${@:2}"
-}
-
-start() { # HOST NAME COMMAND…: in the background, with NAME.log and NAME.pid
-    local namespace=HOST$1
-    ip netns exec "${!namespace}" "${@:3}" >>"$2.log" 2>&1 &
-    echo $! >"$2.pid"
-}
-
-stop() { # SIGNAL NAME
-    kill "-$1" "$(<"$2.pid")"
-    wait "$(<"$2.pid")" || true
-}
-
-agent() { # HOST FLAG…
-    start "$1" "n$1" regrow agent --node "n$1" --data "n$1" "${@:2}"
-    soon regrow node ls --data "n$1"
-}
-
-member() { # HOST FLAG…: an agent of a cluster whose store is on host 1
-    local store=(--store http://10.77.0.1:2379 --join 10.77.0.1)
-    [ "$1" != 1 ] || store=(--etcd 10.77.0.1:2379)
-    agent "$1" --insecure --gossip "10.77.0.$1:7946" "${store[@]}" "${@:2}"
-}
-
-is() { # TEXT COMMAND…: it prints exactly this
-    local printed
-    printed=$("${@:2}" 2>&1) || true
-    [ "$printed" = "$1" ] || { echo "${*:2}: printed '$printed', not '$1'"; return 1; }
-}
-
-has() { # PATTERN COMMAND…
-    local printed
-    printed=$("${@:2}" 2>&1) || true
-    [[ $printed =~ $1 ]] || { echo "${*:2}: printed '$printed', without '$1'"; return 1; }
-}
-
-soon() { # COMMAND…: it succeeds within a minute
-    local end=$((SECONDS + 60))
-    until "$@" >/dev/null 2>&1; do
-        [ $SECONDS -lt $end ] || { "$@"; return; }
-        sleep 0.05
-    done
-}
+# What the scripts of the registry share.
+# shellcheck source=tests/support/lib.sh
+. "$REPOSITORY/tests/support/lib.sh"
 
 get() { curl -sS "localhost:8500/v1/$1" "${@:2}"; }
 put() { get "$1" -X PUT --data-binary "${2:-}" "${@:3}"; }

@@ -10,6 +10,7 @@ pub mod http;
 pub mod http2;
 pub mod jobs;
 pub mod python;
+pub mod script;
 pub mod small;
 pub mod sshd;
 

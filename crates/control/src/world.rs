@@ -2,7 +2,7 @@
 //! Every plan goes through the governor and is carried out at once, or as much of it as a test lets through.
 
 use crate::features::service::{Checked, Health, targets};
-use crate::features::{group, image, instance};
+use crate::features::{deploy, group, image, instance};
 use crate::governor::admit;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
@@ -261,6 +261,7 @@ impl World {
     /// What both planners want now, after the governor.
     pub(crate) fn plan(&self) -> Plan {
         let mut plan = group::plan(&self.view, self.now);
+        plan.merge(deploy::plan(&self.view, self.now));
         let nodes: BTreeSet<Name> = self.view.nodes.keys().cloned().chain([name("n1")]).collect();
         for node in nodes.iter().filter(|node| !self.view.is_lost(node)) {
             plan.merge(image::plan(&self.view, node, self.now));

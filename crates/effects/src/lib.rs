@@ -6,12 +6,14 @@
 //! - Instances are processes that outlive the agent; each has a shim beside it ([`shim_main`]).
 //!   Or they are [`Containers`] of the node's Docker.
 //! - Runs of jobs are carried out ([`run`]), each under a supervisor ([`supervisor_main`]) that ends it with its worker.
+//! - Commits are fetched and checked out ([`deploy`]).
 //! - Files are put in place as whole sets, and kept.
 //! - Everything has a bound: time, output, connections, processes. Every refusal has a name
 //!   ([`regrow_model::observed::WorldErrorKind`]) and a text that says what, to what, and why.
 
 pub mod cgi;
 mod checks;
+pub mod deploy;
 pub mod doctor;
 mod durable;
 mod error;

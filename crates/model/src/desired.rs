@@ -133,6 +133,36 @@ pub struct Schedule {
     pub at: Time,
 }
 
+/// A deploy as wanted: `/regrow/desired/deploy/<name>`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Deploy {
+    /// What the spec says.
+    pub spec: spec::Deploy,
+    /// The folder that its own relative paths start from, absolute.
+    pub root: String,
+    /// Its folder on each node, absolute.
+    pub folder: String,
+    /// The change that wrote it.
+    pub cause: CauseId,
+}
+
+impl Deploy {
+    /// The folder with a folder for each tree.
+    pub fn trees_folder(&self) -> String {
+        format!("{}/releases", self.folder)
+    }
+
+    /// Where a tree is checked out.
+    pub fn tree_folder(&self, tree: Digest) -> String {
+        format!("{}/{tree}", self.trees_folder())
+    }
+
+    /// Where a path is that services or templates write to, and that outlives commits.
+    pub fn shared(&self, path: &str) -> String {
+        format!("{}/shared/{path}", self.folder)
+    }
+}
+
 /// The etcd that Regrow runs as the cluster's store: `/regrow/desired/store-members`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoreMembers {

@@ -28,6 +28,12 @@ impl Digest {
         Digest::of([json.as_slice()])
     }
 
+    /// Reads 32 hex digits.
+    pub fn parse(text: &str) -> Option<Digest> {
+        let number = u128::from_str_radix(text, 16).ok().filter(|_| text.len() == 32)?;
+        Some(Digest(number.to_be_bytes()))
+    }
+
     /// The first eight hex digits: enough for people.
     pub fn short(&self) -> String {
         let [a, b, c, d, ..] = self.0;
@@ -60,15 +66,7 @@ impl Serialize for Digest {
 
 impl<'de> Deserialize<'de> for Digest {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Digest, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        let mut out = [0; 16];
-        if text.len() != 32 || !text.is_ascii() {
-            return Err(de::Error::custom("a digest has 32 hex digits"));
-        }
-        for (index, byte) in out.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(&text[index * 2..index * 2 + 2], 16)
-                .map_err(|_| de::Error::custom("a digest has 32 hex digits"))?;
-        }
-        Ok(Digest(out))
+        Digest::parse(&String::deserialize(deserializer)?)
+            .ok_or_else(|| de::Error::custom("a digest has 32 hex digits"))
     }
 }

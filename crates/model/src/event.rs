@@ -138,6 +138,20 @@ pub enum EventKind {
     BackupFailed,
     /// They succeed again.
     BackupRecovered,
+    /// A commit was applied, and must now become healthy.
+    DeployStarted,
+    /// It has become healthy.
+    Deployed,
+    /// A commit was refused or rolled back.
+    DeployFailed,
+    /// A deploy cannot fetch its branch.
+    FetchFailed,
+    /// It can again.
+    FetchRecovered,
+    /// Something was changed by hand, and differs from the deployed commit.
+    Drifted,
+    /// It matches the commit again.
+    DriftEnded,
     /// The governor or a guard holds something back.
     Held,
 }

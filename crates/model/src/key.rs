@@ -13,13 +13,14 @@
 //! /regrow/consul/…                             sessions and locks, see `serve::consul`
 //! /regrow/notify/<target>                      incidents and what was sent, see `control::features::notify`
 //! /regrow/chat/…                               commands from chat, see `regrow::runtime::chat`
+//! /regrow/files/<deploy>/<digest>/<part>       the files of commits
 //! /regrow/desired/removed                      written with every removal of a desired record
 //! /regrow/staged/<id>/<rest of a key>          a change that waits for its decision; empty is a removal
 //! /regrow/decided                              the staged changes that are in force
 //! ```
 
 use crate::view::Entry;
-use crate::{EventId, InstanceId, Name, Revision};
+use crate::{Digest, EventId, InstanceId, Name, Revision};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -65,6 +66,9 @@ pub const DECIDED: &str = "/regrow/decided";
 /// The prefix of the keys of the queue of runs. They are not part of the view: a queue has its own.
 pub const JOBS: &str = "/regrow/job/";
 
+/// The prefix of the contents of deployed files. They are not part of the view.
+pub const FILES: &str = "/regrow/files/";
+
 /// A part of a key, between two slashes.
 pub(crate) trait KeyPart: fmt::Display + Sized {
     fn read(text: &str) -> Option<Self>;
@@ -97,6 +101,17 @@ impl KeyPart for InstanceId {
     #[cfg(test)]
     fn example() -> InstanceId {
         InstanceId { group: Name::example(), slot: 0 }
+    }
+}
+
+impl KeyPart for Digest {
+    fn read(text: &str) -> Option<Digest> {
+        Digest::parse(text)
+    }
+
+    #[cfg(test)]
+    fn example() -> Digest {
+        Digest::of([])
     }
 }
 

@@ -11,6 +11,8 @@ pub mod action;
 pub mod cause;
 pub mod container;
 pub mod cron;
+pub mod definition;
+pub mod deploy;
 pub mod desired;
 pub mod digest;
 pub mod duration;
@@ -37,6 +39,7 @@ pub mod workload;
 
 pub use action::Action;
 pub use cause::CauseId;
+pub use definition::Definition;
 pub use digest::Digest;
 pub use event::{Event, EventId};
 pub use key::Key;

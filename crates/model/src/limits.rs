@@ -99,3 +99,15 @@ pub const TOKEN_PREFIXES_MAX: usize = 32;
 pub const TOKEN_PREFIX_BYTES_MAX: usize = 1_024;
 /// Longest note of a token, bytes.
 pub const TOKEN_NOTE_BYTES_MAX: usize = 256;
+/// Commits in the history of a deploy.
+pub const COMMITS_KEPT: usize = 100;
+/// Commits that wait to be applied; older ones are skipped.
+pub const COMMITS_QUEUED_MAX: usize = 50;
+/// Healthy releases of a deploy that can be returned to without the repository.
+pub const RELEASES_KEPT: usize = 10;
+/// Largest record of a release, bytes: it must fit one etcd request of 1.5 MiB.
+pub const RELEASE_BYTES_MAX: usize = 1 << 20;
+/// Most files in the deployed folder of a commit.
+pub const TREE_FILES_MAX: usize = 10_000;
+/// Most bytes of them: they reach the nodes through the store.
+pub const TREE_BYTES_MAX: usize = 64 << 20;

@@ -5,6 +5,7 @@
 //! two seconds more still does. A record that comes from a clock ahead of ours, be it another node's or our own before it
 //! was corrected, counts as written just now ([`View::arrived`]): nothing has happened in the future.
 
+use crate::deploy::{DeployState, Phase};
 use crate::key::Key;
 use crate::view::Entry;
 use crate::{Time, View, desired, observed};
@@ -118,6 +119,17 @@ impl Timed for observed::Backup {
     }
 }
 
+impl Timed for DeployState {
+    fn times(&mut self, each: &mut dyn FnMut(&mut Time, Sort)) {
+        self.drift.values_mut().for_each(|since| each(since, Happened));
+        let Some(rollout) = &mut self.rollout else { return };
+        rollout.since.iter_mut().for_each(|since| each(since, Happened));
+        if let Phase::Applied { healthy_since: Some(since), .. } = &mut rollout.phase {
+            each(since, Happened);
+        }
+    }
+}
+
 /// Moves every time of a record.
 fn shift<T: Timed>(entry: &mut Entry<T>, by: i64) {
     Arc::make_mut(&mut entry.value).times(&mut |time, _| *time = time.shifted(by));
@@ -148,6 +160,7 @@ impl View {
         self.template_status.values_mut().for_each(|entry| shift(entry, by));
         self.images.values_mut().for_each(|entry| shift(entry, by));
         self.backups.values_mut().for_each(|entry| shift(entry, by));
+        self.deploy_states.values_mut().for_each(|entry| shift(entry, by));
         self.local.peers.by_name.values_mut().for_each(|peer| peer.since = peer.since.shifted(by));
     }
 
@@ -172,6 +185,7 @@ impl View {
             }
             Key::Images(node) => self.images.get_mut(node).into_iter().for_each(|entry| settle(entry, now)),
             Key::Backup(node) => self.backups.get_mut(node).into_iter().for_each(|entry| settle(entry, now)),
+            Key::Deploy(name) => self.deploy_states.get_mut(name).into_iter().for_each(|entry| settle(entry, now)),
             // Nothing compares the times of other records with now. One that has such times gets a line here and above.
             _ => {}
         }

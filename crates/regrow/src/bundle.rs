@@ -15,9 +15,6 @@ pub(crate) const DEFAULT: &str = "regrow.yaml";
 /// Maximum number of files in a spec folder.
 const FILES_MAX: usize = 1_000;
 
-/// Extensions of spec files, in any case.
-const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
-
 /// Reads the spec at `path`: a file, or a folder with `*.yaml`, `*.yml` and `*.json` files. Validates it here, so that
 /// errors point to the user's own files.
 pub(crate) fn read(path: &Path) -> Result<Bundle, Failure> {
@@ -114,23 +111,13 @@ fn files(path: &Path) -> Result<Vec<(String, String)>, Failure> {
     paths.iter().map(|path| Ok((path.display().to_string(), text(path, limits::SPEC_BYTES_MAX)?))).collect()
 }
 
-/// Whether a file belongs to the spec. Hidden files do not: other programs use them (`.gitlab-ci.yml`), and macOS
-/// (`._web.yaml`) and Emacs (`.#web.yaml`) create them.
+/// Whether a file belongs to the spec. Warns of one that may be meant to.
 fn is_part(name: &str) -> bool {
-    if name.starts_with('.') {
-        return false;
-    }
-    if let Some((_, ending)) = name.rsplit_once('.')
-        && ENDINGS.iter().any(|known| ending.eq_ignore_ascii_case(known))
-    {
-        return true;
-    }
     // Notepad adds .txt, and Explorer hides it.
-    let name = name.to_ascii_lowercase();
-    if ENDINGS.iter().any(|ending| name.ends_with(&format!(".{ending}.txt"))) {
+    if name.to_ascii_lowercase().strip_suffix(".txt").is_some_and(spec::is_spec_file) {
         say(format!("warning: {name} is ignored because of its extension .txt; if it belongs to the spec, rename it"));
     }
-    false
+    spec::is_spec_file(name)
 }
 
 fn template_sources(spec: &Spec, root: &Path) -> Result<BTreeMap<String, String>, Failure> {

@@ -4,6 +4,7 @@ use crate::access::tokens::{self, Registry};
 use crate::agent::{self, Agent};
 use crate::chat::{self, ChatInbox};
 use crate::consul::{self, Consul, ConsulBackend};
+use crate::deploy::{self, Deploys};
 use crate::docker::{self, Docker};
 use crate::doctor::{self, Doctor};
 use crate::jobs::{self, Jobs};
@@ -27,6 +28,8 @@ pub struct Backends {
     pub registry: Arc<dyn Registry>,
     /// The jobs and their runs.
     pub jobs: Arc<dyn Jobs>,
+    /// The deploys from git.
+    pub deploys: Arc<dyn Deploys>,
     /// The Docker of each node.
     pub docker: Arc<dyn Docker>,
     /// The checks of `regrow doctor`.
@@ -56,6 +59,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         membership,
         registry,
         jobs,
+        deploys,
         docker,
         doctor,
         dashboard,
@@ -76,6 +80,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         logins: logins.clone(),
         streams: Default::default(),
     });
+    let deploys = deploy::http::Backend { deploys, agent: agent.clone() };
     vec![
         first_page,
         other_pages,
@@ -91,6 +96,8 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         jobs::http::api(jobs.clone()),
         jobs::webhooks::api(jobs.clone()),
         jobs::ansible::api(jobs),
+        deploy::http::api(deploys.clone()),
+        deploy::webhook::api(deploys),
         docker::http::api(docker),
         doctor::api(doctor),
         metrics::api(metrics),

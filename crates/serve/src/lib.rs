@@ -4,6 +4,7 @@
 //! - [`http`]: connections over HTTP/1.1, HTTP/2 and gRPC.
 //! - [`mount`]: HTTP APIs beside each other on one listener; [`apis()`]: the list of them.
 //! - [`agent`]: status, plans, changes and events.
+//! - [`deploy`]: deploys from git, and the webhooks of forges.
 //! - [`docker`]: images, and the state of Docker on each node.
 //! - [`Doctor`]: what is wrong on each node and between nodes.
 //! - [`page`]: the web page; [`login`]: sessions; [`scripts`]: CGI.
@@ -20,6 +21,7 @@ pub mod agent;
 mod apis;
 pub mod chat;
 pub mod consul;
+pub mod deploy;
 pub mod dns;
 pub mod docker;
 mod doctor;
@@ -36,6 +38,7 @@ pub mod page;
 pub mod registry;
 pub mod scripts;
 pub mod serf;
+mod signature;
 pub mod wire;
 
 pub use agent::{Agent, AgentError, BoxFuture, Lines, OutputOf};

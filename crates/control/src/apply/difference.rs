@@ -3,6 +3,7 @@
 use regrow_model::Ref;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::fmt;
 
 /// One object that a change of the spec touches.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -29,7 +30,7 @@ pub enum Verb {
 
 impl Difference {
     /// Compares the JSON forms of what is there and what is wanted.
-    pub(super) fn between<T: Serialize>(object: Ref, old: Option<&T>, new: &T) -> Difference {
+    pub(crate) fn between<T: Serialize>(object: Ref, old: Option<&T>, new: &T) -> Difference {
         let Some(old) = old else { return Difference { object, verb: Verb::Create, fields: Vec::new() } };
         let json = |value: &T| serde_json::to_value(value).expect("model types always serialise");
         let mut fields = Vec::new();
@@ -38,11 +39,24 @@ impl Difference {
     }
 
     /// The same with a field that is not in the spec, if it changes.
-    pub(super) fn with(mut self, field: &str, old: Option<&str>, new: &str) -> Difference {
+    pub(crate) fn with(mut self, field: &str, old: Option<&str>, new: &str) -> Difference {
         if let Some(old) = old.filter(|old| *old != new) {
             self.fields.push(format!("{field}: {old} → {new}"));
         }
         self
+    }
+}
+
+/// `~ group/web`, and below it a line for each field.
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sign = match self.verb {
+            Verb::Create => '+',
+            Verb::Update => '~',
+            Verb::Remove => '-',
+        };
+        writeln!(f, "{sign} {}", self.object)?;
+        self.fields.iter().try_for_each(|field| writeln!(f, "    {field}"))
     }
 }
 

@@ -11,6 +11,9 @@ pub enum OrderError {
     /// The registry refuses it.
     #[error(transparent)]
     Registry(#[from] crate::features::registry::RegistryError),
+    /// A deploy refuses it.
+    #[error(transparent)]
+    Deploy(#[from] crate::features::deploy::DeployError),
     /// There is no such group; the caller's fault.
     #[error("there is no group `{name}`{}", known(.groups))]
     NoGroup {

@@ -1,6 +1,7 @@
 //! What the records say of an object.
 
 use super::text::ago;
+use crate::features::deploy::{Deploy, owner};
 use crate::features::member::{OTHER_STORE, on_other_store};
 use crate::features::{Member, Roster, backup, ending, image};
 use crate::status::RegisteredStatus;
@@ -20,7 +21,7 @@ pub(super) struct State {
 }
 
 pub(super) fn of(view: &View, object: &Ref, now: Time) -> State {
-    let state = match object.kind {
+    let mut state = match object.kind {
         Kind::Instance => object.instance_id().and_then(|id| instance(view, &id, now)),
         Kind::Group => group(view, &object.name, now),
         Kind::Service => service(view, &object.name, now),
@@ -30,13 +31,30 @@ pub(super) fn of(view: &View, object: &Ref, now: Time) -> State {
         Kind::Job => job(view, &object.name),
         Kind::Schedule => schedule(view, &object.name, now),
         Kind::Image => image(view, object, now),
+        Kind::Deploy => Deploy::of(view, &object.name).ok().map(|found| deploy(found, now)),
     };
+    if let Some((state, owner)) = state.as_mut().zip(owner(view, object).and_then(|name| Deploy::of(view, name).ok())) {
+        state.lines.push(format!("comes from deploy/{}: {}", owner.name, owner.status(now).position()));
+    }
     state.unwrap_or_else(|| State {
         summary: "is not there".to_owned(),
         lines: Vec::new(),
         parts: Vec::new(),
         cause: None,
     })
+}
+
+fn deploy(deploy: Deploy<'_>, now: Time) -> State {
+    let (status, wanted) = (deploy.status(now), deploy.wanted);
+    let summary = format!("{}: {}", status.state.as_str(), status.position());
+    let mut lines = status.notes;
+    lines.push(format!(
+        "fetches {} every {}; its files are in {}",
+        wanted.spec.git, wanted.spec.interval, wanted.folder
+    ));
+    let newest = deploy.state.commits.iter().rev().take(5);
+    lines.extend(newest.map(|commit| format!("{} \"{}\" {}", commit.info.id, commit.info.subject, commit.summary())));
+    State { summary, lines, parts: Vec::new(), cause: deploy.state.rollout.as_ref().map(|it| it.cause.clone()) }
 }
 
 fn job(view: &View, name: &Name) -> Option<State> {

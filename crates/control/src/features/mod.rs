@@ -5,6 +5,7 @@
 
 pub mod backup;
 pub mod chat;
+pub mod deploy;
 pub mod group;
 pub mod image;
 pub mod instance;

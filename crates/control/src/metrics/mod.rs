@@ -13,6 +13,7 @@ mod tests;
 pub use page::{CONTENT_TYPE, Metric, MetricKind, Page};
 pub use tally::Tally;
 
+use crate::features::deploy::{Deploy, Progress};
 use crate::features::{backup, store};
 use crate::status::{instance_state, leaving, template_state};
 use MetricKind::{Counter, Gauge};
@@ -47,6 +48,7 @@ pub fn write(page: &mut Page, known: Known<'_>) {
     templates(page, known);
     held(page, known);
     backups(page, known);
+    deploys(page, known.view);
     if known.leads {
         nodes(page, known);
         groups(page, known);
@@ -179,6 +181,22 @@ fn backups(page: &mut Page, known: Known<'_>) {
     page.single("regrow_backup_last_success_timestamp_seconds", Gauge, help, at);
     let help = "Time between two backups of the store on this node, as the spec has it.";
     page.single("regrow_backup_interval_seconds", Gauge, help, backup.every.0.as_secs_f64());
+}
+
+fn deploys(page: &mut Page, view: &View) {
+    let mut states = page.metric("regrow_deploy_state", Gauge, "1 for the state that a deploy from git is in.");
+    for deploy in Deploy::all(view) {
+        for state in Progress::ALL {
+            states.add(
+                &[("deploy", deploy.name.as_str()), ("state", state.as_str())],
+                f64::from(state == deploy.progress()),
+            );
+        }
+    }
+    let mut commits = page.metric("regrow_deploy_info", Gauge, "The last commit of a deploy that became healthy.");
+    for (name, current) in Deploy::all(view).filter_map(|deploy| Some((deploy.name, deploy.state.current.as_ref()?))) {
+        commits.add(&[("deploy", name.as_str()), ("commit", current.commit.as_str())], 1.0);
+    }
 }
 
 /// The members of a replicated store: none if one agent hosts it.

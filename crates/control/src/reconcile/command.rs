@@ -1,7 +1,7 @@
 //! What can be asked of a reconciler.
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
-use crate::features::registry;
+use crate::features::{deploy, registry};
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
 use serde::Serialize;
@@ -52,6 +52,8 @@ pub enum Command {
     },
     /// Change the service registry.
     Registry(Box<registry::Request>),
+    /// Change the state of a deploy.
+    Deploy(Name, Box<deploy::Request>),
     /// Hold planned changes back.
     Pause {
         /// Why.
@@ -111,6 +113,7 @@ impl Command {
         match self {
             Command::Apply(resolved) => {
                 apply::same_cluster(view, resolved)?;
+                deploy::settings::check(view, resolved)?;
                 let applied = apply::apply(view, resolved, cause, now);
                 Ok((applied.differences, applied.recorded))
             }
@@ -133,6 +136,7 @@ impl Command {
             Command::Replicate(None) => plain(apply::end_replication(view, cause)?),
             Command::StoreMembers { record, why } => plain(apply::change_members(view, record.as_deref(), why, cause)?),
             Command::Registry(request) => plain(request.work_out(view, cause)?),
+            Command::Deploy(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Pause { why, length } => plain(apply::pause(view, why, *length, cause, now)),
             Command::Resume => plain(apply::resume(view, cause)?),
             Command::Halt => plain(apply::halt(view, cause, now)),

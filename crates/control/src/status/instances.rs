@@ -174,6 +174,7 @@ mod tests {
             halting: false,
             nodes: vec![node("alpha")],
             members: Vec::new(),
+            deploys: Vec::new(),
             services: Vec::new(),
             groups: vec![GroupStatus {
                 image: None,

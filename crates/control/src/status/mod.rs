@@ -15,6 +15,7 @@ pub(crate) use services::{registered, services};
 pub use store_members::StoreMemberStatus;
 pub use text::{render, render_wide};
 
+use crate::features::deploy::{self, Deploy, DeployStatus, Progress};
 use crate::features::{Roster, group, image, member, unasked};
 use regrow_model::observed::{EndpointState, Inputs, Phase};
 use regrow_model::{Digest, Entry, Handle, Held, InstanceId, Name, Revision, Standing, Time, View, desired, observed};
@@ -47,6 +48,9 @@ pub struct Status {
     /// Members of gossip as the store has them; empty where gossip is off.
     #[serde(default)]
     pub members: Vec<MemberStatus>,
+    /// Deploys from git.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub deploys: Vec<DeployStatus>,
     /// Services.
     pub services: Vec<ServiceStatus>,
     /// Groups with their instances.
@@ -255,6 +259,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         halting: view.halt.is_some(),
         nodes: nodes(view),
         members: members(view, now),
+        deploys: Deploy::all(view).map(|deploy| deploy.status(now)).collect(),
         services,
         groups,
         templates,
@@ -278,7 +283,11 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
         let version = group.version();
         view.group_status.get(name).is_some_and(|status| status.bad.iter().any(|bad| bad.version == version))
     };
-    if view.groups.iter().any(is_refused) {
+    // A deploy whose newest commit has failed still runs a healthy one, unless it never had any.
+    let runs_nothing = |deploy: Deploy<'_>| {
+        deploy.state.current.is_none() && matches!(deploy.progress(), Progress::Failed | Progress::Unreachable)
+    };
+    if view.groups.iter().any(is_refused) || Deploy::all(view).any(runs_nothing) {
         return Overall::Degraded;
     }
     // What a dead node had is of no account: nobody reads it there.
@@ -301,7 +310,7 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
         let peer = view.local.peers.by_name.get(name);
         member.standing == Standing::Alive && peer.is_some_and(|peer| peer.standing == Standing::Failed)
     };
-    if view.members.iter().any(has_just_failed) {
+    if view.members.iter().any(has_just_failed) || Deploy::all(view).any(|it| it.progress() == Progress::Deploying) {
         return Overall::Changing;
     }
     if groups.iter().all(whole) && templates.iter().all(|template| template.state == "loaded") {
@@ -460,7 +469,7 @@ fn endpoint<'a>(
     (endpoint.incarnation == assignment.incarnation).then_some(endpoint)
 }
 
-fn instance(view: &View, id: &InstanceId, assignment: &desired::Assignment, now: Time) -> InstanceStatus {
+pub(crate) fn instance(view: &View, id: &InstanceId, assignment: &desired::Assignment, now: Time) -> InstanceStatus {
     let (seen, endpoint) = (seen(view, id, assignment), endpoint(view, id, assignment));
     let phase = seen.map(|seen| seen.phase);
     let (healthy, state) = instance_state(view, id, assignment, now);
@@ -479,7 +488,10 @@ fn instance(view: &View, id: &InstanceId, assignment: &desired::Assignment, now:
         .filter(|endpoint| endpoint.state != EndpointState::Passing)
         .and_then(|endpoint| endpoint.checks.iter().find(|(_, check)| !check.passing))
         .map(|(label, check)| format!("{label}: {}", check.output));
-    let awaited = phase.is_none().then(|| image::awaited(view, assignment)).flatten();
+    let awaited = phase
+        .is_none()
+        .then(|| image::awaited(view, assignment).or_else(|| deploy::awaited_by_instance(view, id, assignment)))
+        .flatten();
     let process = seen.and_then(|seen| seen.handle).and_then(Handle::process);
     InstanceStatus {
         id: id.clone(),

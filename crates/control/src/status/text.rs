@@ -21,7 +21,7 @@ impl Paint {
     pub(super) fn state(&self, state: &str, width: usize) -> String {
         let text = format!("{state:<width$}");
         match state {
-            "healthy" | "loaded" => self.paint("32", &text),
+            "healthy" | "loaded" | "current" => self.paint("32", &text),
             "failing" | "backing off" | "exited" | "refused" | "degraded" | "failed" | "dead" | "lost"
             | "unreachable" => self.paint("31", &text),
             _ => self.paint("33", &text),
@@ -49,6 +49,7 @@ fn text(status: &Status, usage: Option<&Usage>, colour: bool) -> String {
     store_outage(&mut out, status, &paint);
     header(&mut out, status, &paint);
     members(&mut out, status, &paint);
+    deploys(&mut out, status, &paint);
     for group in &status.groups {
         let title = format!("group/{}", group.name);
         let _ = write!(out, "\n{}  {} of {} healthy", paint.paint("1", &title), group.healthy, group.size);
@@ -111,6 +112,15 @@ fn text(status: &Status, usage: Option<&Usage>, colour: bool) -> String {
         }
     }
     out
+}
+
+fn deploys(out: &mut String, status: &Status, paint: &Paint) {
+    for deploy in &status.deploys {
+        let (title, state) =
+            (paint.paint("1", &format!("deploy/{}", deploy.name)), paint.state(deploy.state.as_str(), 0));
+        let _ = writeln!(out, "\n{title}  {state}  {}", paint.dim(&deploy.position()));
+        out.extend(deploy.notes.iter().map(|note| format!("  {note}\n")));
+    }
 }
 
 fn store_outage(out: &mut String, status: &Status, paint: &Paint) {

@@ -11,10 +11,11 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+use crate::deploy::{Checkout, DeployState, Release};
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::registry::{Id, PreparedQuery, RegisteredNode, Registration, Registrations};
 use crate::view::{Entry, Local, UserKey};
-use crate::{Event, EventId, InstanceId, Name, Revision, desired, observed};
+use crate::{Digest, Event, EventId, InstanceId, Name, Revision, desired, observed};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -39,6 +40,8 @@ objects! {
     Schedule = "schedule",
     /// An image of containers on the nodes, by the first 12 digits of its digest.
     Image = "image",
+    /// A branch whose commits are applied.
+    Deploy = "deploy",
 }
 
 records! {
@@ -63,6 +66,9 @@ records! {
     /// A schedule as the spec has it.
     DesiredSchedule(name: Name) = "desired/schedule", Box<desired::Schedule>,
         schedules: BTreeMap<Name, Entry<desired::Schedule>>;
+    /// A deploy as the spec has it.
+    DesiredDeploy(name: Name) = "desired/deploy", Box<desired::Deploy>,
+        deploys: BTreeMap<Name, Entry<desired::Deploy>>;
     /// What a node is asked for.
     DesiredNode(name: Name) = "desired/node", desired::Node,
         node_goals: BTreeMap<Name, Entry<desired::Node>>;
@@ -101,6 +107,14 @@ records! {
     Backup(node: Name) = "observed/backup", observed::Backup, backups: BTreeMap<Name, Entry<observed::Backup>>;
     /// Images of containers on a node.
     Images(node: Name) = "observed/images", observed::Images, images: BTreeMap<Name, Entry<observed::Images>>;
+    /// The commits of a deploy, and how far it is.
+    Deploy(name: Name) = "observed/deploy", Box<DeployState>, deploy_states: BTreeMap<Name, Entry<DeployState>>;
+    /// The objects of a commit, by deploy and id.
+    Release(deploy: Name, id: Digest) = "observed/release", Release,
+        releases: BTreeMap<Name, BTreeMap<Digest, Entry<Release>>>;
+    /// The files of a deploy on a node, by deploy and node.
+    Checkout(deploy: Name, node: Name) = "observed/checkout", Checkout,
+        checkouts: BTreeMap<Name, BTreeMap<Name, Entry<Checkout>>>;
     /// The governor's memory.
     Governor = "observed/governor", observed::Governor, governor: Option<Entry<observed::Governor>>;
     /// A registered endpoint, by node and id.

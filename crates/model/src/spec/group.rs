@@ -52,6 +52,10 @@ pub struct Group {
     /// container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<String>,
+    /// In a spec from git, the files and folders whose change replaces its instances, relative to the spec's folder. What
+    /// `command`, `environment` and `volumes` name always counts. Default for processes: all of `directory`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub watch: Option<Vec<String>>,
     /// Environment variables in addition to `PATH`, `HOME`, `LANG` and those that Regrow sets.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,

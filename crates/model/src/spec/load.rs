@@ -60,6 +60,13 @@ pub fn load(files: &[SourceFile]) -> Result<Spec, Vec<Diagnostic>> {
     Err(told(files, wrong))
 }
 
+/// Whether a file of a folder belongs to its spec. Hidden files do not: other programs use them (`.gitlab-ci.yml`), and
+/// macOS (`._web.yaml`) and Emacs (`.#web.yaml`) create them.
+pub fn is_spec_file(name: &str) -> bool {
+    let is_known = |ending: &str| ["yaml", "yml", "json"].iter().any(|known| ending.eq_ignore_ascii_case(known));
+    !name.starts_with('.') && name.rsplit_once('.').is_some_and(|(_, ending)| is_known(ending))
+}
+
 /// What is refused before it is read.
 fn refused(files: &[SourceFile]) -> Option<Diagnostic> {
     if files.is_empty() {

@@ -10,6 +10,7 @@ mod access;
 mod chat;
 mod check;
 pub mod command;
+mod deploy;
 mod diagnostic;
 mod extra_port;
 mod governor;
@@ -38,6 +39,7 @@ pub use crate::workload::Provider;
 pub use access::{Access, Ldap, LdapBind, Oidc, is_loopback_url};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
+pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Signers};
 pub use diagnostic::Diagnostic;
 pub use extra_port::ExtraPort;
 pub use governor::{Budget, Freeze, Governor};
@@ -46,7 +48,7 @@ pub use job::{
     Adhoc, Ansible, Concurrency, Down, Exec, Http, Job, JobKind, OnLoss, Parameter, ParameterType, Retry, Secret, Ssh,
     Step, StepKind, Target, When,
 };
-pub use load::{SourceFile, load};
+pub use load::{SourceFile, is_spec_file, load};
 pub use lookalike::doubts;
 pub use notify::{
     Destination, Email, MattermostChannel, NotifyTarget, SlackChannel, SmtpLogin, SmtpTls, TeamsWorkflow, Topic,
@@ -87,6 +89,9 @@ pub struct Spec {
     /// Jobs at times.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub schedules: BTreeMap<Name, Schedule>,
+    /// Specs that come from git repositories.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub deploy: BTreeMap<Name, Deploy>,
     /// The bounds on everything that changes the world.
     #[serde(default)]
     pub governor: Governor,

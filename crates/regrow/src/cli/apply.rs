@@ -5,6 +5,7 @@ use super::replace_cluster::ReplaceCluster;
 use crate::bundle;
 use crate::exit::{Code, Failure, print, print_json, say};
 use clap::Args;
+use regrow_control::features::deploy::Progress;
 use regrow_control::status::{GroupStatus, Overall, Status};
 use regrow_model::{Name, Revision};
 use regrow_serve::wire::Applied;
@@ -169,7 +170,9 @@ fn refused(status: &Status) -> Option<String> {
         let (name, version) = (&group.name, &group.version);
         Some(format!("version {version} of group {name} failed and was rolled back: {why}"))
     });
-    let refused: Vec<String> = refused.collect();
+    let never_ran = status.deploys.iter().filter(|deploy| deploy.commit.is_none() && deploy.state == Progress::Failed);
+    let refused: Vec<String> =
+        refused.chain(never_ran.map(|it| format!("deploy/{}: {}", it.name, it.notes.join("; ")))).collect();
     (!refused.is_empty()).then(|| refused.join("\n"))
 }
 
@@ -191,5 +194,6 @@ fn unfinished(status: &Status) -> Vec<String> {
         let why = template.problem.as_ref().map(|problem| format!(": {problem}")).unwrap_or_default();
         format!("template/{} is {}{why}", template.name, template.state)
     });
-    groups.chain(templates).collect()
+    let deploys = status.deploys.iter().filter_map(|it| Some(format!("deploy/{}: {}", it.name, it.notes.first()?)));
+    deploys.chain(groups).chain(templates).collect()
 }

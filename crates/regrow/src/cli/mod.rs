@@ -6,6 +6,7 @@ mod apply;
 mod audit;
 mod completions;
 mod confirm;
+mod deploy;
 mod dns;
 mod doctor;
 mod down;
@@ -108,6 +109,7 @@ enum Command {
     Events(events::Events),
     Notify(notify::Notify),
     Down(down::Down),
+    Deploy(deploy::Deploy),
     Group(group::Group),
     Service(service::Service),
     Dns(dns::Dns),
@@ -194,6 +196,7 @@ async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Logs(command) => command.run(&target).await,
         Command::Exec(command) => command.run(&target).await,
         Command::Job(command) => command.run(&target).await,
+        Command::Deploy(command) => command.run(&target).await,
         Command::Group(command) => command.run(&target).await,
         Command::Dns(command) => command.run(&target),
         Command::Service(command) => command.run(&target).await,

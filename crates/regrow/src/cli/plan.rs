@@ -3,7 +3,7 @@ use super::replace_cluster::ReplaceCluster;
 use crate::bundle;
 use crate::exit::{Failure, print, print_json, say};
 use clap::Args;
-use regrow_control::apply::{Difference, Verb};
+use regrow_control::apply::Difference;
 use regrow_serve::wire::Applied;
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -63,17 +63,5 @@ pub(super) fn print_plan(planned: &Applied, json: bool) -> Result<(), Failure> {
 
 /// The differences between two specs, as text.
 pub(super) fn differences(all: &[Difference]) -> String {
-    let mut out = String::new();
-    for difference in all {
-        let sign = match difference.verb {
-            Verb::Create => '+',
-            Verb::Update => '~',
-            Verb::Remove => '-',
-        };
-        let _ = writeln!(out, "{sign} {}", difference.object);
-        for field in &difference.fields {
-            let _ = writeln!(out, "    {field}");
-        }
-    }
-    out
+    all.iter().map(Difference::to_string).collect()
 }

@@ -12,6 +12,7 @@ use super::usage::UsageGatherer;
 use super::{events, jobs, now};
 use regrow_control::apply::{self, Difference, Replication, Resolved};
 use regrow_control::explain::{self, Explanation};
+use regrow_control::features::deploy::{self, DeployError};
 use regrow_control::features::registry::RegistryError;
 use regrow_control::metrics::Tally;
 use regrow_control::reconcile::{Answer, Command, CommandError, Reconciler};
@@ -137,7 +138,10 @@ impl Agent for Handle {
     }
 
     fn preview(&self, resolved: Resolved) -> BoxFuture<'_, Result<(Vec<Difference>, Plan), AgentError>> {
-        Box::pin(self.look(move |reconciler| reconciler.preview(&resolved, now())))
+        let preview = self.look(move |reconciler| {
+            deploy::settings::check(reconciler.view(), &resolved).map(|()| reconciler.preview(&resolved, now()))
+        });
+        Box::pin(async { preview.await?.map_err(|error| order(&error.into())) })
     }
 
     fn store_members(&self, wanted: Replication) -> BoxFuture<'_, Result<Vec<StoreMember>, AgentError>> {
@@ -241,6 +245,7 @@ pub(super) fn order(error: &regrow_control::apply::OrderError) -> AgentError {
         OrderError::NoGroup { .. }
         | OrderError::NoInstance(_)
         | OrderError::NoNode { .. }
+        | OrderError::Deploy(DeployError::NotFound(_) | DeployError::NoCommit { .. })
         | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),
         _ => AgentError::Refused(error.to_string()),
     }

@@ -8,6 +8,7 @@ mod backups;
 mod chat;
 mod clock;
 mod dashboard;
+mod deploy;
 mod docker;
 mod doctor;
 mod driver;
@@ -199,6 +200,7 @@ impl Runtime {
             gossip_handle.as_ref().map(gossip::GossipHandle::history),
             store_contact.clone(),
         );
+        let deploys = deploy::start(handle.clone(), store.clone(), &data, &mut keepers);
         keepers.spawn(tidy::run(handle.clone(), world.clone()));
         let member_supervisor = store_members::MemberSupervisor {
             node: node.clone(),
@@ -271,6 +273,7 @@ impl Runtime {
             chat: chat::start(&handle, &store, &jobs_api, access.guard.audit(), &notifier.pacer, &mut keepers),
             notifications: notifier,
             jobs: jobs_api,
+            deploys,
             docker: Arc::new(handle.docker()),
             doctor: Arc::new(doctor),
             metrics: Arc::new(exporter),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use regrow_control::metrics::Tally;
 use regrow_control::reconcile::{CommitError, StoreChange, Transaction};
 use regrow_model::desired::NodeGoal;
-use regrow_model::key::{Change, JOBS, LEADER, REMOVED, ROOT, Record};
+use regrow_model::key::{Change, FILES, JOBS, LEADER, REMOVED, ROOT, Record};
 use regrow_model::{Key, Name, Revision};
 use regrow_store::relocate::Switch;
 use regrow_store::{
@@ -23,6 +23,9 @@ const DESIRED: &str = "/regrow/desired/";
 
 /// What the keys of nodes' records begin with.
 pub(super) const NODES: &str = "/regrow/observed/node/";
+
+/// Prefixes with much data that no planner needs, in the order of keys.
+const OUTSIDE_VIEW: [&str; 2] = [FILES, JOBS];
 
 /// Times that the records are read again because their revision was compacted in between.
 const OWN_TRIES: u32 = 10;
@@ -88,27 +91,29 @@ impl RecordStore {
         Ok((changes, revision, watch))
     }
 
-    /// The records that the reconciler knows, all at one revision: those of the queue, which may be many times as many,
-    /// are left out.
+    /// The records that the reconciler knows, all at one revision.
     async fn read_own(&self) -> Result<(Vec<StoreChange>, Revision), Error> {
         let mut tries = 0;
         loop {
-            let before = RangeRequest { range_end: Bytes::from(JOBS), ..RangeRequest::prefix(ROOT) };
-            let before = self.store.range(before).await?;
-            let behind = RangeRequest {
-                key: prefix_end(JOBS.as_bytes()),
-                revision: before.revision,
-                ..RangeRequest::prefix(ROOT)
-            };
-            match self.store.range(behind).await {
-                Ok(behind) => {
-                    let all = before.kvs.into_iter().chain(behind.kvs).filter_map(change);
-                    return Ok((all.collect(), Revision(before.revision.0)));
-                }
+            match self.read_ranges().await {
                 Err(Error::Compacted { .. }) if tries < OWN_TRIES => tries += 1,
-                Err(error) => return Err(error),
+                result => return result,
             }
         }
+    }
+
+    /// Reads what is before, between and after the prefixes of [`OUTSIDE_VIEW`].
+    async fn read_ranges(&self) -> Result<(Vec<StoreChange>, Revision), Error> {
+        let starts = [Bytes::from(ROOT)].into_iter().chain(OUTSIDE_VIEW.map(|prefix| prefix_end(prefix.as_bytes())));
+        let ends = OUTSIDE_VIEW.map(Bytes::from).into_iter().chain([prefix_end(ROOT.as_bytes())]);
+        let (mut all, mut first) = (Vec::new(), None);
+        for (key, range_end) in starts.zip(ends) {
+            let request = RangeRequest { range_end, revision: first.unwrap_or_default(), ..RangeRequest::key(key) };
+            let found = self.store.range(request).await?;
+            first.get_or_insert(found.revision);
+            all.extend(found.kvs.into_iter().filter_map(change));
+        }
+        Ok((all, Revision(first.unwrap_or_default().0)))
     }
 
     /// Takes back an order to stop everything, whether it was carried out or cut short.
@@ -252,7 +257,7 @@ pub(super) fn changes(item: WatchItem, prefixes: &[String]) -> (Vec<StoreChange>
             let revision = events.last().map_or(revision, |event| event.kv.mod_revision);
             let changes = events.into_iter().filter_map(|event| {
                 let key = String::from_utf8(event.kv.key.to_vec()).ok()?;
-                let own = key.starts_with(ROOT) && !key.starts_with(JOBS);
+                let own = key.starts_with(ROOT) && !OUTSIDE_VIEW.iter().any(|prefix| key.starts_with(prefix));
                 let wanted = own || prefixes.iter().any(|prefix| key.starts_with(prefix.as_str()));
                 wanted.then(|| StoreChange {
                     key,

@@ -45,7 +45,7 @@ use std::time::Duration;
 type Shared = Arc<dyn Agent>;
 type Answered<T> = Result<Json<T>, Refusal>;
 /// The response to a change, with its cause for the audit log.
-type Changed = Result<(Extension<CauseId>, Json<Applied>), Refusal>;
+pub(crate) type Changed = Result<(Extension<CauseId>, Json<Applied>), Refusal>;
 
 const PERMISSIONS: &[Permission] = &[
     ("/api/health", |_| Asked::Health),
@@ -259,7 +259,7 @@ async fn group_logs(
     Ok(lines(agent.logs(OutputOf::Group(name(&group)?), query).await?))
 }
 
-async fn command(agent: &Shared, command: Command) -> Changed {
+pub(crate) async fn command(agent: &Shared, command: Command) -> Changed {
     let answer = agent.command(command).await?;
     let applied = Applied {
         differences: answer.differences,

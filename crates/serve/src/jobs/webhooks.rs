@@ -21,6 +21,7 @@ use super::route::{JSON, Route, Shape};
 use super::wire::Accepted;
 use crate::AgentError;
 use crate::mount::{Api, CrossOrigin, Permission, is_json, name, read, usage};
+use crate::signature::is_hmac;
 use crate::wire::{Refusal, RefusalKind};
 use axum::Json;
 use axum::body::Bytes;
@@ -30,7 +31,6 @@ use axum::response::{IntoResponse, Response};
 use regrow_control::access::Asked;
 use regrow_control::features::job::order::RunRequest;
 use regrow_model::Name;
-use ring::hmac;
 use schemars::SchemaGenerator;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -88,7 +88,7 @@ async fn signed(api: &JobsApi, job: &str, headers: &HeaderMap, body: &[u8]) -> R
     let secret = match &job {
         None => None,
         Some(job) => match api.jobs.webhook(job.clone()).await {
-            Ok(secret) => secret.filter(|secret| !secret.is_empty()),
+            Ok(secret) => secret,
             Err(error @ AgentError::Unavailable(_)) => return Err(error.into()),
             Err(error) => {
                 tracing::warn!("cannot read the secret of job/{job}'s webhook: {error}");
@@ -96,12 +96,9 @@ async fn signed(api: &JobsApi, job: &str, headers: &HeaderMap, body: &[u8]) -> R
             }
         },
     };
-    let signature = signature(headers).unwrap_or_default();
-    // Without a secret a dummy key is used, so that the response takes as long.
-    let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_ref().map_or(&[0; 32], |secret| secret.expose().as_bytes()));
-    let is_right = hmac::verify(&key, body, &signature).is_ok();
-    match (job, secret, is_right) {
-        (Some(job), Some(_), true) => Ok(job),
+    let signature = headers.get("x-hub-signature-256").and_then(|value| value.as_bytes().strip_prefix(b"sha256="));
+    match (job, is_hmac(secret.as_ref(), body, signature.unwrap_or_default())) {
+        (Some(job), true) => Ok(job),
         _ => Err(Refusal {
             kind: RefusalKind::Denied,
             error: "there is no such webhook, or its signature is wrong: send X-Hub-Signature-256: sha256=HEX, the \
@@ -109,20 +106,6 @@ async fn signed(api: &JobsApi, job: &str, headers: &HeaderMap, body: &[u8]) -> R
                 .to_owned(),
         }),
     }
-}
-
-/// The signature of the request; `None`: there is none, or it is malformed.
-fn signature(headers: &HeaderMap) -> Option<[u8; 32]> {
-    let text = headers.get("x-hub-signature-256")?.as_bytes().strip_prefix(b"sha256=")?;
-    let digit = |digit: u8| char::from(digit).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let mut bytes = [0; 32];
-    if text.len() != 2 * bytes.len() {
-        return None;
-    }
-    for (byte, digits) in bytes.iter_mut().zip(text.chunks_exact(2)) {
-        *byte = 16 * digit(digits[0])? + digit(digits[1])?;
-    }
-    Some(bytes)
 }
 
 async fn accept(api: &JobsApi, job: Name, headers: &HeaderMap, body: Bytes) -> Answered<Accepted> {

@@ -18,10 +18,10 @@ impl Tone {
     /// By the word for the state of an instance, template, node or run.
     pub(super) fn of(state: &str) -> Tone {
         match state {
-            "healthy" | "loaded" | "ready" | "alive" | "succeeded" => Tone::Good,
+            "healthy" | "loaded" | "ready" | "alive" | "succeeded" | "current" => Tone::Good,
             "failing" | "backing off" | "exited" | "lost" | "unreachable" | "refused" | "failed" | "timed-out"
             | "expired" => Tone::Bad,
-            "starting" | "changing" | "written" | "running" => Tone::Changing,
+            "starting" | "changing" | "written" | "running" | "deploying" => Tone::Changing,
             _ => Tone::Idle,
         }
     }

@@ -22,6 +22,7 @@ use regrow_model::{
 };
 use regrow_model::{observed::WorldError, spec::ScriptFolder};
 use regrow_serve::consul::ConsulBackend;
+use regrow_serve::deploy;
 use regrow_serve::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
 use regrow_serve::registry::{Catalogs, ServiceRegistry};
 use regrow_serve::{
@@ -185,6 +186,24 @@ impl regrow_serve::Doctor for Unavailable {
     }
 }
 
+impl deploy::Deploys for Unavailable {
+    fn list(&self) -> regrow_serve::Answer<'_, Vec<regrow_control::features::deploy::DeployDetails>> {
+        unavailable()
+    }
+
+    fn diff(&self, _: Name, _: deploy::Revision) -> regrow_serve::Answer<'_, deploy::Diff> {
+        unavailable()
+    }
+
+    fn plan_back(&self, _: Name, _: deploy::Revision) -> regrow_serve::Answer<'_, deploy::Diff> {
+        unavailable()
+    }
+
+    fn webhook(&self, _: Name) -> regrow_serve::Answer<'_, Option<regrow_text::Secret>> {
+        unavailable()
+    }
+}
+
 impl Docker for Unavailable {
     fn nodes(&self, _: Option<String>) -> regrow_serve::Answer<'_, Vec<Name>> {
         unavailable()
@@ -320,6 +339,7 @@ pub(crate) fn apis(jobs: Arc<dyn Jobs>) -> Vec<Api> {
         registry,
         jobs,
         docker: agent.clone(),
+        deploys: agent.clone(),
         doctor: agent.clone(),
         dashboard: agent.clone(),
         logins: agent.clone(),

@@ -19,6 +19,8 @@ const REGISTRY: &[u8] = b"/regrow/registry/";
 const CHAT: &[u8] = b"/regrow/chat/";
 /// Flags, locks and sessions of Consul's API. They belong to the keys of users.
 const CONSUL: &[u8] = b"/regrow/consul/";
+/// The files of deployed commits. They must not take the room that healing needs.
+const FILES: &[u8] = b"/regrow/files/";
 /// What runs print. The bulk of all that Regrow writes, and the least important: it has no room of its own.
 const OUTPUT: &[u8] = b"/regrow/job/log/";
 
@@ -50,7 +52,7 @@ impl Claim {
     pub(crate) fn of(op: &Op) -> Claim {
         match op {
             Op::Range(_) | Op::DeleteRange(_) => Claim::Shrinks,
-            Op::Put(put) if put.key.starts_with(OUTPUT) || put.key.starts_with(CONSUL) => Claim::Users,
+            Op::Put(put) if [OUTPUT, CONSUL, FILES].iter().any(|prefix| put.key.starts_with(prefix)) => Claim::Users,
             Op::Put(put) if [RUNS, REGISTRY, CHAT].iter().any(|prefix| put.key.starts_with(prefix)) => Claim::Runs,
             Op::Put(put) if put.key.starts_with(OWN) => Claim::Own,
             Op::Put(_) => Claim::Users,

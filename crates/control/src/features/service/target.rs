@@ -1,9 +1,10 @@
 //! Which checks a node must run.
 
+use crate::features::deploy;
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
 use regrow_model::spec::Check;
-use regrow_model::{InstanceId, Name, View, desired, observed};
+use regrow_model::{InstanceId, Kind, Name, Ref, View, desired, observed};
 
 /// The endpoints that this node must check, in the order of services and ids.
 ///
@@ -16,6 +17,8 @@ pub fn targets(view: &View, node: &Name) -> Vec<CheckTarget> {
         if checks.is_empty() {
             continue;
         }
+        let directory = deploy::folder_of(view, &Ref::new(Kind::Service, service))
+            .unwrap_or_else(|| view.cluster.as_ref().map_or_else(|| "/".to_owned(), |cluster| cluster.root.clone()));
         for (id, endpoint) in view.endpoints.get(service).into_iter().flatten() {
             if checkable(view, node, id, endpoint).is_none() {
                 continue;
@@ -28,7 +31,7 @@ pub fn targets(view: &View, node: &Name) -> Vec<CheckTarget> {
                 port: endpoint.port,
                 starting: endpoint.state == EndpointState::Starting,
                 checks: checks.clone(),
-                directory: view.cluster.as_ref().map_or_else(|| "/".to_owned(), |cluster| cluster.root.clone()),
+                directory: directory.clone(),
             });
         }
     }

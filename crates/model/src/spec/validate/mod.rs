@@ -3,6 +3,7 @@
 mod access;
 mod chat;
 mod container;
+mod deploy;
 mod field;
 mod group;
 mod job;
@@ -58,6 +59,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     template::destinations(spec, &written, wrong);
     port::check(spec, &written, wrong);
     container::checks(spec, &written, wrong);
+    deploy::check(spec, &root.get("deploy"), wrong);
     governor(&spec.governor, &root.get("governor"), wrong);
     store::check(&spec.store, &root.get("store"), wrong);
     access::check(&spec.access, &root.get("access"), wrong);

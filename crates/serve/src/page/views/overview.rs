@@ -3,7 +3,7 @@
 use super::{Sources, groups, problems, timeline};
 use crate::page::change::{Verb, button};
 use crate::page::layout::Content;
-use crate::page::widgets::{age, card, count, empty, state};
+use crate::page::widgets::{age, card, count, empty, link, state};
 use crate::page::{Sample, chart};
 use crate::wire::Refusal;
 use maud::{Markup, html};
@@ -29,7 +29,11 @@ pub(super) async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
     let mut content = Content::new("Overview", vec![problems::section(from).await?, charts(from), groups]);
     if viewer.reads(Kind::Cluster) {
         let events = timeline::chains(snapshot, CHAINS);
-        content.side = vec![runs(from), card("What happened", html! { a href="/ui/events" { "All events" } }, events)];
+        content.side = vec![
+            deploys(from),
+            runs(from),
+            card("What happened", html! { a href="/ui/events" { "All events" } }, events),
+        ];
     }
     Ok(content)
 }
@@ -66,6 +70,16 @@ fn charts(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
             (figure("idle", "Load of this node", last(&load), &since, chart::line(&load, 1.0)))
         }
     }
+}
+
+fn deploys(Sources { snapshot, .. }: Sources<'_>) -> Markup {
+    let deploys = &snapshot.status.deploys;
+    let rows = html! {
+        @for deploy in deploys {
+            div.row { (link("deploy", &deploy.name)) span.soft { (deploy.position()) } (state(deploy.state.as_str())) }
+        }
+    };
+    html! { @if !deploys.is_empty() { (card("Deployed from git", html! {}, rows)) } }
 }
 
 fn runs(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {

@@ -6,6 +6,7 @@ use crate::page::widgets::{Tone, clock, count, sentence};
 use crate::page::{Snapshot, chart};
 use crate::wire::Refusal;
 use maud::{Markup, html};
+use regrow_control::features::deploy::Progress;
 use regrow_control::status::{GroupStatus, Status};
 use regrow_model::{Kind, Ref};
 use std::collections::BTreeSet;
@@ -94,6 +95,17 @@ fn problems(Snapshot { status, usage, .. }: &Snapshot) -> Vec<Problem> {
     }
     for (node, why) in status.backups.iter().filter_map(|it| Some((&it.node, it.problem.as_ref()?))) {
         add(Tone::Warning, Kind::Node, node, format!("Backups on {node} fail"), why, None);
+    }
+    for deploy in &status.deploys {
+        let (tone, what) = match deploy.state {
+            Progress::Failed => (Tone::Bad, "cannot apply its newest commit"),
+            Progress::Unreachable => (Tone::Warning, "cannot fetch its branch"),
+            Progress::Paused => (Tone::Warning, "is paused"),
+            Progress::Drifted => (Tone::Warning, "was changed by hand"),
+            Progress::Deploying | Progress::Current => continue,
+        };
+        let why = deploy.notes.first().map_or("", String::as_str);
+        add(tone, Kind::Deploy, &deploy.name, format!("Deploy {} {what}", deploy.name), why, None);
     }
     for node in &usage.nodes {
         let percent = chart::percent(node.disk_bytes.saturating_sub(node.disk_available_bytes), node.disk_bytes);

@@ -65,6 +65,10 @@ fn forget(view: &View, name: &Name, node: &Name, now: Time) -> Planned {
 
 impl Step<'_> {
     fn next(self, plan: &mut Plan) {
+        if let Some(why) = crate::features::deploy::awaited(self.view, &Ref::new(Kind::Template, self.name), self.node)
+        {
+            return self.hold(Rule::After, &why, None, plan);
+        }
         // Without them its values would be missing, or their defaults would be loaded.
         if let Some(prefix) =
             watched(&self.template.spec).iter().find(|prefix| self.view.local.unread.contains(*prefix))

@@ -1,0 +1,149 @@
+//! The files of a commit as a tree: links, encrypted files, and their owners.
+
+use super::watch::{self, WatchedPaths};
+use regrow_model::deploy::{CommitFile, CommitFiles, Encryption, Tree, TreeEntry, join};
+use regrow_model::spec::{self, CheckKind, Provider, Spec};
+use regrow_model::{Definition, Digest, Kind, Ref};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Links that are followed for one path.
+const LINKS_MAX: usize = 8;
+
+/// Source: git-lfs, `docs/spec.md`.
+const LFS_POINTER: &[u8] = b"version https://git-lfs.github.com/spec/";
+
+pub(super) fn tree(files: &CommitFiles) -> Result<Tree, String> {
+    let mut tree = Tree::default();
+    for (path, file) in files {
+        let (name, entry) = match file {
+            CommitFile::Link(target) if !target.starts_with('/') && link_target(path, target).is_none() => {
+                return Err(format!(
+                    "the link {path} leads to {target}, outside the spec's folder, which is not deployed"
+                ));
+            }
+            CommitFile::Link(target) => (path.as_str(), TreeEntry::Link(target.clone())),
+            CommitFile::File { content, .. } if content.starts_with(LFS_POINTER) => {
+                return Err(format!(
+                    "{path} is in Git LFS, which is not fetched; commit the file itself, or use an image"
+                ));
+            }
+            CommitFile::File { content: bytes, executable } => {
+                let content = Digest::of([bytes.as_slice()]);
+                let encrypted = |encryption| TreeEntry::Encrypted { content, encryption, owner: None };
+                match path.strip_suffix(".age") {
+                    Some(name) => (name, encrypted(Encryption::Age)),
+                    None if is_sops(bytes) && !path.ends_with(".md") => (path.as_str(), encrypted(Encryption::Sops)),
+                    None => (path.as_str(), TreeEntry::File { content, executable: *executable }),
+                }
+            }
+        };
+        if tree.entries.insert(name.to_owned(), entry).is_some() {
+            return Err(format!(
+                "{name} was committed beside {name}.age; remove it, and change the secret that is in it"
+            ));
+        }
+    }
+    Ok(tree)
+}
+
+/// Where a path leads after the links in it. `None`: out of the tree.
+pub(super) fn follow(tree: &Tree, path: &str) -> Option<String> {
+    let mut path = join("", path)?;
+    for _ in 0..LINKS_MAX {
+        let link = prefixes(&path).find_map(|prefix| match tree.entries.get(prefix)? {
+            TreeEntry::Link(target) => Some((prefix, target)),
+            TreeEntry::File { .. } | TreeEntry::Encrypted { .. } => None,
+        });
+        let Some((link, target)) = link else { return Some(path) };
+        path = join(&link_target(link, target)?, path[link.len()..].trim_start_matches('/'))?;
+    }
+    None
+}
+
+/// `a`, `a/b` and `a/b/c` for `a/b/c`.
+pub(super) fn prefixes(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').map(|(slash, _)| &path[..slash]).chain([path])
+}
+
+/// The files that an object's secrets are in.
+pub(super) fn secret_files(definition: &Definition) -> Vec<String> {
+    match definition {
+        Definition::Service(service) => (service.checks.iter())
+            .filter_map(
+                |check| if let CheckKind::Protocol(it) = check.kind() { it.secret()?.file.clone() } else { None },
+            )
+            .collect(),
+        Definition::Group { spec, .. } => spec.registry.iter().filter_map(|it| it.password.file.clone()).collect(),
+        Definition::Job { spec, .. } => {
+            spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.file.clone()).collect()
+        }
+        Definition::Template { .. } | Definition::Schedule(_) => Vec::new(),
+    }
+}
+
+/// Refuses secrets that are not encrypted, and encrypted files without a key.
+pub(super) fn check_secrets(
+    deploy: &spec::Deploy,
+    definitions: &BTreeMap<Ref, Definition>,
+    tree: &Tree,
+) -> Result<(), String> {
+    for (object, definition) in definitions {
+        for path in secret_files(definition).iter().filter_map(|file| follow(tree, file)) {
+            match tree.entries.get(&path) {
+                Some(TreeEntry::Encrypted { .. }) => {}
+                Some(_) => {
+                    return Err(format!(
+                        "{object}: the secret {path} is not encrypted; change it, and encrypt it with age or sops"
+                    ));
+                }
+                None => {
+                    return Err(format!(
+                        "{object}: the secret {path} is missing; commit {path}.age, or use an absolute path"
+                    ));
+                }
+            }
+        }
+    }
+    match tree.entries.iter().find(|(_, entry)| matches!(entry, TreeEntry::Encrypted { .. })) {
+        Some((path, _)) if deploy.age_key.is_none() => {
+            Err(format!("{path} is encrypted, and the deploy has no `age_key`"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Gives a decrypted file to a `user`, if all groups that watch it run as that one and no other object has it as a secret.
+pub(super) fn set_owners(spec: &Spec, definitions: &BTreeMap<Ref, Definition>, paths: &WatchedPaths, tree: &mut Tree) {
+    let mut users: BTreeMap<String, BTreeSet<Option<&String>>> = BTreeMap::new();
+    for (name, group) in &spec.groups {
+        tree.has_other_users |= group.provider == Provider::Process && group.user.is_some();
+        // A name in a container means nothing on the node.
+        let is_numeric = |user: &&String| user.split(':').all(|id| id.parse::<u32>().is_ok());
+        let user = group.user.as_ref().filter(|user| group.provider == Provider::Process || is_numeric(user));
+        let watched = paths.get(&Ref::new(Kind::Group, name)).into_iter().flatten();
+        for (path, entry) in watched.flat_map(|path| watch::entries(tree, path)) {
+            if matches!(entry, TreeEntry::Encrypted { .. }) {
+                users.entry(path.clone()).or_default().insert(user);
+            }
+        }
+    }
+    for secret in definitions.values().flat_map(secret_files).filter_map(|file| follow(tree, &file)) {
+        users.remove(&secret);
+    }
+    for (path, mut users) in users.into_iter().filter(|(_, users)| users.len() == 1) {
+        if let Some(TreeEntry::Encrypted { owner, .. }) = tree.entries.get_mut(&path) {
+            *owner = users.pop_first().flatten().cloned();
+        }
+    }
+}
+
+fn link_target(link: &str, target: &str) -> Option<String> {
+    join(link.rsplit_once('/').map_or("", |(folder, _)| folder), target)
+}
+
+/// Each format of sops (YAML, JSON, dotenv, INI) has an encrypted field `mac`.
+fn is_sops(bytes: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(bytes) else { return false };
+    let mut values = text.match_indices("ENC[AES256_GCM,data:");
+    values.any(|(at, _)| text[..at].trim_end_matches([' ', '"', ':', '=']).ends_with("mac")) && text.contains("sops")
+}

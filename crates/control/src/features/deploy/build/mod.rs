@@ -1,0 +1,111 @@
+//! From the files of a commit to its release. Everything that can be wrong with them is found here.
+//!
+//! Each object runs in the folder of the last commit that changed it or a file that it watches (`watch`). What
+//! objects write to is moved to a folder that all commits share (`shared`).
+
+mod files;
+mod shared;
+mod spec_files;
+#[cfg(test)]
+mod tests;
+mod watch;
+
+use super::Deploy;
+use crate::apply::{self, Resolved};
+use regrow_model::deploy::{CommitFiles, Release, ReleaseObject, Tree, UsedFiles};
+use regrow_model::limits::RELEASE_BYTES_MAX;
+use regrow_model::{Definition, Digest, Name, Ref, desired};
+use std::collections::BTreeMap;
+
+/// Turns the bytes of a text file into text with the same line ends. The error says what is wrong with its encoding.
+pub type Decode = fn(&[u8]) -> Result<String, String>;
+
+/// A commit that was read and checked.
+#[derive(Clone, Debug)]
+pub struct Build {
+    /// Its spec, in the folder of its tree. The caller looks up its images.
+    pub resolved: Resolved,
+    /// Its files as nodes get them.
+    pub tree: Tree,
+    /// For each object that needs a folder, [`UsedFiles::watched`].
+    watched: BTreeMap<Ref, BTreeMap<String, Digest>>,
+    tree_id: Digest,
+}
+
+impl Build {
+    /// Reads the spec's folder of a commit.
+    ///
+    /// Errors: why the commit is refused. The first line stands alone.
+    pub fn read(
+        cluster: &Name,
+        wanted: &desired::Deploy,
+        files: &CommitFiles,
+        decode: Decode,
+    ) -> Result<Build, String> {
+        let mut tree = files::tree(files)?;
+        let mut resolved = spec_files::take(cluster, &wanted.spec, &mut tree, files, decode)?;
+        shared::link(wanted, &mut resolved.spec, &mut tree)?;
+        let definitions = resolved.definitions();
+        files::check_secrets(&wanted.spec, &definitions, &tree)?;
+        let paths = watch::paths(&definitions, &tree)?;
+        files::set_owners(&resolved.spec, &definitions, &paths, &mut tree);
+        if let Some(path) = tree.unsafe_path() {
+            return Err(format!("the path {path:?} is not safe to check out"));
+        }
+        let (watched, tree_id) = (watch::digests(paths, &resolved, &tree), Digest::of_json(&tree));
+        resolved.root = wanted.tree_folder(tree_id);
+        Ok(Build { resolved, tree, watched, tree_id })
+    }
+
+    /// The id of [`Build::tree`].
+    pub fn tree_id(&self) -> Digest {
+        self.tree_id
+    }
+
+    /// The release that follows the deploy's current one.
+    ///
+    /// Errors: it is too large for the store.
+    pub fn release(&self, deploy: Deploy<'_>) -> Result<Release, String> {
+        let objects = self.resolved.definitions().into_iter().map(|(object, definition)| {
+            let released = self.object(deploy, &object, definition);
+            (object, released)
+        });
+        let release = Release { objects: objects.collect() };
+        match serde_json::to_vec(&release).map_or(0, |json| json.len()) {
+            0..=RELEASE_BYTES_MAX => Ok(release),
+            bytes => Err(format!(
+                "the spec and its templates take {bytes} bytes, and the limit is {RELEASE_BYTES_MAX}; split them into several deploys"
+            )),
+        }
+    }
+
+    fn object(&self, deploy: Deploy<'_>, object: &Ref, mut definition: Definition) -> ReleaseObject {
+        let old = deploy.current().objects.get(object);
+        if let Definition::Group { spec, pinned, .. } = &mut definition {
+            let known = match old.map(|old| &old.definition) {
+                Some(Definition::Group { spec: old, pinned, .. }) if old.image == spec.image => pinned.as_ref(),
+                _ => spec.image.as_ref().and_then(|image| apply::pinned(deploy.view, &object.name, image)),
+            };
+            *pinned = known.cloned().or(pinned.take());
+        }
+        let Some(watched) = self.watched.get(object) else {
+            return ReleaseObject { definition: definition.moved_to(deploy.wanted.folder.clone()), files: None };
+        };
+        let same = old.filter(|old| version(deploy, &old.definition) == version(deploy, &definition));
+        let unchanged = same.and_then(|old| old.files.as_ref()).filter(|old| old.watched == *watched);
+        let tree = unchanged.map_or(self.tree_id, |old| old.tree);
+        let files = Some(UsedFiles { tree, watched: watched.clone() });
+        ReleaseObject { definition: definition.moved_to(deploy.wanted.tree_folder(tree)), files }
+    }
+}
+
+/// What moves an object to the newest files when it changes. For a group that is only what replaces its instances anyway.
+fn version(deploy: Deploy<'_>, definition: &Definition) -> Digest {
+    match definition.clone().moved_to(String::new()) {
+        Definition::Group { spec, folder, pinned } => {
+            let cause = deploy.wanted.cause.clone();
+            desired::Group { spec: *spec, root: folder.root, real_root: None, pinned, replace: 0, cause }.version()
+        }
+        other => Digest::of_json(&other),
+    }
+}

@@ -1,0 +1,105 @@
+//! The spec of a commit.
+
+use super::Decode;
+use super::files::follow;
+use crate::apply::{self, ResolveErrors, Resolved};
+use regrow_model::Name;
+use regrow_model::deploy::{CommitFile, CommitFiles, Tree, TreeEntry};
+use regrow_model::spec::{self, Diagnostic, SourceFile, Spec};
+use std::collections::BTreeMap;
+
+/// Reads the spec, and takes its files out of the tree: a change of the spec alone needs no new folder.
+pub(super) fn take(
+    cluster: &Name,
+    deploy: &spec::Deploy,
+    tree: &mut Tree,
+    files: &CommitFiles,
+    decode: Decode,
+) -> Result<Resolved, String> {
+    let read = |name: &str| {
+        let path = follow(tree, name)
+            .ok_or_else(|| format!("{name} is outside the spec's folder, which is all that is deployed"))?;
+        match (tree.entries.get(&path), files.get(&path)) {
+            (Some(TreeEntry::Encrypted { .. }), _) => {
+                Err(format!("{name} is encrypted, but specs and templates are stored as plain text"))
+            }
+            (_, Some(CommitFile::File { content, .. })) => decode(content).map_err(|why| format!("{name}: {why}")),
+            _ => Err(format!("the commit has no file {name}")),
+        }
+    };
+    let source = |name: String| Ok(SourceFile { text: read(&name)?.replace("\r\n", "\n").replace('\r', "\n"), name });
+    let specs: Vec<SourceFile> = names(deploy, tree)?.into_iter().map(source).collect::<Result<_, String>>()?;
+    let spec = spec::load(&specs).map_err(|errors| described(errors.into(), specs.len()))?;
+    check_sections(cluster, &spec)?;
+    let mut sources = BTreeMap::new();
+    for (name, template) in &spec.templates {
+        for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {
+            sources.insert(source.clone(), read(source).map_err(|why| format!("template/{name}: {why}"))?);
+        }
+    }
+    let specs: Vec<(String, String)> = specs.into_iter().map(|file| (file.name, file.text)).collect();
+    specs.iter().for_each(|(name, _)| _ = tree.entries.remove(name));
+    apply::resolve("/", &specs, &sources).map_err(|errors| described(errors, 1))
+}
+
+fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, String> {
+    let (folder, file) = deploy.spec_location();
+    let plain =
+        tree.entries.iter().filter(|(_, entry)| !matches!(entry, TreeEntry::Encrypted { .. })).map(|(path, _)| path);
+    let found: Vec<String> = plain.filter(|path| !path.contains('/') && spec::is_spec_file(path)).cloned().collect();
+    match file {
+        Some(file) => Ok(vec![file.to_owned()]),
+        None if found.is_empty() => {
+            Err(format!("the commit has no *.yaml, *.yml or *.json file in ./{folder}; check `path`"))
+        }
+        None => Ok(found),
+    }
+}
+
+/// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
+fn check_sections(cluster: &Name, spec: &Spec) -> Result<(), String> {
+    let Spec {
+        cluster: named,
+        services: _,
+        groups: _,
+        templates: _,
+        jobs: _,
+        schedules: _,
+        deploy,
+        governor,
+        store,
+        access,
+        scripts,
+    } = spec;
+    if named != cluster {
+        return Err(format!("the spec is for cluster `{named}`, but this is cluster `{cluster}`"));
+    }
+    let unset = [
+        ("deploy", deploy.is_empty()),
+        ("governor", *governor == spec::Governor::default()),
+        ("store", *store == spec::Store::default()),
+        ("access", *access == spec::Access::default()),
+        ("scripts", scripts.is_empty()),
+    ];
+    match unset.iter().find(|(_, is_unset)| !is_unset) {
+        Some((key, _)) => {
+            Err(format!("`{key}` cannot come from git; move it to the spec that you apply with `regrow apply`"))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Without the lines of the spec: the reason goes to the forge and to chat.
+fn described(errors: ResolveErrors, files: usize) -> String {
+    let line = |Diagnostic { file, line, column, message, help, .. }: Diagnostic| {
+        format!("{file}:{line}:{column}: {message}{}", help.map(|help| format!("; {help}")).unwrap_or_default())
+    };
+    let mut lines: Vec<String> = errors.spec.into_iter().map(line).chain(errors.sources).collect();
+    if files > 1 {
+        lines.insert(
+            lines.len().min(1),
+            format!("({files} files were read as one spec; `path` can name a single file)"),
+        );
+    }
+    lines.join("\n")
+}

@@ -1,0 +1,77 @@
+//! What a release changes, compared with the current one. Objects that are the same in both are left as they are, with
+//! whatever was changed by hand.
+
+use super::{Deploy, owner};
+use crate::apply::{Applied, Difference, Verb};
+use regrow_model::deploy::{Release, UsedFiles};
+use regrow_model::key::{Change, Record};
+use regrow_model::{CauseId, Ref, Time, View, observed};
+use std::collections::BTreeSet;
+
+impl Deploy<'_> {
+    /// What applying a release would change.
+    ///
+    /// Errors: why it would be refused.
+    pub fn preview(self, release: &Release, now: Time) -> Result<Vec<Difference>, String> {
+        self.check_owners(release)?;
+        Ok(self.write(&self.touched(release), release, &CauseId::new(now, 0), now).differences)
+    }
+
+    /// The objects that a release adds, changes or removes.
+    pub(super) fn touched(self, release: &Release) -> BTreeSet<Ref> {
+        let (old, new) = (&self.current().objects, &release.objects);
+        old.keys().chain(new.keys()).filter(|object| old.get(object) != new.get(object)).cloned().collect()
+    }
+
+    /// Refuses a release that would overwrite the objects of others.
+    pub(super) fn check_owners(self, release: &Release) -> Result<(), String> {
+        release.objects.keys().try_for_each(|object| match owner(self.view, object) {
+            Some(other) if other != self.name => {
+                Err(format!("{object} belongs to deploy/{other}; rename one of the two"))
+            }
+            None if !self.wanted.spec.adopt && self.view.definition(object).is_some() => Err(format!(
+                "{object} was applied by hand; rename it, or set `adopt: true` in the deploy to take it over"
+            )),
+            Some(_) | None => Ok(()),
+        })
+    }
+
+    /// Writes `objects` as a release has them, and removes those that it does not have.
+    pub(super) fn write(self, objects: &BTreeSet<Ref>, release: &Release, cause: &CauseId, now: Time) -> Applied {
+        let mut applied = Applied::default();
+        for object in objects {
+            let Some(new) = release.objects.get(object) else {
+                applied.undefine(self.view, object, cause);
+                continue;
+            };
+            applied.define(self.view, object, &new.definition, cause, now);
+            let old = self.current().objects.get(object).and_then(|old| old.files.as_ref());
+            if let Some((old, new)) = old.zip(new.files.as_ref()).filter(|(old, new)| old.tree != new.tree) {
+                name_files(&mut applied.differences, object, old, new);
+            }
+        }
+        let retried: Vec<Change> =
+            applied.recorded.changes.iter().filter_map(|change| retry(self.view, change)).collect();
+        applied.recorded.changes.extend(retried);
+        applied
+    }
+}
+
+/// Says which files have changed, in place of the two folders of the commits.
+fn name_files(differences: &mut Vec<Difference>, object: &Ref, old: &UsedFiles, new: &UsedFiles) {
+    let known = differences.pop_if(|last| last.object == *object);
+    let mut fields = known.map(|known| known.fields).unwrap_or_default();
+    fields.retain(|field| !field.starts_with("folder: "));
+    let changed = new.watched.iter().filter(|(path, digest)| old.watched.get(*path).is_some_and(|old| old != *digest));
+    fields.extend(changed.map(|(path, _)| format!("files changed: ./{path}")));
+    differences.push(Difference { object: object.clone(), verb: Verb::Update, fields });
+}
+
+/// A group does not try a version again that has failed. Here the deploy decides that, because the fix may be in another
+/// object of the commit.
+fn retry(view: &View, change: &Change) -> Option<Change> {
+    let Change::Put(Record::DesiredGroup(name, group)) = change else { return None };
+    let (mut status, version) = (observed::Group::clone(view.group_status.get(name)?), group.version());
+    status.bad.remove(status.bad.iter().position(|bad| bad.version == version)?);
+    Some(Change::Put(Record::Group(name.clone(), Box::new(status))))
+}

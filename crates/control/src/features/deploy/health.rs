@@ -1,0 +1,130 @@
+//! Whether a rollout can go on. Only what the commit changed counts: a failure elsewhere is not its fault.
+
+use super::Deploy;
+use crate::features::{Roster, group};
+use crate::status::instance;
+use regrow_model::deploy::{Phase, Release, Rollout};
+use regrow_model::desired::Goal;
+use regrow_model::observed::{EndpointState, Stage};
+use regrow_model::{Definition, Digest, Kind, Name, Ref, Revision, Time, View, observed};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// Crashes in a row after which a commit has failed, even if the instance was healthy in between.
+const CRASHES_MAX: u32 = 3;
+
+/// How long a template may fail while groups still change: it may only lack their endpoints.
+const TEMPLATE_GRACE: Duration = Duration::from_secs(30);
+
+/// The worst is the greatest.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Health {
+    Healthy,
+    Waiting(String),
+    Failed(String),
+}
+
+pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Release, now: Time) -> Health {
+    if rollout.phase == Phase::CheckingOut {
+        return of_checkouts(deploy, &release.trees().collect());
+    }
+    let (view, touched) = (deploy.view, deploy.touched(release));
+    let names = |kind| touched.iter().filter(move |object| object.kind == kind).map(|object| &object.name);
+    let (roster, since) = (Roster::of(view), rollout.since.unwrap_or(now));
+    let groups = worst(names(Kind::Group).map(|name| of_group(view, &roster, name, since, now)));
+    let grace = if groups == Health::Healthy { Duration::ZERO } else { TEMPLATE_GRACE };
+    let templates = names(Kind::Template).map(|name| of_template(view, name, grace, now));
+    let services = names(Kind::Service).map(|name| of_service(view, name, since));
+    worst(templates.chain(services).chain([groups]))
+}
+
+/// How long a release must stay healthy. A changed check of running instances needs the time to fail.
+pub(super) fn watch_time(deploy: Deploy<'_>, release: &Release) -> Duration {
+    let touched = deploy.touched(release);
+    let changed = touched.iter().filter(|object| deploy.current().objects.contains_key(object));
+    let checks = changed.flat_map(|object| match release.objects.get(object).map(|new| &new.definition) {
+        Some(Definition::Service(service)) => service.checks.as_slice(),
+        _ => &[],
+    });
+    let times = checks.map(|check| (check.interval.0 + check.timeout.0).saturating_mul(check.fall + 1));
+    times.fold(deploy.wanted.spec.healthy_for.0, Duration::max).min(deploy.wanted.spec.timeout.0)
+}
+
+fn worst(all: impl Iterator<Item = Health>) -> Health {
+    all.max().unwrap_or(Health::Healthy)
+}
+
+/// The nodes that a rollout waits for. The others catch up when they return.
+fn active_nodes(view: &View) -> impl Iterator<Item = &Name> {
+    let present = view.nodes.iter().filter(|(_, node)| !node.away).map(|(name, _)| name);
+    present.filter(|node| !view.is_unreachable(node) && !view.node_goals.contains_key(*node))
+}
+
+fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>) -> Health {
+    let of_tree = |node: &Name, tree: &Digest| match deploy.checkout(node) {
+        Some(checkout) if checkout.trees.contains(tree) => Health::Healthy,
+        checkout => match checkout.and_then(|checkout| checkout.errors.get(tree)) {
+            Some(error) => Health::Failed(format!("node/{node}: {error}")),
+            None => Health::Waiting(format!("node/{node} does not have the files yet")),
+        },
+    };
+    worst(active_nodes(deploy.view).flat_map(|node| trees.iter().map(|tree| of_tree(node, tree))))
+}
+
+fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Time) -> Health {
+    // A removed group cannot fail. Its instances stop when their load balancers allow it.
+    let Some(wanted) = view.groups.get(name) else { return Health::Healthy };
+    let (object, version) = (Ref::new(Kind::Group, name), wanted.version());
+    if let Some(bad) = view.group_status.get(name).and_then(|status| status.bad.iter().find(|it| it.version == version))
+    {
+        return Health::Failed(format!("{object}: {}", bad.reason));
+    }
+    if group::standing(view, roster, name, now).settled {
+        return Health::Healthy;
+    }
+    let new = || view.assignments_of(name).filter(|(_, it)| it.version == version && it.goal == Goal::Run);
+    let Some((id, assignment)) = new().filter(|(id, _)| !view.is_healthy(id)).max_by_key(|(_, it)| it.crashes) else {
+        return Health::Waiting(format!(
+            "{object}: {} of {} instances are up to date",
+            new().count(),
+            wanted.spec.size
+        ));
+    };
+    let status = instance(view, id, assignment, now);
+    let reason = status.reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+    match assignment.crashes >= CRASHES_MAX && assignment.at >= since {
+        true => Health::Failed(format!("{object}: {id} exited {} times in a row{reason}", assignment.crashes)),
+        false => Health::Waiting(format!("{object}: {id} is {}{reason}", status.state)),
+    }
+}
+
+/// A wrong check takes all endpoints out of rotation at once, so the first one that fails it ends the rollout.
+fn of_service(view: &View, name: &Name, since: Time) -> Health {
+    let endpoints = view.endpoints.get(name).into_iter().flatten();
+    let failing = endpoints.filter(|(_, endpoint)| endpoint.state == EndpointState::Failing && endpoint.since >= since);
+    worst(failing.filter_map(|(id, endpoint)| {
+        let (label, check) = endpoint.checks.iter().find(|(_, check)| !check.passing)?;
+        Some(Health::Failed(format!("service/{name}: {id} fails its check {label}: {}", check.output)))
+    }))
+}
+
+fn of_template(view: &View, name: &Name, grace: Duration, now: Time) -> Health {
+    let Some(template) = view.templates.get(name) else { return Health::Healthy };
+    worst(active_nodes(view).map(|node| {
+        let status = view.template_status.get(&(name.clone(), node.clone()));
+        let problem =
+            status.and_then(|status| status.problem.as_ref()).filter(|it| it.inputs.template == template.revision);
+        let text = |reason: &str| format!("template/{name} on {node}: {reason}");
+        match problem {
+            Some(it) if it.stage != Stage::Guard && it.since.after(grace) <= now => Health::Failed(text(&it.reason)),
+            Some(problem) => Health::Waiting(text(&problem.reason)),
+            None if status.is_some_and(|status| has_loaded(status, template.revision)) => Health::Healthy,
+            None => Health::Waiting(text("it is not loaded yet")),
+        }
+    }))
+}
+
+/// Endpoints that have changed since do not count: in a large cluster some always have.
+fn has_loaded(status: &observed::Template, template: Revision) -> bool {
+    status.loaded.as_ref().is_some_and(|loaded| loaded.inputs.template == template)
+}

@@ -1,0 +1,169 @@
+//! What operators ask of a deploy, and what the agents' work with git, files and forges has led to.
+
+use super::edit::shortened;
+use super::{Deploy, Edit, Fetched, history, next_to_build, rollout};
+use regrow_model::deploy::{Checkout, CommitId, Release, Verdict};
+use regrow_model::event::EventKind;
+use regrow_model::key::{Change, Record};
+use regrow_model::limits::RELEASES_KEPT;
+use regrow_model::{CauseId, Digest, Name, Recorded, Ref, Time, View};
+
+/// A change of a deploy's state. A result that was computed from an older state changes nothing.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Request {
+    /// Fetch now.
+    Sync,
+    /// Apply no more commits and revert no drift, for this reason. A rollout that has begun goes on.
+    Pause(String),
+    /// End the pause, and return to the branch.
+    Resume,
+    /// Pause, and roll out an earlier healthy commit. See [`Deploy::back_to`].
+    Back(Option<String>),
+    /// Try the head of the branch again, although it has failed.
+    Retry,
+    /// The leader has fetched.
+    Fetched {
+        /// The cause of the settings that it used.
+        settings: CauseId,
+        /// The head that it compared with.
+        after: Option<CommitId>,
+        /// `fetches_asked` when it began.
+        asked: u64,
+        /// The new commits, or why it failed.
+        result: Result<Fetched, String>,
+    },
+    /// The leader has read a commit, and its files are in the store.
+    Built {
+        /// The cause of the settings that it used.
+        settings: CauseId,
+        /// The release that was current.
+        base: Option<Digest>,
+        /// The commit.
+        commit: CommitId,
+        /// Its release, or why it is refused.
+        result: Result<Release, String>,
+    },
+    /// The leader has sent verdicts to the forge.
+    Reported {
+        /// Those that need not be sent again.
+        done: Vec<(CommitId, Verdict)>,
+        /// Why another one failed.
+        error: Option<String>,
+    },
+    /// The files on a node have changed.
+    CheckedOut(Name, Checkout),
+}
+
+/// Why a request is refused. It is the caller's fault, and nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum DeployError {
+    #[error("there is no deploy `{0}`: `regrow deploy ls` lists them")]
+    NotFound(Name),
+    #[error("`{digits}` does not name one commit of deploy {deploy}: `regrow deploy ls {deploy}` lists them")]
+    NoCommit { deploy: Name, digits: String },
+    #[error("deploy {0} has no earlier healthy commit to go back to")]
+    NoEarlierCommit(Name),
+    #[error(
+        "cannot go back to commit {commit} ({}): it is not one of the last {RELEASES_KEPT} healthy releases; use `git revert`",
+        .verdict.as_str()
+    )]
+    NotKept { commit: CommitId, verdict: Verdict },
+    #[error("deploy {0} is not paused")]
+    NotPaused(Name),
+    #[error("the newest commit of deploy {0} has not failed, so there is nothing to retry")]
+    NotFailed(Name),
+    #[error(
+        "{object} comes from git, by deploy {deploy}; nothing was changed\n  \
+         remove it from this spec; to change it by hand for a while, run `regrow deploy pause {deploy}` first"
+    )]
+    Owned { object: Ref, deploy: Name },
+    #[error(
+        "deploy {deploy} cannot move from {folder}, where the data of its services is; nothing was changed\n  \
+         remove the deploy from the spec, which stops them, move the folder on each node, and add the deploy again"
+    )]
+    Moved { deploy: Name, folder: String },
+}
+
+impl Request {
+    /// The transaction that carries it out.
+    pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, DeployError> {
+        let deploy = Deploy::of(view, name)?;
+        let (mut edit, state) = (Edit::new(deploy, cause.clone(), now), deploy.state);
+        match self {
+            Request::Sync => edit.state.fetches_asked += 1,
+            Request::Pause(why) => pause(&mut edit, why),
+            Request::Resume => resume(&mut edit)?,
+            Request::Back(digits) => back(&mut edit, digits.as_deref())?,
+            Request::Retry => retry(&mut edit)?,
+            Request::Fetched { settings, .. } | Request::Built { settings, .. } if *settings != deploy.wanted.cause => {
+            }
+            Request::Fetched { after, .. } if *after != state.head => {}
+            Request::Fetched { asked, result, .. } => fetched(&mut edit, *asked, result),
+            Request::Built { base, .. } if *base != state.current.as_ref().map(|current| current.release) => {}
+            Request::Built { commit, .. } if next_to_build(state) != Some(commit) => {}
+            Request::Built { commit, result: Ok(release), .. } => rollout::built(&mut edit, commit, release),
+            Request::Built { commit, result: Err(why), .. } => edit.set_verdict(commit, Verdict::Refused, why),
+            Request::Reported { done, error } => {
+                for commit in &mut edit.state.commits {
+                    commit.unreported &= !done.contains(&(commit.info.id.clone(), commit.verdict));
+                }
+                edit.state.status_error = error.as_deref().map(shortened);
+            }
+            Request::CheckedOut(node, checkout) => {
+                edit.recorded.changes.push(Change::Put(Record::Checkout(name.clone(), node.clone(), checkout.clone())));
+            }
+        }
+        Ok(edit.finish())
+    }
+}
+
+fn pause(edit: &mut Edit<'_>, why: &str) {
+    edit.state.paused = Some(shortened(&why.replace('\n', " ")));
+    edit.event(EventKind::Paused, &format!("paused: {why}"));
+}
+
+fn resume(edit: &mut Edit<'_>) -> Result<(), DeployError> {
+    let Deploy { name, state, .. } = edit.deploy;
+    edit.state.paused.take().ok_or_else(|| DeployError::NotPaused(name.clone()))?;
+    edit.state.back = None;
+    edit.event(EventKind::Resumed, "follows its branch again");
+    // Changes that were made during the pause get their full time.
+    edit.state.drift.values_mut().for_each(|since| *since = edit.now);
+    let running = state.rollout.as_ref().map(|it| &it.commit).or(state.current.as_ref().map(|it| &it.commit));
+    let head = state.head.as_ref().filter(|head| Some(*head) != running).and_then(|head| state.commit(head));
+    if let Some(head) = head.filter(|head| !head.verdict.is_bad() && !head.verdict.is_pending()) {
+        history::queue(edit, &head.info);
+    }
+    Ok(())
+}
+
+fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
+    let target = edit.deploy.back_to(digits)?;
+    if let Some(rollout) = &edit.deploy.state.rollout {
+        rollout::abort(edit, rollout, Verdict::Skipped, "cancelled by `regrow deploy back`");
+    }
+    pause(edit, &format!("went back to {}", target.commit));
+    edit.state.back = Some(target).filter(|target| edit.state.current.as_ref() != Some(target));
+    Ok(())
+}
+
+fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
+    let head = edit.deploy.failed_head().ok_or_else(|| DeployError::NotFailed(edit.deploy.name.clone()))?;
+    edit.state.failed = None;
+    history::queue(edit, &head.info);
+    Ok(())
+}
+
+fn fetched(edit: &mut Edit<'_>, asked: u64, result: &Result<Fetched, String>) {
+    edit.state.fetches_done = edit.state.fetches_done.max(asked);
+    let error = result.as_ref().err().map(|error| shortened(error));
+    match (std::mem::replace(&mut edit.state.fetch_error, error), result) {
+        (None, Err(error)) => edit.event(EventKind::FetchFailed, error),
+        (Some(_), Ok(_)) => edit.event(EventKind::FetchRecovered, "can fetch its branch again"),
+        (None, Ok(_)) | (Some(_), Err(_)) => {}
+    }
+    if let Ok(fetched) = result {
+        history::add(edit, fetched);
+    }
+}

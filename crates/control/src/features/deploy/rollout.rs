@@ -1,0 +1,155 @@
+//! The way of one commit: check out, apply, watch, and keep or roll back.
+
+use super::Edit;
+use super::health::{self, Health};
+use crate::apply::Difference;
+use regrow_model::deploy::{CommitId, Current, Phase, Release, ReleaseObject, Rollout, Verdict};
+use regrow_model::event::EventKind;
+use regrow_model::{Digest, Ref, Time};
+use std::time::Duration;
+
+/// Objects that the first line of a verdict names.
+const NAMED_MAX: usize = 4;
+
+/// How long a rollback that does not become healthy holds up the next commit, which may be the fix.
+const ROLLBACK_WAIT_MAX: Duration = Duration::from_secs(120);
+
+/// Takes the release of the next commit.
+pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
+    let Edit { deploy, .. } = *edit;
+    if deploy.touched(release).is_empty() {
+        let id = edit.store(release);
+        let before = deploy.state.commits.iter().take_while(|known| known.info.id != *commit);
+        if before.filter(|known| known.verdict != Verdict::Skipped).last().is_some_and(|known| known.verdict.is_bad()) {
+            edit.event(EventKind::Deployed, &format!("commit {commit} matches what runs"));
+        }
+        edit.set_verdict(commit, Verdict::Unchanged, "");
+        return make_current(edit, commit, id);
+    }
+    if let Some((failed, _)) = deploy.state.failed.as_ref().filter(|(_, effect)| *effect == release.effect()) {
+        let name = deploy.name;
+        let reason = format!(
+            "it has the same effect as {failed}, which was rolled back; `regrow deploy retry {name}` tries again"
+        );
+        return edit.set_verdict(commit, Verdict::Refused, &reason);
+    }
+    let id = edit.store(release);
+    start(edit, commit, id);
+}
+
+pub(super) fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
+    let (since, cause) = (Some(edit.now), edit.cause.clone());
+    edit.state.rollout = Some(Rollout { commit: commit.clone(), release, phase: Phase::CheckingOut, since, cause });
+    edit.set_verdict(commit, Verdict::Deploying, "");
+}
+
+pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
+    let Edit { deploy, now, .. } = *edit;
+    let Some(release) = deploy.release(rollout.release) else {
+        return abort(edit, rollout, Verdict::Refused, "its release was removed from the store");
+    };
+    let since = (!edit.is_held()).then(|| rollout.since.unwrap_or(now));
+    edit.state.rollout = Some(Rollout { since, ..rollout.clone() });
+    let Some(since) = since else { return };
+    let timeout = deploy.wanted.spec.timeout;
+    let health = match health::of_rollout(deploy, rollout, release, now) {
+        Health::Waiting(why) if edit.is_due(since.after(timeout.0)) => {
+            Health::Failed(format!("after {timeout}, {why}"))
+        }
+        health => health,
+    };
+    // Some failures count only after a while.
+    edit.is_due(now.after(Duration::from_secs(1)));
+    match (&rollout.phase, health) {
+        (Phase::CheckingOut, Health::Healthy) => apply(edit, rollout, release),
+        (Phase::CheckingOut, Health::Waiting(_)) => {}
+        (Phase::CheckingOut, Health::Failed(why)) => abort(edit, rollout, Verdict::Refused, &why),
+        (Phase::Applied { undo, healthy_since }, Health::Healthy) => {
+            let healthy_since = healthy_since.unwrap_or(now);
+            set_phase(edit, rollout, Phase::Applied { undo: *undo, healthy_since: Some(healthy_since) }, since);
+            if edit.is_due(healthy_since.after(health::watch_time(deploy, release))) {
+                succeed(edit, rollout);
+            }
+        }
+        (Phase::Applied { undo, .. }, Health::Waiting(_)) => {
+            set_phase(edit, rollout, Phase::Applied { undo: *undo, healthy_since: None }, since);
+        }
+        (Phase::Applied { .. }, Health::Failed(why)) => {
+            edit.state.failed = Some((rollout.commit.clone(), release.effect()));
+            abort(edit, rollout, Verdict::RolledBack, &why);
+        }
+        (Phase::RollingBack, Health::Healthy) => edit.state.rollout = None,
+        (Phase::RollingBack, Health::Waiting(_) | Health::Failed(_)) => {
+            if deploy.state.back.is_some() || edit.is_due(since.after(ROLLBACK_WAIT_MAX.min(timeout.0))) {
+                edit.state.rollout = None;
+            }
+        }
+    }
+}
+
+/// Ends a rollout, and restores what it has changed.
+pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, reason: &str) {
+    let Edit { deploy, now, .. } = *edit;
+    edit.state.rollout = None;
+    match rollout.phase {
+        Phase::CheckingOut => edit.set_verdict(&rollout.commit, verdict, reason),
+        Phase::Applied { undo, .. } => {
+            edit.set_verdict(&rollout.commit, verdict, reason);
+            let Some((release, undo)) = deploy.release(rollout.release).zip(deploy.release(undo)) else { return };
+            edit.add(deploy.write(&deploy.touched(release), undo, &edit.cause, now).recorded);
+            set_phase(edit, rollout, Phase::RollingBack, now);
+        }
+        Phase::RollingBack => {}
+    }
+}
+
+fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release) {
+    let (deploy, now, commit) = (edit.deploy, edit.now, &rollout.commit);
+    if let Err(why) = deploy.check_owners(release) {
+        return abort(edit, rollout, Verdict::Refused, &why);
+    }
+    let touched = deploy.touched(release);
+    let before = |object: &Ref| {
+        Some((object.clone(), ReleaseObject { definition: deploy.view.definition(object)?, files: None }))
+    };
+    let undo = edit.store(&Release { objects: touched.iter().filter_map(before).collect() });
+    let applied = deploy.write(&touched, release, &edit.cause, now);
+    let changes = summary(&applied.differences);
+    edit.set_verdict(commit, Verdict::Deploying, &changes);
+    edit.event(EventKind::DeployStarted, &format!("deploying commit {commit}: {changes}"));
+    edit.add(applied.recorded);
+    set_phase(edit, rollout, Phase::Applied { undo, healthy_since: None }, now);
+}
+
+fn succeed(edit: &mut Edit<'_>, Rollout { commit, release, .. }: &Rollout) {
+    if let Some(known) = edit.deploy.state.commit(commit) {
+        edit.set_verdict(commit, Verdict::Deployed, &known.reason);
+        let (subject, author) = (&known.info.subject, &known.info.author);
+        edit.event(EventKind::Deployed, &format!("commit {commit} is deployed: {subject} ({author})"));
+    }
+    edit.state.rollout = None;
+    make_current(edit, commit, *release);
+}
+
+fn make_current(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
+    edit.state.current = Some(Current { commit: commit.clone(), release });
+    edit.state.failed = None;
+    if let Some(commit) = edit.commit(commit) {
+        commit.release = Some(release);
+    }
+}
+
+fn set_phase(edit: &mut Edit<'_>, rollout: &Rollout, phase: Phase, since: Time) {
+    edit.state.rollout = Some(Rollout { phase, since: Some(since), ..rollout.clone() });
+}
+
+/// The names of the changed objects on one line, then the plan.
+pub(super) fn summary(differences: &[Difference]) -> String {
+    let mut names: Vec<String> = differences.iter().take(NAMED_MAX).map(|it| it.object.to_string()).collect();
+    match differences.len() {
+        0 => names.push("no changes".to_owned()),
+        1..=NAMED_MAX => {}
+        count => names.push(format!("and {} more", count - NAMED_MAX)),
+    }
+    format!("{}\n{}", names.join(", "), differences.iter().map(Difference::to_string).collect::<String>())
+}

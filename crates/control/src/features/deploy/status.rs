@@ -1,0 +1,173 @@
+//! A deploy as the commands, the API and the web page show it.
+
+use super::health::{self, Health};
+use super::{Deploy, history};
+use crate::apply::Difference;
+use regrow_model::deploy::{Commit, CommitId, Phase, Rollout};
+use regrow_model::{Name, Ref, Revision, Time};
+use serde::{Deserialize, Serialize};
+
+/// A deploy at a glance.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeployStatus {
+    /// Its name.
+    pub name: Name,
+    /// Its branch.
+    pub branch: String,
+    /// The last commit that became healthy.
+    pub commit: Option<CommitId>,
+    /// One word for the whole.
+    pub state: Progress,
+    /// What it does or what is wrong, a line each, the most important first.
+    pub notes: Vec<String>,
+}
+
+/// The state of a deploy. If several apply, it is the first of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Progress {
+    /// A commit is being rolled out or back, or is about to be.
+    Deploying,
+    /// An operator has paused it.
+    Paused,
+    /// The last fetch failed.
+    Unreachable,
+    /// The head of the branch was refused or rolled back.
+    Failed,
+    /// Something was changed by hand.
+    Drifted,
+    /// The head of the branch runs.
+    Current,
+}
+
+/// All that is known of a deploy.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeployDetails {
+    /// The summary.
+    #[serde(flatten)]
+    pub status: DeployStatus,
+    /// The store's revision that this is of.
+    pub revision: Revision,
+    /// Its repository.
+    pub git: String,
+    /// The newest commit of its branch.
+    pub head: Option<CommitId>,
+    /// A fetch was asked for and has not ended.
+    pub fetching: bool,
+    /// What belongs to it.
+    pub objects: Vec<Ref>,
+    /// What reverting the changes by hand would do.
+    pub drift: Vec<Difference>,
+    /// The newest first.
+    pub commits: Vec<Commit>,
+}
+
+impl Progress {
+    /// Every state.
+    pub const ALL: [Progress; 6] =
+        [Self::Deploying, Self::Paused, Self::Unreachable, Self::Failed, Self::Drifted, Self::Current];
+
+    /// The word for people.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Progress::Deploying => "deploying",
+            Progress::Paused => "paused",
+            Progress::Unreachable => "unreachable",
+            Progress::Failed => "failed",
+            Progress::Drifted => "drifted",
+            Progress::Current => "current",
+        }
+    }
+}
+
+impl DeployStatus {
+    /// As `main at 3f9a1c07`.
+    pub fn position(&self) -> String {
+        match &self.commit {
+            Some(commit) => format!("{} at {commit}", self.branch),
+            None => format!("{}, no commit yet", self.branch),
+        }
+    }
+}
+
+impl<'a> Deploy<'a> {
+    /// The summary.
+    pub fn status(self, now: Time) -> DeployStatus {
+        let commit = self.state.current.as_ref().map(|current| current.commit.clone());
+        let (name, branch) = (self.name.clone(), self.wanted.spec.branch.clone());
+        DeployStatus { name, branch, commit, state: self.progress(), notes: self.notes(now) }
+    }
+
+    /// The summary, the history and the drift.
+    pub fn details(self, now: Time) -> DeployDetails {
+        DeployDetails {
+            status: self.status(now),
+            revision: self.view.revision,
+            git: self.wanted.spec.git.clone(),
+            head: self.state.head.clone(),
+            fetching: self.state.fetches_asked > self.state.fetches_done,
+            objects: self.applied().objects.keys().cloned().collect(),
+            drift: self.drift(now),
+            commits: self.state.commits.iter().rev().cloned().collect(),
+        }
+    }
+
+    pub(crate) fn progress(self) -> Progress {
+        let state = self.state;
+        let awaits_fetch = state.head.is_none() && state.fetch_error.is_none();
+        let applies = |progress: &Progress| match progress {
+            Progress::Deploying => {
+                state.rollout.is_some()
+                    || state.back.is_some()
+                    || history::next_to_build(state).is_some()
+                    || awaits_fetch
+            }
+            Progress::Paused => state.paused.is_some(),
+            Progress::Unreachable => state.fetch_error.is_some(),
+            Progress::Failed => self.failed_head().is_some(),
+            Progress::Drifted => !state.drift.is_empty(),
+            Progress::Current => true,
+        };
+        Progress::ALL.into_iter().find(applies).unwrap_or(Progress::Current)
+    }
+
+    pub(super) fn failed_head(self) -> Option<&'a Commit> {
+        self.state.commit(self.state.head.as_ref()?).filter(|head| head.verdict.is_bad())
+    }
+
+    fn notes(self, now: Time) -> Vec<String> {
+        let Deploy { name, state, .. } = self;
+        let mut notes = Vec::from_iter(state.rollout.as_ref().map(|rollout| self.activity(rollout, now)));
+        notes.extend(state.paused.iter().map(|why| format!("paused until `regrow deploy resume {name}`: {why}")));
+        notes.extend(state.fetch_error.clone());
+        notes.extend(self.failed_head().map(|head| format!("commit {} was {}", head.info.id, head.summary())));
+        match history::queued(state).count() {
+            0 => {}
+            1 => notes.push("1 commit is queued".to_owned()),
+            count => notes.push(format!("{count} commits are queued")),
+        }
+        notes.extend(state.drift.keys().map(|object| match *object == self.object() {
+            true => format!("files were edited by hand; see `regrow deploy diff {name}`"),
+            false => format!("{object} was changed by hand; see `regrow deploy diff {name}`"),
+        }));
+        notes.extend(
+            self.stopped().map(|group| format!("{group} was stopped by hand, and stays so until a commit changes it")),
+        );
+        notes.extend(
+            self.checkouts().find_map(|(node, it)| Some(format!("node/{node}: {}", it.errors.values().next()?))),
+        );
+        notes.extend(state.status_error.clone());
+        notes.iter().filter_map(|note| note.lines().next()).map(str::to_owned).collect()
+    }
+
+    fn activity(self, rollout: &Rollout, now: Time) -> String {
+        let verb = if rollout.phase == Phase::RollingBack { "rolling back" } else { "deploying" };
+        let health = self.release(rollout.release).map(|release| health::of_rollout(self, rollout, release, now));
+        let why = match &health {
+            _ if self.is_held(now) => "waits while the cluster is paused",
+            Some(Health::Waiting(why) | Health::Failed(why)) => why,
+            Some(Health::Healthy) | None => "healthy so far",
+        };
+        format!("{verb} {}: {why}", rollout.commit)
+    }
+}

@@ -1,0 +1,36 @@
+//! Decrypts a file of a repository with `age` or `sops`.
+
+use super::program::{self, LOCAL_TIMEOUT};
+use regrow_model::deploy::Encryption;
+use regrow_text::Secret;
+use std::path::Path;
+
+/// The plain bytes of the file `name`. `key`: age identities, one on each line.
+pub async fn decrypt(name: &str, bytes: &[u8], encryption: Encryption, key: &Secret) -> Result<Vec<u8>, String> {
+    let failed = |why: String| format!("cannot decrypt {name}: {why}");
+    // The programs quote lines that they cannot read, so they get only well-formed ones.
+    let is_identity =
+        |line: &&str| line.starts_with("AGE-") && line.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
+    let identities: Vec<&str> = key.expose().split(['\r', '\n']).map(str::trim).filter(is_identity).collect();
+    if identities.is_empty() {
+        return Err(failed("`age_key` has no line AGE-SECRET-KEY-…; create one with `age-keygen`".to_owned()));
+    }
+    // sops takes the format from the file's name.
+    let folder = tempfile::tempdir().map_err(|error| failed(error.to_string()))?;
+    let file = folder.path().join(Path::new(name).file_name().unwrap_or_default());
+    std::fs::write(&file, bytes).map_err(super::cannot("write", &file))?;
+    let keys = identities.join("\n");
+    let plain = match encryption {
+        Encryption::Age => {
+            let mut age = program::command("age");
+            program::output(age.args(["--decrypt", "--identity", "-"]).arg(file), keys.as_bytes(), LOCAL_TIMEOUT).await
+        }
+        Encryption::Sops => {
+            let mut sops = program::command("sops");
+            sops.env("HOME", folder.path()).env("SOPS_AGE_KEY", keys).env("AWS_EC2_METADATA_DISABLED", "true");
+            program::output(sops.arg("--decrypt").arg(file), &[], LOCAL_TIMEOUT).await
+        }
+    };
+    let cause = |why: &str| why.split("; ").next().unwrap_or_default().trim_start_matches("age: error: ").to_owned();
+    plain.map_err(|why| failed(identities.iter().fold(cause(&why), |why, key| why.replace(key, "***"))))
+}

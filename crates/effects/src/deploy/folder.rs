@@ -1,0 +1,228 @@
+//! The folder of a deploy on a node.
+//!
+//! ```text
+//! releases/TREE/       the files of a commit; complete or not there
+//! releases/TREE.json   size and time of each file as it was written; its own time is the last use of the tree
+//! shared/              what services and templates write
+//! saved/TIME-TREE/     files that somebody else has written into a tree
+//! ```
+//!
+//! Only files that are still as they were written are ever deleted. Others are moved to `saved`. All methods block.
+
+use super::cannot;
+use crate::{durable, owner};
+use regrow_model::deploy::{Tree, TreeEntry};
+use regrow_model::{Digest, desired};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown, symlink};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+/// An unused tree stays for this time, and so do this many of them: a job may still run in one.
+const UNUSED_KEPT: (Duration, usize) = (Duration::from_secs(3_600), 5);
+
+/// Size, mode, and time of modification in seconds and nanoseconds.
+type Stamp = (u64, u32, i64, i64);
+type Stamps = BTreeMap<String, Stamp>;
+
+/// The folder, locked against other agents on the same machine.
+#[derive(Debug)]
+pub struct DeployFolder<'a> {
+    deploy: &'a desired::Deploy,
+    folder: File,
+    _lock: File,
+}
+
+impl DeployFolder<'_> {
+    /// Creates the folder for this user alone, or checks that no other user can change what runs from it.
+    pub fn open(deploy: &desired::Deploy) -> Result<DeployFolder<'_>, String> {
+        let path = Path::new(&deploy.folder);
+        let open = || {
+            path.parent().map(create_folders).transpose()?;
+            DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+            File::open(path).and_then(|folder| Ok((folder.metadata()?, folder)))
+        };
+        let (found, folder) = open().map_err(cannot("create", path))?;
+        if found.uid() != rustix::process::geteuid().as_raw() || found.mode() & 0o022 != 0 {
+            return Err(format!(
+                "other users can write to {}: give it to the agent's user, and run `chmod go-w`",
+                deploy.folder
+            ));
+        }
+        let file = path.join(".lock");
+        let locked =
+            File::options().append(true).create(true).mode(0o600).open(&file).and_then(|it| it.lock().map(|()| it));
+        Ok(DeployFolder { deploy, folder, _lock: locked.map_err(cannot("lock", &file))? })
+    }
+
+    /// The files of a tree that were changed or removed; `None` if the tree is not there. Counts as a use of it.
+    pub fn edited(&self, id: Digest) -> Option<BTreeSet<String>> {
+        let (folder, stamps) = (Some(self.tree(id)).filter(|folder| folder.is_dir())?, self.stamps(id)?);
+        let _ = File::open(self.stamps_file(id)).and_then(|file| file.set_modified(SystemTime::now()));
+        Some(
+            stamps
+                .into_iter()
+                .filter(|(path, known)| stamp(&folder.join(path)).ok() != Some(*known))
+                .map(|it| it.0)
+                .collect(),
+        )
+    }
+
+    /// The contents that the last used trees have under the same paths, so that they need not be downloaded.
+    pub fn known_contents(&self, tree: &Tree) -> BTreeMap<Digest, Vec<u8>> {
+        let others: Vec<PathBuf> =
+            self.by_last_use().into_iter().take(UNUSED_KEPT.1).map(|(_, id)| self.tree(id)).collect();
+        let find = |(path, entry): (&String, &TreeEntry)| {
+            let TreeEntry::File { content, .. } = entry else { return None };
+            let mut copies = others.iter().filter_map(|other| fs::read(other.join(path)).ok());
+            Some((*content, copies.find(|bytes| Digest::of([bytes.as_slice()]) == *content)?))
+        };
+        tree.entries.iter().filter_map(find).collect()
+    }
+
+    /// Checks out a tree, or restores its edited files. `contents`: the plain bytes of all its files.
+    pub fn install(&self, id: Digest, tree: &Tree, contents: &BTreeMap<Digest, Vec<u8>>) -> Result<(), String> {
+        if let Some(path) = tree.unsafe_path() {
+            return Err(format!("the path {path:?} is not safe to check out"));
+        }
+        let (folder, staging) = (self.tree(id), Path::new(&self.deploy.trees_folder()).join(".new"));
+        let edited = self.edited(id);
+        let wanted =
+            tree.entries.iter().filter(|(path, _)| edited.as_ref().is_none_or(|edited| edited.contains(*path)));
+        let install = || {
+            self.prepare(tree)?;
+            create_folders(&staging)?;
+            let mut stamps = self.stamps(id).unwrap_or_default();
+            for (path, entry) in wanted.clone() {
+                stamps.insert(path.clone(), write(&staging.join(path), entry, contents)?);
+            }
+            rustix::fs::syncfs(&self.folder)?;
+            durable::write_json(&self.stamps_file(id), &stamps)?;
+            if !folder.exists() {
+                return fs::rename(&staging, &folder);
+            }
+            let saved = self.saved(id);
+            wanted.clone().try_for_each(|(path, _)| {
+                if folder.join(path).symlink_metadata().is_ok() {
+                    rename(&folder.join(path), &saved.join(path))?;
+                }
+                rename(&staging.join(path), &folder.join(path))
+            })
+        };
+        let _ = fs::remove_dir_all(&staging);
+        let installed = install().and_then(|()| durable::sync_folder_of(&folder));
+        let _ = fs::remove_dir_all(&staging);
+        installed.map_err(cannot("write to", Path::new(&self.deploy.folder)))
+    }
+
+    /// Removes old trees that are not in `used`.
+    pub fn prune(&self, used: &BTreeSet<Digest>) -> Result<(), String> {
+        let unused = self.by_last_use().into_iter().filter(|(_, id)| !used.contains(id)).skip(UNUSED_KEPT.1);
+        let mut old = unused.filter(|(last_use, _)| last_use.elapsed().is_ok_and(|age| age > UNUSED_KEPT.0));
+        old.try_for_each(|(_, id)| self.remove(id).map_err(cannot("remove", &self.tree(id))))
+    }
+
+    fn remove(&self, id: Digest) -> io::Result<()> {
+        let saved = self.saved(id);
+        if self.tree(id).exists() {
+            rename(&self.tree(id), &saved)?;
+            for (path, known) in self.stamps(id).unwrap_or_default() {
+                if stamp(&saved.join(&path)).ok() == Some(known) {
+                    fs::remove_file(saved.join(path))?;
+                }
+            }
+            if !remove_empty(&saved)? {
+                tracing::warn!(
+                    "kept files that were written into a deployed folder in {}; use `data` for them",
+                    saved.display()
+                );
+            }
+        }
+        fs::remove_file(self.stamps_file(id))
+    }
+
+    fn prepare(&self, tree: &Tree) -> io::Result<()> {
+        if tree.has_other_users {
+            self.folder.set_permissions(Permissions::from_mode(self.folder.metadata()?.mode() | 0o011))?;
+        }
+        let mut shared = tree.shared_folders.iter().map(String::as_str).chain([""]);
+        shared.try_for_each(|folder| create_folders(Path::new(&self.deploy.shared(folder))))
+    }
+
+    /// The trees that are there, the last used first.
+    fn by_last_use(&self) -> Vec<(SystemTime, Digest)> {
+        let tree = |file: fs::DirEntry| {
+            Some((
+                file.metadata().ok()?.modified().ok()?,
+                Digest::parse(file.file_name().to_str()?.strip_suffix(".json")?)?,
+            ))
+        };
+        let mut all: Vec<_> =
+            fs::read_dir(self.deploy.trees_folder()).into_iter().flatten().flatten().filter_map(tree).collect();
+        all.sort_by(|one, other| other.cmp(one));
+        all
+    }
+
+    fn tree(&self, id: Digest) -> PathBuf {
+        self.deploy.tree_folder(id).into()
+    }
+
+    fn saved(&self, id: Digest) -> PathBuf {
+        format!("{}/saved/{:.3}-{}", self.deploy.folder, jiff::Timestamp::now(), id.short()).into()
+    }
+
+    fn stamps_file(&self, id: Digest) -> PathBuf {
+        self.tree(id).with_extension("json")
+    }
+
+    fn stamps(&self, id: Digest) -> Option<Stamps> {
+        serde_json::from_slice(&fs::read(self.stamps_file(id)).ok()?).ok()
+    }
+}
+
+fn stamp(path: &Path) -> io::Result<Stamp> {
+    path.symlink_metadata().map(|file| (file.len(), file.mode(), file.mtime(), file.mtime_nsec()))
+}
+
+fn write(path: &Path, entry: &TreeEntry, contents: &BTreeMap<Digest, Vec<u8>>) -> io::Result<Stamp> {
+    path.parent().map(create_folders).transpose()?;
+    let (content, mode, owner) = match entry {
+        TreeEntry::Link(target) => return symlink(target, path).and_then(|()| stamp(path)),
+        TreeEntry::File { content, executable } => (content, if *executable { 0o755 } else { 0o644 }, None),
+        TreeEntry::Encrypted { content, owner, .. } => (content, 0o600, owner.as_deref()),
+    };
+    let mut file = durable::create_private(path)?;
+    file.write_all(contents.get(content).ok_or(io::ErrorKind::NotFound)?)?;
+    file.set_permissions(Permissions::from_mode(mode))?;
+    // A node that does not have the user does not run its group.
+    let uid = |user: &str| user.parse().ok().or_else(|| Some(owner::user(user).ok()?.uid.as_raw()));
+    fchown(&file, owner.and_then(|owner| uid(owner.split(':').next()?)), None)?;
+    stamp(path)
+}
+
+/// With mode 755, whatever the agent's umask is.
+fn create_folders(path: &Path) -> io::Result<()> {
+    let missing: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
+    DirBuilder::new().recursive(true).mode(0o755).create(path)?;
+    missing.iter().try_for_each(|folder| fs::set_permissions(folder, Permissions::from_mode(0o755)))
+}
+
+fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    to.parent().map(create_folders).transpose()?;
+    fs::rename(from, to)
+}
+
+/// Removes empty folders and Python's caches, and returns whether nothing is left.
+fn remove_empty(folder: &Path) -> io::Result<bool> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        match entry.file_type()?.is_dir() {
+            true if entry.file_name() == "__pycache__" => fs::remove_dir_all(entry.path())?,
+            true => _ = remove_empty(&entry.path())?,
+            false => {}
+        }
+    }
+    Ok(fs::remove_dir(folder).is_ok())
+}

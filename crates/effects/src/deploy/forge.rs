@@ -1,0 +1,100 @@
+//! The status of a commit at GitHub, GitLab, Gitea and Forgejo.
+
+use crate::http::tls::Tls;
+use crate::http::{self, ReadMode, Request, Target};
+use ::http::HeaderValue;
+use ::http::header::{AUTHORIZATION, CONTENT_TYPE};
+use regrow_model::deploy::{Commit, GitUrl, Verdict};
+use regrow_model::desired;
+use regrow_model::spec::{Forge, ForgeStatus};
+use regrow_text::Secret;
+use serde_json::{Value, json};
+use std::path::Path;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+const ANSWER_BYTES_MAX: usize = 64 << 10;
+
+/// GitHub's limit, characters. It also refuses characters of four bytes.
+const DESCRIPTION_MAX: usize = 140;
+
+/// The statuses of one deploy.
+pub struct Statuses<'a> {
+    /// The deploy.
+    pub deploy: &'a desired::Deploy,
+    /// Its `status`.
+    pub settings: &'a ForgeStatus,
+    /// The value of the token.
+    pub token: Secret,
+    /// The name of the status among the others of a commit.
+    pub context: String,
+}
+
+/// Why a status was not set.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StatusError {
+    /// For people.
+    pub why: String,
+    /// The forge's `Retry-After`.
+    pub retry_after: Option<Duration>,
+}
+
+impl From<String> for StatusError {
+    fn from(why: String) -> StatusError {
+        StatusError { why, retry_after: None }
+    }
+}
+
+impl Statuses<'_> {
+    /// Shows the verdict of a commit. Doing so twice does no harm.
+    pub async fn set(&self, commit: &Commit) -> Result<(), StatusError> {
+        let (url, body) = self.request(commit).ok_or_else(|| "`status` needs `api` and `repository`".to_owned())?;
+        let token = self.token.expose().trim();
+        let bearer = format!("Bearer {token}").parse().map_err(|_| "the token has more than one line".to_owned())?;
+        let headers = vec![(AUTHORIZATION, bearer), (CONTENT_TYPE, HeaderValue::from_static("application/json"))];
+        let tls = Tls::with_ca(self.deploy.spec.ca.as_ref().map(|ca| Path::new(&self.deploy.root).join(ca)));
+        let (target, body) = (&Target::url(&url)?, body.to_string());
+        let request = Request { target, method: "POST", headers, body: body.as_bytes(), tls, mode: ReadMode::Whole };
+        let answer = tokio::time::timeout(TIMEOUT, http::send(request, ANSWER_BYTES_MAX)).await;
+        let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}")));
+        let answer = answer.map_err(|why| format!("cannot reach {}: {why}", target.authority))?;
+        // GitLab refuses the state that a status has already. A skipped commit may be gone, after a forced push.
+        let is_repeated = answer.code == 400 && String::from_utf8_lossy(&answer.body).contains("Cannot transition");
+        let is_gone = commit.verdict == Verdict::Skipped && matches!(answer.code, 404 | 422);
+        if answer.is_success() || is_repeated || is_gone {
+            return Ok(());
+        }
+        let why = format!("{} answered {}", target.authority, answer.summary());
+        let why = if token.is_empty() { why } else { why.replace(token, "***") };
+        Err(StatusError { why, retry_after: None })
+    }
+
+    fn request(&self, commit: &Commit) -> Option<(String, Value)> {
+        let (api, repository) = GitUrl::parse(&self.deploy.spec.git).ok()?.at_forge(self.settings)?;
+        let (id, state) = (commit.info.id.as_str(), state(self.settings.forge, commit.verdict));
+        let description: String = commit.summary().chars().filter(|c| c.len_utf8() < 4).take(DESCRIPTION_MAX).collect();
+        Some(match self.settings.forge {
+            Forge::Github | Forge::Gitea | Forge::Forgejo => (
+                format!("{api}/repos/{repository}/statuses/{id}"),
+                json!({"state": state, "context": self.context, "description": description}),
+            ),
+            Forge::Gitlab => (
+                format!("{api}/projects/{}/statuses/{id}", repository.replace('/', "%2F")),
+                json!({"state": state, "name": self.context, "description": description, "ref": self.deploy.spec.branch}),
+            ),
+        })
+    }
+}
+
+fn state(forge: Forge, verdict: Verdict) -> &'static str {
+    match (verdict, forge) {
+        (Verdict::Deploying, Forge::Gitlab) => "running",
+        (Verdict::Queued | Verdict::Deploying, _) => "pending",
+        (Verdict::Deployed | Verdict::Unchanged, _) => "success",
+        (Verdict::Refused | Verdict::RolledBack, Forge::Gitlab) => "failed",
+        (Verdict::Refused | Verdict::RolledBack, _) => "failure",
+        (Verdict::Skipped, Forge::Gitlab) => "canceled",
+        (Verdict::Skipped, Forge::Gitea | Forge::Forgejo) => "warning",
+        (Verdict::Skipped, Forge::Github) => "error",
+    }
+}

@@ -1,0 +1,161 @@
+//! A node's bare copy of a repository. It is only a cache, and is created again when it is damaged.
+//!
+//! Git never checks anything out, so no hook, filter or submodule of the repository can run. It reads no configuration
+//! of the system or the user.
+
+use super::program::{self, LOCAL_TIMEOUT};
+use super::{Remote, cannot};
+use regrow_control::features::deploy::Fetched;
+use regrow_model::deploy::{CommitId, CommitInfo};
+use regrow_model::limits::COMMITS_KEPT;
+use std::fs::{self, DirBuilder};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+use tempfile::TempDir;
+use tokio::sync::Mutex;
+
+/// How long a server may take to list its branches.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Longest fetch. A silent server is given up much sooner, by git and ssh themselves.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(1_800);
+
+/// Longest author or subject, characters.
+const TEXT_MAX: usize = 100;
+
+const SETTINGS: [&str; 4] =
+    ["core.hooksPath=/dev/null", "core.fsync=all", "gc.autoDetach=false", "maintenance.autoDetach=false"];
+
+/// What git says of a damaged repository, or of the locks that a killed git has left.
+const DAMAGE: [&str; 7] =
+    [".lock", "not a git repository", "corrupt", "is empty", "bad object", "did not send all", "unresolved delta"];
+
+/// The copy of one repository.
+#[derive(Debug)]
+pub struct Mirror {
+    folder: PathBuf,
+    fetching: Mutex<()>,
+}
+
+impl Mirror {
+    /// The mirror in `folder`, which is created by the first fetch. Removes keys that a killed agent has left there.
+    pub fn open(folder: PathBuf) -> Mirror {
+        let _ = fs::remove_dir_all(folder.join("private"));
+        Mirror { folder, fetching: Mutex::new(()) }
+    }
+
+    /// Deletes the copy.
+    pub fn clear(&self) {
+        let _ = fs::remove_dir_all(self.git_dir());
+    }
+
+    /// Fetches the deploy's branch, and returns its head.
+    pub async fn fetch_branch(&self, remote: &Remote<'_>) -> Result<CommitId, String> {
+        self.fetch(remote, &format!("refs/heads/{}", remote.deploy.spec.branch), "refs/deployed").await
+    }
+
+    /// Fetches another branch, a tag or a full commit id, and returns its commit.
+    pub async fn fetch_other(&self, remote: &Remote<'_>, revision: &str) -> Result<CommitId, String> {
+        self.fetch(remote, revision, "refs/previewed").await
+    }
+
+    /// Whether it has a commit.
+    pub async fn has(&self, commit: &CommitId) -> bool {
+        self.run(&["cat-file", "-e", commit.as_str()], &[]).await.is_ok()
+    }
+
+    /// The commits that lead from `old` to `head`. Only the head, if `old` is unknown or newer.
+    pub async fn commits_since(&self, old: Option<&CommitId>, head: &CommitId) -> Result<Fetched, String> {
+        let mut commits = match old {
+            Some(old) if old == head => return Ok(Fetched::default()),
+            Some(old) if self.has(old).await => {
+                self.log(&format!("{}..{}", old.as_str(), head.as_str()), COMMITS_KEPT).await?
+            }
+            _ => Vec::new(),
+        };
+        if commits.is_empty() {
+            commits = self.log(head.as_str(), 1).await?;
+        }
+        let continues = commits.first().is_some_and(|(_, parent)| old.is_some() && parent.as_ref() == old);
+        Ok(Fetched { commits: commits.into_iter().map(|(info, _)| info).collect(), continues })
+    }
+
+    /// `git` for this repository, without a subcommand.
+    pub(super) fn git(&self) -> Command {
+        let mut git = program::command("git");
+        // Git before 2.32 finds the user's configuration only by `HOME`. ssh does not need it.
+        git.env("GIT_DIR", self.git_dir()).env_remove("HOME");
+        git.envs([("GIT_CONFIG_NOSYSTEM", "1"), ("GIT_CONFIG_GLOBAL", "/dev/null"), ("GIT_TERMINAL_PROMPT", "0")]);
+        git.args(SETTINGS.iter().flat_map(|setting| ["-c", setting]));
+        git
+    }
+
+    pub(super) async fn run(&self, arguments: &[&str], input: &[u8]) -> Result<Vec<u8>, String> {
+        program::output(self.git().args(arguments), input, LOCAL_TIMEOUT).await
+    }
+
+    /// An empty folder for keys.
+    pub(super) fn private_folder(&self) -> Result<TempDir, String> {
+        let parent = self.folder.join("private");
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(&parent);
+        created.and_then(|()| TempDir::new_in(&parent)).map_err(cannot("create", &parent))
+    }
+
+    fn git_dir(&self) -> PathBuf {
+        self.folder.join("mirror.git")
+    }
+
+    async fn fetch(&self, remote: &Remote<'_>, from: &str, to: &str) -> Result<CommitId, String> {
+        let (_alone, private) = (self.fetching.lock().await, self.private_folder()?);
+        let mut fetched = self.try_fetch(remote, from, to, private.path()).await;
+        if fetched.as_ref().is_err_and(|error| DAMAGE.iter().any(|sign| error.contains(sign))) {
+            self.clear();
+            fetched = self.try_fetch(remote, from, to, private.path()).await;
+        }
+        let (name, git) = (from.trim_start_matches("refs/heads/"), &remote.deploy.spec.git);
+        fetched.map_err(|error| format!("cannot fetch {name} from {git}: {}", remote.explained(error)))
+    }
+
+    async fn try_fetch(&self, remote: &Remote<'_>, from: &str, to: &str, private: &Path) -> Result<CommitId, String> {
+        if !self.git_dir().exists() {
+            self.run(&["init", "--quiet", "--bare", "--template="], &[]).await?;
+        }
+        let connected = || {
+            let mut git = self.git();
+            remote.prepare(&mut git, private).map(|url| (git, url))
+        };
+        // Git waits minutes for an HTTP connection. This question has a short answer, and so a short timeout.
+        let (mut git, url) = connected()?;
+        let listed = program::output(git.args(["ls-remote", "--heads", "--", &url, from]), &[], ANSWER_TIMEOUT).await?;
+        let is_listed = |id: &CommitId| listed == format!("{}\t{from}\n", id.as_str()).as_bytes();
+        if let Some(unchanged) = self.commit_of(to).await.ok().filter(is_listed) {
+            return Ok(unchanged);
+        }
+        let (mut git, url) = connected()?;
+        git.args(["fetch", "--no-tags", "--no-recurse-submodules", "--quiet", "--", &url, &format!("+{from}:{to}")]);
+        program::output(&mut git, &[], FETCH_TIMEOUT).await?;
+        self.commit_of(to).await
+    }
+
+    async fn commit_of(&self, reference: &str) -> Result<CommitId, String> {
+        let id = self.run(&["rev-parse", "--verify", &format!("{reference}^{{commit}}")], &[]).await?;
+        String::from_utf8_lossy(&id).trim().to_owned().try_into()
+    }
+
+    /// The newest `count` commits of a range along first parents, oldest first, each with that parent.
+    async fn log(&self, range: &str, count: usize) -> Result<Vec<(CommitInfo, Option<CommitId>)>, String> {
+        let arguments =
+            ["log", "-z", "--first-parent", "--reverse", "--format=%H %P%n%an%n%s", &format!("-n{count}"), range, "--"];
+        let log = self.run(&arguments, &[]).await?;
+        let text =
+            |line: Option<&str>| line.unwrap_or_default().chars().filter(|c| !c.is_control()).take(TEXT_MAX).collect();
+        let commit = |entry: &str| {
+            let mut lines = entry.lines();
+            let mut ids = lines.next()?.split(' ').map_while(|id| CommitId::try_from(id.to_owned()).ok());
+            Some((CommitInfo { id: ids.next()?, author: text(lines.next()), subject: text(lines.next()) }, ids.next()))
+        };
+        Ok(String::from_utf8_lossy(&log).split('\0').filter_map(commit).collect())
+    }
+}

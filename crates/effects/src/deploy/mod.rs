@@ -1,0 +1,25 @@
+//! What deploys need of the world: a [`Mirror`] of the repository, its files in a [`DeployFolder`], and the [`forge`].
+//!
+//! `git`, `ssh`, `gpg`, `age` and `sops` do the work. Errors are sentences for people, without secrets.
+
+mod decrypt;
+mod folder;
+pub mod forge;
+mod mirror;
+mod objects;
+mod program;
+mod remote;
+mod signature;
+
+pub use decrypt::decrypt;
+pub use folder::DeployFolder;
+pub use mirror::Mirror;
+pub use objects::ReadError;
+pub use remote::Remote;
+
+use std::path::Path;
+
+/// `cannot VERB PATH: why`.
+fn cannot<'a>(verb: &'a str, path: &'a Path) -> impl Fn(std::io::Error) -> String + 'a {
+    move |source| crate::error::io_error(format!("cannot {verb} {}", path.display()), &source).text
+}

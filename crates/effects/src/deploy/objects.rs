@@ -1,0 +1,89 @@
+//! Reads a folder of a commit from git's objects. Source: git-ls-tree(1) and git-cat-file(1), "OUTPUT".
+
+use super::Mirror;
+use regrow_model::deploy::{CommitFile, CommitFiles, CommitId};
+use regrow_model::limits::{TREE_BYTES_MAX, TREE_FILES_MAX};
+
+const SUBMODULE: &str = "160000";
+const LINK: &str = "120000";
+const EXECUTABLE: &str = "100755";
+
+/// Why a commit cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ReadError {
+    /// It is the commit's fault.
+    Refused(String),
+    /// The mirror lacks it, or is damaged. Retryable after a fetch.
+    Mirror(String),
+}
+
+/// A line of `git ls-tree --long`.
+struct Listed<'a> {
+    mode: &'a str,
+    id: &'a str,
+    size: usize,
+    path: &'a str,
+}
+
+impl Mirror {
+    /// All files in a folder of a commit; none if it has no such folder. Limits are checked before any file is read.
+    pub async fn files(&self, commit: &CommitId, folder: &str) -> Result<CommitFiles, ReadError> {
+        let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
+        let mut arguments = vec!["--literal-pathspecs", "ls-tree", "-r", "-z", "--long", commit.as_str(), "--"];
+        arguments.extend(Some(prefix.as_str()).filter(|prefix| !prefix.is_empty()));
+        let listing = self.run(&arguments, &[]).await.map_err(ReadError::Mirror)?;
+        let listed = parse(&listing, &prefix).map_err(ReadError::Refused)?;
+        let ids: String = listed.iter().flat_map(|file| [file.id, "\n"]).collect();
+        let output = self.run(&["cat-file", "--batch", "--buffer"], ids.as_bytes()).await.map_err(ReadError::Mirror)?;
+        let (mut rest, mut files) = (output.as_slice(), CommitFiles::new());
+        for Listed { mode, id, size, path } in listed {
+            let object = rest
+                .strip_prefix(format!("{id} blob {size}\n").as_bytes())
+                .and_then(|it| it.split_at_checked(size + 1));
+            let (content, after) = object.ok_or_else(|| ReadError::Mirror(format!("git cannot read {path}")))?;
+            rest = after;
+            let file = match mode {
+                LINK => CommitFile::Link(String::from_utf8_lossy(&content[..size]).into_owned()),
+                _ => CommitFile::File { content: content[..size].to_vec(), executable: mode == EXECUTABLE },
+            };
+            files.insert(path.to_owned(), file);
+        }
+        Ok(files)
+    }
+}
+
+fn parse<'a>(listing: &'a [u8], prefix: &str) -> Result<Vec<Listed<'a>>, String> {
+    let mut all = Vec::new();
+    for line in listing.split(|byte| *byte == 0).filter(|line| !line.is_empty()) {
+        let Some(file) = std::str::from_utf8(line).ok().and_then(|line| listed(line, prefix)) else {
+            let line = String::from_utf8_lossy(line);
+            return Err(format!(
+                "the name of {} is not UTF-8; rename it",
+                line.rsplit('\t').next().unwrap_or_default()
+            ));
+        };
+        if file.mode == SUBMODULE {
+            return Err(format!(
+                "{} is a submodule, which is not fetched; commit its files, as `git subtree` does",
+                file.path
+            ));
+        }
+        all.push(file);
+    }
+    let bytes: usize = all.iter().map(|file| file.size).sum();
+    if all.len() > TREE_FILES_MAX || bytes > TREE_BYTES_MAX {
+        let (files, mib, mib_max) = (all.len(), bytes.div_ceil(1 << 20), TREE_BYTES_MAX >> 20);
+        return Err(format!(
+            "./{prefix} has {files} files with {mib} MiB, and the limit is {TREE_FILES_MAX} files and {mib_max} MiB; \
+             name a smaller folder in `path`, or use an image"
+        ));
+    }
+    Ok(all)
+}
+
+fn listed<'a>(line: &'a str, prefix: &str) -> Option<Listed<'a>> {
+    let (fields, path) = line.split_once('\t')?;
+    let mut fields = fields.split_whitespace();
+    let (mode, id, size) = (fields.next()?, fields.nth(1)?, fields.next()?);
+    Some(Listed { mode, id, size: size.parse().unwrap_or(0), path: path.strip_prefix(prefix).unwrap_or(path) })
+}

@@ -1,0 +1,44 @@
+//! Verifies the signature of a commit. Only the keys that the deploy names count, not those of the agent's user.
+
+use super::Mirror;
+use super::program::{self, LOCAL_TIMEOUT};
+use super::remote::write_lines;
+use regrow_model::deploy::CommitId;
+use regrow_model::spec::Signers;
+use std::path::Path;
+
+/// What the types of ssh keys begin with.
+const KEY_TYPES: [&str; 4] = ["ssh-", "ecdsa-", "sk-ssh-", "sk-ecdsa-"];
+
+impl Mirror {
+    /// `root`: where the relative paths of `signers` start. The error says why the commit is refused.
+    pub async fn verify(&self, commit: &CommitId, signers: &Signers, root: &Path) -> Result<(), String> {
+        let object = self.run(&["cat-file", "commit", commit.as_str()], &[]).await?;
+        let mut headers = object.split(|byte| *byte == b'\n').take_while(|line| !line.is_empty());
+        if !headers.any(|header| header.starts_with(b"gpgsig")) {
+            return Err("it is not signed; sign commits with `git commit -S`".to_owned());
+        }
+        let private = self.private_folder()?;
+        let home = private.path();
+        let keys = signers.ssh.as_ref().map(|file| regrow_text::read(&root.join(file))).transpose();
+        let keys = keys.map_err(|error| format!("`verify.ssh`: {error}"))?.unwrap_or_default();
+        write_lines(&home.join("allowed_signers"), &keys.lines().map(with_principal).collect::<String>())?;
+        write_lines(&home.join("gpg.conf"), "no-autostart\nno-permission-warning\ntrust-model always")?;
+        if let Some(file) = &signers.gpg {
+            let mut gpg = program::command("gpg");
+            gpg.env("GNUPGHOME", home).args(["--batch", "--quiet", "--import"]).arg(root.join(file));
+            program::output(&mut gpg, &[], LOCAL_TIMEOUT).await.map_err(|why| format!("`verify.gpg`: {why}"))?;
+        }
+        let mut git = self.git();
+        git.current_dir(home).env("GNUPGHOME", home);
+        git.args(["-c", "gpg.ssh.allowedSignersFile=allowed_signers", "-c", "gpg.x509.program=false"]);
+        let verified = program::output(git.args(["verify-commit", commit.as_str()]), &[], LOCAL_TIMEOUT).await;
+        verified.map(drop).map_err(|why| format!("it is not signed by a key in `verify`\n{why}"))
+    }
+}
+
+/// A line of `allowed_signers` begins with a name, which a line of a `.pub` file lacks.
+fn with_principal(line: &str) -> String {
+    let is_bare = KEY_TYPES.iter().any(|start| line.trim_start().starts_with(start));
+    format!("{}{line}\n", if is_bare { "signer " } else { "" })
+}

@@ -1,0 +1,101 @@
+//! One object of a spec, with all that is needed to apply it alone.
+
+use crate::desired::Source;
+use crate::{Kind, Ref, View, spec};
+use serde::{Deserialize, Serialize};
+
+/// An object as a spec defines it. Its record in [`crate::desired`] adds who wrote it and when.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Definition {
+    /// A service.
+    Service(spec::Service),
+    /// A group.
+    Group {
+        /// What the spec says.
+        spec: Box<spec::Group>,
+        /// Where its relative paths start.
+        folder: SpecFolder,
+        /// See [`crate::desired::Group::pinned`].
+        pinned: Option<String>,
+    },
+    /// A template.
+    Template {
+        /// What the spec says.
+        spec: Box<spec::Template>,
+        /// Where its relative paths start.
+        folder: SpecFolder,
+        /// Its sources, in the order of its files.
+        sources: Vec<Source>,
+    },
+    /// A job.
+    Job {
+        /// What the spec says.
+        spec: Box<spec::Job>,
+        /// Where its relative paths start, absolute.
+        root: String,
+    },
+    /// A schedule.
+    Schedule(Box<spec::Schedule>),
+}
+
+/// The folder that the relative paths of a spec start from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpecFolder {
+    /// Its absolute path.
+    pub root: String,
+    /// Where `root` led to when the spec was applied, if there is a link in it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub real_root: Option<String>,
+}
+
+impl Definition {
+    /// The same in another folder.
+    pub fn moved_to(mut self, new: String) -> Definition {
+        match &mut self {
+            Definition::Group { folder, .. } | Definition::Template { folder, .. } => {
+                *folder = SpecFolder { root: new, real_root: None };
+            }
+            Definition::Job { root, .. } => *root = new,
+            Definition::Service(_) | Definition::Schedule(_) => {}
+        }
+        self
+    }
+}
+
+impl View {
+    /// All objects that have a [`Definition`].
+    pub fn defined(&self) -> impl Iterator<Item = Ref> {
+        let of = |kind| move |name| Ref::new(kind, name);
+        (self.services.keys().map(of(Kind::Service)))
+            .chain(self.groups.keys().map(of(Kind::Group)))
+            .chain(self.templates.keys().map(of(Kind::Template)))
+            .chain(self.jobs.keys().map(of(Kind::Job)))
+            .chain(self.schedules.keys().map(of(Kind::Schedule)))
+    }
+
+    /// An object as it is defined now, with the changes that were made by hand.
+    pub fn definition(&self, Ref { kind, name }: &Ref) -> Option<Definition> {
+        let folder = |root: &String, real: &Option<String>| SpecFolder { root: root.clone(), real_root: real.clone() };
+        match kind {
+            Kind::Service => self.services.get(name).map(|service| Definition::Service(service.spec.clone())),
+            Kind::Group => self.groups.get(name).map(|group| Definition::Group {
+                spec: group.spec.clone().into(),
+                folder: folder(&group.root, &group.real_root),
+                pinned: group.pinned.clone(),
+            }),
+            Kind::Template => self.templates.get(name).map(|template| Definition::Template {
+                spec: template.spec.clone().into(),
+                folder: folder(&template.root, &template.real_root),
+                sources: template.sources.clone(),
+            }),
+            Kind::Job => {
+                self.jobs.get(name).map(|job| Definition::Job { spec: job.spec.clone().into(), root: job.root.clone() })
+            }
+            Kind::Schedule => {
+                self.schedules.get(name).map(|schedule| Definition::Schedule(schedule.spec.clone().into()))
+            }
+            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Deploy => None,
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Commits and their verdicts.
+
+use crate::{CauseId, Digest, Time};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The full id of a commit: 40 or 64 hexadecimal digits. It is displayed as its first 8.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String")]
+pub struct CommitId(String);
+
+/// What git says of a commit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommitInfo {
+    /// Its id.
+    pub id: CommitId,
+    /// Its author's name.
+    pub author: String,
+    /// The first line of its message, without control characters.
+    pub subject: String,
+}
+
+/// A commit of a deploy's branch.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Commit {
+    /// Which one.
+    #[serde(flatten)]
+    pub info: CommitInfo,
+    /// What came of it.
+    pub verdict: Verdict,
+    /// Why, or what it changed. The first line stands alone.
+    pub reason: String,
+    /// When it got this verdict.
+    pub at: Time,
+    /// The chain of its events.
+    pub cause: CauseId,
+    /// Its release, if it was healthy and the store still has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<Digest>,
+    /// The forge does not have this verdict yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unreported: bool,
+}
+
+/// What came of a commit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    /// It waits for the commits before it.
+    Queued,
+    /// It is being rolled out.
+    Deploying,
+    /// It was applied and became healthy.
+    Deployed,
+    /// It changes nothing that runs.
+    Unchanged,
+    /// It cannot be applied, and nothing was changed.
+    Refused,
+    /// It was applied and did not become healthy.
+    RolledBack,
+    /// It was passed over, for example after a forced push.
+    Skipped,
+}
+
+impl CommitId {
+    /// All its digits.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl TryFrom<String> for CommitId {
+    type Error = String;
+    fn try_from(text: String) -> Result<CommitId, String> {
+        let is_id = matches!(text.len(), 40 | 64) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if is_id { Ok(CommitId(text)) } else { Err(format!("{text:?} is not the id of a commit")) }
+    }
+}
+
+impl fmt::Display for CommitId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0[..8])
+    }
+}
+
+impl Commit {
+    /// The verdict and the first line of its reason.
+    pub fn summary(&self) -> String {
+        match self.reason.lines().next() {
+            Some(reason) => format!("{}: {reason}", self.verdict.as_str()),
+            None => self.verdict.as_str().to_owned(),
+        }
+    }
+}
+
+impl Verdict {
+    /// The word for people.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Verdict::Queued => "queued",
+            Verdict::Deploying => "deploying",
+            Verdict::Deployed => "deployed",
+            Verdict::Unchanged => "unchanged",
+            Verdict::Refused => "refused",
+            Verdict::RolledBack => "rolled back",
+            Verdict::Skipped => "skipped",
+        }
+    }
+
+    /// Whether the commit is tried again only on request.
+    pub fn is_bad(self) -> bool {
+        matches!(self, Verdict::Refused | Verdict::RolledBack)
+    }
+
+    /// Whether another verdict will follow.
+    pub fn is_pending(self) -> bool {
+        matches!(self, Verdict::Queued | Verdict::Deploying)
+    }
+}

@@ -1,0 +1,16 @@
+//! The records of deploys from git.
+//!
+//! A [`Commit`] becomes a [`Release`]: the objects of its spec, each with the [`Tree`] of files that it runs in.
+//! [`DeployState`] says which release runs and which one is rolled out. A node's [`Checkout`] lists the trees that it has.
+
+mod commit;
+mod git_url;
+mod release;
+mod state;
+mod tree;
+
+pub use commit::{Commit, CommitId, CommitInfo, Verdict};
+pub use git_url::{GitUrl, is_ref_name};
+pub use release::{Release, ReleaseObject, UsedFiles};
+pub use state::{Checkout, Current, DeployState, Phase, Rollout};
+pub use tree::{CommitFile, CommitFiles, Encryption, Tree, TreeEntry, join};

@@ -1,0 +1,100 @@
+//! How far a deploy is.
+
+use super::{Commit, CommitId};
+use crate::{CauseId, Digest, Ref, Time};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The state of a deploy: `/regrow/observed/deploy/<name>`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DeployState {
+    /// The branch's newest commit at the last fetch.
+    pub head: Option<CommitId>,
+    /// Each once, in the order in which they are applied. At most [`crate::limits::COMMITS_KEPT`].
+    pub commits: Vec<Commit>,
+    /// The last commit that became healthy.
+    pub current: Option<Current>,
+    /// The commit that is being rolled out or back.
+    pub rollout: Option<Rollout>,
+    /// The commit that `regrow deploy back` asked for, until its rollout starts.
+    pub back: Option<Current>,
+    /// Why no commit is applied and no drift is reverted.
+    pub paused: Option<String>,
+    /// The last commit that was rolled back since `current` was deployed, and its [`super::Release::effect`].
+    pub failed: Option<(CommitId, Digest)>,
+    /// Grows with each request to fetch at once.
+    pub fetches_asked: u64,
+    /// What `fetches_asked` was when the last fetch began.
+    pub fetches_done: u64,
+    /// Why the last fetch failed.
+    pub fetch_error: Option<String>,
+    /// Why the forge did not take the last status.
+    pub status_error: Option<String>,
+    /// Since when each object differs from `current`. Edited files are listed under the deploy itself.
+    pub drift: BTreeMap<Ref, Time>,
+    /// Grows with each order to the nodes to restore edited files.
+    pub restores: u64,
+}
+
+/// A commit that became healthy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Current {
+    /// The commit.
+    pub commit: CommitId,
+    /// Its release.
+    pub release: Digest,
+}
+
+/// The rollout of a commit.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Rollout {
+    /// The commit.
+    pub commit: CommitId,
+    /// Its release.
+    pub release: Digest,
+    /// How far it is.
+    pub phase: Phase,
+    /// When the time of this phase began to count. `None` while the cluster is paused or stopped.
+    pub since: Option<Time>,
+    /// The chain of its events.
+    pub cause: CauseId,
+}
+
+/// The phases of a rollout.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Phase {
+    /// The nodes check out its files. Nothing has changed yet.
+    CheckingOut,
+    /// It is applied, and must become healthy.
+    Applied {
+        /// A release with the objects that it changed or removed, as they were before.
+        undo: Digest,
+        /// Since when all that it changed is healthy.
+        healthy_since: Option<Time>,
+    },
+    /// It is undone. The next commit waits until the old objects are healthy again.
+    RollingBack,
+}
+
+/// The files of a deploy on a node: `/regrow/observed/checkout/<deploy>/<node>`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Checkout {
+    /// The needed trees that are complete there.
+    pub trees: BTreeSet<Digest>,
+    /// Why others are not.
+    pub errors: BTreeMap<Digest, String>,
+    /// The first files that were changed or removed there.
+    pub edited: BTreeSet<String>,
+    /// The last [`DeployState::restores`] that the node has carried out.
+    pub restores: u64,
+}
+
+impl DeployState {
+    /// A commit of the history.
+    pub fn commit(&self, id: &CommitId) -> Option<&Commit> {
+        self.commits.iter().find(|commit| commit.info.id == *id)
+    }
+}

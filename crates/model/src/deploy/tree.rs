@@ -1,0 +1,104 @@
+//! The files of a commit: as git has them, and as nodes get them.
+
+use crate::Digest;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The spec's folder in a commit, by relative path.
+pub type CommitFiles = BTreeMap<String, CommitFile>;
+
+/// A file as git has it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CommitFile {
+    /// A regular file.
+    File {
+        /// Its bytes.
+        content: Vec<u8>,
+        /// Whether its mode is 755.
+        executable: bool,
+    },
+    /// A symbolic link, with its target.
+    Link(String),
+}
+
+/// A folder as nodes create it. Its id is the digest of its JSON, which is kept in the store like the content of a file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tree {
+    /// By relative path. No path is inside another one.
+    pub entries: BTreeMap<String, TreeEntry>,
+    /// Folders that must exist in the deploy's `shared` folder, because links lead there.
+    pub shared_folders: BTreeSet<String>,
+    /// Processes of other users than the agent's run in it.
+    pub has_other_users: bool,
+}
+
+/// One file of a [`Tree`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TreeEntry {
+    /// A file that is written as it is.
+    File {
+        /// The digest of its bytes.
+        content: Digest,
+        /// Whether its mode is 755.
+        executable: bool,
+    },
+    /// A file that each node decrypts. Only its owner can read the result.
+    Encrypted {
+        /// The digest of its encrypted bytes.
+        content: Digest,
+        /// How it is encrypted.
+        encryption: Encryption,
+        /// `USER` or `USER:GROUP`. Default: the agent's user.
+        owner: Option<String>,
+    },
+    /// A symbolic link, with its target.
+    Link(String),
+}
+
+/// The program that has encrypted a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Encryption {
+    /// `age`. The decrypted file has no `.age` in its name.
+    Age,
+    /// `sops`. The decrypted file has the same name.
+    Sops,
+}
+
+impl Tree {
+    /// The entry at a path, or all in a folder. The empty path is the whole tree.
+    pub fn under<'a>(&'a self, path: &str) -> impl Iterator<Item = (&'a String, &'a TreeEntry)> + use<'a> {
+        let prefix = if path.is_empty() { String::new() } else { format!("{path}/") };
+        let inside = self.entries.range(prefix.clone()..).take_while(move |(path, _)| path.starts_with(&prefix));
+        self.entries.get_key_value(path).into_iter().chain(inside)
+    }
+
+    /// The digests of its files.
+    pub fn contents(&self) -> impl Iterator<Item = Digest> {
+        self.entries.values().filter_map(|entry| match entry {
+            TreeEntry::File { content, .. } | TreeEntry::Encrypted { content, .. } => Some(*content),
+            TreeEntry::Link(_) => None,
+        })
+    }
+
+    /// A path that would be written outside the folder or through a link. Git can store such paths.
+    pub fn unsafe_path(&self) -> Option<&String> {
+        let is_special = |part: &str| matches!(part, "" | "." | "..") || part.eq_ignore_ascii_case(".git");
+        let mut paths = self.entries.keys().chain(&self.shared_folders);
+        paths.find(|path| path.split('/').any(is_special) || self.under(path).nth(1).is_some())
+    }
+}
+
+/// `path` from `folder` on, without `.` and `..`. `None`: it is absolute, or leaves the tree.
+pub fn join(folder: &str, path: &str) -> Option<String> {
+    let mut parts = Vec::new();
+    for part in folder.split('/').chain(path.split('/')) {
+        match part {
+            "" | "." => {}
+            ".." => _ = parts.pop()?,
+            part => parts.push(part),
+        }
+    }
+    (!folder.starts_with('/') && !path.starts_with('/')).then(|| parts.join("/"))
+}

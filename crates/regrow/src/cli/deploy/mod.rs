@@ -1,0 +1,175 @@
+mod diff;
+mod ls;
+mod wait;
+
+use super::Target;
+use crate::client::Client;
+use crate::exit::{Code, Failure, say};
+use clap::{Args, Subcommand};
+use regrow_control::features::deploy::{DeployDetails, DeployError};
+use regrow_model::Name;
+use regrow_serve::deploy::{Diff, Pause, Revision};
+use regrow_serve::wire::Applied;
+use wait::Wait;
+
+/// Show, pause and roll back what is deployed from git
+///
+/// The section `deploy` of the spec names the repositories. If it has only one
+/// deploy, its name can be left out.
+///
+/// Examples:
+///   regrow deploy ls
+///   git push && regrow deploy sync shop --wait 5m
+///   regrow deploy diff shop my-branch
+///   regrow deploy back shop 3f9a1c07
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Deploy {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// List deploys, and their commits with the verdict on each
+    Ls {
+        /// Only this deploy, with its whole history. Default: all, with their last 10 commits
+        name: Option<Name>,
+        /// Print JSON instead of text
+        #[arg(long)]
+        json: bool,
+    },
+    /// Show what was changed by hand, and what a commit would change
+    ///
+    /// REVISION can also be a branch or a tag. Default: the head of the deploy's branch. Nothing is changed. The exit
+    /// code is 3 if the commit would be refused.
+    Diff {
+        #[command(flatten)]
+        commit: WhichCommit,
+        /// Print JSON instead of text
+        #[arg(long)]
+        json: bool,
+    },
+    /// Fetch the branch now
+    Sync(Change),
+    /// Return to an earlier healthy commit, and pause the deploy
+    ///
+    /// Without REVISION, it returns to the commit before the one that runs, or cancels the rollout that is under way.
+    /// It works without the git server. To stay there, run `git revert` and then `regrow deploy resume`.
+    Back {
+        #[command(flatten)]
+        commit: WhichCommit,
+        /// Print what would change, without changing it
+        #[arg(long, conflicts_with = "wait")]
+        dry_run: bool,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Apply no more commits, and keep changes that are made by hand
+    Pause {
+        /// The deploy
+        name: Option<Name>,
+        /// The reason, for others who look at the cluster meanwhile
+        #[arg(long, value_name = "TEXT", default_value = "no reason was given")]
+        why: String,
+    },
+    /// Follow the branch again
+    Resume(Change),
+    /// Try the newest commit again after it was refused or rolled back
+    Retry(Change),
+}
+
+#[derive(Args)]
+struct Change {
+    /// The deploy
+    name: Option<Name>,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+#[derive(Args)]
+struct WhichCommit {
+    /// The deploy
+    name: Option<String>,
+    /// A commit's id, or its first digits
+    revision: Option<String>,
+}
+
+impl Deploy {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        let client = &target.client()?;
+        let all: Vec<DeployDetails> = client.get("/api/deploys").await?;
+        match self.command {
+            Command::Ls { name: None, json } => ls::all(&all, json),
+            Command::Ls { name, json } => ls::one(choose(&all, name)?, json),
+            Command::Diff { commit, json } => {
+                let (deploy, revision) = commit.choose(&all)?;
+                diff::run(client, deploy, &revision, json).await
+            }
+            Command::Back { commit, dry_run, wait } => {
+                let (deploy, revision) = commit.choose(&all)?;
+                let plan: Diff = client.post(&route(deploy, "back/plan"), &revision).await?;
+                if dry_run {
+                    return diff::show(&plan, wait.json);
+                }
+                let revision = Revision { revision: Some(plan.commit.as_str().to_owned()) };
+                let applied = client.post(&route(deploy, "back"), &revision).await?;
+                let (commit, name) = (&plan.commit, &deploy.status.name);
+                say(format!("Going back to {commit}. New commits wait until `regrow deploy resume {name}`."));
+                wait.run(client, deploy, &applied, Some(commit)).await
+            }
+            Command::Pause { name, why } => {
+                let deploy = choose(&all, name)?;
+                let _: Applied = client.post(&route(deploy, "pause"), &Pause { why }).await?;
+                say(format!("New commits wait until `regrow deploy resume {}`.", deploy.status.name));
+                Ok(())
+            }
+            Command::Sync(change) => change.run(client, &all, "sync", "fetches its branch").await,
+            Command::Resume(change) => change.run(client, &all, "resume", "follows its branch again").await,
+            Command::Retry(change) => change.run(client, &all, "retry", "tries its newest commit again").await,
+        }
+    }
+}
+
+impl Change {
+    async fn run(self, client: &Client, all: &[DeployDetails], verb: &str, effect: &str) -> Result<(), Failure> {
+        let deploy = choose(all, self.name)?;
+        let applied = client.post(&route(deploy, verb), &()).await?;
+        say(format!("Deploy {} {effect}.", deploy.status.name));
+        self.wait.run(client, deploy, &applied, None).await
+    }
+}
+
+impl WhichCommit {
+    /// A single word is the revision, if there is only one deploy and that has another name.
+    fn choose(self, all: &[DeployDetails]) -> Result<(&DeployDetails, Revision), Failure> {
+        match (all, self.name, self.revision) {
+            ([only], Some(word), None) if word != only.status.name.as_str() => {
+                Ok((only, Revision { revision: Some(word) }))
+            }
+            (_, name, revision) => {
+                let name = name.as_deref().map(Name::new).transpose().map_err(Failure::usage)?;
+                Ok((choose(all, name)?, Revision { revision }))
+            }
+        }
+    }
+}
+
+fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, Failure> {
+    match (name, all) {
+        (Some(name), _) => {
+            let found = all.iter().find(|deploy| deploy.status.name == name);
+            found.ok_or_else(|| Failure::new(Code::NotFound, DeployError::NotFound(name)))
+        }
+        (None, [only]) => Ok(only),
+        (None, []) => Err(Failure::new(Code::NotFound, "the spec has no section `deploy`")),
+        (None, _) => {
+            let names: Vec<&str> = all.iter().map(|deploy| deploy.status.name.as_str()).collect();
+            Err(Failure::usage(format!("name one of the deploys: {}", names.join(", "))))
+        }
+    }
+}
+
+fn route(deploy: &DeployDetails, verb: &str) -> String {
+    format!("/api/deploys/{}/{verb}", deploy.status.name)
+}

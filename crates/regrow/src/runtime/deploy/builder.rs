@@ -1,0 +1,115 @@
+//! Turns the next queued commit into a release, and keeps the files in the store that releases need.
+
+use super::checkout;
+use super::context::{Context, Task};
+use super::file_store::FileError;
+use regrow_control::features::deploy::build::Build;
+use regrow_control::features::deploy::{Deploy, Request, next_to_build};
+use regrow_effects::deploy::ReadError;
+use regrow_model::deploy::{CommitFile, CommitFiles, CommitId, Release};
+use regrow_model::{Key, Name};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// Why a commit has no release.
+pub(super) enum BuildError {
+    /// It gets this as its verdict.
+    Refused(String),
+    /// The mirror or the store has failed. Retryable.
+    Unavailable(String),
+}
+
+impl From<String> for BuildError {
+    fn from(why: String) -> BuildError {
+        BuildError::Refused(why)
+    }
+}
+
+impl From<FileError> for BuildError {
+    fn from(error: FileError) -> BuildError {
+        let kind = if error.is_retryable() { BuildError::Unavailable } else { BuildError::Refused };
+        kind(error.to_string())
+    }
+}
+
+pub(super) async fn run(mut task: Task) -> Option<()> {
+    let mut kept = None;
+    loop {
+        let snapshot = task.next().await?;
+        let view = &snapshot.view;
+        let (Ok(deploy), Some(cluster)) = (Deploy::of(view, &task.name), &view.cluster) else { continue };
+        let trees: BTreeSet<_> = deploy.releases().flat_map(|(_, release)| release.trees()).collect();
+        if kept.as_ref() != Some(&trees) {
+            let revision = view.revision_of(&Key::Deploy(task.name.clone()));
+            match task.context.files(&task.name).keep_only(&trees, revision).await {
+                Ok(is_done) => kept = is_done.then_some(trees),
+                Err(error) => task.wait_after(&error.to_string()).await,
+            }
+        }
+        let Some(commit) = next_to_build(deploy.state) else { continue };
+        let result = match publish(&task.context, &cluster.name, deploy, commit).await {
+            Ok(release) => Ok(release),
+            Err(BuildError::Refused(why)) => Err(why),
+            Err(BuildError::Unavailable(why)) => {
+                task.wait_after(&why).await;
+                continue;
+            }
+        };
+        let base = deploy.state.current.as_ref().map(|current| current.release);
+        task.submit(Request::Built { settings: deploy.wanted.cause.clone(), base, commit: commit.clone(), result })
+            .await;
+    }
+}
+
+/// Reads and checks a commit that was fetched.
+pub(super) async fn read(
+    context: &Context,
+    cluster: &Name,
+    deploy: Deploy<'_>,
+    commit: &CommitId,
+) -> Result<(Build, CommitFiles), BuildError> {
+    let (mirror, wanted, cluster) = (context.mirror(deploy.name), deploy.wanted.clone(), cluster.clone());
+    if !mirror.has(commit).await {
+        return Err(BuildError::Unavailable(format!("this node has not fetched commit {commit}")));
+    }
+    if let Some(signers) = &wanted.spec.verify {
+        mirror.verify(commit, signers, Path::new(&wanted.root)).await?;
+    }
+    let files = mirror.files(commit, &wanted.spec.spec_location().0).await.map_err(|error| match error {
+        ReadError::Refused(why) => BuildError::Refused(why),
+        ReadError::Mirror(why) => {
+            tracing::warn!("the mirror of deploy/{} is damaged, and will be fetched again: {why}", deploy.name);
+            mirror.clear();
+            BuildError::Unavailable(why)
+        }
+    })?;
+    let decode = |bytes: &[u8]| regrow_text::decode_exact(bytes.to_vec()).map_err(|error| error.to_string());
+    let reading = tokio::task::spawn_blocking(move || Ok((Build::read(&cluster, &wanted, &files, decode)?, files)));
+    reading.await.map_err(|error| error.to_string())?
+}
+
+/// Builds the release of a commit, and puts its files into the store if an object runs in them.
+async fn publish(
+    context: &Context,
+    cluster: &Name,
+    deploy: Deploy<'_>,
+    commit: &CommitId,
+) -> Result<Release, BuildError> {
+    let (mut build, files) = read(context, cluster, deploy, commit).await?;
+    let contents = files.into_values().filter_map(|file| match file {
+        CommitFile::File { content, .. } => Some(content),
+        CommitFile::Link(_) => None,
+    });
+    if build.release(deploy)?.trees().any(|tree| tree == build.tree_id()) {
+        context.files(deploy.name).put(&build.tree, contents.collect()).await?;
+        // The password for a registry may be among them.
+        if build.resolved.spec.groups.values().any(|group| group.registry.is_some()) {
+            checkout::install(context, deploy, build.tree_id()).await?;
+        }
+    }
+    context.agent.docker().pin(&mut build.resolved).await.map_err(|error| error.to_string())?;
+    let name = deploy.name.clone();
+    let release =
+        context.agent.look(move |it| build.release(Deploy::of(it.view(), &name).map_err(|error| error.to_string())?));
+    Ok(release.await.map_err(|error| BuildError::Unavailable(error.to_string()))??)
+}

@@ -1,0 +1,105 @@
+//! Keeps the trees of a deploy on this node, and reports the files in them that were edited.
+
+use super::context::{Context, Task};
+use super::file_store::FileError;
+use regrow_control::features::deploy::{Deploy, Request};
+use regrow_effects::deploy::{DeployFolder, decrypt};
+use regrow_model::Digest;
+use regrow_model::deploy::{Checkout, TreeEntry};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Longest time between two comparisons of the files. A shorter `interval` applies here too.
+const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(10);
+
+/// Edited files that a node reports.
+const EDITED_MAX: usize = 10;
+
+pub(super) async fn run(mut task: Task) -> Option<()> {
+    let (mut due, mut done) = (Instant::now(), None);
+    loop {
+        let snapshot = task.next().await?;
+        let Ok(deploy) = Deploy::of(&snapshot.view, &task.name) else { continue };
+        let known = deploy.checkout(&snapshot.node);
+        let wanted = (deploy.needed_trees(), deploy.state.restores);
+        if known.is_some() && done.as_ref() == Some(&wanted) && Instant::now() < due {
+            continue;
+        }
+        let checkout = match update(&task.context, deploy, known).await {
+            Ok(checkout) => checkout,
+            Err(error) => {
+                task.wait_after(&error.to_string()).await;
+                continue;
+            }
+        };
+        if known == Some(&checkout) || task.submit(Request::CheckedOut(snapshot.node.clone(), checkout)).await {
+            if done.as_ref() != Some(&wanted)
+                && let Err(error) = prune(&task.context, deploy).await
+            {
+                tracing::warn!("deploy/{}: {error}", task.name);
+            }
+            (due, done) = (Instant::now() + deploy.wanted.spec.interval.0.min(SCAN_INTERVAL_MAX), Some(wanted));
+        }
+    }
+}
+
+/// Checks out a tree from the store, or restores its edited files.
+pub(super) async fn install(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), FileError> {
+    let files = context.files(deploy.name);
+    let tree = files.tree(id).await?;
+    let (mut contents, tree) = in_folder(deploy, |folder| Ok((folder.known_contents(&tree), tree))).await?;
+    let missing: BTreeSet<Digest> = tree.contents().filter(|content| !contents.contains_key(content)).collect();
+    contents.extend(files.get_all(missing).await?);
+    let mut decrypted = Vec::new();
+    for (path, entry) in &tree.entries {
+        let TreeEntry::Encrypted { content, encryption, .. } = entry else { continue };
+        let key = context.secret(deploy.wanted, "age_key", deploy.wanted.spec.age_key.as_ref()).await;
+        let key =
+            key.and_then(|key| key.ok_or_else(|| format!("{path} needs an `age_key`"))).map_err(FileError::Node)?;
+        decrypted
+            .push((*content, decrypt(path, &contents[content], *encryption, &key).await.map_err(FileError::Node)?));
+    }
+    contents.extend(decrypted);
+    in_folder(deploy, move |folder| folder.install(id, &tree, &contents)).await
+}
+
+/// Errors: the store does not answer. Other failures are part of the result.
+async fn update(context: &Context, deploy: Deploy<'_>, known: Option<&Checkout>) -> Result<Checkout, FileError> {
+    let mut checkout = Checkout { restores: deploy.state.restores, ..Checkout::default() };
+    for id in deploy.needed_trees() {
+        let mut edited = in_folder(deploy, move |folder| Ok(folder.edited(id))).await.unwrap_or_default();
+        // A tree that returns into use is restored too.
+        let restore = known.is_some_and(|known| known.restores != checkout.restores || !known.trees.contains(&id));
+        if edited.as_ref().is_none_or(|edited| restore && !edited.is_empty()) {
+            match install(context, deploy, id).await {
+                Ok(()) => edited = Some(BTreeSet::new()),
+                Err(error) if error.is_retryable() => return Err(error),
+                Err(error) => _ = checkout.errors.insert(id, error.to_string()),
+            }
+        }
+        if let Some(edited) = edited {
+            checkout.trees.insert(id);
+            checkout.edited.extend(edited.into_iter().take(EDITED_MAX));
+        }
+    }
+    Ok(checkout)
+}
+
+async fn prune(context: &Context, deploy: Deploy<'_>) -> Result<(), FileError> {
+    let name = deploy.name.clone();
+    match context.agent.look(move |it| Deploy::of(it.view(), &name).map(|deploy| deploy.trees_in_use(it.node()))).await
+    {
+        Ok(Ok(used)) => in_folder(deploy, move |folder| folder.prune(&used)).await,
+        _ => Ok(()),
+    }
+}
+
+async fn in_folder<T: Send + 'static>(
+    deploy: Deploy<'_>,
+    work: impl FnOnce(DeployFolder<'_>) -> Result<T, String> + Send + 'static,
+) -> Result<T, FileError> {
+    let wanted = deploy.wanted.clone();
+    let result = tokio::task::spawn_blocking(move || DeployFolder::open(&wanted).and_then(work)).await;
+    result.map_err(|error| error.to_string()).flatten().map_err(FileError::Node)
+}

@@ -1,0 +1,78 @@
+//! The work of deploys that needs git, files or the network. `control::features::deploy` decides.
+//!
+//! For each deploy the leader runs three tasks (`fetcher`, `builder`, `reporter`), and every node runs `checkout`.
+//! They do not wait for each other: a forge that is down holds up no rollout. Each reads the records and submits what
+//! it found, so it can be stopped at any time.
+
+mod api;
+mod builder;
+mod checkout;
+mod context;
+mod fetcher;
+mod file_store;
+mod reporter;
+
+use super::Handle;
+use context::{Context, Snapshot, Task};
+use regrow_model::{CauseId, Name};
+use regrow_store::Store;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+/// Time between two snapshots, and the same in a cluster without deploys.
+const TICK: Duration = Duration::from_millis(200);
+const IDLE_TICK: Duration = Duration::from_secs(1);
+
+/// The tasks of one deploy. They start again when its settings or the leadership change.
+struct Running {
+    settings: CauseId,
+    leads: bool,
+    _tasks: JoinSet<Option<()>>,
+}
+
+/// Starts the tasks, and returns the backend of the API.
+pub(super) fn start(
+    agent: Handle,
+    store: Arc<dyn Store>,
+    data: &Path,
+    tasks: &mut JoinSet<()>,
+) -> Arc<dyn regrow_serve::deploy::Deploys> {
+    let context = Arc::new(Context::new(agent, store, data.join("git")));
+    tasks.spawn(supervise(context.clone()));
+    context
+}
+
+async fn supervise(context: Arc<Context>) {
+    let Ok(first) = context.snapshot().await else { return };
+    let (snapshots, mut running) = (watch::Sender::new(first), BTreeMap::<Name, Running>::new());
+    while let Ok(snapshot) = context.snapshot().await {
+        snapshots.send_replace(snapshot.clone());
+        let Snapshot { view, leads, .. } = &*snapshot;
+        let removed: Vec<Name> =
+            running.extract_if(.., |name, _| !view.deploys.contains_key(name)).map(|it| it.0).collect();
+        for name in removed {
+            context.mirror(&name).clear();
+            if *leads && let Err(error) = context.files(&name).remove_all().await {
+                tracing::warn!("cannot remove the files of deploy/{name} from the store: {error}");
+            }
+        }
+        for (name, wanted) in &view.deploys {
+            if running.get(name).is_some_and(|known| known.settings == wanted.cause && known.leads == *leads) {
+                continue;
+            }
+            let (task, mut tasks) = (Task::new(context.clone(), name.clone(), snapshots.subscribe()), JoinSet::new());
+            if *leads {
+                tasks.spawn(fetcher::run(task.clone()));
+                tasks.spawn(builder::run(task.clone()));
+                tasks.spawn(reporter::run(task.clone()));
+            }
+            tasks.spawn(checkout::run(task));
+            running.insert(name.clone(), Running { settings: wanted.cause.clone(), leads: *leads, _tasks: tasks });
+        }
+        tokio::time::sleep(if running.is_empty() { IDLE_TICK } else { TICK }).await;
+    }
+}

@@ -1,0 +1,68 @@
+//! The routes below `/api/deploys`.
+
+use super::{Deploys, Diff, Pause, Revision};
+use crate::Agent;
+use crate::agent::http::command;
+use crate::mount::{Api, Permission, name, not_found, read};
+use crate::wire::Refusal;
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::routing::{MethodRouter, get, post};
+use regrow_control::access::Asked;
+use regrow_control::features::deploy::{DeployDetails, DeployError, Request};
+use regrow_control::reconcile::Command;
+use regrow_model::Kind;
+use std::sync::Arc;
+
+/// A diff needs as much as a change, because it reads any branch with the deploy's credentials.
+const PERMISSIONS: &[Permission] = &[("/api/deploys/*", |request| Asked::Objects(request.access(), Kind::Deploy))];
+
+type Answered<T> = Result<Json<T>, Refusal>;
+
+#[derive(Clone)]
+pub(crate) struct Backend {
+    pub(crate) deploys: Arc<dyn Deploys>,
+    pub(crate) agent: Arc<dyn Agent>,
+}
+
+pub(crate) fn api(backend: Backend) -> Api {
+    Api::new("/api/deploys", PERMISSIONS)
+        .route("/api/deploys", get(list))
+        .route("/api/deploys/{name}", get(one))
+        .route("/api/deploys/{name}/diff", post(diff))
+        .route("/api/deploys/{name}/back/plan", post(plan_back))
+        .route(
+            "/api/deploys/{name}/back",
+            change(|body| read(body).map(|Revision { revision }| Request::Back(revision))),
+        )
+        .route("/api/deploys/{name}/pause", change(|body| read(body).map(|Pause { why }| Request::Pause(why))))
+        .route("/api/deploys/{name}/resume", change(|_| Ok(Request::Resume)))
+        .route("/api/deploys/{name}/retry", change(|_| Ok(Request::Retry)))
+        .route("/api/deploys/{name}/sync", change(|_| Ok(Request::Sync)))
+        .with_state(backend)
+}
+
+async fn list(backend: State<Backend>) -> Answered<Vec<DeployDetails>> {
+    Ok(Json(backend.deploys.list().await?))
+}
+
+async fn one(backend: State<Backend>, Path(deploy): Path<String>) -> Answered<DeployDetails> {
+    let name = name(&deploy)?;
+    let found = backend.deploys.list().await?.into_iter().find(|deploy| deploy.status.name == name);
+    found.map(Json).ok_or_else(|| not_found(DeployError::NotFound(name).to_string()))
+}
+
+async fn diff(backend: State<Backend>, Path(deploy): Path<String>, body: Bytes) -> Answered<Diff> {
+    Ok(Json(backend.deploys.diff(name(&deploy)?, read(body)?).await?))
+}
+
+async fn plan_back(backend: State<Backend>, Path(deploy): Path<String>, body: Bytes) -> Answered<Diff> {
+    Ok(Json(backend.deploys.plan_back(name(&deploy)?, read(body)?).await?))
+}
+
+fn change(request: fn(Bytes) -> Result<Request, Refusal>) -> MethodRouter<Backend> {
+    post(move |backend: State<Backend>, Path(deploy): Path<String>, body: Bytes| async move {
+        command(&backend.agent, Command::Deploy(name(&deploy)?, Box::new(request(body)?))).await
+    })
+}

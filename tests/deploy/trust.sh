@@ -1,0 +1,70 @@
+#!/bin/bash
+# Only signed commits and signed webhooks count, foreign configuration runs nothing, and secrets stay secret.
+# shellcheck source=tests/deploy/lib.sh
+. "$REPOSITORY/tests/deploy/lib.sh"
+
+web_spec work
+ssh-keygen -q -t ed25519 -N '' -f signer
+ssh-keygen -q -t ed25519 -N '' -f stranger
+export GNUPGHOME=$PWD/gnupg
+mkdir -m 700 gnupg
+gpg -q --batch --passphrase '' --quick-generate-key ops@example.com ed25519
+gpg --export --armor >signers.asc
+age-keygen -o age.key 2>/dev/null
+recipient=$(age-keygen -y age.key)
+echo hook-secret >hook
+git -C work config gpg.format ssh
+git -C work config user.signingKey "$PWD/signer"
+
+# The agent's user has a configuration that would redirect the fetch and run a filter.
+mkdir home
+printf '[url "/nowhere/"]\ninsteadOf = http://\n[filter "x"]\nsmudge = touch %s/filtered\n' "$PWD" >home/.gitconfig
+echo '* filter=x' >work/.gitattributes
+start_forge
+HOME=$PWD/home GIT_CONFIG_GLOBAL=$PWD/home/.gitconfig agent 1
+follow 'git: "http://10.77.0.2:3000/team/shop.git", interval: 1h, token: {file: token}, webhook: {file: hook},
+    verify: {ssh: signer.pub, gpg: signers.asc}, age_key: {file: age.key}, status: {forge: forgejo}'
+
+fails 'it is not signed;'
+fails 'not signed by a key in' "-S$PWD/stranger"
+is '' versions
+deployed "signed with ssh" -S
+git -C work config gpg.format openpgp
+git -C work config user.signingKey ops@example.com
+git -C work config commit.gpgSign true
+deployed "signed with gpg"
+soon is 'success unchanged' at_forge
+is 700 stat -c %a deploy/shop
+
+echo "--- webhooks"
+hook() { curl -s -o /dev/null -w '%{http_code}' localhost:8500/api/deploy-hooks/shop --data-binary '{"a":  1}' -H "$1"; }
+hmac=$(printf '{"a":  1}' | openssl dgst -sha256 -hmac hook-secret -r | cut -d ' ' -f 1)
+for header in 'Accept: */*' "X-Hub-Signature-256: sha256=${hmac:0:62}" 'X-Gitlab-Token: hook' 'X-Gitea-Signature;'; do
+    is 403 hook "$header"
+done
+for header in "X-Hub-Signature-256: sha256=$hmac" "X-Forgejo-Signature: $hmac" 'X-Gitlab-Token: hook-secret'; do
+    commit pushed; push
+    is 202 hook "$header"
+    soon is "$(id_of)" field .commit
+done
+
+echo "--- encrypted files"
+printf age-plaintext | age -r "$recipient" >work/site/password.age
+echo PASSWORD=sops-plaintext >work/site/app.env
+sops --encrypt --age "$recipient" --in-place work/site/app.env
+echo '    user: nobody' >>work/regrow.yaml
+deployed secrets
+site=/proc/$(pids web | jq '.[0]')/cwd
+is age-plaintextPASSWORD=sops-plaintext cat "$site/password" "$site/app.env"
+is '600 nobody' stat -c '%a %U' "$site/password"
+echo other | age -r "$(age-keygen 2>/dev/null | age-keygen -y)" >work/site/password.age
+fails 'refused: node/n1: cannot decrypt site/password: no identity'
+git -C work checkout -q HEAD~ .
+git -C work clone -q . library
+fails 'library is a submodule'
+
+mv token right-token; echo wrong-token >token
+has 'Authentication failed.*check .token' regrow deploy sync --wait 1m
+{ regrow events --json; regrow deploy ls --json; } >answers
+is '' grep -rlF -e -plaintext -e "$(<right-token)" -e wrong-token -e hook-secret -e AGE-SECRET n1 n1.log answers statuses
+[ ! -e filtered ]

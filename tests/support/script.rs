@@ -1,0 +1,36 @@
+//! Tests that are shell scripts. They run on the first of some hosts (network namespaces), with the functions of `lib.sh`.
+
+use super::Cluster;
+use super::hosts::Hosts;
+use std::ffi::OsStr;
+use std::fs::File;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+/// Where `scripts/install.sh` puts programs that Debian does not have, each in a folder of its own.
+const INSTALLED: &str = "/usr/local/lib/regrow-tests";
+
+/// Runs `tests/SCRIPT` in an empty folder. It is skipped without namespaces, or if one of `programs` is not installed.
+pub fn run(script: &str, host_count: u8, programs: &[&str], variables: &[(&str, &OsStr)]) {
+    let mut path = Path::new(env!("CARGO_BIN_EXE_regrow")).with_file_name("").display().to_string();
+    for program in programs {
+        let folder = format!("{INSTALLED}/{program}/bin");
+        if let Err(error) = std::fs::metadata(&folder) {
+            return eprintln!("skipped: {folder}: {error}");
+        }
+        path = format!("{path}:{folder}");
+    }
+    let folder = Cluster::empty();
+    let Some(hosts) = Hosts::or_skip(host_count, &[]) else { return };
+    // Servers and clients run as other users.
+    std::fs::set_permissions(folder.path(""), PermissionsExt::from_mode(0o755)).expect("the folder is ours");
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let output = File::create(folder.path("output")).expect("a file");
+    let mut shell = hosts.command(1, "bash");
+    shell.arg(repository.join("tests").join(script)).current_dir(folder.path(""));
+    shell.env("PATH", format!("{path}:/usr/sbin:/usr/bin")).env("REPOSITORY", repository);
+    shell.envs((1..=host_count).map(|host| (format!("HOST{host}"), hosts.name(host)))).envs(variables.iter().copied());
+    let status = shell.stdout(output.try_clone().expect("a copy")).stderr(output).status().expect("bash runs");
+    eprintln!("{}", folder.read("output"));
+    assert!(status.success(), "{script} failed");
+}
