@@ -52,6 +52,8 @@
 #server: false
 # Size limit of the hosted store, from 1MiB to 64GiB.
 #quota-backend-bytes: 2GiB
+# The master key of secrets: a file, command:COMMAND or credential:NAME; empty: /etc/regrow/master.key.
+#master-key:
 # Certificate authority of the store's server, a PEM file; empty: keys/ca.pem in /var/lib/regrow.
 #tls-ca:
 # Client certificate for the store, a PEM file; empty: keys/node.pem in /var/lib/regrow.

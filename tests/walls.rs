@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Who may depend on whom among our own crates: one way, and nothing on the binary. `sim` is for tests.
-const MAY_KNOW: [(&str, &[&str]); 13] = [
+const MAY_KNOW: [(&str, &[&str]); 14] = [
     ("text", &[]),
     ("model", &[]),
     ("compose", &["model"]),
     ("gossip", &["model"]),
     ("store", &["model", "text"]),
+    ("encryption", &["store", "text"]),
     ("control", &["model"]),
     ("effects", &["model", "control", "redis-client", "text"]),
     ("serve", &["model", "control", "store", "gossip", "text"]),
@@ -17,7 +18,10 @@ const MAY_KNOW: [(&str, &[&str]); 13] = [
     ("redis", &["redis-client", "text"]),
     ("jobs", &["model", "control", "store", "redis-client", "text"]),
     ("sim", &["model", "control", "gossip", "store"]),
-    ("regrow", &["model", "control", "effects", "serve", "store", "gossip", "redis", "jobs", "text", "compose"]),
+    (
+        "regrow",
+        &["model", "control", "effects", "serve", "store", "gossip", "redis", "jobs", "text", "compose", "encryption"],
+    ),
 ];
 
 /// Crates that read no clock, no randomness, no environment, no file and no socket.

@@ -53,8 +53,11 @@ regrow deploy retry --wait 1m
 cmp work/site/large "/proc/$(pids web | jq '.[1]')/cwd/large"
 
 echo "--- an edited file is restored, and saved"
-echo edited >"/proc/$(pids web | jq '.[0]')/cwd/version"
+file=/proc/$(pids web | jq '.[0]')/cwd/version
+inode=$(stat -c %i "$file")
+echo edited >"$file"
 soon is '1 1' versions
+is "$inode" stat -c %i "$file"
 is edited cat files/saved/*/site/version
 
 echo "--- old trees go, and what was written into them stays"

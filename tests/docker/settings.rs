@@ -103,3 +103,27 @@ groups:
     node.engine.sh("if docker volume inspect added; then exit 1; fi; docker volume inspect theirs");
     assert_eq!(node.engine.sh("docker ps --format '{{.Names}}'"), "theirs");
 }
+
+/// A container gets a secret as a variable and as a file, and its output is masked.
+#[test]
+fn secrets_arrive_and_are_masked() {
+    let Some(mut node) = Node::start() else { return };
+    node.cluster.kill_agent();
+    node.cluster.ok(&["secret", "new-key", "master.key"]);
+    node.engine.start_agent(&mut node.cluster, &["--node", "n1", "--master-key", "master.key"]);
+    node.cluster.write(".env", "ONE=first-value\nTWO=second-value\n");
+    node.cluster.ok(&["secret", "import", ".env"]);
+    node.apply(
+        "cluster: shop
+groups:
+  app:
+    provider: docker
+    image: python:3-slim
+    user: '1000'
+    command: [sh, -c, 'echo got $ONE and $(cat $TWO); sleep 999']
+    environment: {ONE: {secret: one}, TWO: {secret: two, as_file: true}}
+",
+    );
+    node.cluster.until_shown(&["logs", "app-0"], "got *** and ***");
+    assert!(!node.engine.sh(&format!("docker inspect {}", node.container("app"))).contains("second-value"));
+}

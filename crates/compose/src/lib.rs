@@ -24,7 +24,7 @@ mod write;
 mod yaml;
 
 pub use note::{Note, Severity, report};
-pub use variables::Variables;
+pub use variables::{Variables, read as read_env_file};
 
 use regrow_model::spec::{self, Diagnostic, SourceFile};
 

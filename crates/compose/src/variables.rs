@@ -47,7 +47,7 @@ pub(crate) fn interpolate(text: &str, scopes: &[&Variables], unset: &mut Vec<Str
 }
 
 /// Adds the variables of an environment file to `own`, and returns a note for each line that uses an unset one.
-pub(crate) fn read(file: &str, text: &str, outer: &Variables, own: &mut Variables) -> Result<Vec<String>, Error> {
+pub fn read(file: &str, text: &str, outer: &Variables, own: &mut Variables) -> Result<Vec<String>, Error> {
     let mut notes = Vec::new();
     let mut lines = text.lines().zip(1..);
     while let Some((line, number)) = lines.next() {

@@ -185,7 +185,15 @@ impl World {
         }
         let spec: spec::Group = serde_json::from_value(spec).expect("a group's spec");
         let (root, cause) = ("/srv".into(), self.cause());
-        let wanted = desired::Group { spec, root, real_root: None, pinned: None, replace: 0, cause };
+        let wanted = desired::Group {
+            spec,
+            root,
+            real_root: None,
+            pinned: None,
+            replace: 0,
+            cause,
+            secrets: Default::default(),
+        };
         self.put(Record::DesiredGroup(name(group), Box::new(wanted)));
     }
 
@@ -197,7 +205,14 @@ impl World {
     pub(crate) fn template(&mut self, template: &str, services: &[&str]) {
         let spec = serde_json::from_value(json!({"source": "a", "destination": "b"})).expect("a template's spec");
         let cause = self.cause();
-        let wanted = desired::Template { spec, root: "/srv".into(), real_root: None, sources: Vec::new(), cause };
+        let wanted = desired::Template {
+            spec,
+            root: "/srv".into(),
+            real_root: None,
+            sources: Vec::new(),
+            cause,
+            secrets: Default::default(),
+        };
         self.put(Record::DesiredTemplate(name(template), Box::new(wanted)));
         let services = services.iter().map(|service| (name(service), Revision::ZERO)).collect();
         let inputs = Inputs { services, ..Inputs::default() };

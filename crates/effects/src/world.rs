@@ -6,6 +6,7 @@ use crate::files::Files;
 use crate::logs::Reader;
 use crate::provider::docker::Containers;
 use crate::provider::{Providers, ShimCommand};
+use crate::secrets::SecretReader;
 use crate::{haproxy, probe, tell};
 use regrow_control::status::usage::NodeUsage;
 use regrow_model::action::Tell;
@@ -44,7 +45,12 @@ impl World {
     /// checks and watches wait.
     ///
     /// Errors: `Refused`, another agent has this data folder; `Permission`, `DiskFull` and others for the folder.
-    pub fn open(data: &Path, shim: ShimCommand, seen: mpsc::Sender<Observation>) -> Result<World, WorldError> {
+    pub fn open(
+        data: &Path,
+        shim: ShimCommand,
+        secrets: SecretReader,
+        seen: mpsc::Sender<Observation>,
+    ) -> Result<World, WorldError> {
         let cannot = |source: &io::Error| io_error(format!("cannot open the data folder {}", data.display()), source);
         std::fs::create_dir_all(data).map_err(|source| cannot(&source))?;
         // The shims have another working directory.
@@ -56,11 +62,11 @@ impl World {
             let text = format!("another agent has the data folder {}: stop it, or give another folder", data.display());
             return Err(error(WorldErrorKind::Refused, text));
         }
-        let providers = Providers::new(data.clone(), shim, seen.clone());
+        let providers = Providers::new(data.clone(), shim, secrets.clone(), seen.clone());
         let inner = Inner {
-            files: Files::open(&data),
+            files: Files::open(&data, secrets.clone()),
             data,
-            checks: Checks::new(seen, providers.containers.clone()),
+            checks: Checks::new(seen, providers.containers.clone(), secrets),
             providers,
             _lock: lock,
         };
@@ -123,16 +129,17 @@ impl World {
         probe: Option<&Probe>,
         directory: &str,
     ) -> Outcome {
+        let files = &self.inner.files;
         let how = match tell::tell(&self.inner.providers, tell, directory).await {
             Ok(how) => how,
-            Err(error) => return failed(Stage::Reload, error),
+            Err(error) => return failed(Stage::Reload, files.masked(template, digest, error).await),
         };
         if let Some(probe) = probe
             && let Err(error) = probe::prove(probe, directory).await
         {
-            return failed(Stage::Probe, error);
+            return failed(Stage::Probe, files.masked(template, digest, error).await);
         }
-        match self.inner.files.loaded(template, digest).await {
+        match files.loaded(template, digest).await {
             Ok(()) => Outcome::Loaded { how },
             Err(error) => failed(Stage::Write, error),
         }
@@ -141,6 +148,7 @@ impl World {
     /// Removes what is left of instances and templates that nobody wants any more, as far as it need not stay for people
     /// who ask what became of them. `instances`, `templates`: what is wanted, or still has records. Reads the disk.
     pub fn tidy(&self, instances: &BTreeSet<InstanceId>, templates: &BTreeSet<Name>) {
+        crate::secrets::remove_files(&self.inner.providers.memory, |instance, _| !instances.contains(instance));
         crate::tidy::tidy(&self.inner.data, instances, templates);
     }
 

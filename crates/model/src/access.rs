@@ -126,12 +126,15 @@ pub struct Grant {
     /// Only to objects of these kinds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kinds: Vec<Kind>,
+    /// The secrets that an operator may set and use, as patterns: see [`crate::secret::is_covered`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secrets: Vec<String>,
 }
 
 impl Grant {
     /// A role that is not narrowed.
     pub fn whole(role: Role) -> Grant {
-        Grant { role, prefixes: Vec::new(), kinds: Vec::new() }
+        Grant { role, prefixes: Vec::new(), kinds: Vec::new(), secrets: Default::default() }
     }
 
     /// Whether it is narrowed.
@@ -152,6 +155,9 @@ impl fmt::Display for Grant {
         if !self.kinds.is_empty() {
             let kinds: Vec<&str> = self.kinds.iter().map(|kind| kind.as_str()).collect();
             write!(f, "{word} {}", kinds.join(", "))?;
+        }
+        if !self.secrets.is_empty() {
+            write!(f, " with the secrets {}", self.secrets.join(", "))?;
         }
         Ok(())
     }
@@ -287,7 +293,12 @@ mod tests {
         assert!(is_token(&text));
         let token = Token {
             seal: Seal::of(&text),
-            grant: Grant { role: Role::Operator, prefixes: vec!["app/".into()], kinds: vec![Kind::Group, Kind::Job] },
+            grant: Grant {
+                role: Role::Operator,
+                prefixes: vec!["app/".into()],
+                kinds: vec![Kind::Group, Kind::Job],
+                secrets: Default::default(),
+            },
             note: "ci".into(),
             created: Time(7),
             created_by: "the owner of the agent's socket".into(),

@@ -121,6 +121,9 @@ pub struct File {
     /// Its content.
     #[serde(skip)]
     pub content: Arc<str>,
+    /// What stands for secrets in it.
+    #[serde(skip)]
+    pub secrets: Vec<crate::secret::Placeholder>,
     /// Permission bits.
     pub mode: u32,
     /// `mode` is for a new file only: one that is there keeps its own.

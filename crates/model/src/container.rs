@@ -1,6 +1,7 @@
 //! A container, resolved: nothing left to look up or to decide.
 
 use crate::process::{LogKeep, ProcessId};
+use crate::secret::SecretVariable;
 use crate::spec::{ExtraPort, Limits};
 use serde::{Deserialize, Serialize, de};
 use std::collections::BTreeMap;
@@ -24,6 +25,9 @@ pub struct Container {
     pub directory: Option<String>,
     /// Environment in addition to the image's own.
     pub environment: BTreeMap<String, String>,
+    /// More variables, which the node fills in.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: BTreeMap<String, SecretVariable>,
     /// Variables that are set only if the image has no value for them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub default_environment: BTreeMap<String, String>,

@@ -1,7 +1,7 @@
 //! One object of a spec, with all that is needed to apply it alone.
 
 use crate::desired::Source;
-use crate::{Kind, Ref, View, spec};
+use crate::{Kind, Name, Ref, View, spec};
 use serde::{Deserialize, Serialize};
 
 /// An object as a spec defines it. Its record in [`crate::desired`] adds who wrote it and when.
@@ -50,6 +50,21 @@ pub struct SpecFolder {
 }
 
 impl Definition {
+    /// The stored secrets that it names.
+    pub fn secrets(&self) -> Vec<&Name> {
+        match self {
+            Definition::Group { spec, .. } => {
+                let login = spec.registry.iter().filter_map(|registry| registry.password.secret.as_ref());
+                spec.secret_variables().map(|(_, variable)| &variable.secret).chain(login).collect()
+            }
+            Definition::Template { spec, .. } => spec.secrets.values().map(|it| &it.secret).collect(),
+            Definition::Job { spec, .. } => {
+                spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.secret.as_ref()).collect()
+            }
+            Definition::Service(_) | Definition::Schedule(_) => Vec::new(),
+        }
+    }
+
     /// The same in another folder.
     pub fn moved_to(mut self, new: String) -> Definition {
         match &mut self {
@@ -95,7 +110,7 @@ impl View {
             Kind::Schedule => {
                 self.schedules.get(name).map(|schedule| Definition::Schedule(schedule.spec.clone().into()))
             }
-            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Deploy => None,
+            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Deploy | Kind::Secret => None,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The half of the store that users, git and the cluster planners write.
 
+use crate::secret::Pins;
 use crate::spec;
 use crate::{CauseId, Digest, Name, Time, Workload};
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,9 @@ pub struct Group {
     /// Grows by one with each `group replace`, and makes a new version of an unchanged spec.
     #[serde(default)]
     pub replace: u64,
+    /// The versions of its secrets. Setting a secret changes them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: Pins,
     /// The change that wrote it.
     pub cause: CauseId,
 }
@@ -100,6 +104,9 @@ pub struct Template {
     /// The sources' texts in the order of the spec's files, read when the spec was applied: a source edited on disk
     /// changes nothing until it is applied.
     pub sources: Vec<Source>,
+    /// The versions of its secrets. Setting a secret changes them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: Pins,
     /// The change that wrote it.
     pub cause: CauseId,
 }

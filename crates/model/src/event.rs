@@ -152,6 +152,10 @@ pub enum EventKind {
     Drifted,
     /// It matches the commit again.
     DriftEnded,
+    /// A secret has a new value.
+    SecretSet,
+    /// The data keys were sealed with another master key.
+    KeyRotated,
     /// The governor or a guard holds something back.
     Held,
 }

@@ -33,6 +33,9 @@ pub const ROOT: &str = "/regrow/";
 /// The prefix of keys about credentials. No record of the view: no planner and no template sees them.
 pub const ACCESS: &str = "/regrow/access/";
 
+/// The prefix of sealed secrets and their keys.
+pub const SECRETS: &str = "/regrow/secrets/";
+
 /// The prefix of events' keys.
 pub const EVENTS: &str = "/regrow/events/";
 

@@ -31,6 +31,7 @@ pub mod records;
 pub mod registry;
 pub mod revision;
 pub mod run;
+pub mod secret;
 pub mod spec;
 pub mod time;
 mod timed;

@@ -111,3 +111,7 @@ pub const RELEASE_BYTES_MAX: usize = 1 << 20;
 pub const TREE_FILES_MAX: usize = 10_000;
 /// Most bytes of them: they reach the nodes through the store.
 pub const TREE_BYTES_MAX: usize = 64 << 20;
+/// Largest secret, bytes: a key or a chain of certificates, not an archive.
+pub const SECRET_BYTES_MAX: usize = 64 << 10;
+/// Newest versions of a secret that are kept, beside those that instances use.
+pub const SECRET_VERSIONS_KEPT: usize = 10;

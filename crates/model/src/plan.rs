@@ -143,6 +143,8 @@ pub struct CheckTarget {
     pub starting: bool,
     /// The checks other than `process`, which the end of the process answers.
     pub checks: Vec<Check>,
+    /// The instance's secrets, which are masked in the output of its checks.
+    pub secrets: Vec<crate::secret::SecretVersion>,
     /// Working directory of scripts.
     pub directory: String,
 }

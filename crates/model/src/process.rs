@@ -1,6 +1,7 @@
 //! A process, resolved: nothing left to look up or to decide.
 
 use crate::Time;
+use crate::secret::SecretVariable;
 use crate::spec::{Limits, Logs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -14,6 +15,9 @@ pub struct Process {
     pub directory: String,
     /// Environment in addition to `PATH`, `HOME`, `LANG` of the node.
     pub environment: BTreeMap<String, String>,
+    /// More variables, which the node fills in.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: BTreeMap<String, SecretVariable>,
     /// User to run as; `None` is Regrow's own.
     pub user: Option<String>,
     /// Resource limits.

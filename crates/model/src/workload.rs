@@ -4,9 +4,11 @@
 use crate::container::{Container, RunningContainer};
 use crate::image::ImageName;
 use crate::process::{Process, ProcessId};
+use crate::secret::SecretVariable;
 use crate::{Digest, desired, spec};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// What runs instances.
@@ -45,6 +47,14 @@ impl Workload {
         match self {
             Workload::Process(process) => &process.command,
             Workload::Docker(container) => &container.command,
+        }
+    }
+
+    /// Its variables that are secrets.
+    pub fn secrets(&self) -> &BTreeMap<String, SecretVariable> {
+        match self {
+            Workload::Process(process) => &process.secrets,
+            Workload::Docker(container) => &container.secrets,
         }
     }
 
@@ -130,7 +140,7 @@ impl desired::Group {
             replace_failing: _,
             hooks: _,
         } = &self.spec;
-        match provider {
+        let version = match provider {
             Provider::Process => Digest::of_json(&(
                 (provider, command, directory, environment, user),
                 (limits, port, service, logs, self.folder(), self.replace),
@@ -142,7 +152,8 @@ impl desired::Group {
                 (volumes, networks, aliases, labels, extra_ports, init, tty),
                 volumes.iter().any(|volume| volume.source.starts_with('.')).then(|| self.folder()),
             )),
-        }
+        };
+        if self.secrets.is_empty() { version } else { Digest::of_json(&(version, &self.secrets)) }
     }
 
     /// This group in the version of an earlier one, `good`: a return does not undo a change of size.
@@ -191,7 +202,15 @@ impl desired::Group {
         // The very folder that was good: what a link leads to may be the version that failed.
         let root = good.folder().to_owned();
         let pinned = good.pinned.clone();
-        desired::Group { spec, root, real_root: None, pinned, replace: good.replace, cause: self.cause.clone() }
+        desired::Group {
+            spec,
+            root,
+            real_root: None,
+            pinned,
+            replace: good.replace,
+            secrets: good.secrets.clone(),
+            cause: self.cause.clone(),
+        }
     }
 }
 
@@ -207,7 +226,15 @@ mod tests {
             r#"{"size": 2, "command": ["serve", "80"], "service": "web", "environment": {"A": "b"}, "port": 8080}"#;
         let spec = serde_json::from_str(json).expect("a group");
         let cause = CauseId::new(Time(1), 1);
-        let group = desired::Group { spec, root: "/srv".to_owned(), real_root: None, pinned: None, replace: 0, cause };
+        let group = desired::Group {
+            spec,
+            root: "/srv".to_owned(),
+            real_root: None,
+            pinned: None,
+            replace: 0,
+            cause,
+            secrets: Default::default(),
+        };
         assert_eq!(group.version().to_string(), "f9d34cab27a46aaeee47dab635980da7");
     }
 }

@@ -7,6 +7,7 @@ use crate::runtime::gossip::{self, GossipFlags, GossipSettings};
 use crate::runtime::jobs::JobSettings;
 use crate::runtime::registry::{RegistryFlags, RegistrySettings};
 use clap::Args;
+use regrow_encryption::MasterKeySource;
 use regrow_model::Name;
 use regrow_model::access::LocalUsers;
 use regrow_model::duration::Span;
@@ -69,6 +70,10 @@ pub(crate) struct Flags {
     #[arg(long, env = "REGROW_QUOTA_BACKEND_BYTES", value_name = "SIZE")]
     #[serde(rename = "quota-backend-bytes")]
     pub(crate) quota_backend_bytes: Option<Quota>,
+    /// The master key of secrets: a file, `command:COMMAND`, or `credential:NAME` of systemd. Without it, the credential regrow-master-key or /etc/regrow/master.key
+    #[arg(long, env = "REGROW_MASTER_KEY_FROM", value_name = "SOURCE", hide_env_values = true)]
+    #[serde(rename = "master-key")]
+    pub(crate) master_key: Option<MasterKeySource>,
     /// Address for gossip as IP:PORT, UDP and TCP, or `off`. Port 0 picks a free port. Default: 127.0.0.1:7946
     #[arg(long, env = "REGROW_GOSSIP", value_name = "IP:PORT")]
     pub(crate) gossip: Option<ListenAddress>,
@@ -374,6 +379,7 @@ pub(crate) struct Settings {
     pub(crate) store: Option<Endpoints>,
     /// Size limit of the store that this agent hosts, or could host.
     pub(crate) quota: Quota,
+    pub(crate) master_key: MasterKeySource,
     pub(crate) access: Access,
     pub(crate) gossip: Option<GossipSettings>,
     /// Prefix of the keys that list members; `None`: they are not listed.
@@ -445,6 +451,7 @@ impl Flags {
         let is_dns_default =
             local_users != LocalUsers::Nothing && http.is_some_and(|it| it.port() == HTTP_DEFAULT.port());
         Ok(Settings {
+            master_key: self.master_key.or(file.master_key).unwrap_or_default(),
             quota: self.quota_backend_bytes.or(file.quota_backend_bytes).unwrap_or_default(),
             node,
             address: self.address.or(file.address),

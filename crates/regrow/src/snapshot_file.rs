@@ -1,9 +1,11 @@
 //! Snapshots of the store in files: for `store snapshot`, and for regular backups.
 
+use regrow_encryption::snapshot::EncryptedSnapshot;
 use regrow_store::backup::{self, BackupError, Summary};
-use regrow_store::{Error, Store};
+use regrow_store::{Error, Revision, Store};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt;
 
@@ -24,6 +26,21 @@ pub(crate) enum SnapshotError {
     Incomplete(BackupError),
 }
 
+/// A snapshot that was written and verified.
+pub(crate) struct Saved {
+    pub(crate) revision: Revision,
+    pub(crate) bytes: u64,
+    pub(crate) sha256: String,
+    pub(crate) content: Content,
+}
+
+/// What is known of a snapshot without a key.
+pub(crate) enum Content {
+    Plain(Summary),
+    /// With the id of its master key.
+    Encrypted(String),
+}
+
 /// Removes the temporary file, unless it was renamed.
 struct Unfinished<'a>(&'a Path);
 
@@ -41,7 +58,7 @@ pub(crate) async fn save(
     part: &Path,
     mode: u32,
     mut progress: impl FnMut(u64, u64),
-) -> Result<Summary, SnapshotError> {
+) -> Result<Saved, SnapshotError> {
     let wrong = |what, error| SnapshotError::File { what, path: part.to_owned(), error };
     // Before the store is asked, so that a missing folder is found at once.
     let mut options = File::options();
@@ -65,7 +82,7 @@ pub(crate) async fn save(
     output.sync_all().await.map_err(|error| wrong("sync", error))?;
     drop(output);
     let path = part.to_owned();
-    let verified = tokio::task::spawn_blocking(move || backup::verify(&path)).await;
+    let verified = tokio::task::spawn_blocking(move || verify(&path, written)).await;
     let verified = verified.map_err(|error| wrong("verify", io::Error::other(error)))?;
     let summary = verified.map_err(SnapshotError::Incomplete)?;
     tokio::fs::rename(part, file).await.map_err(|error| wrong("rename", error))?;
@@ -73,4 +90,27 @@ pub(crate) async fn save(
     let synced = async { File::open(folder).await?.sync_all().await }.await;
     synced.map_err(|error| wrong("sync the folder of", error))?;
     Ok(summary)
+}
+
+/// Verifies an encrypted snapshot. `None`: the file is not one.
+pub(crate) fn encrypted(path: &Path) -> Result<Option<EncryptedSnapshot>, BackupError> {
+    std::fs::File::open(path).and_then(|file| EncryptedSnapshot::verify(Arc::new(file))).map_err(|error| {
+        match error.kind() {
+            io::ErrorKind::InvalidData => BackupError::Damaged(error.to_string()),
+            _ => BackupError::Read(error),
+        }
+    })
+}
+
+fn verify(path: &Path, bytes: u64) -> Result<Saved, BackupError> {
+    if let Some(EncryptedSnapshot { footer, sha256, .. }) = encrypted(path)? {
+        return Ok(Saved {
+            revision: Revision(footer.revision),
+            bytes,
+            sha256,
+            content: Content::Encrypted(footer.key.master),
+        });
+    }
+    let summary = backup::verify(path)?;
+    Ok(Saved { revision: summary.revision, bytes, sha256: summary.sha256.clone(), content: Content::Plain(summary) })
 }

@@ -33,7 +33,12 @@ async fn main() {
     let engine = Engine::open(folder.path(), Options::default()).expect("opens");
     let queue = Arc::new(Queue::default());
     let closed = Guard::by_credentials(0, Audit::into(queue.clone()));
-    let grant = Grant { role: Role::Operator, prefixes: vec!["bench/".to_owned()], kinds: Vec::new() };
+    let grant = Grant {
+        role: Role::Operator,
+        prefixes: vec!["bench/".to_owned()],
+        kinds: Vec::new(),
+        secrets: Default::default(),
+    };
     let (seal, created) = (Seal::of(TOKEN), Time(0));
     let token = Token {
         seal,

@@ -16,6 +16,7 @@ use crate::notify::{self, Notifications};
 use crate::page::{self, Dashboard, Pages};
 use crate::registry::{self, ServiceRegistry};
 use crate::scripts::{self, Scripts};
+use crate::secrets::{self, Secrets};
 use std::sync::Arc;
 
 /// What the APIs work with.
@@ -44,6 +45,8 @@ pub struct Backends {
     pub notifications: Arc<dyn Notifications>,
     /// Commands from chat.
     pub chat: Arc<dyn ChatInbox>,
+    /// The secrets and their keys.
+    pub secrets: Arc<dyn Secrets>,
     /// The service registry.
     pub services: Arc<dyn ServiceRegistry>,
     /// What Consul's API needs beside the others.
@@ -67,6 +70,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         scripts,
         notifications,
         chat,
+        secrets,
         services,
         consul,
         metrics,
@@ -88,6 +92,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         scripts::api(scripts),
         notify::api(notifications),
         chat::api(chat),
+        secrets::api(secrets, agent.clone()),
         consul::api(Consul::new(consul, services.clone(), agent.clone(), membership.clone(), metrics.clone())),
         registry::http::api(services),
         agent::http::api(agent),

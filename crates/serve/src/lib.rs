@@ -10,6 +10,7 @@
 //! - [`page`]: the web page; [`login`]: sessions; [`scripts`]: CGI.
 //! - [`jobs`]: jobs and their runs.
 //! - [`notify`]: notification targets; [`chat`]: Slack's Events API.
+//! - [`secrets`]: setting secrets, and changing the master key.
 //! - [`Metrics`]: what monitoring reads.
 //! - [`membership`]: members, events, queries and keys over HTTP; [`serf`]: the same as Serf's RPC.
 //! - [`registry`]: registered services; [`consul`]: Consul's HTTP API; [`dns`]: the services as names.
@@ -37,6 +38,7 @@ pub mod notify;
 pub mod page;
 pub mod registry;
 pub mod scripts;
+pub mod secrets;
 pub mod serf;
 mod signature;
 pub mod wire;

@@ -293,6 +293,7 @@ fn template(source: &str, destination: &str) -> Template {
         probe: None,
         guard: Guard::default(),
         wait: Wait::default(),
+        secrets: Default::default(),
     }
 }
 

@@ -21,7 +21,7 @@ pub use span::Span;
 
 use regrow_model::Kind;
 use regrow_model::access::{Grant, LocalUsers, Role};
-use regrow_model::key::{ACCESS, DECIDED, ROOT, STAGED};
+use regrow_model::key::{ACCESS, DECIDED, ROOT, SECRETS, STAGED};
 
 /// The caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,6 +104,8 @@ pub enum Asked<'a> {
     Objects(Access, Kind),
     /// A change of members that cannot be undone, or the keys of gossip.
     Members(&'static str),
+    /// Setting, removing or using the secret with this name, or all that this pattern covers.
+    Secret(&'a str),
     /// Tokens and the audit log.
     Credentials(Access),
 }
@@ -134,7 +136,7 @@ impl Visibility {
 pub const REGISTER: Asked<'static> = Asked::Objects(Access::Write, Kind::Service);
 
 /// Keys that only unrestricted administrators write. Staged changes later become any of Regrow's own keys.
-const GUARDED: [&str; 3] = [ACCESS, STAGED, DECIDED];
+const GUARDED: [&str; 4] = [ACCESS, SECRETS, STAGED, DECIDED];
 
 /// Whether the caller may do this, and which keys it may see.
 pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refusal> {
@@ -193,6 +195,10 @@ fn by_grant(grant: &Grant, asked: &Asked<'_>) -> Result<Visibility, Option<Role>
         Asked::Leases(Access::Read) => (Role::Reader, reaches_keys(grant)),
         Asked::Leases(Access::Write) => (Role::Operator, reaches_keys(grant)),
         Asked::Script(role) => (role, !grant.is_narrowed()),
+        Asked::Secret(name) => {
+            let is_admin = grant.role == Role::Admin && !grant.is_narrowed();
+            (Role::Operator, is_admin || regrow_model::secret::is_covered(&grant.secrets, name))
+        }
         Asked::Store => (Role::Reader, true),
         Asked::Overview(kind) | Asked::Objects(Access::Read, kind) => (Role::Reader, reaches(grant, kind)),
         Asked::Objects(Access::Write, kind) => (Role::Operator, reaches(grant, kind)),
@@ -214,6 +220,7 @@ fn with_own_keys(asked: &Asked<'_>) -> Option<Visibility> {
         Asked::Keys(_, span) if !span.meets(ROOT.as_bytes()) => Some(Visibility::Whole),
         Asked::Keys(Access::Read, span) if !span.is_within(ROOT.as_bytes()) => Some(Visibility::WithoutRecords),
         Asked::Script(_)
+        | Asked::Secret(_)
         | Asked::Keys(..)
         | Asked::Maintenance(_)
         | Asked::Objects(..)
@@ -248,7 +255,8 @@ fn reaches_keys(grant: &Grant) -> bool {
 /// A token for groups is also for their instances.
 fn reaches(grant: &Grant, kind: Kind) -> bool {
     let group = kind == Kind::Instance && grant.kinds.contains(&Kind::Group);
-    !grant.is_narrowed() || group || grant.kinds.contains(&kind)
+    let secret = kind == Kind::Secret && !grant.secrets.is_empty();
+    !grant.is_narrowed() || group || secret || grant.kinds.contains(&kind)
 }
 
 impl Identity {

@@ -44,6 +44,9 @@ impl Refusal {
                     .to_owned()
             }
             (_, _, Some(role)) => format!("this requires the role {role}"),
+            (_, Asked::Secret(name), None) => {
+                format!("this requires the role admin, or a token with `--secret {name}`")
+            }
             (_, Asked::Keys(..), None) => "the token is limited to other keys".to_owned(),
             (_, Asked::Leases(_), None) => {
                 "the token is limited to objects (--kind), and leases belong to keys".to_owned()
@@ -68,6 +71,7 @@ fn words(asked: &Asked<'_>) -> String {
         Asked::Health => "read the health of this API".to_owned(),
         Asked::Public => "read what is public".to_owned(),
         Asked::Script(_) => "call this script".to_owned(),
+        Asked::Secret(name) => format!("set or use the secret {name}"),
         Asked::Signed => "send a signed request".to_owned(),
         Asked::Keys(Access::Read, span) => format!("read {span}"),
         Asked::Keys(Access::Write, span) => format!("write {span}"),

@@ -4,7 +4,10 @@ use super::*;
 
 fn token(role: Role, prefixes: &[&str], kinds: &[Kind]) -> Identity {
     let prefixes = prefixes.iter().map(|prefix| (*prefix).to_owned()).collect();
-    Identity::Token { id: "t".into(), grant: Grant { role, prefixes, kinds: kinds.to_vec() } }
+    Identity::Token {
+        id: "t".into(),
+        grant: Grant { role, prefixes, kinds: kinds.to_vec(), secrets: Default::default() },
+    }
 }
 
 fn client(role: Option<Role>) -> Identity {

@@ -1,6 +1,7 @@
 //! From the definition of one object to its record.
 
 use super::{Applied, Difference, Resolved};
+use crate::features::secret::pins;
 use regrow_model::definition::SpecFolder;
 use regrow_model::desired::Source;
 use regrow_model::key::Record;
@@ -59,7 +60,7 @@ impl Applied {
             Kind::Job => Key::DesiredJob,
             Kind::Schedule => Key::DesiredSchedule,
             Kind::Deploy => Key::DesiredDeploy,
-            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image => return,
+            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Secret => return,
         };
         let key = key(object.name.clone());
         if view.revision_of(&key) != Revision::ZERO {
@@ -107,11 +108,13 @@ impl Writer<'_> {
         let spec = with_size(view, old.map(|old| &*old.value), spec);
         let folder = (&folder.root, &folder.real_root);
         let pinned = spec.image.as_ref().and_then(|image| pinned(view, &object.name, image).or(looked_up)).cloned();
-        if old.is_some_and(|old| old.spec == spec && (&old.root, &old.real_root) == folder && old.pinned == pinned) {
+        let secrets = pins(view, spec.secret_variables().map(|(_, variable)| &variable.secret));
+        let in_folder = old.filter(|old| (&old.root, &old.real_root) == folder);
+        if in_folder.is_some_and(|old| old.spec == spec && old.pinned == pinned && old.secrets == secrets) {
             return None;
         }
         let (root, real_root, replace) = (folder.0.clone(), folder.1.clone(), old.map_or(0, |old| old.replace));
-        let record = desired::Group { spec, root, real_root, pinned, replace, cause: cause.clone() };
+        let record = desired::Group { spec, root, real_root, pinned, replace, secrets, cause: cause.clone() };
         let difference = Difference::between(object.clone(), old.map(|old| &old.spec), &record.spec);
         let difference = difference.with("folder", old.map(|old| old.folder()), record.folder());
         Some((difference, Record::DesiredGroup(object.name.clone(), Box::new(record))))
@@ -121,7 +124,8 @@ impl Writer<'_> {
         let Writer { view, object, cause } = self;
         let old = view.templates.get(&object.name);
         let in_folder = old.filter(|old| old.root == folder.root && old.real_root == folder.real_root);
-        if in_folder.is_some_and(|old| old.spec == *spec && old.sources == sources) {
+        let secrets = pins(view, spec.secrets.values().map(|it| &it.secret));
+        if in_folder.is_some_and(|old| old.spec == *spec && old.sources == sources && old.secrets == secrets) {
             return None;
         }
         let texts = |sources: &[Source]| -> BTreeMap<String, Digest> {
@@ -130,7 +134,7 @@ impl Writer<'_> {
         let was = old.map(|old| (&old.spec, texts(&old.sources)));
         let difference = Difference::between(object.clone(), was.as_ref(), &(spec, texts(sources)));
         let (SpecFolder { root, real_root }, sources) = (folder.clone(), sources.to_vec());
-        let record = desired::Template { spec: spec.clone(), root, real_root, sources, cause: cause.clone() };
+        let record = desired::Template { spec: spec.clone(), root, real_root, sources, secrets, cause: cause.clone() };
         let difference = difference.with("folder", old.map(|old| old.folder()), record.folder());
         Some((difference, Record::DesiredTemplate(object.name.clone(), Box::new(record))))
     }

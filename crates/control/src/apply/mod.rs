@@ -15,12 +15,13 @@ mod tests;
 pub use define::pinned;
 pub use difference::{Difference, Verb};
 pub use node::{move_instance, node_goal};
+pub(crate) use order::cluster as cluster_ref;
 pub use order::{OrderError, halt, pause, replace, restart, resume, scale};
 
 pub use resolve::{ResolveErrors, resolve};
 pub use store::{Replication, change_members, end_replication, members, replicate};
 
-use crate::features::deploy;
+use crate::features::{deploy, secret};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::spec::Spec;
@@ -67,6 +68,12 @@ pub fn same_cluster(view: &View, resolved: &Resolved) -> Result<(), OrderError> 
         }
         _ => Ok(()),
     }
+}
+
+/// Refuses a spec that does not fit the deploys and secrets of the cluster.
+pub fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
+    deploy::settings::check(view, resolved)?;
+    Ok(secret::check(view, resolved)?)
 }
 
 /// Makes the desired half of the store say what the spec says. What neither the spec nor one of its deploys has is removed.

@@ -14,6 +14,9 @@ pub enum OrderError {
     /// A deploy refuses it.
     #[error(transparent)]
     Deploy(#[from] crate::features::deploy::DeployError),
+    /// It does not fit the secrets.
+    #[error(transparent)]
+    Secret(#[from] crate::features::secret::SecretError),
     /// There is no such group; the caller's fault.
     #[error("there is no group `{name}`{}", known(.groups))]
     NoGroup {
@@ -229,7 +232,7 @@ pub fn halt(view: &View, cause: &CauseId, now: Time) -> Recorded {
     }
 }
 
-pub(super) fn cluster(view: &View) -> Ref {
+pub(crate) fn cluster(view: &View) -> Ref {
     let fallback = || Name::new("cluster").expect("a name");
     Ref { kind: Kind::Cluster, name: view.cluster.as_ref().map_or_else(fallback, |cluster| cluster.name.clone()) }
 }

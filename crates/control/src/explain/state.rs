@@ -31,6 +31,7 @@ pub(super) fn of(view: &View, object: &Ref, now: Time) -> State {
         Kind::Job => job(view, &object.name),
         Kind::Schedule => schedule(view, &object.name, now),
         Kind::Image => image(view, object, now),
+        Kind::Secret => secret(view, &object.name, now),
         Kind::Deploy => Deploy::of(view, &object.name).ok().map(|found| deploy(found, now)),
     };
     if let Some((state, owner)) = state.as_mut().zip(owner(view, object).and_then(|name| Deploy::of(view, name).ok())) {
@@ -55,6 +56,15 @@ fn deploy(deploy: Deploy<'_>, now: Time) -> State {
     let newest = deploy.state.commits.iter().rev().take(5);
     lines.extend(newest.map(|commit| format!("{} \"{}\" {}", commit.info.id, commit.info.subject, commit.summary())));
     State { summary, lines, parts: Vec::new(), cause: deploy.state.rollout.as_ref().map(|it| it.cause.clone()) }
+}
+
+fn secret(view: &View, name: &Name, now: Time) -> Option<State> {
+    let secret = view.secrets.get(name)?;
+    let users = crate::features::secret::users(view).remove(name).into_iter().flatten();
+    let summary = format!("version {}, set {} ago", secret.newest(), ago(secret.at, now));
+    let lines =
+        users.map(|user| format!("used by {user}")).chain([format!("versions kept: {}", secret.versions.len())]);
+    Some(State { summary, lines: lines.collect(), parts: Vec::new(), cause: None })
 }
 
 fn job(view: &View, name: &Name) -> Option<State> {

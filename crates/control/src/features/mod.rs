@@ -14,6 +14,7 @@ pub mod member;
 pub mod notify;
 pub mod registry;
 mod roster;
+pub mod secret;
 pub mod service;
 pub mod store;
 pub mod template;

@@ -1,7 +1,7 @@
 //! What can be asked of a reconciler.
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
-use crate::features::{deploy, registry};
+use crate::features::{deploy, registry, secret};
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
 use serde::Serialize;
@@ -54,6 +54,8 @@ pub enum Command {
     Registry(Box<registry::Request>),
     /// Change the state of a deploy.
     Deploy(Name, Box<deploy::Request>),
+    /// Change secrets or their keys.
+    Secret(Box<secret::Request>),
     /// Hold planned changes back.
     Pause {
         /// Why.
@@ -113,7 +115,7 @@ impl Command {
         match self {
             Command::Apply(resolved) => {
                 apply::same_cluster(view, resolved)?;
-                deploy::settings::check(view, resolved)?;
+                apply::check(view, resolved)?;
                 let applied = apply::apply(view, resolved, cause, now);
                 Ok((applied.differences, applied.recorded))
             }
@@ -132,11 +134,13 @@ impl Command {
                 plain(apply::node_goal(view, node, *goal, why.as_deref(), cause, now)?)
             }
             Command::Move { instance, node } => plain(apply::move_instance(view, instance, node, cause, now)?),
+            Command::Replicate(Some(_)) if secret::encrypts_store(view) => Err(secret::SecretError::NotEmbedded.into()),
             Command::Replicate(Some(wanted)) => plain(apply::replicate(view, wanted, cause)?),
             Command::Replicate(None) => plain(apply::end_replication(view, cause)?),
             Command::StoreMembers { record, why } => plain(apply::change_members(view, record.as_deref(), why, cause)?),
             Command::Registry(request) => plain(request.work_out(view, cause)?),
             Command::Deploy(name, request) => plain(request.work_out(view, name, cause, now)?),
+            Command::Secret(request) => plain(request.work_out(view, cause, now)?),
             Command::Pause { why, length } => plain(apply::pause(view, why, *length, cause, now)),
             Command::Resume => plain(apply::resume(view, cause)?),
             Command::Halt => plain(apply::halt(view, cause, now)),

@@ -191,6 +191,7 @@ mod tests {
             backups: Vec::new(),
             store_members: Vec::new(),
             waiting: Vec::new(),
+            encryption: Default::default(),
         };
         let lines = |text: String| text.lines().skip(3).map(str::to_owned).collect::<Vec<_>>();
         assert_eq!(lines(render(&status, false)), ["  web-0     healthy      4h 12m  :20000  pid 31126"]);

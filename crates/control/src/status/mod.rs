@@ -16,6 +16,7 @@ pub use store_members::StoreMemberStatus;
 pub use text::{render, render_wide};
 
 use crate::features::deploy::{self, Deploy, DeployStatus, Progress};
+use crate::features::secret::{self, KeyProblem};
 use crate::features::{Roster, group, image, member, unasked};
 use regrow_model::observed::{EndpointState, Inputs, Phase};
 use regrow_model::{Digest, Entry, Handle, Held, InstanceId, Name, Revision, Standing, Time, View, desired, observed};
@@ -63,6 +64,9 @@ pub struct Status {
     /// Members of the store, if several nodes keep it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub store_members: Vec<StoreMemberStatus>,
+    /// What is wrong with the master key or the encryption of the store.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub encryption: Vec<KeyProblem>,
     /// What rules hold back now.
     pub waiting: Vec<Waiting>,
 }
@@ -265,6 +269,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         templates,
         backups: backups::backups(view, now),
         store_members: store_members::store_members(view),
+        encryption: secret::problems(view),
         waiting,
     }
 }

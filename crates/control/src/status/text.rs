@@ -170,6 +170,9 @@ fn members(out: &mut String, status: &Status, paint: &Paint) {
             let _ = writeln!(out, "node/{}  {} {problem}", member.node, paint.paint("31", "store member"));
         }
     }
+    for problem in &status.encryption {
+        let _ = writeln!(out, "{}  {}: {}", problem.object, paint.paint("31", "encryption"), problem.why);
+    }
     for backup in &status.backups {
         if let Some(problem) = &backup.problem {
             let _ = writeln!(out, "node/{}  {}: {problem}", backup.node, paint.paint("31", "store backup"));

@@ -12,8 +12,10 @@ pub(crate) mod request;
 use crate::http::{self, Target};
 use crate::probe;
 use crate::provider::docker::Containers;
+use crate::secrets::SecretReader;
 use clock::Clock;
 use regrow_model::plan::CheckTarget;
+use regrow_model::secret::SecretVersion;
 use regrow_model::spec::protocol::Protocol;
 use regrow_model::spec::{Check, CheckKind};
 use regrow_model::{Digest, InstanceId, Name, Observation};
@@ -37,11 +39,9 @@ const STARTING_EXEC_INTERVAL: Duration = Duration::from_millis(500);
 /// The running checks of one node.
 #[derive(Debug)]
 pub(crate) struct Checks {
-    seen: mpsc::Sender<Observation>,
-    containers: Arc<Containers>,
+    shared: Arc<Shared>,
     pub(crate) clock: Arc<Clock>,
     running: Mutex<BTreeMap<Id, Running>>,
-    room: Arc<Limits>,
 }
 
 /// One check of one life of one endpoint.
@@ -61,6 +61,7 @@ struct What {
     address: String,
     port: u16,
     directory: String,
+    secrets: Vec<SecretVersion>,
 }
 
 /// Whether the endpoint is starting, which makes its checks faster.
@@ -70,6 +71,15 @@ struct Pace {
     changed: Notify,
 }
 
+/// What all checks use.
+#[derive(Debug)]
+struct Shared {
+    seen: mpsc::Sender<Observation>,
+    containers: Arc<Containers>,
+    secrets: SecretReader,
+    room: Limits,
+}
+
 #[derive(Debug)]
 struct Limits {
     connections: Semaphore,
@@ -77,9 +87,10 @@ struct Limits {
 }
 
 impl Checks {
-    pub(crate) fn new(seen: mpsc::Sender<Observation>, containers: Arc<Containers>) -> Checks {
+    pub(crate) fn new(seen: mpsc::Sender<Observation>, containers: Arc<Containers>, secrets: SecretReader) -> Checks {
         let room = Limits { connections: Semaphore::new(CONNECTIONS_MAX), scripts: Semaphore::new(SCRIPTS_MAX) };
-        Checks { seen, containers, clock: Arc::default(), running: Mutex::default(), room: Arc::new(room) }
+        let shared = Arc::new(Shared { seen, containers, secrets, room });
+        Checks { shared, clock: Arc::default(), running: Mutex::default() }
     }
 
     /// Runs the checks of these targets and no others. Those that have not changed keep their schedule.
@@ -94,6 +105,7 @@ impl Checks {
                     address: target.address.clone(),
                     port: target.port,
                     directory: target.directory.clone(),
+                    secrets: target.secrets.clone(),
                 };
                 wanted.insert(id, (what, target.starting));
             }
@@ -117,9 +129,7 @@ impl Checks {
 
     fn begin(&self, id: Id, what: What, starting: bool) -> Running {
         let pace = Arc::new(Pace { starting: AtomicBool::new(starting), changed: Notify::new() });
-        let (seen, room) = (self.seen.clone(), self.room.clone());
-        let task =
-            tokio::spawn(run(id, what.clone(), pace.clone(), seen, room, self.containers.clone(), self.clock.clone()));
+        let task = tokio::spawn(run(id, what.clone(), pace.clone(), self.shared.clone(), self.clock.clone()));
         Running { what, pace, task }
     }
 }
@@ -165,15 +175,7 @@ impl Pace {
     }
 }
 
-async fn run(
-    id: Id,
-    what: What,
-    pace: Arc<Pace>,
-    seen: mpsc::Sender<Observation>,
-    room: Arc<Limits>,
-    containers: Arc<Containers>,
-    clock: Arc<Clock>,
-) {
+async fn run(id: Id, what: What, pace: Arc<Pace>, shared: Arc<Shared>, clock: Arc<Clock>) {
     let (service, instance, incarnation, label) = id;
     let look = Probe::of(&what, &instance, clock);
     // A share of the interval from 0 to a half, always the same for the same check.
@@ -182,17 +184,17 @@ async fn run(
     let mut moved = pace.interval(&what.check).mul_f64(share as f64 / 1024.0);
     loop {
         let room = match look {
-            Probe::Script { .. } | Probe::Exec(_) => &room.scripts,
+            Probe::Script { .. } | Probe::Exec(_) => &shared.room.scripts,
             Probe::Http(_)
             | Probe::Tcp(_)
             | Probe::Health
             | Probe::Protocol(_)
             | Probe::Clock { .. }
-            | Probe::Never(_) => &room.connections,
+            | Probe::Never(_) => &shared.room.connections,
         };
         // The time that a check may take begins when it has room: a busy agent is no failing endpoint.
         let Ok(permit) = room.acquire().await else { return };
-        let result = look.once(&what, &containers, &instance, incarnation).await;
+        let result = look.once(&what, &shared.containers, &instance, incarnation).await;
         drop(permit);
         if let Some((passing, output)) = result {
             let observation = Observation::Checked {
@@ -201,9 +203,9 @@ async fn run(
                 incarnation,
                 check: label.clone(),
                 passing,
-                output,
+                output: shared.secrets.masked(output, what.secrets.clone()).await,
             };
-            if seen.send(observation).await.is_err() {
+            if shared.seen.send(observation).await.is_err() {
                 return;
             }
         }

@@ -104,12 +104,7 @@ impl DeployFolder<'_> {
                 return fs::rename(&staging, &folder);
             }
             let saved = self.saved(id);
-            wanted.clone().try_for_each(|(path, _)| {
-                if folder.join(path).symlink_metadata().is_ok() {
-                    rename(&folder.join(path), &saved.join(path))?;
-                }
-                rename(&staging.join(path), &folder.join(path))
-            })
+            wanted.clone().try_for_each(|(path, _)| restore(&staging.join(path), &folder.join(path), &saved.join(path)))
         };
         let _ = fs::remove_dir_all(&staging);
         let installed = install().and_then(|()| durable::sync_folder_of(&folder));
@@ -200,6 +195,25 @@ fn write(path: &Path, entry: &TreeEntry, contents: &BTreeMap<Digest, Vec<u8>>) -
     let uid = |user: &str| user.parse().ok().or_else(|| Some(owner::user(user).ok()?.uid.as_raw()));
     fchown(&file, owner.and_then(|owner| uid(owner.split(':').next()?)), None)?;
     stamp(path)
+}
+
+/// Saves an edited file, and puts the original in its place. It keeps its inode if it can: a container may have mounted it.
+fn restore(original: &Path, edited: &Path, saved: &Path) -> io::Result<()> {
+    let (wanted, found) = (original.symlink_metadata()?, edited.symlink_metadata().ok());
+    let is_plain = found.as_ref().is_some_and(|it| it.is_file() && it.nlink() == 1 && it.uid() == wanted.uid());
+    let opened = (is_plain && wanted.is_file()).then(|| File::options().write(true).open(edited).ok());
+    let Some(mut file) = opened.flatten() else {
+        found.map(|_| rename(edited, saved)).transpose()?;
+        return rename(original, edited);
+    };
+    saved.parent().map(create_folders).transpose()?;
+    fs::copy(edited, saved)?;
+    rustix::fs::syncfs(&file)?;
+    file.set_permissions(wanted.permissions())?;
+    let length = io::copy(&mut File::open(original)?, &mut file)?;
+    file.set_len(length)?;
+    file.set_modified(wanted.modified()?)?;
+    file.sync_all()
 }
 
 /// With mode 755, whatever the agent's umask is.

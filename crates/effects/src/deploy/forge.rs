@@ -66,7 +66,7 @@ impl Statuses<'_> {
         }
         let why = format!("{} answered {}", target.authority, answer.summary());
         let why = if token.is_empty() { why } else { why.replace(token, "***") };
-        Err(StatusError { why, retry_after: None })
+        Err(StatusError { why, retry_after: answer.retry_after })
     }
 
     fn request(&self, commit: &Commit) -> Option<(String, Value)> {

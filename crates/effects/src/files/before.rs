@@ -62,6 +62,7 @@ fn look(path: &Path) -> Result<(Member, Vec<u8>), WorldError> {
         owner: None,
         content: Digest::of([b"".as_slice()]),
         shape,
+        secrets: Default::default(),
     };
     let found = match fs::symlink_metadata(path) {
         Ok(found) => found,

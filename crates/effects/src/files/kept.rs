@@ -38,6 +38,9 @@ pub(super) struct Member {
     pub(super) owner: Option<String>,
     /// Of its content: a kept file that was changed by hand is not put in place.
     pub(super) content: Digest,
+    /// What stands for secrets in it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) secrets: Vec<regrow_model::secret::Placeholder>,
     /// What else it may be; only of what was there before Regrow.
     #[serde(default, skip_serializing_if = "Shape::is_file")]
     pub(super) shape: Shape,
@@ -132,6 +135,7 @@ impl SavedSet {
                 keeps_mode: Some(file.keeps_mode),
                 owner: file.owner.clone(),
                 content: Digest::of([content]),
+                secrets: file.secrets.clone(),
                 shape: Shape::File,
             });
         }

@@ -9,6 +9,8 @@
 //!   replaced-N             a copy of a file whose content is being replaced
 //! ```
 //!
+//! Kept sets have placeholders for their secrets. A set with secrets is staged in memory.
+//!
 //! Guarantees: a destination holds its old or its new content, never part of one; a set that fails anywhere before the
 //! swap has touched no destination; a swap that a crash cut short is completed by the next [`Files::open`].
 //! A destination that is a symbolic link is replaced by the file itself. What was there before the first set is a kept
@@ -21,6 +23,7 @@ mod swap;
 
 use crate::error::{error, failed, io_error};
 use crate::exec::{self, Exec, Leftovers};
+use crate::secrets::{MemoryFolder, SecretReader};
 use kept::SavedSet;
 use regrow_model::action::File;
 use regrow_model::observed::{Stage, WorldError, WorldErrorKind};
@@ -36,14 +39,16 @@ const CHECK_TIME_MAX: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug)]
 pub(crate) struct Files {
     folder: Arc<Path>,
+    secrets: SecretReader,
+    memory: MemoryFolder,
 }
 
 impl Files {
     /// Completes every swap that a crash cut short.
-    pub(crate) fn open(data: &Path) -> Files {
-        let files = Files { folder: data.join("templates").into() };
+    pub(crate) fn open(data: &Path, secrets: SecretReader) -> Files {
+        let files = Files { folder: data.join("templates").into(), secrets, memory: MemoryFolder::of(data) };
         for entry in std::fs::read_dir(&files.folder).into_iter().flatten().flatten() {
-            if let Err(error) = swap::complete(&entry.path()) {
+            if let Err(error) = swap::complete(&entry.path(), &files.secrets) {
                 // The agent has other work too; the runtime does the install again, whose outcome it never had.
                 tracing::warn!(template = ?entry.file_name(), %error, "cannot complete the swap that a crash cut short");
             }
@@ -70,7 +75,10 @@ impl Files {
             Ok(Some(before)) => {
                 Outcome::Replaced { before: before.digest, folder: before.folder().display().to_string() }
             }
-            Err((stage, error)) => failed(stage, error),
+            Err((stage, error)) => {
+                let secrets = files.iter().flat_map(|file| &file.secrets).map(|it| it.secret.clone()).collect();
+                failed(stage, WorldError { text: self.secrets.masked(error.text, secrets).await, ..error })
+            }
         }
     }
 
@@ -86,14 +94,12 @@ impl Files {
         let write = |error| (Stage::Write, error);
         let folder = self.of(template);
         if !check.is_empty() {
-            let (to, staged_files) = (folder.clone(), files.to_vec());
-            let staged = crate::blocking(move || stage::Staged::new(&to, digest, &staged_files))
-                .await
-                .map_err(write)?
-                .map_err(write)?;
+            let (this, name, files) = (self.clone(), template.clone(), files.to_vec());
+            let staged =
+                crate::blocking(move || this.stage(&name, digest, files)).await.map_err(write)?.map_err(write)?;
             judge(&staged, check, directory).await.map_err(|error| (Stage::Check, error))?;
         }
-        let files = files.to_vec();
+        let (files, secrets) = (files.to_vec(), self.secrets.clone());
         crate::blocking(move || -> Result<Option<SavedSet>, WorldError> {
             let before = before::keep(&folder, &files)?.map(|kept| kept.digest);
             let kept = SavedSet::keep(&folder, digest, &files)?;
@@ -103,7 +109,7 @@ impl Files {
                     marks.before.push(before);
                 })?;
             }
-            swap::swap(&folder, &kept)?;
+            swap::swap(&folder, &kept, &secrets)?;
             kept::mark(&folder, |marks| marks.placed = Some(digest))?;
             kept::prune(&folder, last_good);
             // Said again until a set is loaded: an outcome can be lost.
@@ -116,16 +122,33 @@ impl Files {
         .map_err(write)
     }
 
+    fn stage(&self, template: &Name, digest: Digest, mut files: Vec<File>) -> Result<stage::Staged, WorldError> {
+        let mut folder = self.of(template);
+        for file in files.iter_mut().filter(|file| !file.secrets.is_empty()) {
+            folder = self.memory.create(template.as_str(), 0o700)?;
+            file.content =
+                String::from_utf8_lossy(&self.secrets.fill(file.content.as_bytes().to_vec(), &file.secrets)?).into();
+        }
+        stage::Staged::new(&folder, digest, &files)
+    }
+
+    /// An error without the secrets of a kept set: programs quote the line that they do not understand.
+    pub(crate) async fn masked(&self, template: &Name, digest: Digest, error: WorldError) -> WorldError {
+        let members = SavedSet::find(&self.of(template), digest).into_iter().flat_map(|kept| kept.members);
+        let secrets = members.flat_map(|member| member.secrets).map(|it| it.secret).collect();
+        WorldError { text: self.secrets.masked(error.text, secrets).await, ..error }
+    }
+
     /// Puts a kept set back in place.
     pub(crate) async fn restore(&self, template: &Name, digest: Digest) -> Result<(), WorldError> {
-        let (folder, name) = (self.of(template), template.clone());
+        let (folder, name, secrets) = (self.of(template), template.clone(), self.secrets.clone());
         crate::blocking(move || {
             let kept = SavedSet::find(&folder, digest).ok_or_else(|| {
                 let text = format!("cannot restore {name}: set {} is not kept on this node", digest.short());
                 error(WorldErrorKind::NotFound, text)
             })?;
             let marks = kept::marks(&folder);
-            swap::swap(&folder, &kept)?;
+            swap::swap(&folder, &kept, &secrets)?;
             kept::mark(&folder, |marks| marks.placed = Some(digest))?;
             // Where only the set that goes has a file, what was there before it returns.
             let goes = marks.placed.and_then(|placed| SavedSet::find(&folder, placed)).map(|kept| kept.members);
@@ -134,7 +157,7 @@ impl Files {
                 goes.iter().flatten().any(is_at) && !kept.members.iter().any(is_at)
             };
             for before in marks.before.iter().filter_map(|before| SavedSet::find(&folder, *before)) {
-                swap::put_back(&folder, &before, left)?;
+                swap::put_back(&folder, &before, &secrets, left)?;
             }
             Ok(())
         })

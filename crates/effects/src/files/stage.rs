@@ -92,7 +92,14 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     fn file(destination: &str) -> File {
-        File { destination: destination.to_owned(), content: "x".into(), mode: 0o640, keeps_mode: false, owner: None }
+        File {
+            destination: destination.to_owned(),
+            content: "x".into(),
+            mode: 0o640,
+            keeps_mode: false,
+            owner: None,
+            secrets: Default::default(),
+        }
     }
 
     /// Shows what a check command sees: its words filled, files under their own names, nothing left behind.

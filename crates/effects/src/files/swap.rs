@@ -4,6 +4,7 @@ use super::cannot;
 use super::kept::{Member, SavedSet, Shape};
 use crate::durable;
 use crate::error::error;
+use crate::secrets::SecretReader;
 use nix::unistd::{Gid, Uid};
 use regrow_model::Digest;
 use regrow_model::observed::{WorldError, WorldErrorKind};
@@ -51,21 +52,27 @@ enum Replaced {
 /// A file that is mounted by itself, as containers do it, keeps its place in the file system, and so does one in a folder
 /// that nobody may write to. There the content is replaced, with a copy of the old one in the template's folder until it
 /// is done.
-pub(super) fn swap(template: &Path, kept: &SavedSet) -> Result<(), WorldError> {
+pub(super) fn swap(template: &Path, kept: &SavedSet, secrets: &SecretReader) -> Result<(), WorldError> {
     let journal = template.join(JOURNAL);
-    let done = try_swap(template, Some(&journal), kept, |_| true);
+    let done = try_swap(template, Some(&journal), kept, secrets, |_| true);
     durable::remove(&journal).map_err(cannot("remove", &journal)).and(done)
 }
 
 /// Puts some members of a set in place, without a journal: what a crash leaves out stays as it is.
-pub(super) fn put_back(template: &Path, kept: &SavedSet, which: impl Fn(&Member) -> bool) -> Result<(), WorldError> {
-    try_swap(template, None, kept, which)
+pub(super) fn put_back(
+    template: &Path,
+    kept: &SavedSet,
+    secrets: &SecretReader,
+    which: impl Fn(&Member) -> bool,
+) -> Result<(), WorldError> {
+    try_swap(template, None, kept, secrets, which)
 }
 
 fn try_swap(
     template: &Path,
     journal: Option<&Path>,
     kept: &SavedSet,
+    secrets: &SecretReader,
     which: impl Fn(&Member) -> bool,
 ) -> Result<(), WorldError> {
     let mut waiting = Vec::with_capacity(kept.members.len());
@@ -73,7 +80,7 @@ fn try_swap(
         for (number, member) in kept.members.iter().enumerate().filter(|(_, member)| which(member)) {
             waiting.push(Waiting::beside(&member.destination, template, number)?);
             if let Some(one) = waiting.last_mut() {
-                one.prepare(kept, number, member)?;
+                one.prepare(&secrets.fill(kept.bytes(number)?, &member.secrets)?, member)?;
             }
         }
         for one in &mut waiting {
@@ -96,7 +103,7 @@ fn try_swap(
 }
 
 /// Completes the swap that a crash cut short, when there is one. When that fails the journal stays for the next time.
-pub(super) fn complete(template: &Path) -> Result<(), WorldError> {
+pub(super) fn complete(template: &Path, secrets: &SecretReader) -> Result<(), WorldError> {
     let journal = template.join(JOURNAL);
     if !journal.exists() {
         return Ok(());
@@ -104,7 +111,7 @@ pub(super) fn complete(template: &Path) -> Result<(), WorldError> {
     let coming: Option<Digest> = durable::read_json(&journal);
     match coming.and_then(|digest| SavedSet::find(template, digest)) {
         Some(kept) => {
-            try_swap(template, Some(&journal), &kept, |_| true)?;
+            try_swap(template, Some(&journal), &kept, secrets, |_| true)?;
             durable::remove(&journal).map_err(cannot("remove", &journal))?;
             super::kept::mark(template, |marks| marks.placed = Some(kept.digest))
         }
@@ -145,8 +152,8 @@ impl Waiting {
 
     /// Writes the member, with its owner and mode, durable: beside its destination, or, where that may not be and the
     /// file itself may be written, in the template's folder.
-    fn prepare(&mut self, kept: &SavedSet, number: usize, member: &Member) -> Result<(), WorldError> {
-        let refused = match write(kept, number, member, &self.new) {
+    fn prepare(&mut self, content: &[u8], member: &Member) -> Result<(), WorldError> {
+        let refused = match write(content, member, &self.new) {
             // Once it is there, it is its owner or mode that was refused.
             Err(refused) if refused.kind == WorldErrorKind::Permission && !self.new.exists() => refused,
             done => return done,
@@ -157,7 +164,7 @@ impl Waiting {
         }
         self.in_place = true;
         self.new = self.copy.with_extension("new");
-        write(kept, number, &Member { owner: None, ..member.clone() }, &self.new)
+        write(content, &Member { owner: None, ..member.clone() }, &self.new)
     }
 
     fn remember_old(&mut self) {
@@ -234,7 +241,7 @@ fn overwrite(from: &Path, to: &Path, member: Option<&Member>) -> io::Result<()> 
 }
 
 /// Writes one member under another name, with its owner and mode, durable.
-fn write(kept: &SavedSet, number: usize, member: &Member, path: &Path) -> Result<(), WorldError> {
+fn write(content: &[u8], member: &Member, path: &Path) -> Result<(), WorldError> {
     if member.shape == Shape::Nothing {
         return Ok(());
     }
@@ -246,14 +253,13 @@ fn write(kept: &SavedSet, number: usize, member: &Member, path: &Path) -> Result
     if let Shape::Link(to) = &member.shape {
         return std::os::unix::fs::symlink(to, path).map_err(cannot("write", &member.destination));
     }
-    let content = kept.bytes(number)?;
     let mut file = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(path)
         .map_err(cannot("write", &member.destination))?;
-    file.write_all(&content).map_err(cannot("write", &member.destination))?;
+    file.write_all(content).map_err(cannot("write", &member.destination))?;
     own(&file, member).map_err(|refused| {
         error(refused.kind, format!("cannot write {}: {}", member.destination.display(), refused.text))
     })?;

@@ -3,6 +3,7 @@
 //! Redirects are not followed here: a check that is sent elsewhere proves nothing about the endpoint.
 
 mod answer;
+mod retry_after;
 pub(crate) mod tls;
 mod unverified;
 
@@ -110,7 +111,7 @@ pub(crate) struct Response {
     /// Its `Location` header.
     pub(crate) location: Option<String>,
     /// Its `Retry-After` header.
-    pub(crate) retry_after: Option<String>,
+    pub(crate) retry_after: Option<std::time::Duration>,
     /// The beginning of the body.
     pub(crate) body: Vec<u8>,
 }
@@ -194,7 +195,8 @@ fn response(answer: &[u8]) -> Result<Response, String> {
         }
     };
     let location = answer::header(&head, "location").map(str::to_owned);
-    let retry_after = answer::header(&head, "retry-after").map(str::to_owned);
+    let retry_after =
+        answer::header(&head, "retry-after").and_then(|text| retry_after::retry_after(text, jiff::Timestamp::now()));
     let line = head.lines().next().unwrap_or_default();
     match line.split_once(' ').filter(|(version, _)| version.starts_with("HTTP/1.")) {
         Some((_, status)) => Ok(Response { code, status: cut(status), location, retry_after, body }),

@@ -4,7 +4,6 @@ use super::Credentials;
 use crate::http::tls::Tls;
 use crate::http::{ReadMode, Request, Target};
 use http::{HeaderName, HeaderValue};
-use jiff::Timestamp;
 use regrow_control::features::notify::SendError;
 use serde_json::Value;
 use std::time::Duration;
@@ -13,8 +12,6 @@ use std::time::Duration;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(15);
 /// Enough for a page of a channel's history.
 const RESPONSE_BYTES_MAX: usize = 8 << 20;
-/// A longer `Retry-After` would silence a target.
-const RETRY_AFTER_SECONDS_MAX: i64 = 3_600;
 
 /// Calls an API of JSON, with the secret as the bearer token.
 pub(crate) async fn call(
@@ -49,7 +46,7 @@ pub(super) async fn send(
     let response = in_time(&target.authority, crate::http::send(request, RESPONSE_BYTES_MAX)).await?;
     let response = response.map_err(|why| SendError::Unavailable(format!("{}: {why}", target.authority)))?;
     let why = format!("{} responded with status {}", target.authority, response.code);
-    match (response.code, response.retry_after.and_then(|text| retry_after(&text, Timestamp::now()))) {
+    match (response.code, response.retry_after) {
         (200..300, _) => Ok(response.body),
         (429 | 503, Some(wait)) => Err(SendError::RateLimited(wait)),
         (400 | 409 | 413 | 422, _) => Err(SendError::Rejected(why)),
@@ -62,29 +59,4 @@ pub(super) async fn send(
 pub(crate) async fn in_time<T>(server: &str, exchange: impl Future<Output = T>) -> Result<T, SendError> {
     let late = |_| SendError::Unavailable(format!("{server} did not respond within {} s", TIMEOUT.as_secs()));
     tokio::time::timeout(TIMEOUT, exchange).await.map_err(late)
-}
-
-/// Seconds, or a date. Source: RFC 9110, section 10.2.3.
-fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
-    let until_date = || Some(jiff::fmt::rfc2822::parse(text).ok()?.timestamp().as_second() - now.as_second());
-    let seconds: i64 = text.trim().parse().ok().or_else(until_date)?;
-    Some(Duration::from_secs(seconds.clamp(1, RETRY_AFTER_SECONDS_MAX).unsigned_abs()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retry_after_is_seconds_or_a_date() {
-        for (text, seconds) in [
-            ("30", Some(30)),
-            ("0", Some(1)),
-            ("999999", Some(3_600)),
-            ("Thu, 01 Jan 1970 00:02:00 GMT", Some(120)),
-            ("soon", None),
-        ] {
-            assert_eq!(retry_after(text, Timestamp::UNIX_EPOCH), seconds.map(Duration::from_secs), "{text}");
-        }
-    }
 }

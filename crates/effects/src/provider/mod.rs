@@ -4,6 +4,8 @@ pub(crate) mod docker;
 pub(crate) mod process;
 mod reload;
 
+use crate::error::{error, failed};
+use crate::secrets::{self, MemoryFolder, SecretReader};
 use crate::usage;
 use docker::Containers;
 use process::Instances;
@@ -23,12 +25,19 @@ pub(crate) struct Providers {
     processes: Instances,
     /// Shared with the checks that look inside.
     pub(crate) containers: Arc<Containers>,
+    secrets: SecretReader,
+    pub(crate) memory: MemoryFolder,
 }
 
 impl Providers {
-    pub(crate) fn new(data: PathBuf, shim: ShimCommand, seen: mpsc::Sender<Observation>) -> Providers {
-        let containers = Arc::new(Containers::new(data.clone(), seen.clone()));
-        Providers { processes: Instances::new(data, shim, seen), containers }
+    pub(crate) fn new(
+        data: PathBuf,
+        shim: ShimCommand,
+        secrets: SecretReader,
+        seen: mpsc::Sender<Observation>,
+    ) -> Providers {
+        let containers = Arc::new(Containers::new(data.clone(), secrets.clone(), seen.clone()));
+        Providers { memory: MemoryFolder::of(&data), processes: Instances::new(data, shim, seen), containers, secrets }
     }
 
     /// Finds every instance that an earlier agent has started, and watches those that run.
@@ -36,7 +45,7 @@ impl Providers {
     /// Errors: a provider cannot say what it runs, so nothing is said of any.
     pub(crate) async fn adopt(&self) -> Result<Vec<Found>, WorldError> {
         // Every provider is asked.
-        let Providers { processes, containers } = self;
+        let Providers { processes, containers, secrets: _, memory: _ } = self;
         let mut found = processes.adopt().await?;
         found.extend(containers.adopt().await?);
         // A slot whose group has changed its provider is found twice. What runs comes first.
@@ -52,15 +61,25 @@ impl Providers {
         workload: &Workload,
         listen: Option<&(String, u16)>,
     ) -> Outcome {
-        match workload {
-            Workload::Process(process) => self.processes.start(instance, incarnation, process, listen).await,
+        let (mut workload, id, reader, memory) =
+            (workload.clone(), instance.clone(), self.secrets.clone(), self.memory.clone());
+        let filled = crate::blocking(move || {
+            secrets::remove_files(&memory, |other, older| *other == id && older < incarnation);
+            secrets::fill_workload(&mut workload, (&id, incarnation), &reader, &memory).map(|values| (workload, values))
+        });
+        let (workload, values) = match filled.await.flatten() {
+            Ok(filled) => filled,
+            Err(why) => return failed(None, error(why.kind, format!("cannot start {instance}: {why}"))),
+        };
+        match &workload {
+            Workload::Process(process) => self.processes.start(instance, incarnation, process, &values, listen).await,
             Workload::Docker(container) => self.containers.start(instance, incarnation, container, listen).await,
         }
     }
 
     /// Stops an incarnation, or finds it gone.
     pub(crate) async fn stop(&self, instance: &InstanceId, incarnation: u64, signal: &str, grace: Duration) -> Outcome {
-        match self.running(instance, incarnation) {
+        let outcome = match self.running(instance, incarnation) {
             Ok(Some(Handle::Docker(_))) => self.containers.stop(instance, incarnation, signal, grace).await,
             // Where nothing runs as far as anybody knows, the provider finds out what is left.
             Ok(None) if self.containers.had(instance, incarnation) => {
@@ -69,12 +88,16 @@ impl Providers {
             Ok(Some(Handle::Process(_)) | None) | Err(_) => {
                 self.processes.stop(instance, incarnation, signal, grace).await
             }
+        };
+        if matches!(outcome, Outcome::Stopped { .. }) {
+            secrets::remove_files(&self.memory, |other, number| other == instance && number <= incarnation);
         }
+        outcome
     }
 
     /// What identifies an incarnation, when it runs.
     fn running(&self, instance: &InstanceId, incarnation: u64) -> io::Result<Option<Handle>> {
-        let Providers { processes, containers } = self;
+        let Providers { processes, containers, secrets: _, memory: _ } = self;
         match processes.process(instance, incarnation)? {
             Some(process) => Ok(Some(Handle::Process(process))),
             None => Ok(containers.container(instance, incarnation).map(Handle::Docker)),

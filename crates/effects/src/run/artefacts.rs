@@ -6,7 +6,7 @@
 
 use super::Try;
 use super::limits::{ARTEFACT_DEPTH_MAX, ARTEFACT_ENTRIES_MAX, ARTEFACT_PIECE_BYTES, ARTEFACTS_MAX, NAME_BYTES_MAX};
-use super::mask::Mask;
+use crate::secrets::Mask;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use regrow_model::run::{RunEvent, Stream};

@@ -29,18 +29,6 @@ pub(super) const NAME_BYTES_MAX: usize = 512;
 /// Hosts named in a reason.
 pub(super) const HOSTS_NAMED_MAX: usize = 5;
 
-/// Shortest secret that is masked in output: a shorter one would mask everything.
-pub(super) const SECRET_BYTES_MIN: usize = 4;
-
-/// Shortest reduced form of a secret that is looked for.
-pub(super) const MASK_FORM_BYTES_MIN: usize = 4;
-
-/// A shorter secret is not looked for across spaces: two words beside each other may be it by chance.
-pub(super) const MASK_LOOSE_BYTES_MIN: usize = 8;
-
-/// Longest secret whose base64 is masked too.
-pub(super) const SECRET_BASE64_BYTES_MAX: usize = 8 << 10;
-
 /// Most lines held back because they end in the middle of what may be a secret.
 pub(super) const LINES_HELD_MAX: usize = 128;
 

@@ -12,7 +12,6 @@ mod exec;
 mod folder;
 mod http;
 mod limits;
-mod mask;
 mod process;
 mod sink;
 mod ssh;

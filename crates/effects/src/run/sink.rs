@@ -1,8 +1,8 @@
 //! The way from a program to the log: by line, without secrets.
 
 use super::limits::{HELD_MAX, LINES_HELD_MAX};
-use super::mask::Mask;
 use crate::provider::process::record::now;
+use crate::secrets::Mask;
 use regrow_model::run::{Line, RunEvent, Stream};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub(super) struct Sink {
 
 impl Sink {
     pub(super) fn new(lines: mpsc::Sender<Line>, secrets: &BTreeMap<String, Secret>) -> Sink {
-        Sink { lines, mask: Arc::new(Mask::new(secrets)) }
+        Sink { lines, mask: Arc::new(Mask::new(secrets.values())) }
     }
 
     /// A text without secrets.

@@ -6,9 +6,11 @@ use super::line::{self, Splitter, Tail};
 use crate::durable::Reserved;
 use crate::error::{error, io_error};
 use crate::provider::process::record::{Answer, Ended, Folder, Launch, Order, State, now};
+use crate::secrets::Mask;
 use regrow_model::limits;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::process::{Exit, Process, ProcessId};
+use regrow_text::Secret;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FlockOperation, OFlags};
 use rustix::process::{Pid, PidfdFlags, Signal, WaitOptions, WaitStatus};
@@ -18,6 +20,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Longest wait for the shim of the life before to let go of the slot.
@@ -135,7 +138,9 @@ impl Holder {
             return Err(cannot(&format!("write {}", path.display()), &source));
         }
         let [stdout, stderr] = pipes;
-        let stream = |name, pipe| Stream { name, pipe: Some(pipe), splitter: Splitter::default() };
+        let secrets: Vec<Secret> = order.secrets.iter().map(Secret::new).collect();
+        let mask = (!secrets.is_empty()).then(|| Arc::new(Mask::new(&secrets)));
+        let stream = |name, pipe| Stream { name, pipe: Some(pipe), splitter: Splitter::masking(mask.clone()) };
         let mut holder = Holder {
             state,
             pidfd,

@@ -1,6 +1,8 @@
 //! Output in, JSON lines out.
 
+use crate::secrets::Mask;
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// A longer line is cut into pieces, each a line of its own marked `"more":true`.
 pub(crate) const LINE_BYTES_MAX: usize = 16 << 10;
@@ -10,11 +12,18 @@ pub(crate) const LINE_BYTES_MAX: usize = 16 << 10;
 pub(crate) struct Splitter {
     /// What has come of a line that has no end yet, less than [`LINE_BYTES_MAX`] bytes.
     begun: Vec<u8>,
+    mask: Option<Arc<Mask>>,
 }
 
 impl Splitter {
+    /// One that gives lines without the secrets of `mask`.
+    pub(crate) fn masking(mask: Option<Arc<Mask>>) -> Splitter {
+        Splitter { begun: Vec::new(), mask }
+    }
+
     /// Takes output; gives each line that is complete to `line`, with whether more of the same line follows.
-    pub(crate) fn add(&mut self, bytes: &[u8], mut line: impl FnMut(&[u8], bool)) {
+    pub(crate) fn add(&mut self, bytes: &[u8], line: impl FnMut(&[u8], bool)) {
+        let mut line = masked(self.mask.as_deref(), line);
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let (mut rest, ends) = match part {
                 [text @ .., b'\n'] => (text, true),
@@ -25,6 +34,9 @@ impl Splitter {
                 self.begun.extend_from_slice(piece);
                 // A character that is cut in two could not be put together again.
                 let whole = self.begun.len() - begun_character(&self.begun);
+                // Half of a secret would not be recognised.
+                let safe = self.mask.as_ref().and_then(|mask| mask.look(&self.begun[..whole]).safe_end());
+                let whole = safe.filter(|safe| *safe > LINE_BYTES_MAX / 4).unwrap_or(whole);
                 line(&self.begun[..whole], true);
                 self.begun.drain(..whole);
                 rest = behind;
@@ -42,11 +54,19 @@ impl Splitter {
     }
 
     /// The stream has ended: gives what is left as a line.
-    pub(crate) fn end(&mut self, mut line: impl FnMut(&[u8], bool)) {
+    pub(crate) fn end(&mut self, line: impl FnMut(&[u8], bool)) {
+        let mut line = masked(self.mask.as_deref(), line);
         if !self.begun.is_empty() {
             line(&self.begun, false);
             self.begun.clear();
         }
+    }
+}
+
+fn masked(mask: Option<&Mask>, mut line: impl FnMut(&[u8], bool)) -> impl FnMut(&[u8], bool) {
+    move |text, more| match mask {
+        Some(mask) => line(mask.masked(String::from_utf8_lossy(text).into_owned()).as_bytes(), more),
+        None => line(text, more),
     }
 }
 

@@ -142,7 +142,7 @@ fn open(data: &Path) -> (World, mpsc::Receiver<Observation>) {
     let (seen, sees) = mpsc::channel(1024);
     let deadline = Instant::now() + WAIT_MAX;
     loop {
-        match World::open(data, shim(), seen.clone()) {
+        match World::open(data, shim(), Default::default(), seen.clone()) {
             Ok(world) => return (world, sees),
             // Tasks of the world before hold it for a moment.
             Err(error) => assert!(Instant::now() < deadline, "{error}"),
@@ -189,6 +189,7 @@ pub(crate) fn process(command: &[&str]) -> Process {
         logs: LogKeep { bytes: 1 << 20, files: 2 },
         data: Vec::new(),
         data_is_new: false,
+        secrets: Default::default(),
     }
 }
 

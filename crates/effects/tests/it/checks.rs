@@ -43,6 +43,7 @@ fn target(instance: &str, port: u16, checks: Vec<Check>) -> CheckTarget {
         starting: false,
         checks,
         directory: "/".to_owned(),
+        secrets: Default::default(),
     }
 }
 

@@ -24,6 +24,7 @@ fn file(destination: &Path, content: &str) -> File {
         mode: 0o640,
         keeps_mode: false,
         owner: None,
+        secrets: Default::default(),
     }
 }
 

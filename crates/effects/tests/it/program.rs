@@ -28,7 +28,7 @@ fn agent(words: Vec<String>) -> ExitCode {
         let program = std::env::current_exe().expect("a path");
         let (seen, mut sees) = tokio::sync::mpsc::channel(16);
         let shim = ShimCommand { program, arguments: vec!["shim".to_owned()] };
-        let world = World::open(&PathBuf::from(data), shim, seen).expect("a world");
+        let world = World::open(&PathBuf::from(data), shim, Default::default(), seen).expect("a world");
         let start = Action::Start {
             instance: instance.parse().expect("an instance"),
             incarnation: incarnation.parse().expect("a number"),

@@ -14,6 +14,7 @@ mod tests;
 use crate::deploy::{Checkout, DeployState, Release};
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::registry::{Id, PreparedQuery, RegisteredNode, Registration, Registrations};
+use crate::secret::{Keyring, NodeKeys, StoredSecret};
 use crate::view::{Entry, Local, UserKey};
 use crate::{Digest, Event, EventId, InstanceId, Name, Revision, desired, observed};
 use serde::{Deserialize, Serialize};
@@ -42,6 +43,8 @@ objects! {
     Image = "image",
     /// A branch whose commits are applied.
     Deploy = "deploy",
+    /// A sealed value.
+    Secret = "secret",
 }
 
 records! {
@@ -124,6 +127,12 @@ records! {
         registered_nodes: BTreeMap<Id, Entry<RegisteredNode>>;
     /// A prepared query.
     Query(id: Id) = "registry/query", Box<PreparedQuery>, queries: BTreeMap<Id, Entry<PreparedQuery>>;
+    /// The data keys of secrets; none before the first one is set.
+    Keyring = "secrets/keyring", Keyring, keyring: Option<Entry<Keyring>>;
+    /// A secret.
+    Secret(name: Name) = "secrets/value", StoredSecret, secrets: BTreeMap<Name, Entry<StoredSecret>>;
+    /// The master keys of a node.
+    NodeKeys(node: Name) = "secrets/node", NodeKeys, node_keys: BTreeMap<Name, Entry<NodeKeys>>;
     /// An event. The view has only its id; the event itself stays in the store.
     Event(id: EventId) = "events", Box<Event>, events: BTreeSet<EventId>;
 }

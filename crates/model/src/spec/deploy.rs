@@ -39,6 +39,9 @@ pub struct Deploy {
     /// A commit may take over objects that were applied by hand under the same name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopt: bool,
+    /// The secrets of `regrow secret set` that its commits may use: names, or their start and `*`. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secrets: Vec<String>,
     /// For `https://`, the token or password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<Secret>,

@@ -1,6 +1,6 @@
 //! `groups:` — instances kept at a size.
 
-use super::{ExtraPort, Placement, Secret, Volume};
+use super::{EnvironmentValue, ExtraPort, Placement, Secret, Volume};
 use crate::duration::Span;
 use crate::workload::Provider;
 use crate::{Name, Ref, limits};
@@ -56,9 +56,9 @@ pub struct Group {
     /// `command`, `environment` and `volumes` name always counts. Default for processes: all of `directory`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch: Option<Vec<String>>,
-    /// Environment variables in addition to `PATH`, `HOME`, `LANG` and those that Regrow sets.
+    /// Environment variables in addition to `PATH`, `HOME`, `LANG` and those that Regrow sets: text, or `{secret: NAME}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub environment: BTreeMap<String, String>,
+    pub environment: BTreeMap<String, EnvironmentValue>,
     /// User to run as, by name; Regrow itself must run as root for it. Default: Regrow's own user. With `provider: docker`, a
     /// user inside the container, also as `1000:1000`; default: the image's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,5 +1,6 @@
 //! `jobs:` — things to execute: a playbook, a command here or on hosts, a request, or steps of these.
 
+use super::Secret;
 use crate::Name;
 use crate::duration::Span;
 use crate::limits;
@@ -159,21 +160,6 @@ pub enum ParameterType {
     Boolean,
     /// Names, as a list or with commas between them.
     List,
-}
-
-/// Where a secret is. Exactly one of `file`, `env` and `key` says so; it is read by the worker when the run starts.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Secret {
-    /// A file on the worker, in UTF-8; a byte-order mark and a line's end at its end are left out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub file: Option<String>,
-    /// A variable of the worker's environment.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub env: Option<String>,
-    /// A key of the store.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub key: Option<String>,
 }
 
 /// A command on the worker.

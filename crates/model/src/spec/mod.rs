@@ -25,6 +25,7 @@ pub mod protocol;
 mod schedule;
 mod schema;
 mod scripts;
+mod secret;
 mod service;
 mod shape;
 mod store;
@@ -45,8 +46,8 @@ pub use extra_port::ExtraPort;
 pub use governor::{Budget, Freeze, Governor};
 pub use group::{Backoff, Cpus, Group, Hook, Hooks, Limits, Logs, Ports, Registry, Stop, Update};
 pub use job::{
-    Adhoc, Ansible, Concurrency, Down, Exec, Http, Job, JobKind, OnLoss, Parameter, ParameterType, Retry, Secret, Ssh,
-    Step, StepKind, Target, When,
+    Adhoc, Ansible, Concurrency, Down, Exec, Http, Job, JobKind, OnLoss, Parameter, ParameterType, Retry, Ssh, Step,
+    StepKind, Target, When,
 };
 pub use load::{SourceFile, is_spec_file, load};
 pub use lookalike::doubts;
@@ -58,8 +59,9 @@ pub use placement::{NodeSelector, Placement};
 pub use schedule::{Misfire, Overlap, Schedule};
 pub use schema::schema;
 pub use scripts::{SCRIPTS_PATH, ScriptFolder};
+pub use secret::{Encoding, EnvironmentSecret, EnvironmentValue, Secret, TemplateSecret};
 pub use service::Service;
-pub use store::{Backup, Store};
+pub use store::{Backup, Encrypt, Store};
 pub use template::{Guard, Probe, Reload, Template, TemplateFile, Wait};
 pub use volume::Volume;
 

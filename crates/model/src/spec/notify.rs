@@ -44,7 +44,9 @@ pub enum Topic {
     // An incident with several topics is named after the last one in this list.
     /// An incident is resolved.
     Healed,
-    /// An instance, a check, a template, a pull, a backup or Docker has failed.
+    /// What a deploy from git runs was changed by hand.
+    Drift,
+    /// An instance, a check, a template, a pull, a backup, a commit, a fetch or Docker has failed.
     Failed,
     /// A change cannot go on.
     Held,

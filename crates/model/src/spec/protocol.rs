@@ -97,6 +97,9 @@ impl Protocol {
 
 fn validate_password(password: &Secret) -> Result<(), String> {
     match (&password.file, &password.env, &password.key) {
+        _ if password.secret.is_some() => {
+            Err("a check cannot read its password from a `secret`: use `file` or `env`".into())
+        }
         (_, _, Some(_)) => {
             Err("a check cannot read its password from a `key` of the store: use `file` or `env`".into())
         }

@@ -12,6 +12,26 @@ pub struct Store {
     /// Regular backups. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<Backup>,
+    /// What is encrypted with the master key: `secrets`, which is the default, or `all`.
+    #[serde(default, skip_serializing_if = "Encrypt::is_default")]
+    pub encrypt: Encrypt,
+}
+
+/// What is encrypted with the master key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Encrypt {
+    /// The values of `regrow secret set`.
+    #[default]
+    Secrets,
+    /// Also all files of the embedded store, its snapshots and its backups.
+    All,
+}
+
+impl Encrypt {
+    fn is_default(&self) -> bool {
+        *self == Encrypt::default()
+    }
 }
 
 impl Store {

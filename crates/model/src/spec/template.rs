@@ -30,6 +30,9 @@ pub struct Template {
     /// Values for the sources, as `vars.NAME` in Jinja.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub vars: BTreeMap<String, serde_json::Value>,
+    /// Secrets for the sources, which read them as they read `vars`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: BTreeMap<String, super::TemplateSecret>,
     /// Prefixes of keys in the store that the sources read (`getv`, `gets`, …), for example `/proxy`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keys: Vec<String>,

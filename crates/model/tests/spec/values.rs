@@ -45,7 +45,7 @@ fn numbers_stay_as_they_were_written_where_text_is_wanted() {
     let group = &spec.groups[&name("web")];
     assert_eq!(spec.cluster.as_str(), "007");
     assert_eq!(group.command, ["serve", "80", "1.50", "0644", "true", "1e3"]);
-    assert_eq!(group.environment.values().map(String::as_str).collect::<Vec<_>>(), ["1.0", "no", "0x1F"]);
+    assert_eq!(group.text_variables().map(|(_, text)| text.as_str()).collect::<Vec<_>>(), ["1.0", "no", "0x1F"]);
     assert_eq!((group.size, group.port), (1, Ports { first: 80, last: 80 }));
     let template = &spec.templates[&name("t")];
     assert_eq!(template.mode.as_deref(), Some("0600"));

@@ -1,11 +1,13 @@
-//! Questions before something that cannot be undone.
+//! Questions on the terminal: confirmations and passwords.
 
 use crate::exit::{Code, Failure};
-use std::io::Write;
+use regrow_text::Secret;
+use rustix::termios::{self, LocalModes, OptionalActions};
+use std::io::{BufRead, Write};
 
 /// Whether there is a terminal to ask on.
 pub(super) fn can_ask() -> bool {
-    rustix::termios::isatty(std::io::stdin()) && rustix::termios::isatty(std::io::stderr())
+    termios::isatty(std::io::stdin()) && termios::isatty(std::io::stderr())
 }
 
 /// Asks a question on the terminal.
@@ -20,4 +22,28 @@ pub(super) fn confirm(question: &str) -> Result<(), Failure> {
         Ok(_) if matches!(answer.trim(), "yes" | "y") => Ok(()),
         _ => Err(Failure::new(Code::Refused, "not confirmed; nothing was changed")),
     }
+}
+
+/// One line of standard input, which a terminal does not show.
+pub(super) async fn ask_hidden(what: &str) -> Result<Secret, Failure> {
+    let terminal = termios::tcgetattr(std::io::stdin()).ok();
+    if let Some(mut silent) = terminal.clone() {
+        silent.local_modes = (silent.local_modes - LocalModes::ECHO) | LocalModes::ECHONL;
+        termios::tcsetattr(std::io::stdin(), OptionalActions::Flush, &silent).map_err(Failure::failed)?;
+    }
+    if can_ask() {
+        let _ = write!(std::io::stderr(), "{what}: ");
+    }
+    let reading = tokio::task::spawn_blocking(|| {
+        let mut line = Vec::new();
+        std::io::stdin().lock().read_until(b'\n', &mut line).map(|_| line)
+    });
+    let line = tokio::select! {
+        line = reading => line.ok().and_then(Result::ok),
+        _ = tokio::signal::ctrl_c() => None,
+    };
+    if let Some(before) = terminal {
+        let _ = termios::tcsetattr(std::io::stdin(), OptionalActions::Now, &before);
+    }
+    Secret::decode(line.ok_or_else(|| Failure::failed("nothing was entered"))?).map_err(Failure::usage)
 }

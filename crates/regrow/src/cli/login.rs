@@ -1,14 +1,11 @@
 use super::Target;
-use super::confirm::can_ask;
+use super::confirm::ask_hidden;
 use crate::client::Client;
 use crate::exit::{Code, Failure, plain, say};
 use crate::saved_login;
 use clap::Args;
 use regrow_serve::login::{Methods, Session};
-use regrow_text::Secret;
-use rustix::termios::{self, LocalModes, OptionalActions};
 use serde_json::{Value, json};
-use std::io::{BufRead, Write};
 use std::time::{Duration, Instant};
 
 /// Log in to an agent with a company account
@@ -43,7 +40,9 @@ impl Login {
         folder.create()?;
         let session: Session = match (self.user, client.get::<Methods>("/api/login").await?) {
             (Some(name), Methods { ldap: true, .. }) => {
-                client.post("/api/login", &json!({"name": name, "password": password().await?.expose()})).await?
+                client
+                    .post("/api/login", &json!({"name": name, "password": ask_hidden("Password").await?.expose()}))
+                    .await?
             }
             (None, Methods { oidc: true, .. }) => on_another_device(&client).await?,
             (None, Methods { ldap: true, .. }) => {
@@ -109,28 +108,4 @@ async fn on_another_device(client: &Client) -> Result<Session, Failure> {
         interval += Duration::from_secs(1);
     }
     Err(Failure::new(Code::TimedOut, "the code was not confirmed in time"))
-}
-
-/// One line of standard input, which a terminal does not show.
-async fn password() -> Result<Secret, Failure> {
-    let terminal = termios::tcgetattr(std::io::stdin()).ok();
-    if let Some(mut silent) = terminal.clone() {
-        silent.local_modes = (silent.local_modes - LocalModes::ECHO) | LocalModes::ECHONL;
-        termios::tcsetattr(std::io::stdin(), OptionalActions::Flush, &silent).map_err(Failure::failed)?;
-    }
-    if can_ask() {
-        let _ = write!(std::io::stderr(), "Password: ");
-    }
-    let reading = tokio::task::spawn_blocking(|| {
-        let mut line = Vec::new();
-        std::io::stdin().lock().read_until(b'\n', &mut line).map(|_| line)
-    });
-    let line = tokio::select! {
-        line = reading => line.ok().and_then(Result::ok),
-        _ = tokio::signal::ctrl_c() => None,
-    };
-    if let Some(before) = terminal {
-        let _ = termios::tcsetattr(std::io::stdin(), OptionalActions::Now, &before);
-    }
-    Secret::decode(line.ok_or_else(|| Failure::failed("no password was entered"))?).map_err(Failure::usage)
 }

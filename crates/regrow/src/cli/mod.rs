@@ -41,6 +41,7 @@ mod redis;
 mod replace_cluster;
 mod rtt;
 mod schema;
+mod secret;
 mod service;
 mod status;
 mod store;
@@ -139,6 +140,7 @@ enum Command {
     Monitor(monitor::Monitor),
     Key(key::Key),
     Token(token::Token),
+    Secret(secret::Secret),
     Login(login::Login),
     Logout(login::Logout),
     Access(access::Access),
@@ -212,6 +214,7 @@ async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Kv(command) => command.run(&target).await,
         Command::Store(command) => command.run(&target).await,
         Command::Token(command) => command.run(&target).await,
+        Command::Secret(command) => command.run(&target).await,
         Command::Audit(command) => command.run(&target).await,
         Command::Node(command) => command.run(&target).await,
         Command::Members(command) => command.run(&target).await,

@@ -40,6 +40,9 @@ enum Verb {
         /// Only allow objects of this kind: cluster, node, service, group, template, job, …; can be repeated
         #[arg(long, value_name = "KIND", value_parser = kind)]
         kind: Vec<Kind>,
+        /// Allow an operator to set and use this secret, or with `NAME*` all that begin so; can be repeated
+        #[arg(long, value_name = "NAME", value_parser = secret)]
+        secret: Vec<String>,
         /// Time until the token expires, such as 12h or 30d. Default: it does not expire
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
         expires: Option<Duration>,
@@ -77,14 +80,24 @@ fn kind(text: &str) -> Result<Kind, String> {
     found.ok_or_else(|| format!("`{text}` is not a kind: use one of {known}"))
 }
 
+fn secret(text: &str) -> Result<String, &'static str> {
+    regrow_model::secret::is_pattern(text)
+        .then(|| text.to_owned())
+        .ok_or("write the name of a secret, or its start and `*`")
+}
+
 impl Token {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {
-            Verb::Create { name, role, prefix, kind, expires, note, json } => {
+            Verb::Create { name, role, prefix, kind, secret, expires, note, json } => {
                 let seconds = expires.map(|expires| expires.as_secs());
-                let request =
-                    TokenRequest { id: name, grant: Grant { role, prefixes: prefix, kinds: kind }, note, seconds };
+                let request = TokenRequest {
+                    id: name,
+                    grant: Grant { role, prefixes: prefix, kinds: kind, secrets: secret },
+                    note,
+                    seconds,
+                };
                 let made: CreatedToken = client.post("/api/tokens", &request).await?;
                 if made.needs_keys {
                     say(
@@ -185,7 +198,12 @@ mod tests {
             revoked: (state == TokenState::Revoked).then_some(Time(1_000)),
             revoked_by: (state == TokenState::Revoked).then(|| "token/ann".to_owned()),
         };
-        let narrowed = Grant { role: Role::Operator, prefixes: vec!["app/".to_owned()], kinds: Vec::new() };
+        let narrowed = Grant {
+            role: Role::Operator,
+            prefixes: vec!["app/".to_owned()],
+            kinds: Vec::new(),
+            secrets: Default::default(),
+        };
         let all = [
             token("ann", Grant::whole(Role::Admin), TokenState::Good, None),
             token("ci", narrowed, TokenState::Revoked, Some(Time(86_400_000))),

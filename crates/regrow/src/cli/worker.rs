@@ -3,6 +3,7 @@ use crate::config::{Endpoints, WorkerFlags, data_folder, node_name};
 use crate::exit::Failure;
 use crate::runtime::jobs::{Standalone, work_alone};
 use clap::Args;
+use regrow_encryption::MasterKeySource;
 
 /// Default for `--jobs`.
 const ROOM_DEFAULT: u32 = 8;
@@ -32,6 +33,9 @@ pub(super) struct Worker {
     /// This worker's name. Default: the host's name
     #[arg(long, env = "REGROW_NODE", value_name = "NAME")]
     node: Option<String>,
+    /// The master key of secrets: a file, `command:COMMAND`, or `credential:NAME` of systemd. Without it, the credential regrow-master-key or /etc/regrow/master.key
+    #[arg(long, env = "REGROW_MASTER_KEY_FROM", value_name = "SOURCE", hide_env_values = true)]
+    master_key: Option<MasterKeySource>,
     #[command(flatten)]
     work: WorkerFlags,
 }
@@ -46,6 +50,14 @@ impl Worker {
         let access = target.access.clone().or_of(&data);
         let jobs = self.work.settle(Some(self.jobs), false)?;
         let node = node_name(self.node.as_deref())?;
-        work_alone(Standalone { node, data, store: self.store, access, jobs }).await
+        work_alone(Standalone {
+            node,
+            data,
+            store: self.store,
+            access,
+            master_key: self.master_key.unwrap_or_default(),
+            jobs,
+        })
+        .await
     }
 }

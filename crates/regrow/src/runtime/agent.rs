@@ -7,13 +7,15 @@ use super::jobs::Secrets;
 use super::logs::Logs;
 use super::other_agents::OtherAgents;
 use super::record_store::RecordStore;
+use super::secrets::{self, Keychain};
 use super::store_contact::StoreContact;
 use super::usage::UsageGatherer;
 use super::{events, jobs, now};
 use regrow_control::apply::{self, Difference, Replication, Resolved};
 use regrow_control::explain::{self, Explanation};
-use regrow_control::features::deploy::{self, DeployError};
+use regrow_control::features::deploy::DeployError;
 use regrow_control::features::registry::RegistryError;
+use regrow_control::features::secret::SecretError;
 use regrow_control::metrics::Tally;
 use regrow_control::reconcile::{Answer, Command, CommandError, Reconciler};
 use regrow_control::status::usage::Usage;
@@ -21,6 +23,7 @@ use regrow_control::status::{self, Drained, Status};
 use regrow_effects::World;
 use regrow_jobs::Queue;
 use regrow_model::desired::StoreMember;
+use regrow_model::spec::Encrypt;
 use regrow_model::{Kind, Name, Plan, Ref, Standing};
 use regrow_serve::wire::{EventsQuery, LogsQuery, RenderedFile, RenderedTemplate, UsageQuery};
 use regrow_serve::{Agent, AgentError, BoxFuture, Lines, OutputOf};
@@ -104,6 +107,25 @@ impl Handle {
         others.await.unwrap_or(0)
     }
 
+    /// Reads what a spec names as a secret.
+    pub(super) fn secrets(&self) -> &Secrets {
+        &self.secrets
+    }
+
+    pub(super) fn keychain(&self) -> &Keychain {
+        &self.secrets.keychain
+    }
+
+    /// Gives the loop a command as it is.
+    pub(super) async fn ask(&self, command: Command) -> Result<Answer, AgentError> {
+        let (sender, answer) = oneshot::channel();
+        self.inbox.send(Message::Ask(Box::new(command), sender)).await.map_err(|_| ending())?;
+        answer.await.map_err(|_| ending())?.map_err(|error| match error {
+            CommandError::Order(error) => order(&error),
+            CommandError::Store(_) | CommandError::Contention(_) => AgentError::Unavailable(error.to_string()),
+        })
+    }
+
     /// Computes something from the reconciler, inside the loop.
     pub(super) async fn look<T: Send + 'static>(
         &self,
@@ -139,9 +161,9 @@ impl Agent for Handle {
 
     fn preview(&self, resolved: Resolved) -> BoxFuture<'_, Result<(Vec<Difference>, Plan), AgentError>> {
         let preview = self.look(move |reconciler| {
-            deploy::settings::check(reconciler.view(), &resolved).map(|()| reconciler.preview(&resolved, now()))
+            apply::check(reconciler.view(), &resolved).map(|()| reconciler.preview(&resolved, now()))
         });
-        Box::pin(async { preview.await?.map_err(|error| order(&error.into())) })
+        Box::pin(async { preview.await?.map_err(|error| order(&error)) })
     }
 
     fn store_members(&self, wanted: Replication) -> BoxFuture<'_, Result<Vec<StoreMember>, AgentError>> {
@@ -160,16 +182,16 @@ impl Agent for Handle {
             // What the agent knows may be old: even `nothing to do` could be wrong.
             self.check_store()?;
             match &mut command {
-                Command::Apply(resolved) => self.docker().pin(resolved).await?,
+                Command::Apply(resolved) => {
+                    self.docker().pin(resolved).await?;
+                    if resolved.spec.store.encrypt == Encrypt::All {
+                        secrets::keyring(self).await?;
+                    }
+                }
                 Command::Replace { group, pull: true, pinned } => *pinned = self.docker().newest(group).await?,
                 _ => {}
             }
-            let (sender, answer) = oneshot::channel();
-            self.inbox.send(Message::Ask(Box::new(command), sender)).await.map_err(|_| ending())?;
-            answer.await.map_err(|_| ending())?.map_err(|error| match error {
-                CommandError::Order(error) => order(&error),
-                CommandError::Store(_) | CommandError::Contention(_) => AgentError::Unavailable(error.to_string()),
-            })
+            self.ask(command).await
         })
     }
 
@@ -246,6 +268,7 @@ pub(super) fn order(error: &regrow_control::apply::OrderError) -> AgentError {
         | OrderError::NoInstance(_)
         | OrderError::NoNode { .. }
         | OrderError::Deploy(DeployError::NotFound(_) | DeployError::NoCommit { .. })
+        | OrderError::Secret(SecretError::NotFound(_))
         | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),
         _ => AgentError::Refused(error.to_string()),
     }

@@ -153,6 +153,7 @@ impl Driver {
             self.publisher.publish(&self.reconciler);
             // Before the poll: what is planned without the keys that a template reads would be wrong.
             let unread = self.read_new_prefixes().await;
+            self.secrets.keychain.follow(self.reconciler.view());
             let now = self.now();
             for output in self.reconciler.poll(now) {
                 self.carry_out(output);

@@ -35,6 +35,7 @@ mod record_store;
 pub(crate) mod registry;
 mod revocation;
 mod scripts;
+mod secrets;
 mod service_manager;
 mod staged_commits;
 mod store_contact;
@@ -127,8 +128,9 @@ impl Runtime {
         regrow_effects::raise_open_files();
         let data = folder::open(&settings.data)?;
         folder::wait_for_previous(&data).await;
+        let keychain = secrets::Keychain::new(settings.master_key.clone());
         let (switch, hosted) =
-            store_location::find(&data, &mut settings.store, &settings.access, settings.quota).await?;
+            store_location::find(&data, &mut settings.store, &settings.access, settings.quota, &keychain).await?;
         let timed_store = Arc::new(metrics::TimedStore::new(switch.clone()));
         let store: Arc<dyn Store> = timed_store.clone();
         let folder = folder::claim(&data)?;
@@ -140,7 +142,7 @@ impl Runtime {
         }
         let (seen_sender, seen) = mpsc::channel(SEEN);
         let shim = ShimCommand { program: OWN_PROGRAM.into(), arguments: vec!["shim".into()] };
-        let world = World::open(&data, shim, seen_sender).map_err(Failure::failed)?;
+        let world = World::open(&data, shim, keychain.reader(), seen_sender).map_err(Failure::failed)?;
         let prepared = settings.gossip.clone().map(|gossip| gossip::prepare(gossip, address)).transpose()?;
         let gossip_at = prepared.as_ref().map(gossip::Prepared::address);
         let tls_reloader = settings.keys.clone().map(TlsReloader::open).transpose()?;
@@ -183,6 +185,7 @@ impl Runtime {
         let known = changes.iter().map(|change| change.key.clone()).collect();
         reconciler.input(Input::Changed { changes, revision }, now());
         reconciler.input(Input::Led(lead), now());
+        keychain.follow(reconciler.view());
         let found = world.adopt().await.map_err(Failure::failed)?;
         let is_alone = settings.store.is_none() && found.iter().all(|found| found.handle.is_none());
         let loaded = driver::kept_sets(&world, reconciler.view());
@@ -190,7 +193,7 @@ impl Runtime {
         reconciler.input(Input::Adopted { found, loaded, written }, now());
         let (inbox, messages) = mpsc::channel(INBOX);
         let store_contact = StoreContact::new();
-        let secrets = jobs::Secrets::new(Some(store.clone()));
+        let secrets = jobs::Secrets::of_agent(store.clone(), keychain);
         let handle = Handle::new(
             inbox.clone(),
             record_store.clone(),
@@ -227,6 +230,7 @@ impl Runtime {
         let services =
             RegistryApi::new(handle.clone(), published, store.clone(), files, (&node).into(), store_contact.clone());
         tokio::spawn(leadership.keep(inbox.clone(), led, store_contact.clone()));
+        keepers.spawn(secrets::follow_keyring(handle.clone(), hosted.clone()));
         hosted.open_socket(&settings.node, &mut keepers)?;
         if let Some(gossip_handle) = &gossip_handle {
             tokio::spawn(peers::follow(gossip_handle.clone(), settings.member_prefix.clone(), inbox.clone()));
@@ -272,6 +276,7 @@ impl Runtime {
             scripts: Arc::new(handle.clone()),
             chat: chat::start(&handle, &store, &jobs_api, access.guard.audit(), &notifier.pacer, &mut keepers),
             notifications: notifier,
+            secrets: Arc::new(secrets::SecretsApi(handle.clone())),
             jobs: jobs_api,
             deploys,
             docker: Arc::new(handle.docker()),

@@ -4,14 +4,17 @@
 //! is the way to the store that is, or can be, hosted here, wherever the agent's own store is: a move to this agent
 //! comes by it.
 
+use super::secrets::Keychain;
 use super::{TXN_OPS_MAX, unavailable};
 use crate::config::{Access, Endpoints};
 use crate::exit::{Code, Failure};
 use crate::quota::Quota;
+use regrow_encryption::EncryptedDisk;
 use regrow_model::Name;
 use regrow_model::key::CLUSTER_ID;
 use regrow_serve::access::{Audit, Guard};
 use regrow_serve::etcd;
+use regrow_store::disk::RealDisk;
 use regrow_store::relocate::{COPY, MOVED, Origin, Standing, StoreAddress, Switch, Ways, is_store_of};
 use regrow_store::{
     Compare, CompareOp, CompareTarget, Engine, Error, Op, OpResponse, Options, PutRequest, RangeRequest, RangeResponse,
@@ -42,19 +45,37 @@ const LISTENERS: &str = "doors.json";
 pub(super) struct Hosted {
     data: PathBuf,
     quota: Quota,
-    engine: Arc<Mutex<Option<Engine>>>,
+    keychain: Keychain,
+    engine: Arc<Mutex<Option<OpenStore>>>,
 }
+
+type OpenStore = (Engine, Arc<EncryptedDisk>);
 
 impl Hosted {
     /// The engine: there is one of it.
     fn open(&self) -> Result<Engine, Error> {
         let mut engine = self.engine.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(engine) = &*engine {
+        if let Some((engine, _)) = &*engine {
             return Ok(engine.clone());
         }
         let options =
             Options { txn_ops_max: TXN_OPS_MAX, fence: Some(MOVED), quota_bytes: self.quota.0, ..Options::default() };
-        Ok(engine.insert(Engine::open(self.data.join("store"), options)?).clone())
+        let (folder, masters) = (self.data.join("store"), &self.keychain.masters);
+        let failed =
+            |action| move |source| Error::Disk { action, file: "its files".to_owned(), source: Arc::new(source) };
+        let plain = Arc::new(RealDisk::open(&folder).map_err(failed("open"))?);
+        let disk = Arc::new(EncryptedDisk::new(plain, masters).map_err(failed("decrypt"))?);
+        let opened = Engine::open_at(disk.clone(), folder, options)?;
+        // A store that moves here is encrypted before its first key arrives.
+        if let Some(id) = self.keychain.store_master() {
+            masters.for_sealing(&id).and_then(|master| disk.convert(Some(&master))).map_err(failed("encrypt"))?;
+        }
+        Ok(engine.insert((opened, disk)).0.clone())
+    }
+
+    /// Its disk, if it is open.
+    pub(super) fn disk(&self) -> Option<Arc<EncryptedDisk>> {
+        self.engine.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, disk)| disk.clone())
     }
 
     /// Serves the hosted store by its socket, to the owner of the data folder alone. It is opened when somebody comes.
@@ -89,7 +110,7 @@ impl Hosted {
                     etcd::serve(listener, etcd::EtcdApi::new(Arc::new(engine), identity, guard)).await;
                     return Ok(());
                 }
-                Err(error) => tracing::error!("cannot open the store in {}: {error}", self.data.display()),
+                Err(error) => tracing::error!("{}", opening(&self.data, &error)),
             }
         }
     }
@@ -172,8 +193,9 @@ pub(super) async fn find(
     store: &mut Option<Endpoints>,
     access: &Access,
     quota: Quota,
+    keychain: &Keychain,
 ) -> Result<(Switch, Hosted), Failure> {
-    let hosted = Hosted { data: data.to_owned(), quota, engine: Arc::default() };
+    let hosted = Hosted { data: data.to_owned(), quota, keychain: keychain.clone(), engine: Arc::default() };
     let places = StoreLocations { hosted: hosted.clone(), access: access.clone() };
     let mut standing = read(&data.join(STANDING))?;
     if let (Some(standing), Some(endpoints)) = (&mut standing, &*store)

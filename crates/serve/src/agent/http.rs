@@ -24,6 +24,7 @@
 //! A refusal is a [`Refusal`] with the HTTP status of its kind.
 
 use super::{Agent, OutputOf};
+use crate::access::RequestContext;
 use crate::mount::{Api, Permission, RequestLine, lines, name, read, usage};
 use crate::wire::{
     Applied, Bundle, EventsQuery, LogsQuery, Move, NodeOrder, Pause, Refusal, Replace, Replicate, Scale, UsageQuery,
@@ -138,8 +139,10 @@ async fn preview(State(agent): State<Shared>, body: Bytes) -> Answered<Applied> 
     Ok(Json(Applied::planned(differences, plan)))
 }
 
-async fn apply_bundle(State(agent): State<Shared>, body: Bytes) -> Changed {
-    command(&agent, Command::Apply(Box::new(resolve(body)?))).await
+async fn apply_bundle(State(agent): State<Shared>, context: Extension<RequestContext>, body: Bytes) -> Changed {
+    let resolved = resolve(body)?;
+    crate::secrets::may_apply(&context, &*agent, &resolved).await?;
+    command(&agent, Command::Apply(Box::new(resolved))).await
 }
 
 async fn scale(State(agent): State<Shared>, Path(group): Path<String>, body: Bytes) -> Changed {

@@ -1,13 +1,14 @@
 //! The routes below `/api/docker`.
 
 use super::{Addressee, Docker, FindImage, FoundImage, PushedImage};
+use crate::access::RequestContext;
 use crate::mount::{Api, Permission, RequestLine, name, read, usage};
 use crate::wire::Refusal;
-use axum::Json;
 use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, Path, Query, State};
 use axum::http::request::Parts;
 use axum::routing::{get, post, put};
+use axum::{Extension, Json};
 use futures_util::StreamExt;
 use regrow_control::access::{Access, Asked};
 use regrow_control::doctor::Finding;
@@ -76,10 +77,20 @@ async fn prune(docker: Backend, at: Addressee, body: Bytes) -> Answered<()> {
     Ok(docker.prune(at, read(body)?).await.map(Json)?)
 }
 
-async fn find(docker: Backend, at: Addressee, body: Bytes) -> Answered<Option<FoundImage>> {
+async fn find(
+    docker: Backend,
+    context: Extension<RequestContext>,
+    at: Addressee,
+    body: Bytes,
+) -> Answered<Option<FoundImage>> {
     let wanted = read(body)?;
     let (FindImage::Node { name } | FindImage::Registry { name, .. }) = &wanted;
     check_image(name)?;
+    if let FindImage::Registry { registry: Some(registry), .. } = &wanted
+        && let Some(secret) = &registry.password.secret
+    {
+        crate::secrets::may_use(&context, secret.as_str())?;
+    }
     Ok(Json(docker.find(at, wanted).await?))
 }
 

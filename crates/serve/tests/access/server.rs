@@ -37,6 +37,7 @@ pub(crate) fn callers() -> Vec<(&'static str, Option<Token>)> {
             role,
             prefixes: prefixes.iter().map(|prefix| (*prefix).to_owned()).collect(),
             kinds: kinds.to_vec(),
+            secrets: Default::default(),
         },
         note: String::new(),
         created: Time(0),

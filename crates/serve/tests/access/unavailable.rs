@@ -22,7 +22,6 @@ use regrow_model::{
 };
 use regrow_model::{observed::WorldError, spec::ScriptFolder};
 use regrow_serve::consul::ConsulBackend;
-use regrow_serve::deploy;
 use regrow_serve::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
 use regrow_serve::registry::{Catalogs, ServiceRegistry};
 use regrow_serve::{
@@ -43,6 +42,7 @@ use regrow_serve::{
     page::{Dashboard, LogSource, Snapshot},
     scripts::Scripts,
 };
+use regrow_serve::{deploy, secrets};
 use regrow_text::Secret;
 use tokio::sync::{broadcast, mpsc};
 
@@ -204,6 +204,23 @@ impl deploy::Deploys for Unavailable {
     }
 }
 
+impl secrets::Secrets for Unavailable {
+    fn status(&self) -> regrow_serve::Answer<'_, regrow_control::features::secret::SecretsStatus> {
+        unavailable()
+    }
+
+    fn set(
+        &self,
+        _: secrets::SetSecrets,
+    ) -> regrow_serve::Answer<'_, (Vec<secrets::SetSecret>, Option<regrow_model::CauseId>)> {
+        unavailable()
+    }
+
+    fn rotate(&self, _: secrets::Rotate) -> regrow_serve::Answer<'_, secrets::Rotated> {
+        unavailable()
+    }
+}
+
 impl Docker for Unavailable {
     fn nodes(&self, _: Option<String>) -> regrow_serve::Answer<'_, Vec<Name>> {
         unavailable()
@@ -339,6 +356,7 @@ pub(crate) fn apis(jobs: Arc<dyn Jobs>) -> Vec<Api> {
         registry,
         jobs,
         docker: agent.clone(),
+        secrets: agent.clone(),
         deploys: agent.clone(),
         doctor: agent.clone(),
         dashboard: agent.clone(),

@@ -70,8 +70,14 @@ async fn roles() {
     let grants = [
         ("reader", Grant::whole(Role::Reader)),
         ("operator", Grant::whole(Role::Operator)),
-        ("jobs", Grant { role: Role::Operator, prefixes: Vec::new(), kinds: vec![Kind::Job] }),
-        ("groups", Grant { role: Role::Operator, prefixes: Vec::new(), kinds: vec![Kind::Group] }),
+        (
+            "jobs",
+            Grant { role: Role::Operator, prefixes: Vec::new(), kinds: vec![Kind::Job], secrets: Default::default() },
+        ),
+        (
+            "groups",
+            Grant { role: Role::Operator, prefixes: Vec::new(), kinds: vec![Kind::Group], secrets: Default::default() },
+        ),
     ];
     for (name, grant) in grants {
         let token = Token {

@@ -2,11 +2,12 @@
 //!
 //! Source: the file format of go.etcd.io/bbolt 1.3; see `snapshot/bolt.rs`, which writes it.
 
-use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
+use std::{io, sync::Arc};
 
 use sha2::{Digest, Sha256};
 
 use super::{BackupError, Checksum, Result};
+use crate::disk::DiskFile;
 
 const MAGIC: u32 = 0xED0C_DAED;
 const PAGE_HEAD: u64 = 16;
@@ -28,7 +29,7 @@ const PIECE: usize = 1 << 20;
 
 /// A database, open.
 pub(super) struct Database {
-    file: File,
+    file: Arc<dyn DiskFile>,
     /// Without the checksum.
     bytes: u64,
     file_bytes: u64,
@@ -59,9 +60,12 @@ struct Page {
 
 impl Database {
     /// Opens a file and checks its checksum, if it counts; `progress` is told bytes read, and of how many.
-    pub(super) fn open(path: &Path, checksum: Checksum, progress: &mut dyn FnMut(u64, u64)) -> Result<Database> {
-        let file = File::open(path).map_err(BackupError::Read)?;
-        let file_bytes = file.metadata().map_err(BackupError::Read)?.len();
+    pub(super) fn open(
+        file: Arc<dyn DiskFile>,
+        checksum: Checksum,
+        progress: &mut dyn FnMut(u64, u64),
+    ) -> Result<Database> {
+        let file_bytes = file.len().map_err(BackupError::Read)?;
         // As etcd tells a copy with a checksum from one without: a database is of whole sectors.
         let has_checksum = file_bytes % 512 == SHA_BYTES;
         let bytes = match checksum {
@@ -69,10 +73,10 @@ impl Database {
             Checksum::Required | Checksum::Skipped if has_checksum => file_bytes - SHA_BYTES,
             Checksum::Required | Checksum::Skipped => file_bytes,
         };
-        let found = hash(&file, bytes, progress)?;
+        let found = hash(&*file, bytes, progress)?;
         if checksum == Checksum::Required {
             let mut expected = [0; SHA_BYTES as usize];
-            read_exact(&file, &mut expected, bytes)?;
+            read_exact(&*file, &mut expected, bytes)?;
             if found != expected {
                 return Err(damaged("its checksum is wrong: it was changed, or is not whole"));
             }
@@ -116,7 +120,7 @@ impl Database {
     /// A value again.
     pub(super) fn value(&self, place: ValueRange) -> Result<Vec<u8>> {
         let mut value = vec![0; place.len as usize];
-        self.file.read_exact_at(&mut value, place.at).map_err(BackupError::Read)?;
+        self.file.read_at(&mut value, place.at).map_err(BackupError::Read)?;
         Ok(value)
     }
 
@@ -183,7 +187,7 @@ impl Database {
             return Err(damaged("a page lies outside"));
         }
         let mut bytes = vec![0; len as usize];
-        self.file.read_exact_at(&mut bytes, at).map_err(BackupError::Read)?;
+        self.file.read_at(&mut bytes, at).map_err(BackupError::Read)?;
         Ok(bytes)
     }
 }
@@ -206,7 +210,7 @@ fn leaf(page: &Page, each: &mut Item<'_>) -> Result<()> {
     Ok(())
 }
 
-fn hash(file: &File, bytes: u64, progress: &mut dyn FnMut(u64, u64)) -> Result<[u8; SHA_BYTES as usize]> {
+fn hash(file: &dyn DiskFile, bytes: u64, progress: &mut dyn FnMut(u64, u64)) -> Result<[u8; SHA_BYTES as usize]> {
     let mut hasher = Sha256::new();
     let mut piece = vec![0; PIECE];
     let mut at = 0;
@@ -220,8 +224,8 @@ fn hash(file: &File, bytes: u64, progress: &mut dyn FnMut(u64, u64)) -> Result<[
     Ok(hasher.finalize().into())
 }
 
-fn read_exact(file: &File, buffer: &mut [u8], at: u64) -> Result<()> {
-    file.read_exact_at(buffer, at).map_err(|error| match error.kind() {
+fn read_exact(file: &dyn DiskFile, buffer: &mut [u8], at: u64) -> Result<()> {
+    file.read_at(buffer, at).map_err(|error| match error.kind() {
         io::ErrorKind::UnexpectedEof => damaged("it became shorter while it was read"),
         _ => BackupError::Read(error),
     })

@@ -30,7 +30,7 @@ use self::{
 };
 use crate::{
     Error, LeaseId, Revision,
-    disk::{self, Disk, RealDisk},
+    disk::{self, Disk, DiskFile, RealDisk},
     engine::restore::{Restoring, read_back},
 };
 
@@ -95,7 +95,7 @@ pub struct Summary {
 /// # Errors
 /// `Read`, `Damaged`, `NoChecksum`.
 pub fn verify(file: &Path) -> Result<Summary> {
-    let database = Database::open(file, Checksum::Required, &mut |_, _| {})?;
+    let database = Database::open(open(file)?, Checksum::Required, &mut |_, _| {})?;
     Ok(Contents::of(&database)?.summary)
 }
 
@@ -104,7 +104,21 @@ pub fn verify(file: &Path) -> Result<Summary> {
 ///
 /// # Errors
 /// `Occupied`, `Read`, `Damaged`, `NoChecksum`, `Write`, `Store`, `Differs`.
-pub fn restore(file: &Path, folder: &Path, checksum: Checksum, mut progress: impl FnMut(u64, u64)) -> Result<Summary> {
+pub fn restore(file: &Path, folder: &Path, checksum: Checksum, progress: impl FnMut(u64, u64)) -> Result<Summary> {
+    restore_through(open(file)?, folder, checksum, Ok, progress)
+}
+
+/// The same from any file. `wrap` gets the empty disk, and returns the one that the store is written through.
+///
+/// # Errors
+/// As [`restore`].
+pub fn restore_through(
+    file: Arc<dyn DiskFile>,
+    folder: &Path,
+    checksum: Checksum,
+    wrap: impl FnOnce(Arc<dyn Disk>) -> io::Result<Arc<dyn Disk>>,
+    mut progress: impl FnMut(u64, u64),
+) -> Result<Summary> {
     if is_occupied(folder)? {
         return Err(BackupError::Occupied(folder.to_owned()));
     }
@@ -121,6 +135,7 @@ pub fn restore(file: &Path, folder: &Path, checksum: Checksum, mut progress: imp
             disk.remove(&name).map_err(BackupError::Write)?;
         }
     }
+    let disk = wrap(disk).map_err(BackupError::Write)?;
     let bytes = database.file_bytes();
     let written = write(&database, &survey, disk.clone(), &mut |done| progress(bytes + done, 2 * bytes));
     let done = written.and_then(|()| compare(&database, &survey, &*disk)).and_then(|()| {
@@ -135,6 +150,10 @@ pub fn restore(file: &Path, folder: &Path, checksum: Checksum, mut progress: imp
         return Err(error);
     }
     Ok(survey.summary)
+}
+
+fn open(file: &Path) -> Result<Arc<dyn DiskFile>> {
+    Ok(Arc::new(std::fs::File::open(file).map_err(BackupError::Read)?))
 }
 
 fn write(database: &Database, survey: &Contents, disk: Arc<dyn Disk>, progress: &mut dyn FnMut(u64)) -> Result<()> {

@@ -55,6 +55,11 @@ pub trait Disk: Send + Sync {
     /// # Errors
     /// Those of the disk.
     fn sync_folder(&self) -> io::Result<()>;
+
+    /// A copy of the store as it leaves the engine: a disk that encrypts its files encrypts this too.
+    fn export(&self, snapshot: crate::Snapshot) -> crate::Snapshot {
+        snapshot
+    }
 }
 
 /// An open file.

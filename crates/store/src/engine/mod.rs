@@ -85,7 +85,7 @@ impl Engine {
         let folder = folder.as_ref();
         let disk = RealDisk::open(folder);
         let disk = disk.map_err(|error| Error::disk("open", &folder.display().to_string(), error))?;
-        Self::start(Arc::new(disk), folder.to_owned(), options)
+        Self::open_at(Arc::new(disk), folder.to_owned(), options)
     }
 
     /// The same on any disk.
@@ -93,10 +93,14 @@ impl Engine {
     /// # Errors
     /// As [`Engine::open`].
     pub fn open_on(disk: Arc<dyn Disk>, options: Options) -> Result<Self> {
-        Self::start(disk, PathBuf::new(), options)
+        Self::open_at(disk, PathBuf::new(), options)
     }
 
-    fn start(disk: Arc<dyn Disk>, path: PathBuf, mut options: Options) -> Result<Self> {
+    /// The same on a disk whose folder errors name as `path`.
+    ///
+    /// # Errors
+    /// As [`Engine::open`].
+    pub fn open_at(disk: Arc<dyn Disk>, path: PathBuf, mut options: Options) -> Result<Self> {
         options.segment_bytes = options.segment_bytes.clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
         let folder = disk.lock().map_err(|error| Error::disk("lock", "the data folder", error))?;
         let folder = folder.map_err(|pid| Error::Locked { path, pid })?;

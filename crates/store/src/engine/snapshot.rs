@@ -56,7 +56,7 @@ pub(crate) async fn snapshot(
         place = last.place;
         window.iter().for_each(|entry| keys.push(entry.place.bytes(entry.deletion), entry.value));
     }
-    Ok(Snapshot::new(revision, Box::new(Source::new(contents, keys.finish(), leases, room))))
+    Ok(shared.disk.export(Snapshot::new(revision, Box::new(Source::new(contents, keys.finish(), leases, room)))))
 }
 
 /// Keeps a revision readable.

@@ -3,6 +3,7 @@
 
 use super::{Deploy, owner};
 use crate::apply::{Applied, Difference, Verb};
+use crate::features::secret;
 use regrow_model::deploy::{Release, UsedFiles};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Ref, Time, View, observed};
@@ -13,7 +14,7 @@ impl Deploy<'_> {
     ///
     /// Errors: why it would be refused.
     pub fn preview(self, release: &Release, now: Time) -> Result<Vec<Difference>, String> {
-        self.check_owners(release)?;
+        self.check(release)?;
         Ok(self.write(&self.touched(release), release, &CauseId::new(now, 0), now).differences)
     }
 
@@ -23,8 +24,13 @@ impl Deploy<'_> {
         old.keys().chain(new.keys()).filter(|object| old.get(object) != new.get(object)).cloned().collect()
     }
 
-    /// Refuses a release that would overwrite the objects of others.
-    pub(super) fn check_owners(self, release: &Release) -> Result<(), String> {
+    /// Refuses a release that would overwrite the objects of others, or that lacks a secret.
+    pub(super) fn check(self, release: &Release) -> Result<(), String> {
+        release
+            .objects
+            .iter()
+            .try_for_each(|(object, it)| secret::check_object(self.view, object, &it.definition))
+            .map_err(|error| error.to_string())?;
         release.objects.keys().try_for_each(|object| match owner(self.view, object) {
             Some(other) if other != self.name => {
                 Err(format!("{object} belongs to deploy/{other}; rename one of the two"))

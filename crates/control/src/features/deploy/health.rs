@@ -1,11 +1,12 @@
 //! Whether a rollout can go on. Only what the commit changed counts: a failure elsewhere is not its fault.
 
-use super::Deploy;
+use super::{Deploy, history};
 use crate::features::{Roster, group};
 use crate::status::instance;
 use regrow_model::deploy::{Phase, Release, Rollout};
 use regrow_model::desired::Goal;
 use regrow_model::observed::{EndpointState, Stage};
+use regrow_model::plan::Rule;
 use regrow_model::{Definition, Digest, Kind, Name, Ref, Revision, Time, View, observed};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,6 +16,9 @@ const CRASHES_MAX: u32 = 3;
 
 /// How long a template may fail while groups still change: it may only lack their endpoints.
 const TEMPLATE_GRACE: Duration = Duration::from_secs(30);
+
+/// How long an instance may wait for a node or a port that the same commit sets free.
+const PLACEMENT_GRACE: Duration = Duration::from_secs(20);
 
 /// The worst is the greatest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +36,12 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
     let names = |kind| touched.iter().filter(move |object| object.kind == kind).map(|object| &object.name);
     let (roster, since) = (Roster::of(view), rollout.since.unwrap_or(now));
     let groups = worst(names(Kind::Group).map(|name| of_group(view, &roster, name, since, now)));
+    let groups = match groups {
+        Health::Waiting(_) if now.since(since) >= PLACEMENT_GRACE => {
+            of_placement(deploy, &touched, now).unwrap_or(groups)
+        }
+        _ => groups,
+    };
     let grace = if groups == Health::Healthy { Duration::ZERO } else { TEMPLATE_GRACE };
     let templates = names(Kind::Template).map(|name| of_template(view, name, grace, now));
     let services = names(Kind::Service).map(|name| of_service(view, name, since));
@@ -96,6 +106,17 @@ fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Tim
         true => Health::Failed(format!("{object}: {id} exited {} times in a row{reason}", assignment.crashes)),
         false => Health::Waiting(format!("{object}: {id} is {}{reason}", status.state)),
     }
+}
+
+/// An instance that fits on no node waits for one, unless another commit is queued: that may be the fix.
+fn of_placement(deploy: Deploy<'_>, touched: &BTreeSet<Ref>, now: Time) -> Option<Health> {
+    let group_of = |object: &Ref| object.instance_id().map_or(object.clone(), |id| Ref::new(Kind::Group, &id.group));
+    let mut held = group::plan(deploy.view, now).held.into_iter();
+    let held = held.find(|held| held.rule == Rule::Placement && touched.contains(&group_of(&held.object)))?;
+    let why = format!("{}: {}", held.object, held.why);
+    let makes_room = deploy.view.assignments.values().any(|it| it.goal != Goal::Run);
+    let gives_way = !makes_room && history::queued(deploy.state).next().is_some();
+    Some(if gives_way { Health::Failed(why) } else { Health::Waiting(why) })
 }
 
 /// A wrong check takes all endpoints out of rotation at once, so the first one that fails it ends the rollout.

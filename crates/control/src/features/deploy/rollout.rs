@@ -105,7 +105,7 @@ pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, re
 
 fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release) {
     let (deploy, now, commit) = (edit.deploy, edit.now, &rollout.commit);
-    if let Err(why) = deploy.check_owners(release) {
+    if let Err(why) = deploy.check(release) {
         return abort(edit, rollout, Verdict::Refused, &why);
     }
     let touched = deploy.touched(release);

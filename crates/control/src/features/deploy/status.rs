@@ -3,7 +3,7 @@
 use super::health::{self, Health};
 use super::{Deploy, history};
 use crate::apply::Difference;
-use regrow_model::deploy::{Commit, CommitId, Phase, Rollout};
+use regrow_model::deploy::{Commit, CommitId, Phase, Rollout, Verdict};
 use regrow_model::{Name, Ref, Revision, Time};
 use serde::{Deserialize, Serialize};
 
@@ -129,6 +129,13 @@ impl<'a> Deploy<'a> {
             Progress::Current => true,
         };
         Progress::ALL.into_iter().find(applies).unwrap_or(Progress::Current)
+    }
+
+    /// Whether the last fetch failed, or the last commit with a verdict. A commit that is being tried has mended nothing yet.
+    pub(crate) fn is_failing(self) -> bool {
+        let mut verdicts = self.state.commits.iter().map(|commit| commit.verdict);
+        let last = verdicts.rfind(|verdict| !verdict.is_pending() && *verdict != Verdict::Skipped);
+        self.state.fetch_error.is_some() || last.is_some_and(|verdict| verdict.is_bad())
     }
 
     pub(super) fn failed_head(self) -> Option<&'a Commit> {

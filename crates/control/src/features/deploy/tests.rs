@@ -152,6 +152,16 @@ fn drift_is_reverted_after_its_time_and_not_during_a_pause() {
 }
 
 #[test]
+fn a_commit_that_fits_on_no_node_says_so_and_gives_way_to_its_fix() {
+    let mut shop = Shop::new("");
+    shop.push_files(files("groups: {web: {command: [w0], placement: {nodes: [typo]}}}", &[]), true).pass(30);
+    let notes = shop.deploy().status(shop.world.now).notes;
+    assert!(notes[0].starts_with("deploying") && notes[0].contains("node"), "{notes:?}");
+    shop.push("w1", "a1").pass(15);
+    assert_eq!(shop.serving(), "a1 a1 w1 w1");
+}
+
+#[test]
 fn objects_have_one_owner() {
     let mut shop = Shop::new("");
     shop.apply("", &spec("hand", "hand")).expect("applied");

@@ -35,7 +35,7 @@ pub(super) fn substitute(text: &str, lookup: impl Fn(&str) -> Option<String>) ->
 /// The environment of the spec with what Regrow gives in its values, and under its own names.
 pub(super) fn environment(spec: &Group, given: &BTreeMap<&'static str, String>) -> BTreeMap<String, String> {
     let lookup = |name: &str| given.get(name).cloned();
-    let named = spec.environment.iter().map(|(name, value)| (name.clone(), substitute(value, lookup)));
+    let named = spec.text_variables().map(|(name, value)| (name.clone(), substitute(value, lookup)));
     named.chain(given.iter().map(|(name, value)| ((*name).to_owned(), value.clone()))).collect()
 }
 
@@ -53,5 +53,5 @@ pub(crate) fn uses_port(spec: &Group) -> bool {
         });
         asked.get()
     };
-    spec.command.iter().any(asks) || spec.environment.values().any(asks)
+    spec.command.iter().any(asks) || spec.text_variables().any(|(_, text)| asks(text))
 }

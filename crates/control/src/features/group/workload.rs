@@ -5,8 +5,9 @@ use super::substitute::{environment, substitute};
 use super::target::Target;
 use regrow_model::container::{Container, Mount, Publish};
 use regrow_model::process::Process;
+use regrow_model::secret::{SecretVariable, SecretVersion};
 use regrow_model::spec::{Provider, Volume};
-use regrow_model::{InstanceId, Workload};
+use regrow_model::{InstanceId, Workload, desired};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -38,6 +39,7 @@ fn process(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Process {
         command,
         directory,
         environment,
+        secrets: secrets(group),
         user: spec.user.clone(),
         limits: spec.limits.clone(),
         logs: (&spec.logs).into(),
@@ -60,7 +62,7 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
     };
     let own = |value: &String| substitute(value, |name| given.get(name).cloned());
     let mut environment: BTreeMap<_, _> =
-        spec.environment.iter().map(|(name, value)| (name.clone(), own(value))).collect();
+        spec.text_variables().map(|(name, value)| (name.clone(), own(value))).collect();
     let lookup = |name: &str| environment.get(name).or(given.get(name)).cloned();
     let words = |words: &[String]| words.iter().map(|word| substitute(word, lookup)).collect();
     let (entrypoint, command) = (words(&spec.entrypoint), words(&spec.command));
@@ -80,7 +82,7 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
         Some(port) => drop(environment.entry("PORT".to_owned()).or_insert(port)),
         None => drop(given.remove("ADDRESS")),
     }
-    given.retain(|name, _| !environment.contains_key(*name));
+    given.retain(|name, _| !environment.contains_key(*name) && !spec.environment.contains_key(*name));
     Container {
         image: group.image().unwrap_or_default().to_owned(),
         image_name: spec.image.clone().unwrap_or_default(),
@@ -88,6 +90,7 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
         command,
         directory: spec.directory.clone(),
         environment,
+        secrets: secrets(group),
         user: spec.user.clone(),
         default_environment: given.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
         init: spec.init,
@@ -101,6 +104,13 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
         logs: (&spec.logs).into(),
         data_is_new: false,
     }
+}
+
+fn secrets(group: &desired::Group) -> BTreeMap<String, SecretVariable> {
+    let variables = group.spec.secret_variables().map(|(name, it)| {
+        (name.clone(), SecretVariable { secret: SecretVersion::pinned(&it.secret, &group.secrets), file: it.as_file })
+    });
+    variables.collect()
 }
 
 /// What Regrow puts into the environment, and into `${…}`.

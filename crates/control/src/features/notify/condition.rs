@@ -3,6 +3,7 @@
 use super::signal::Signal;
 use super::{Facts, Incident};
 use crate::doctor::resources::Capacity;
+use crate::features::deploy::Deploy;
 use regrow_model::observed::WorldErrorKind;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::registry::{Checks, Health};
@@ -37,6 +38,7 @@ pub(super) fn of(incident: &Incident, facts: &Facts<'_>) -> Condition {
         Topic::JobFailed => view.jobs.contains_key(name),
         Topic::Held if *kind == Kind::Cluster => held(facts).is_some(),
         Topic::Failed | Topic::Held | Topic::RolledBack => is_unhealthy(view, &incident.object),
+        Topic::Drift => view.deploy_states.get(name).is_some_and(|state| !state.drift.is_empty()),
         Topic::Healed => false,
     };
     if is_present { Condition::Present } else { Condition::Cleared }
@@ -107,6 +109,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
         }
         // The incident that collects what exceeds the limit.
         Kind::Cluster => view.groups.keys().any(|group| is_unhealthy(view, &Ref::new(Kind::Group, group))),
-        Kind::Instance | Kind::Job | Kind::Schedule => false,
+        Kind::Deploy => Deploy::of(view, name).is_ok_and(Deploy::is_failing),
+        Kind::Instance | Kind::Job | Kind::Schedule | Kind::Secret => false,
     }
 }

@@ -39,6 +39,7 @@ impl Incident {
     pub(super) fn notice(&self, cluster: &Name) -> Notice {
         let what = match self.topic {
             Topic::Healed => "is healthy again",
+            Topic::Drift => "was changed by hand",
             Topic::Failed | Topic::JobFailed => "has failed",
             Topic::Held => "has changes that are held back",
             Topic::RolledBack => "was rolled back",
@@ -83,12 +84,15 @@ impl Incident {
     /// Whether a signal belongs to it. The problems of a node or the cluster are independent: a full disk must not hide
     /// the loss of the node.
     pub(super) fn covers(&self, signal: &Signal) -> bool {
-        let is_by_topic = matches!(self.object.kind, Kind::Node | Kind::Cluster);
+        let is_by_topic = matches!(self.object.kind, Kind::Node | Kind::Cluster | Kind::Deploy);
         let is_same =
             self.object == signal.object && signal.topic.is_none_or(|topic| !is_by_topic || topic == self.topic);
         let is_consequence =
             self.topic == Topic::NodeLost && self.cause == signal.cause && signal.object.kind != Kind::Node;
-        !self.is_resolved && (is_same || is_consequence)
+        // A commit is rolled back because one of its objects has failed.
+        let is_verdict =
+            signal.object.kind == Kind::Deploy && self.object != signal.object && self.cause == signal.cause;
+        !self.is_resolved && (is_same || is_consequence || is_verdict)
     }
 
     pub(super) fn add(&mut self, signal: &Signal) {

@@ -37,12 +37,15 @@ fn topic(kind: EventKind) -> Option<Topic> {
     use EventKind::*;
     match kind {
         Exited | StartFailed | Failing | Refused | PullFailed | DockerFailed | BackupFailed => Some(Topic::Failed),
+        DeployFailed | FetchFailed => Some(Topic::Failed),
+        Drifted => Some(Topic::Drift),
         RolledBack | Restored => Some(Topic::RolledBack),
         Held => Some(Topic::Held),
         MemberFailed | NodeDead => Some(Topic::NodeLost),
         AgentStarted | MemberJoined | MemberLeft | MemberReturned | NodeDraining | NodeReady | StoreMembers
         | MoveAsked | Applied | Removed | Scaled | ReplaceAsked | Paused | Resumed | Halted | Assigned | Started
         | Adopted | Hooked | BackingOff | Registered | Deregistered | Passing | Draining | Stopping | Stopped
-        | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered => None,
+        | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered
+        | DeployStarted | Deployed | FetchRecovered | DriftEnded | SecretSet | KeyRotated => None,
     }
 }

@@ -243,3 +243,15 @@ fn each_event_is_new_once_even_if_it_is_committed_late() {
     assert!((100..1_000).all(&mut advance));
     assert!(!(0..1_000).any(advance));
 }
+
+#[test]
+fn a_commit_that_is_rolled_back_shares_the_incident_of_its_group() {
+    let mut scene = Scene::new(slack("#ops"));
+    let causes = [(); 3].map(|()| scene.world.cause());
+    scene.event(EventKind::RolledBack, "group/web", &causes[0]);
+    scene.event(EventKind::DeployFailed, "deploy/app", &causes[0]);
+    scene.event(EventKind::Drifted, "deploy/app", &causes[1]);
+    scene.event(EventKind::FetchFailed, "deploy/app", &causes[2]);
+    scene.pass(5);
+    assert_eq!(scene.open(), [Topic::RolledBack, Topic::Drift, Topic::Failed]);
+}

@@ -20,9 +20,7 @@ pub fn targets(view: &View, node: &Name) -> Vec<CheckTarget> {
         let directory = deploy::folder_of(view, &Ref::new(Kind::Service, service))
             .unwrap_or_else(|| view.cluster.as_ref().map_or_else(|| "/".to_owned(), |cluster| cluster.root.clone()));
         for (id, endpoint) in view.endpoints.get(service).into_iter().flatten() {
-            if checkable(view, node, id, endpoint).is_none() {
-                continue;
-            }
+            let Some((assignment, _)) = checkable(view, node, id, endpoint) else { continue };
             targets.push(CheckTarget {
                 service: service.clone(),
                 instance: id.clone(),
@@ -31,6 +29,7 @@ pub fn targets(view: &View, node: &Name) -> Vec<CheckTarget> {
                 port: endpoint.port,
                 starting: endpoint.state == EndpointState::Starting,
                 checks: checks.clone(),
+                secrets: assignment.workload.secrets().values().map(|it| it.secret.clone()).collect(),
                 directory: directory.clone(),
             });
         }

@@ -33,6 +33,7 @@ pub use login::Login;
 
 use super::process::record::Folder;
 use crate::error::io_error;
+use crate::secrets::SecretReader;
 use engine::Engine;
 use futures_util::future::join_all;
 use record::State;
@@ -51,6 +52,7 @@ use watch::Watched;
 pub struct Containers {
     data: PathBuf,
     engine: Engine,
+    secrets: SecretReader,
     seen: mpsc::Sender<Observation>,
     watched: Mutex<BTreeMap<InstanceId, Arc<Watched>>>,
     /// Held while the containers of a slot are started, stopped or removed.
@@ -62,9 +64,9 @@ pub struct Containers {
 }
 
 impl Containers {
-    pub(crate) fn new(data: PathBuf, seen: mpsc::Sender<Observation>) -> Containers {
+    pub(crate) fn new(data: PathBuf, secrets: SecretReader, seen: mpsc::Sender<Observation>) -> Containers {
         let (watched, slots, networks, own_images) = Default::default();
-        Containers { data, engine: Engine::of_environment(), seen, watched, slots, networks, own_images }
+        Containers { data, engine: Engine::of_environment(), secrets, seen, watched, slots, networks, own_images }
     }
 
     /// Whether Docker answers. What could not be removed while it did not is removed now.

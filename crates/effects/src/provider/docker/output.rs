@@ -7,6 +7,7 @@ use super::engine::{Engine, RECONNECT_EVERY};
 use super::record::State;
 use crate::logs::Reader;
 use crate::provider::process::record::Folder;
+use crate::secrets::SecretReader;
 use crate::shim::{self, Keep, line};
 use bollard::container::LogOutput;
 use bollard::query_parameters::LogsOptionsBuilder;
@@ -23,9 +24,24 @@ const FRAMES_AT_ONCE: usize = 64;
 const DISORDER_MAX: SignedDuration = SignedDuration::from_secs(1);
 
 /// Copies until the container has ended. Returns the last lines of its standard error.
-pub(super) async fn copy(engine: Engine, container: String, state: State, logs: PathBuf) -> String {
+pub(super) async fn copy(
+    engine: Engine,
+    container: String,
+    state: State,
+    logs: PathBuf,
+    secrets: SecretReader,
+) -> String {
+    // Docker keeps the output until it can be masked.
+    let mask = loop {
+        match secrets.mask(state.secrets.clone()).await {
+            Ok(mask) => break mask,
+            Err(error) if state.alive().is_none() => return error.text,
+            Err(_) => tokio::time::sleep(RECONNECT_EVERY).await,
+        }
+    };
+    let [stdout, stderr] = [mask.clone(), mask].map(line::Splitter::masking);
     let is_own = |time: &Timestamp| time.as_millisecond().unsigned_abs() >= state.since.0;
-    let mut lines = Lines { last: last_time(&logs).filter(is_own), ..Lines::default() };
+    let mut lines = Lines { last: last_time(&logs).filter(is_own), stdout, stderr, ..Lines::default() };
     let mut files = Keep::open(&logs, state.logs);
     loop {
         // The last connection begins after the end: Docker can close one that is open before it has sent everything.

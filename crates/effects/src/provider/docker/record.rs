@@ -22,6 +22,9 @@ pub(super) struct State {
     pub(super) boot: String,
     /// What is kept of its output.
     pub(super) logs: LogKeep,
+    /// What is masked in its output.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) secrets: Vec<regrow_model::secret::SecretVersion>,
     /// When its start began.
     pub(super) since: Time,
     /// The port inside that is published.

@@ -59,6 +59,7 @@ impl Containers {
             boot: crate::proc::boot().unwrap_or_default().to_owned(),
             since: now(),
             logs: container.logs,
+            secrets: container.secrets.values().map(|variable| variable.secret.clone()).collect(),
             port: container.publish.as_ref().map(|publish| publish.inside),
             stop_signal: None,
             data: if container.data_is_new { Some(Default::default()) } else { before.and_then(|before| before.data) },

@@ -78,7 +78,13 @@ impl Containers {
         let logs = self.folder(instance).logs();
         Streams {
             events: tokio::spawn(events::follow(self.engine.clone(), container.clone(), state.clone(), paused)),
-            output: tokio::spawn(output::copy(self.engine.clone(), container.clone(), state.clone(), logs)),
+            output: tokio::spawn(output::copy(
+                self.engine.clone(),
+                container.clone(),
+                state.clone(),
+                logs,
+                self.secrets.clone(),
+            )),
             container,
         }
     }

@@ -148,7 +148,7 @@ pub(crate) struct Stopping {
 }
 
 /// What the agent tells a shim, on its standard input.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Order {
     /// The slot.
     pub(crate) instance: InstanceId,
@@ -160,6 +160,8 @@ pub(crate) struct Order {
     pub(crate) leading: Vec<String>,
     /// What to run.
     pub(crate) process: Process,
+    /// The values to mask in its output.
+    pub(crate) secrets: Vec<String>,
 }
 
 /// What a shim answers, as one line of JSON. No answer means that the shim itself failed.

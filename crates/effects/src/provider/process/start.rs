@@ -9,6 +9,7 @@ use nix::sys::signal::Signal;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::process::{Process, ProcessId};
 use regrow_model::{Handle, InstanceId, Outcome};
+use regrow_text::Secret;
 use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
@@ -34,9 +35,10 @@ impl Instances {
         instance: &InstanceId,
         incarnation: u64,
         process: &Process,
+        secrets: &[Secret],
         listen: Option<&(String, u16)>,
     ) -> Outcome {
-        match self.try_start(instance, incarnation, process, listen).await {
+        match self.try_start(instance, incarnation, process, secrets, listen).await {
             Ok((process, adopted)) => Outcome::Started { handle: Handle::Process(process), adopted },
             Err(error) => failed(None, error),
         }
@@ -47,6 +49,7 @@ impl Instances {
         instance: &InstanceId,
         incarnation: u64,
         process: &Process,
+        secrets: &[Secret],
         listen: Option<&(String, u16)>,
     ) -> Result<(ProcessId, bool), WorldError> {
         let folder = self.folder(instance);
@@ -84,7 +87,7 @@ impl Instances {
             let (instance, process) = (instance.clone(), process.clone());
             crate::blocking(move || super::data::prepare(&instance, &process)).await??;
         }
-        let state = self.order(instance, incarnation, process, &folder).await?;
+        let state = self.order(instance, incarnation, process, secrets, &folder).await?;
         let process = state.process;
         self.watch(instance, state, folder);
         Ok((process, false))
@@ -96,6 +99,7 @@ impl Instances {
         instance: &InstanceId,
         incarnation: u64,
         process: &Process,
+        secrets: &[Secret],
         folder: &Folder,
     ) -> Result<State, WorldError> {
         let order = Order {
@@ -104,6 +108,7 @@ impl Instances {
             folder: folder.path().to_owned(),
             leading: self.shim.arguments.clone(),
             process: process.clone(),
+            secrets: secrets.iter().map(|secret| secret.expose().to_owned()).collect(),
         };
         let text = serde_json::to_vec(&order)
             .map_err(|source| error(WorldErrorKind::Other, format!("cannot start {instance}: {source}")))?;

@@ -75,7 +75,7 @@ impl Shapes {
     /// Reads a value; `None` when it, or something in it, is wrong.
     pub(super) fn read(&self, schema: &Json, here: Here<'_>, wrong: &mut Wrongs) -> Option<Json> {
         let Here { node, path, .. } = here;
-        let (wanted, schema) = self.wanted(schema);
+        let (wanted, schema) = self.wanted(self.alternative(schema, node));
         match (&wanted, &node.value) {
             (
                 Wanted::Name | Wanted::Span | Wanted::Ref | Wanted::Text | Wanted::Form(_),
@@ -258,6 +258,17 @@ impl Shapes {
         Wrong::new(place, message).path(&join(path, key)).help(help)
     }
 
+    /// A map in place of an environment variable's text names a secret. `{word}` is more likely text without its quotes.
+    fn alternative<'s>(&'s self, schema: &'s Json, node: &Node) -> &'s Json {
+        let is_map =
+            matches!(&node.value, Value::Map(members) if members.iter().any(|member| !member.node.is_nothing()));
+        if is_map && schema["$ref"] == "#/$defs/EnvironmentValue" {
+            &self.root["$defs"]["EnvironmentSecret"]
+        } else {
+            schema
+        }
+    }
+
     /// Follows references; the schema that comes back is the one with a default, if any has one.
     fn wanted<'s>(&'s self, schema: &'s Json) -> (Wanted<'s>, &'s Json) {
         let mut at = schema;
@@ -267,6 +278,7 @@ impl Shapes {
         if let Some(name) = at["$ref"].as_str().and_then(|path| path.strip_prefix("#/$defs/")) {
             match name {
                 "Name" => return (Wanted::Name, schema),
+                "EnvironmentValue" => return (Wanted::Text, schema),
                 "Span" => return (Wanted::Span, schema),
                 "Ref" => return (Wanted::Ref, schema),
                 "Ports" => return (Wanted::Ports, schema),

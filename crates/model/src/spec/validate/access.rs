@@ -49,7 +49,11 @@ pub(super) fn check(access: &Access, at: &At<'_>, wrong: &mut Wrongs) {
 /// A secret that readers of the store must not see.
 pub(super) fn secret(place: &Secret, at: &At<'_>, wrong: &mut Wrongs) {
     match place.key {
-        Some(_) => wrong.value(&at.get("key"), "every reader could read this key of the store", "use `file` or `env`"),
+        Some(_) => wrong.value(
+            &at.get("key"),
+            "every reader could read this key of the store",
+            "use `secret`, `file` or `env`",
+        ),
         None => job::secret(place, at, wrong),
     }
 }

@@ -11,13 +11,15 @@ use std::collections::BTreeSet;
 pub(super) fn check(spec: &Spec, chat: &Chat, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
     app(&chat.slack, &at.get("slack"), wrong);
     field::positive(&at.get("confirm_within"), chat.confirm_within, wrong);
+    // Jobs that come from git are not known here.
+    let knows_jobs = spec.deploy.is_empty();
     for (id, user) in &chat.users {
         let at = at.get("users").get(id);
         if !is_slack_id(id) {
             let help = "people can change their names; use Copy member ID in the profile: `U024BE7LH`";
             wrong.key(&at, format!("{} is not a member id", quoted(id)), help);
         }
-        for (index, job) in user.jobs.iter().flatten().enumerate() {
+        for (index, job) in user.jobs.iter().flatten().enumerate().filter(|_| knows_jobs) {
             field::reference(&at.get("jobs").index(index), "job", job, &written.jobs, wrong);
         }
     }
@@ -29,7 +31,9 @@ pub(super) fn check(spec: &Spec, chat: &Chat, at: &At<'_>, written: &Written<'_>
     }
     for (name, command) in &chat.jobs {
         let at = at.get("jobs").get(name.as_str());
-        field::reference(&at, "job", name, &written.jobs, wrong);
+        if knows_jobs {
+            field::reference(&at, "job", name, &written.jobs, wrong);
+        }
         if let Some(job) = spec.jobs.get(name) {
             arguments(command, job, &at, wrong);
         }

@@ -3,7 +3,7 @@
 use super::super::command::{ExpandError, GIVEN, expand};
 use super::super::diagnostic::{Wrongs, quoted};
 use super::super::tree::At;
-use super::super::{Group, Provider, near};
+use super::super::{EnvironmentValue, Group, Provider, near};
 use super::{Written, container, field};
 use crate::limits::{COMMAND_WORDS_MAX, GROUP_NAME_LENGTH_MAX};
 use crate::{Kind, Name};
@@ -121,16 +121,29 @@ fn command(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
             wrong.key(&at, format!("{} is not the name of an environment variable", quoted(name)), VARIABLES);
         }
         // Values know only what Regrow gives: one that knew another would need an order.
-        placeholders(group.environment.get(name).map_or("", String::as_str), None, &at, wrong);
+        if let Some(EnvironmentValue::Text(text)) = group.environment.get(name) {
+            placeholders(text, None, &at, wrong);
+        }
     }
 }
 
 /// `${NAME}` of a text. `own`: the group's variables, where they can be named too.
-pub(super) fn placeholders(text: &str, own: Option<&BTreeMap<String, String>>, at: &At<'_>, wrong: &mut Wrongs) {
+pub(super) fn placeholders(
+    text: &str,
+    own: Option<&BTreeMap<String, EnvironmentValue>>,
+    at: &At<'_>,
+    wrong: &mut Wrongs,
+) {
     let known = || GIVEN.into_iter().chain(own.into_iter().flat_map(|own| own.keys().map(String::as_str)));
-    let lookup = |name: &str| (GIVEN.contains(&name) || own.is_some_and(|own| own.contains_key(name))).then_some("");
+    let value = |name: &str| own.and_then(|own| own.get(name));
+    let is_secret = |name: &str| matches!(value(name), Some(EnvironmentValue::Secret(secret)) if !secret.as_file);
+    let lookup = |name: &str| ((GIVEN.contains(&name) || value(name).is_some()) && !is_secret(name)).then_some("");
     let Err(error) = expand(text, lookup) else { return };
     let help = match &error {
+        ExpandError::Unknown { name } if is_secret(name) => {
+            let message = format!("`{name}` is a secret, and all users of the machine can read a command line");
+            return wrong.value(at, message, "let the program read the variable, or pass a path with `as_file: true`");
+        }
         ExpandError::Unclosed => "close it with `}`, or write `$$` for a dollar sign".to_owned(),
         ExpandError::Unknown { name } if name.contains(":-") || name.contains(":=") => {
             "there are no defaults here: set the value in `environment`".to_owned()

@@ -145,8 +145,8 @@ fn secrets(job: &Job, at: &At<'_>, wrong: &mut Wrongs) {
 
 pub(super) fn secret(secret: &Secret, at: &At<'_>, wrong: &mut Wrongs) {
     let given = [&secret.file, &secret.env, &secret.key].iter().filter(|source| source.is_some()).count();
-    if given != 1 {
-        let help = "write one of `file: PATH`, `env: NAME`, `key: /store/key`";
+    if given + usize::from(secret.secret.is_some()) != 1 {
+        let help = "write one of `secret: NAME`, `file: PATH`, `env: NAME`, `key: /store/key`";
         wrong.key(at, "a secret is in one place", help);
     }
     if let Some(path) = &secret.file {

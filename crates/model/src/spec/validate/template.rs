@@ -10,6 +10,9 @@ use std::collections::BTreeMap;
 pub(super) fn check(template: &Template, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
     files(template, at, wrong);
     keys(template, at, wrong);
+    for name in template.secrets.keys().filter(|name| template.vars.contains_key(*name)) {
+        wrong.key(&at.get("secrets").get(name), format!("`{name}` is in `vars` too"), "rename one of them");
+    }
     let check = at.get("check");
     field::command(&check, &template.check, wrong);
     for (index, word) in template.check.iter().enumerate() {

@@ -5,13 +5,16 @@ use crate::exit::{Code, Failure, print_json, say};
 use crate::progress::Progress;
 use crate::runtime::is_in_use;
 use clap::Args;
+use regrow_encryption::{EncryptedDisk, MasterKeySource, MasterKeys};
 use regrow_model::Key;
 use regrow_model::key::STORE_MEMBERS;
-use regrow_store::backup::{self, BackupError, Checksum};
+use regrow_store::backup::{self, BackupError, Checksum, Summary};
+use regrow_store::disk::{Disk, RealDisk};
 use regrow_store::relocate::{RESERVED, Standing};
 use regrow_store::{DeleteRangeRequest, Engine, Error, Options, Store};
 use serde_json::json;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Create a data folder's store from a snapshot
 ///
@@ -31,6 +34,9 @@ pub(super) struct Restore {
     /// Accept a file without a checksum, such as the database of a stopped etcd member
     #[arg(long)]
     skip_hash_check: bool,
+    /// For an encrypted snapshot, its master key, as for `regrow agent`
+    #[arg(long, env = "REGROW_MASTER_KEY_FROM", value_name = "SOURCE", hide_env_values = true)]
+    master_key: Option<MasterKeySource>,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
@@ -59,10 +65,9 @@ impl Restore {
         }
         let (file, folder) = (self.file.clone(), data.clone());
         let checksum = if self.skip_hash_check { Checksum::Skipped } else { Checksum::Required };
-        let worked = tokio::task::spawn_blocking(move || {
-            let mut progress = Progress::new();
-            backup::restore(&file, &folder.join("store"), checksum, |done, of| progress.at(done, of, &size(done)))
-        });
+        let masters = Arc::new(MasterKeys::new(self.master_key.clone().unwrap_or_default()));
+        let keys = masters.clone();
+        let worked = tokio::task::spawn_blocking(move || restore(&file, &folder.join("store"), checksum, &keys));
         let told = match worked.await {
             Ok(told) => told.map_err(|error| refused(&self.file, &data, error)),
             Err(error) => Err(Failure::failed(format!("the restore was aborted: {error}"))),
@@ -76,7 +81,7 @@ impl Restore {
                 return Err(failure);
             }
         };
-        forget_places(&data.join("store")).await.map_err(crate::store_target::failed)?;
+        forget_places(&data.join("store"), &masters).await.map_err(crate::store_target::failed)?;
         if was_moved {
             std::fs::remove_file(&moved)
                 .map_err(|error| Failure::failed(format!("cannot remove {}: {error}", moved.display())))?;
@@ -109,6 +114,21 @@ impl Restore {
     }
 }
 
+/// An encrypted snapshot becomes an encrypted store, with a new data key.
+fn restore(file: &Path, folder: &Path, checksum: Checksum, masters: &MasterKeys) -> Result<Summary, BackupError> {
+    let mut bar = Progress::new();
+    let progress = |done, of| bar.at(done, of, &size(done));
+    let Some(snapshot) = crate::snapshot_file::encrypted(file)? else {
+        return backup::restore(file, folder, checksum, progress);
+    };
+    let encrypt = |plain| {
+        let disk = EncryptedDisk::new(plain, masters)?;
+        disk.convert(Some(&masters.for_sealing(&snapshot.footer.key.master)?))?;
+        Ok(Arc::new(disk) as Arc<dyn Disk>)
+    };
+    backup::restore_through(snapshot.open(masters).map_err(BackupError::Read)?, folder, checksum, encrypt, progress)
+}
+
 /// Whether the agent of a data folder uses a store that another agent hosts, or an etcd.
 fn is_elsewhere(data: &Path) -> bool {
     let standing = std::fs::read(data.join("store.json")).ok();
@@ -118,8 +138,14 @@ fn is_elsewhere(data: &Path) -> bool {
 }
 
 /// Removes what a backup says of where the store was, and of its members there: agents would go to the old ones.
-async fn forget_places(folder: &Path) -> Result<(), Error> {
-    let engine = Engine::open(folder, Options::default())?;
+async fn forget_places(folder: &Path, masters: &MasterKeys) -> Result<(), Error> {
+    let disk = RealDisk::open(folder).and_then(|disk| EncryptedDisk::new(Arc::new(disk), masters));
+    let disk = disk.map_err(|source| Error::Disk {
+        action: "open",
+        file: folder.display().to_string(),
+        source: source.into(),
+    })?;
+    let engine = Engine::open_at(Arc::new(disk), folder.to_owned(), Options::default())?;
     let members = Key::StoreMembers.to_string();
     for prefix in [RESERVED, STORE_MEMBERS, &members] {
         engine.delete_range(DeleteRangeRequest::prefix(prefix.to_owned())).await?;

@@ -3,11 +3,10 @@
 use super::size;
 use crate::exit::{Code, Failure, print_json, say};
 use crate::progress::Progress;
-use crate::snapshot_file::{SnapshotError, save};
+use crate::snapshot_file::{Content, Saved, SnapshotError, save};
 use crate::store_target::{StoreTarget, failed};
 use clap::Args;
 use regrow_store::Remote;
-use regrow_store::backup::Summary;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
@@ -48,6 +47,10 @@ impl Snapshot {
                 return Err(Failure::failed("interrupted; nothing was written"));
             }
         };
+        let told = match &told.content {
+            Content::Plain(summary) => summary,
+            Content::Encrypted(master) => return self.report_encrypted(&told, master),
+        };
         if self.json {
             return print_json(&json!({
                 "file": self.file, "revision": told.revision.0, "compacted_revision": told.oldest.0, "keys": told.keys,
@@ -65,7 +68,20 @@ impl Snapshot {
         Ok(())
     }
 
-    async fn write(&self, store: &Remote, part: &Path) -> Result<Summary, Failure> {
+    fn report_encrypted(&self, Saved { revision, bytes, sha256, .. }: &Saved, master: &str) -> Result<(), Failure> {
+        if self.json {
+            return print_json(
+                &json!({"file": self.file, "revision": revision.0, "bytes": bytes, "sha256": sha256, "master_key": master}),
+            );
+        }
+        let (file, size) = (self.file.display(), size(*bytes));
+        say(format!(
+            "Wrote {file}: revision {revision}, {size}, encrypted with master key {master}, checksum verified"
+        ));
+        Ok(())
+    }
+
+    async fn write(&self, store: &Remote, part: &Path) -> Result<Saved, Failure> {
         let mut progress = Progress::new();
         let saved = save(store, &self.file, part, 0o666, |written, of| progress.at(written, of, &size(written))).await;
         drop(progress);

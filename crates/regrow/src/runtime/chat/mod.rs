@@ -22,7 +22,7 @@ mod reply;
 mod socket;
 mod worker;
 
-use super::jobs::{JobsApi, Secrets};
+use super::jobs::JobsApi;
 use super::{Handle, leader_task};
 use regrow_control::features::notify::SendError;
 use regrow_effects::notify::{Credentials, Pacer};
@@ -40,7 +40,6 @@ pub(super) struct ChatApi {
     store: Arc<dyn Store>,
     jobs: Arc<JobsApi>,
     audit: Audit,
-    secrets: Secrets,
     pacer: Pacer,
 }
 
@@ -68,7 +67,6 @@ pub(super) fn start(
         store: store.clone(),
         jobs: jobs.clone(),
         audit: audit.clone(),
-        secrets: Secrets::new(None),
         pacer: pacer.clone(),
     });
     let leader = api.clone();
@@ -84,7 +82,7 @@ async fn lead(api: Arc<ChatApi>, cluster: Arc<Cluster>) {
 
 impl Bot {
     async fn credentials(&self, name: &str, secret: &Secret) -> Result<Credentials, SendError> {
-        let secret = self.api.secrets.one(name, secret, &self.root).await.map_err(SendError::Refused)?;
+        let secret = self.api.agent.secrets().one(name, secret, &self.root).await.map_err(SendError::Refused)?;
         Ok(Credentials { secret, ca: None })
     }
 }

@@ -2,7 +2,6 @@
 
 use super::file_store::FileStore;
 use crate::runtime::Handle;
-use crate::runtime::jobs::Secrets;
 use regrow_control::features::deploy::Request;
 use regrow_control::reconcile::{Command, Reconciler};
 use regrow_effects::deploy::{Mirror, Remote};
@@ -70,7 +69,7 @@ impl Context {
         secret: Option<&spec::Secret>,
     ) -> Result<Option<Secret>, String> {
         let Some(secret) = secret else { return Ok(None) };
-        Secrets::new(Some(self.store.clone())).one(key, secret, &deploy.root).await.map(Some)
+        self.agent.secrets().one(key, secret, &deploy.root).await.map(Some)
     }
 
     pub(super) async fn remote<'a>(&self, deploy: &'a desired::Deploy) -> Result<Remote<'a>, String> {

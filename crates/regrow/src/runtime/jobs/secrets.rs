@@ -1,6 +1,8 @@
 //! Secrets, read where the spec says they are.
 
-use regrow_model::spec::Secret as QueueLocation;
+use crate::runtime::secrets::Keychain;
+use regrow_model::limits::SECRET_BYTES_MAX;
+use regrow_model::spec;
 use regrow_store::{RangeRequest, Store};
 use regrow_text::{Secret, decode_exact};
 use std::collections::BTreeMap;
@@ -8,29 +10,33 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Most bytes of a secret: a key, a certificate's chain, not an archive.
-const SECRET_BYTES_MAX: usize = 64 << 10;
-
-/// Most bytes of its file: a byte-order mark and a line's end do not count.
+/// Most bytes of a secret's file: a byte-order mark and a line's end do not count.
 const FILE_BYTES_MAX: usize = SECRET_BYTES_MAX + 5;
 
 /// Reads secrets on this machine and from the store. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Secrets {
     store: Option<Arc<dyn Store>>,
+    pub(in crate::runtime) keychain: Keychain,
+    /// No agent keeps the keychain up to date.
+    is_standalone: bool,
 }
 
 impl Secrets {
-    /// `store`: where the keys are; `None` on a worker that knows no store.
-    pub(crate) fn new(store: Option<Arc<dyn Store>>) -> Secrets {
-        Secrets { store }
+    pub(crate) fn of_agent(store: Arc<dyn Store>, keychain: Keychain) -> Secrets {
+        Secrets { store: Some(store), keychain, is_standalone: false }
+    }
+
+    /// `store`: `None` on a worker that knows no store.
+    pub(crate) fn of_worker(store: Option<Arc<dyn Store>>, keychain: Keychain) -> Secrets {
+        Secrets { store, keychain, is_standalone: true }
     }
 
     /// All of a run, by name. `root`: where relative paths start. Errors: a sentence that names the secret and where it
     /// is, and not its value.
     pub(super) async fn all(
         &self,
-        secrets: &BTreeMap<String, QueueLocation>,
+        secrets: &BTreeMap<String, spec::Secret>,
         root: &str,
     ) -> Result<BTreeMap<String, Secret>, String> {
         let mut values = BTreeMap::new();
@@ -44,11 +50,21 @@ impl Secrets {
     pub(in crate::runtime) async fn one(
         &self,
         name: &str,
-        secret: &QueueLocation,
+        secret: &spec::Secret,
         root: &str,
     ) -> Result<Secret, String> {
         let missing = |place: String, why: String| format!("the secret `{name}` is missing: {place} {why}");
         let large = || format!("the secret `{name}` has more than {} KiB", SECRET_BYTES_MAX >> 10);
+        if let Some(stored) = &secret.secret {
+            if self.is_standalone {
+                let store = self
+                    .store
+                    .as_deref()
+                    .ok_or_else(|| format!("the secret `{stored}` needs a worker with --store"))?;
+                self.keychain.load(store).await?;
+            }
+            return self.keychain.newest(stored.clone()).await;
+        }
         let bytes = match (&secret.file, &secret.env, &secret.key) {
             (Some(file), ..) => {
                 let path = Path::new(root).join(file);
@@ -118,8 +134,13 @@ fn read(path: &Path) -> std::io::Result<Vec<u8>> {
 mod tests {
     use super::*;
 
-    fn at(file: Option<&str>, env: Option<&str>, key: Option<&str>) -> QueueLocation {
-        QueueLocation { file: file.map(Into::into), env: env.map(Into::into), key: key.map(Into::into) }
+    fn at(file: Option<&str>, env: Option<&str>, key: Option<&str>) -> spec::Secret {
+        spec::Secret {
+            file: file.map(Into::into),
+            env: env.map(Into::into),
+            key: key.map(Into::into),
+            secret: Default::default(),
+        }
     }
 
     /// Shows that a secret in a file loses its line's end, and that what is missing is named with its place.
@@ -129,8 +150,8 @@ mod tests {
         let root = folder.path().to_str().expect("UTF-8");
         std::fs::write(folder.path().join("token"), "hunter2\r\n").expect("written");
         std::fs::write(folder.path().join("large"), vec![b'x'; SECRET_BYTES_MAX + 1]).expect("written");
-        let secrets = Secrets::new(None);
-        let read = async |secret: QueueLocation| secrets.one("token", &secret, root).await;
+        let secrets = Secrets::of_worker(None, Keychain::new(Default::default()));
+        let read = async |secret: spec::Secret| secrets.one("token", &secret, root).await;
         std::fs::write(folder.path().join("notepad"), "\u{feff}hunter2\r\n").expect("written");
         std::fs::write(folder.path().join("latin"), b"K\xF6ln").expect("written");
         for file in ["token", "notepad"] {

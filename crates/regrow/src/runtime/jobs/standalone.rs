@@ -3,8 +3,10 @@
 use super::{JobRunner, JobSettings, QueueLocation, Secrets, Workers, open, told};
 use crate::config::{Access, Endpoints};
 use crate::exit::{Code, Failure, say};
+use crate::runtime::secrets::Keychain;
 use crate::runtime::{OWN_PROGRAM, folder, logging, store_location};
 use regrow_effects::run::Runs;
+use regrow_encryption::MasterKeySource;
 use regrow_jobs::tend::Nothing;
 use regrow_jobs::{Error, Queue, RedisQueue, worker};
 use regrow_model::Name;
@@ -32,6 +34,8 @@ pub(crate) struct Standalone {
     pub(crate) store: Option<Endpoints>,
     /// What the store is shown.
     pub(crate) access: Access,
+    /// Where the master key is.
+    pub(crate) master_key: MasterKeySource,
     /// The rest.
     pub(crate) jobs: JobSettings,
 }
@@ -43,10 +47,10 @@ pub(crate) async fn work_alone(settings: Standalone) -> Result<(), Failure> {
     let data = folder::open(&settings.data.join(FOLDER))?;
     let _folder = folder::claim(&data)?;
     let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
-    let mut store = settings.store;
+    let (mut store, keychain) = (settings.store, Keychain::new(settings.master_key));
     let switch = match store {
         Some(_) => {
-            Some(store_location::find(&data, &mut store, &settings.access, crate::quota::Quota::default()).await?.0)
+            Some(store_location::find(&data, &mut store, &settings.access, Default::default(), &keychain).await?.0)
         }
         None => None,
     };
@@ -59,7 +63,7 @@ pub(crate) async fn work_alone(settings: Standalone) -> Result<(), Failure> {
         _ = interrupt.recv() => return Ok(()),
         _ = terminate.recv() => return Ok(()),
     };
-    let runner = Arc::new(JobRunner::new(runs, Secrets::new(store)));
+    let runner = Arc::new(JobRunner::new(runs, Secrets::of_worker(store, keychain)));
     let JobSettings { room, labels, drain, .. } = settings.jobs;
     let worker = worker::Settings { node: settings.node, labels, room, drain };
     let mut workers = Workers::start(&queue, Arc::new(Nothing), Some((worker, runner)));

@@ -4,7 +4,6 @@ mod api;
 mod readings;
 mod target;
 
-use super::jobs::Secrets;
 use super::{Handle, json_key, leader_task};
 use regrow_control::features::notify::{Delivery, MessageId, Readings, SendError};
 use regrow_effects::notify::{self, Attempt, Credentials, Pacer};
@@ -28,7 +27,6 @@ pub(super) struct Notifier {
     queue: Arc<dyn Queue>,
     /// The agent's data folder.
     data: PathBuf,
-    secrets: Secrets,
     pub(super) pacer: Pacer,
 }
 
@@ -45,7 +43,6 @@ pub(super) fn start(
         store: store.clone(),
         queue: queue.clone(),
         data: data.to_owned(),
-        secrets: Secrets::new(None),
         pacer: Pacer::default(),
     });
     let leader = notifier.clone();
@@ -93,7 +90,9 @@ impl Notifier {
     ) -> Result<MessageId, SendError> {
         let destination = target.destination().ok_or_else(|| SendError::Refused("it has no destination".to_owned()))?;
         let secret = match destination.secret() {
-            Some(secret) => self.secrets.one(destination.key(), secret, root).await.map_err(SendError::Refused)?,
+            Some(secret) => {
+                self.agent.secrets().one(destination.key(), secret, root).await.map_err(SendError::Refused)?
+            }
             None => Secret::new(""),
         };
         let credentials = Credentials { secret, ca: target.ca.as_ref().map(|ca| Path::new(root).join(ca)) };

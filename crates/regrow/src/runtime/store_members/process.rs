@@ -243,7 +243,7 @@ impl Inner {
         make.map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
         let (sender, seen) = mpsc::channel(16);
         let shim = ShimCommand { program: OWN_PROGRAM.into(), arguments: vec!["shim".into()] };
-        let world = World::open(&folder, shim, sender).map_err(|error| error.to_string())?;
+        let world = World::open(&folder, shim, Default::default(), sender).map_err(|error| error.to_string())?;
         for found in world.adopt().await.map_err(|error| error.to_string())? {
             self.incarnation = found.incarnation;
             self.started = found.handle.map(|_| Instant::now());

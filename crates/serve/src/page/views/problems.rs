@@ -96,6 +96,10 @@ fn problems(Snapshot { status, usage, .. }: &Snapshot) -> Vec<Problem> {
     for (node, why) in status.backups.iter().filter_map(|it| Some((&it.node, it.problem.as_ref()?))) {
         add(Tone::Warning, Kind::Node, node, format!("Backups on {node} fail"), why, None);
     }
+    for problem in &status.encryption {
+        let Ref { kind, name } = &problem.object;
+        add(Tone::Warning, *kind, name, format!("Encryption on {name} needs attention"), &problem.why, None);
+    }
     for deploy in &status.deploys {
         let (tone, what) = match deploy.state {
             Progress::Failed => (Tone::Bad, "cannot apply its newest commit"),

@@ -2,6 +2,7 @@
 
 use super::watch::{self, WatchedPaths};
 use regrow_model::deploy::{CommitFile, CommitFiles, Encryption, Tree, TreeEntry, join};
+use regrow_model::secret::is_covered;
 use regrow_model::spec::{self, CheckKind, Provider, Spec};
 use regrow_model::{Definition, Digest, Kind, Ref};
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,13 +82,18 @@ pub(super) fn secret_files(definition: &Definition) -> Vec<String> {
     }
 }
 
-/// Refuses secrets that are not encrypted, and encrypted files without a key.
+/// Refuses secrets that are not allowed or not encrypted, and encrypted files without a key.
 pub(super) fn check_secrets(
     deploy: &spec::Deploy,
     definitions: &BTreeMap<Ref, Definition>,
     tree: &Tree,
 ) -> Result<(), String> {
     for (object, definition) in definitions {
+        if let Some(name) = definition.secrets().iter().find(|name| !is_covered(&deploy.secrets, name.as_str())) {
+            return Err(format!(
+                "{object} uses the secret `{name}`; allow that with `secrets: [{name}]` in the deploy"
+            ));
+        }
         for path in secret_files(definition).iter().filter_map(|file| follow(tree, file)) {
             match tree.entries.get(&path) {
                 Some(TreeEntry::Encrypted { .. }) => {}

@@ -104,7 +104,16 @@ fn version(deploy: Deploy<'_>, definition: &Definition) -> Digest {
     match definition.clone().moved_to(String::new()) {
         Definition::Group { spec, folder, pinned } => {
             let cause = deploy.wanted.cause.clone();
-            desired::Group { spec: *spec, root: folder.root, real_root: None, pinned, replace: 0, cause }.version()
+            desired::Group {
+                spec: *spec,
+                root: folder.root,
+                real_root: None,
+                pinned,
+                replace: 0,
+                cause,
+                secrets: Default::default(),
+            }
+            .version()
         }
         other => Digest::of_json(&other),
     }

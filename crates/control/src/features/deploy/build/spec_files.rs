@@ -70,6 +70,8 @@ fn check_sections(cluster: &Name, spec: &Spec) -> Result<(), String> {
         store,
         access,
         scripts,
+        notify,
+        chat,
     } = spec;
     if named != cluster {
         return Err(format!("the spec is for cluster `{named}`, but this is cluster `{cluster}`"));
@@ -80,6 +82,8 @@ fn check_sections(cluster: &Name, spec: &Spec) -> Result<(), String> {
         ("store", *store == spec::Store::default()),
         ("access", *access == spec::Access::default()),
         ("scripts", scripts.is_empty()),
+        ("notify", notify.is_empty()),
+        ("chat", chat.is_none()),
     ];
     match unset.iter().find(|(_, is_unset)| !is_unset) {
         Some((key, _)) => {

@@ -103,7 +103,11 @@ fn of_group(tree: &Tree, group: &spec::Group, paths: &mut BTreeSet<String>) -> R
         (Provider::Process, directory) if directory.starts_with('/') => Ok(false),
         (Provider::Process, directory) => {
             let directory = existing("directory", directory)?;
-            paths.extend(named(tree, &directory, group.command.iter().chain(group.environment.values())));
+            paths.extend(named(
+                tree,
+                &directory,
+                group.command.iter().chain(group.text_variables().map(|(_, text)| text)),
+            ));
             paths.extend(group.watch.is_none().then_some(directory));
             Ok(true)
         }

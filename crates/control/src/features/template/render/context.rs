@@ -121,6 +121,12 @@ impl Context {
         }
     }
 
+    /// The same with more `vars`.
+    pub(super) fn with_vars(mut self, vars: impl Iterator<Item = (String, serde_json::Value)>) -> Context {
+        Arc::make_mut(&mut self.vars).extend(vars);
+        self
+    }
+
     /// The same for another run, with nothing read or spent yet.
     pub(super) fn again(&self) -> Context {
         Context {

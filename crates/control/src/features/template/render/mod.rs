@@ -10,6 +10,7 @@ mod glob;
 mod go;
 mod jinja;
 pub(super) mod keys;
+mod secrets;
 mod words;
 
 pub(super) use context::World;
@@ -67,8 +68,9 @@ pub(super) fn render_with(
     template: &Entry<desired::Template>,
     folders: &Folders,
 ) -> Result<RenderedSet, Box<Failure>> {
-    let context = Arc::new(Context::new(world.clone(), view, template));
-    let files = files(&context, template);
+    let placeholders = secrets::placeholders(template).map(|(name, it)| (name.clone(), it.to_string().into()));
+    let context = Arc::new(Context::new(world.clone(), view, template).with_vars(placeholders));
+    let files = files(&context, template).and_then(|files| secrets::mark(files, &context, template));
     let inputs = inputs::current(view, template, &context.reads(), None, folders);
     match files {
         Ok(files) => Ok(RenderedSet { digest: digest(&files, behind_link(template)), files, inputs }),
@@ -101,6 +103,7 @@ fn targets(template: &desired::Template) -> Result<Vec<File>, RenderError> {
             mode: mode.map_or(Ok(MODE_DEFAULT), |mode| parse_mode(mode))?,
             keeps_mode: mode.is_none(),
             owner: owner.cloned(),
+            secrets: Default::default(),
         })
     };
     if spec.files.is_empty() {

@@ -67,7 +67,14 @@ impl Cluster {
         change(&mut spec);
         let source = Source { name: spec.source.clone().unwrap(), text: text.to_owned() };
         let (root, cause) = ("/srv".to_owned(), self.cause());
-        let record = desired::Template { spec, root, real_root: None, sources: vec![source], cause };
+        let record = desired::Template {
+            spec,
+            root,
+            real_root: None,
+            sources: vec![source],
+            cause,
+            secrets: Default::default(),
+        };
         self.put(Record::DesiredTemplate(name("web"), Box::new(record)));
     }
 
@@ -83,6 +90,7 @@ impl Cluster {
             logs: LogKeep { bytes: 1, files: 1 },
             data: Vec::new(),
             data_is_new: false,
+            secrets: Default::default(),
         };
         let version = Digest::of([]);
         let assignment = Assignment {

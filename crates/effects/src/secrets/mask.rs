@@ -4,19 +4,30 @@
 //! secrets are compared without what these forms add: escapes are read, as often as they were made; quotes, backslashes and
 //! white space are left out. A secret in base64 is looked for as well, wherever in the encoded text it begins.
 
-use super::limits::{MASK_FORM_BYTES_MIN, MASK_LOOSE_BYTES_MIN, SECRET_BASE64_BYTES_MAX, SECRET_BYTES_MIN};
 use aho_corasick::AhoCorasick;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use regrow_text::Secret;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// What is put where a secret was.
 const MASK: &str = "***";
 
+/// Shortest secret that is masked in output: a shorter one would mask everything.
+const SECRET_BYTES_MIN: usize = 4;
+
+/// Shortest reduced form of a secret that is looked for.
+const MASK_FORM_BYTES_MIN: usize = 4;
+
+/// A shorter secret is not looked for across spaces: two words beside each other may be it by chance.
+const MASK_LOOSE_BYTES_MIN: usize = 8;
+
+/// Longest secret whose base64 is masked too.
+const SECRET_BASE64_BYTES_MAX: usize = 8 << 10;
+
 /// Finds secrets.
-pub(super) struct Mask {
+pub(crate) struct Mask {
     /// The secrets as they are.
     plain: AhoCorasick,
     /// The same and their base64, reduced to what every form has.
@@ -33,7 +44,7 @@ struct Pattern {
 }
 
 /// What was found in a text.
-pub(super) struct SecretRanges {
+pub(crate) struct SecretRanges {
     /// Where secrets are; sorted, and apart from each other.
     ranges: Vec<Range<usize>>,
     /// Where the beginning of a secret begins that the text ends with; and whether it is most of that secret.
@@ -41,16 +52,28 @@ pub(super) struct SecretRanges {
 }
 
 impl SecretRanges {
+    /// Where a text that goes on can be cut without cutting a secret in two; `None`: at its end.
+    pub(crate) fn safe_end(&self) -> Option<usize> {
+        let (begun, _) = self.begun?;
+        Some(self.ranges.iter().find(|range| range.contains(&begun)).map_or(begun, |range| range.start))
+    }
+
     /// Whether the text ends in the middle of what may be a secret.
-    pub(super) fn may_go_on(&self) -> bool {
+    pub(crate) fn may_go_on(&self) -> bool {
         self.begun.is_some()
     }
 }
 
+impl std::fmt::Debug for Mask {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Mask").finish_non_exhaustive()
+    }
+}
+
 impl Mask {
-    pub(super) fn new(secrets: &BTreeMap<String, Secret>) -> Mask {
+    pub(crate) fn new<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> Mask {
         let (mut plain, mut patterns) = (BTreeSet::<String>::new(), BTreeSet::new());
-        for value in secrets.values().map(Secret::expose) {
+        for value in secrets.into_iter().map(Secret::expose) {
             // A secret of several lines, as a key, may come out line by line.
             for part in value.lines().chain([value]).map(str::trim).filter(|part| part.len() >= SECRET_BYTES_MIN) {
                 plain.insert(part.to_owned());
@@ -74,17 +97,17 @@ impl Mask {
     }
 
     /// Whether there is nothing to look for.
-    pub(super) fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.plain.patterns_len() == 0
     }
 
     /// A text without secrets.
-    pub(super) fn masked(&self, text: String) -> String {
+    pub(crate) fn masked(&self, text: String) -> String {
         if self.is_idle() { text } else { self.look(text.as_bytes()).masked(text, false) }
     }
 
     /// Whether there is a secret in it.
-    pub(super) fn is_in(&self, bytes: &[u8]) -> bool {
+    pub(crate) fn is_in(&self, bytes: &[u8]) -> bool {
         // In pieces, which overlap by more than any form of a secret takes.
         let longest = self.patterns.iter().map(|pattern| pattern.text.len()).max().unwrap_or(0);
         let overlap = 16 * longest;
@@ -102,7 +125,7 @@ impl Mask {
     }
 
     /// Looks for secrets.
-    pub(super) fn look(&self, text: &[u8]) -> SecretRanges {
+    pub(crate) fn look(&self, text: &[u8]) -> SecretRanges {
         let mut ranges: Vec<Range<usize>> = self.plain.find_overlapping_iter(text).map(|found| found.range()).collect();
         let units = reduced(text);
         let bytes: Vec<u8> = units.iter().map(|unit| unit.byte).collect();
@@ -138,7 +161,7 @@ const PIECE_BYTES: usize = 256 << 10;
 impl SecretRanges {
     /// The text without what was found, with as many lines as before. `is_cut`: what follows is not known, so most of a
     /// secret at its end counts as one.
-    pub(super) fn masked(mut self, text: String, is_cut: bool) -> String {
+    pub(crate) fn masked(mut self, text: String, is_cut: bool) -> String {
         if let Some((from, true)) = self.begun.filter(|_| is_cut) {
             self.ranges.retain(|range| range.end <= from);
             self.ranges.push(from..text.len());
@@ -279,7 +302,7 @@ mod tests {
 
     fn mask(secrets: &[&str]) -> Mask {
         let named = secrets.iter().enumerate().map(|(at, secret)| (at.to_string(), Secret::new(*secret)));
-        Mask::new(&named.collect())
+        Mask::new(named.collect::<std::collections::BTreeMap<_, _>>().values())
     }
 
     /// Shows each form in which programs print a value: `SECRET` stands for it in the text around.

@@ -1,0 +1,100 @@
+//! Which objects name which secrets.
+
+use super::{SecretError, encrypts_store};
+use crate::apply::Resolved;
+use regrow_model::secret::Pins;
+use regrow_model::spec::Encrypt;
+use regrow_model::{Definition, Kind, Name, Ref, View};
+use serde::Serialize;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Keys with maps in which users choose the names, and may choose `secret`.
+const FREE_MAPS: [&str; 6] = ["groups", "users", "labels", "headers", "environment", "vars"];
+
+/// Refuses a spec that names a secret that does not exist, or that asks for an encryption that cannot be done.
+pub fn check(view: &View, resolved: &Resolved) -> Result<(), SecretError> {
+    let is_embedded = view.store_members.is_none() && view.nodes.values().any(|node| node.hosts_store);
+    if resolved.spec.store.encrypt == Encrypt::All && !encrypts_store(view) && !is_embedded {
+        return Err(SecretError::NotEmbedded);
+    }
+    resolved.definitions().iter().try_for_each(|(object, definition)| check_object(view, object, definition))?;
+    match of_settings(resolved).into_iter().find(|(_, secret)| !view.secrets.contains_key(secret)) {
+        Some((object, secret)) => Err(SecretError::Missing { object, secret }),
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn check_object(view: &View, object: &Ref, definition: &Definition) -> Result<(), SecretError> {
+    if let Definition::Template { spec, .. } = definition
+        && let Some(secret) = spec.vars.values().flat_map(named_in).find(|name| view.secrets.contains_key(name))
+    {
+        return Err(SecretError::InVars { object: object.clone(), secret });
+    }
+    match definition.secrets().into_iter().find(|name| !view.secrets.contains_key(*name)) {
+        Some(secret) => Err(SecretError::Missing { object: object.clone(), secret: secret.clone() }),
+        None => Ok(()),
+    }
+}
+
+/// For each object of a spec, the secrets and patterns that a caller needs the right to in order to change it: a changed
+/// command or address could send them anywhere.
+pub fn rights_needed(resolved: &Resolved) -> Vec<(Ref, String)> {
+    let mut all: Vec<(Ref, String)> =
+        of_settings(resolved).into_iter().map(|(object, name)| (object, name.to_string())).collect();
+    for (object, definition) in resolved.definitions() {
+        all.extend(definition.secrets().into_iter().map(|name| (object.clone(), name.to_string())));
+    }
+    for (name, deploy) in &resolved.spec.deploy {
+        all.extend(deploy.secrets.iter().map(|pattern| (Ref::new(Kind::Deploy, name), pattern.clone())));
+    }
+    all
+}
+
+/// The newest versions of these secrets.
+pub(crate) fn pins<'a>(view: &View, names: impl Iterator<Item = &'a Name>) -> Pins {
+    names.map(|name| (name.clone(), view.secrets.get(name).map_or(0, |secret| secret.newest()))).collect()
+}
+
+/// For each secret, the objects that name it.
+pub(crate) fn users(view: &View) -> BTreeMap<Name, BTreeSet<Ref>> {
+    let mut all: BTreeMap<Name, BTreeSet<Ref>> = BTreeMap::new();
+    let mut add = |object: Ref, names: Vec<Name>| {
+        names.into_iter().for_each(|name| _ = all.entry(name).or_default().insert(object.clone()))
+    };
+    for object in view.defined() {
+        let names = view.definition(&object).iter().flat_map(Definition::secrets).cloned().collect();
+        add(object, names);
+    }
+    view.cluster.iter().for_each(|cluster| add(Ref::new(Kind::Cluster, &cluster.name), named_in(&**cluster)));
+    view.deploys.iter().for_each(|(name, deploy)| add(Ref::new(Kind::Deploy, name), named_in(&deploy.spec)));
+    all
+}
+
+/// The secrets of a spec's deploys, logins, notifications and other settings.
+fn of_settings(resolved: &Resolved) -> Vec<(Ref, Name)> {
+    let mut rest = resolved.spec.clone();
+    let deploys =
+        std::mem::take(&mut rest.deploy).into_iter().map(|(name, it)| (Ref::new(Kind::Deploy, &name), named_in(&it)));
+    (rest.services, rest.groups, rest.templates, rest.jobs, rest.schedules) = Default::default();
+    let all = deploys.chain([(Ref::new(Kind::Cluster, &rest.cluster), named_in(&rest))]);
+    all.flat_map(|(object, names)| names.into_iter().map(move |name| (object.clone(), name))).collect()
+}
+
+/// Each `{secret: NAME}` in settings. It is found by its shape, so that a new setting cannot be forgotten.
+fn named_in(settings: &impl Serialize) -> Vec<Name> {
+    let (mut names, mut next) = (Vec::new(), Vec::from_iter(serde_json::to_value(settings)));
+    while let Some(value) = next.pop() {
+        match value {
+            Value::Object(map) => {
+                names.extend(map.get("secret").and_then(|name| Name::new(name.as_str()?).ok()));
+                let is_text =
+                    |(key, value): &(String, Value)| FREE_MAPS.contains(&key.as_str()) && value["secret"].is_string();
+                next.extend(map.into_iter().filter(|entry| !is_text(entry)).map(|(_, value)| value));
+            }
+            Value::Array(items) => next.extend(items),
+            _ => {}
+        }
+    }
+    names
+}

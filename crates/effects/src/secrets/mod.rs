@@ -1,0 +1,90 @@
+//! Plain values of secrets on a node: they go into processes and files, and are masked in what comes back.
+
+mod mask;
+mod memory;
+mod workload;
+
+pub(crate) use mask::Mask;
+pub(crate) use memory::MemoryFolder;
+pub(crate) use workload::{fill_workload, remove_files};
+
+use crate::error::error;
+use aho_corasick::AhoCorasick;
+use base64::Engine;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use regrow_model::observed::{WorldError, WorldErrorKind};
+use regrow_model::secret::{Placeholder, SecretVersion};
+use regrow_model::spec::Encoding;
+use regrow_text::Secret;
+use std::fmt;
+use std::sync::Arc;
+
+type Open = dyn Fn(&SecretVersion) -> Result<Secret, String> + Send + Sync;
+
+/// Opens the cluster's secrets. Cheap to clone. The default has none.
+#[derive(Clone)]
+pub struct SecretReader(Arc<Open>);
+
+impl SecretReader {
+    /// `open` may block. Its error is a sentence without the value.
+    pub fn new(open: impl Fn(&SecretVersion) -> Result<Secret, String> + Send + Sync + 'static) -> SecretReader {
+        SecretReader(Arc::new(open))
+    }
+
+    /// Blocks.
+    pub(crate) fn read(&self, secret: &SecretVersion) -> Result<Secret, WorldError> {
+        (self.0)(secret).map_err(|why| error(WorldErrorKind::Other, why))
+    }
+
+    /// A rendered file with the values in place of the placeholders. Blocks.
+    pub(crate) fn fill(&self, content: Vec<u8>, placeholders: &[Placeholder]) -> Result<Vec<u8>, WorldError> {
+        if placeholders.is_empty() {
+            return Ok(content);
+        }
+        let value = |it: &Placeholder| self.read(&it.secret).map(|value| encoded(value.expose(), it.encoding));
+        let values = placeholders.iter().map(value).collect::<Result<Vec<_>, _>>()?;
+        // In one pass: a value that looks like a placeholder stays as it is.
+        let finder = AhoCorasick::new(placeholders.iter().map(ToString::to_string)).expect("placeholders are short");
+        Ok(finder.replace_all_bytes(&content, &values))
+    }
+
+    /// What hides these secrets; `None` if there are none.
+    pub(crate) async fn mask(&self, secrets: Vec<SecretVersion>) -> Result<Option<Arc<Mask>>, WorldError> {
+        if secrets.is_empty() {
+            return Ok(None);
+        }
+        let reader = self.clone();
+        let values = crate::blocking(move || secrets.iter().map(|it| reader.read(it)).collect::<Result<Vec<_>, _>>());
+        Ok(Some(Arc::new(Mask::new(&values.await??))))
+    }
+
+    /// A text without these secrets. If one of them cannot be read, it is the reason for that instead.
+    pub(crate) async fn masked(&self, text: String, secrets: Vec<SecretVersion>) -> String {
+        match self.mask(secrets).await {
+            Ok(Some(mask)) => mask.look(text.as_bytes()).masked(text, true),
+            Ok(None) => text,
+            Err(error) => error.text,
+        }
+    }
+}
+
+impl Default for SecretReader {
+    fn default() -> SecretReader {
+        SecretReader::new(|secret| Err(format!("there is no secret `{}`", secret.name)))
+    }
+}
+
+impl fmt::Debug for SecretReader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SecretReader")
+    }
+}
+
+fn encoded(value: &str, encoding: Encoding) -> String {
+    match encoding {
+        Encoding::Plain => value.to_owned(),
+        Encoding::Json => serde_json::Value::from(value).to_string(),
+        Encoding::Url => utf8_percent_encode(value, NON_ALPHANUMERIC).to_string(),
+        Encoding::Base64 => base64::engine::general_purpose::STANDARD.encode(value),
+    }
+}

@@ -1,0 +1,81 @@
+//! The secrets of an instance: in its variables, or in files `INSTANCE.INCARNATION/VARIABLE` of the folder in memory.
+
+use super::{MemoryFolder, SecretReader};
+use crate::error::io_error;
+use regrow_model::container::Mount;
+use regrow_model::observed::WorldError;
+use regrow_model::{InstanceId, Workload};
+use regrow_text::Secret;
+use std::fs::Permissions;
+use std::io::Write;
+use std::os::unix::fs::{PermissionsExt, fchown};
+use std::path::Path;
+
+/// Where a container has the files, as with Docker's own secrets.
+const INSIDE: &str = "/run/secrets";
+
+/// Puts the secrets into a workload that is about to start, and returns their values. Blocks.
+pub(crate) fn fill_workload(
+    workload: &mut Workload,
+    (instance, incarnation): (&InstanceId, u64),
+    reader: &SecretReader,
+    memory: &MemoryFolder,
+) -> Result<Vec<Secret>, WorldError> {
+    let (folder, mut values) = (format!("{instance}.{incarnation}"), Vec::new());
+    for (name, variable) in workload.secrets().clone() {
+        let value = reader.read(&variable.secret)?;
+        let text =
+            if variable.file { add_file(workload, memory, &folder, &name, &value)? } else { value.expose().to_owned() };
+        match workload {
+            Workload::Process(process) => process.environment.insert(name, text),
+            Workload::Docker(container) => container.environment.insert(name, text),
+        };
+        values.push(value);
+    }
+    Ok(values)
+}
+
+/// Removes the files of the instances and incarnations that `which` chooses.
+pub(crate) fn remove_files(memory: &MemoryFolder, which: impl Fn(&InstanceId, u64) -> bool) {
+    let parse = |name: &str| name.split_once('.').and_then(|(id, number)| id.parse().ok().zip(number.parse().ok()));
+    memory.remove(|name| parse(name).is_some_and(|(instance, incarnation)| which(&instance, incarnation)));
+}
+
+/// Returns the path at which the program finds the file. `${NAME}` in its command becomes that path.
+fn add_file(
+    workload: &mut Workload,
+    memory: &MemoryFolder,
+    folder: &str,
+    name: &str,
+    value: &Secret,
+) -> Result<String, WorldError> {
+    let (path, words): (_, Vec<&mut String>) = match workload {
+        Workload::Process(process) => {
+            let user = process.user.as_deref().map(crate::owner::user).transpose()?.map(|user| user.uid.as_raw());
+            (write(&memory.create(folder, 0o711)?, name, value, 0o400, user)?, process.command.iter_mut().collect())
+        }
+        Workload::Docker(container) => {
+            // Any user inside may read it. On the node, its folder keeps others out.
+            let (source, target) =
+                (write(&memory.create(folder, 0o700)?, name, value, 0o444, None)?, format!("{INSIDE}/{name}"));
+            container.mounts.push(Mount { source, target: target.clone(), read_only: true, is_data: false });
+            (target, container.entrypoint.iter_mut().chain(&mut container.command).collect())
+        }
+    };
+    words.into_iter().for_each(|word| *word = word.replace(&format!("${{{name}}}"), &path));
+    Ok(path)
+}
+
+fn write(folder: &Path, name: &str, value: &Secret, mode: u32, owner: Option<u32>) -> Result<String, WorldError> {
+    let path = folder.join(name);
+    let write = || {
+        let mut file = tempfile::NamedTempFile::new_in(folder)?;
+        file.write_all(value.expose().as_bytes())?;
+        file.as_file().set_permissions(Permissions::from_mode(mode))?;
+        fchown(&file, owner, None)?;
+        file.persist(&path).map_err(|failed| failed.error)
+    };
+    write()
+        .map(|_| path.display().to_string())
+        .map_err(|source| io_error(format!("cannot write {}", path.display()), &source))
+}

@@ -1,0 +1,87 @@
+//! `regrow secret set`.
+
+use crate::client::Client;
+use crate::exit::{Failure, print, print_json, say};
+use clap::Args;
+use regrow_model::Name;
+use regrow_model::limits::SECRET_BYTES_MAX;
+use regrow_serve::secrets::SetSecret;
+use regrow_text::Secret;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::io::{IsTerminal, Read};
+
+/// Set a secret from standard input, and roll it out to what uses it
+///
+/// On a terminal it asks for the value. A value of one line loses the line end behind it. One of several lines, such as a
+/// private key, stays as it is.
+#[derive(Args)]
+pub(super) struct Set {
+    /// The secret: a-z, 0-9, `-` and `_`
+    name: String,
+    /// Taken only to be refused without being printed.
+    #[arg(hide = true)]
+    value: Vec<String>,
+    /// Use 64 random hexadecimal digits
+    #[arg(long)]
+    random: bool,
+    #[command(flatten)]
+    options: Options,
+}
+
+#[derive(Args)]
+pub(super) struct Options {
+    /// Print what would change, without changing it
+    #[arg(long)]
+    dry_run: bool,
+    /// Print JSON instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+impl Set {
+    pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
+        if !self.value.is_empty() || self.name.contains('=') {
+            return Err(Failure::usage("give the value on standard input: other users can read a command line"));
+        }
+        let name = Name::new(&self.name).map_err(Failure::usage)?;
+        let value = if self.random { regrow_encryption::Key::generate().to_text() } else { read(&name).await? };
+        self.options.send(client, &[(name, value)].into()).await
+    }
+}
+
+impl Options {
+    pub(super) async fn send(&self, client: &Client, values: &BTreeMap<Name, Secret>) -> Result<(), Failure> {
+        let values: BTreeMap<&Name, &str> = values.iter().map(|(name, value)| (name, value.expose())).collect();
+        let results: Vec<SetSecret> =
+            client.post("/api/secrets", &json!({"values": values, "dry_run": self.dry_run})).await?;
+        if self.json {
+            return print_json(&results);
+        }
+        let line = |SetSecret { name, version, changed, used_by }: &SetSecret| match (changed, used_by.as_slice()) {
+            (false, _) => format!("secret/{name}: unchanged\n"),
+            (true, []) => format!("secret/{name}: version {version}\n"),
+            (true, users) => format!("secret/{name}: version {version}, for {}\n", super::joined(users)),
+        };
+        print(&results.iter().map(line).collect::<String>())?;
+        if self.dry_run {
+            say("Nothing was changed.");
+        }
+        Ok(())
+    }
+}
+
+async fn read(name: &Name) -> Result<Secret, Failure> {
+    if std::io::stdin().is_terminal() {
+        return crate::cli::confirm::ask_hidden(&format!("Value of {name}")).await;
+    }
+    let (mut bytes, most) = (Vec::new(), 2 * SECRET_BYTES_MAX as u64);
+    std::io::stdin()
+        .take(most)
+        .read_to_end(&mut bytes)
+        .map_err(|error| Failure::failed(format!("cannot read the value: {error}")))?;
+    let text =
+        regrow_text::decode_exact(bytes).map_err(|why| Failure::usage(format!("the value is not text: {why}")))?;
+    let line = text.strip_suffix("\r\n").or(text.strip_suffix('\n')).filter(|line| !line.contains('\n'));
+    Ok(Secret::new(line.unwrap_or(&text)))
+}
