@@ -7,7 +7,7 @@
 mark=$(openssl rand -hex 9)
 put() { echo "$mark-$2" | regrow secret set "$1"; }
 hashed() { printf %s "$mark-$1" | md5sum; }
-mkdir answers
+mkdir answers own
 cat >app <<'END'
 echo "connecting with $PASSWORD and $(base64 <"$1")" >&2
 case $PASSWORD in *wrong) exit 1 ;; esac
@@ -32,7 +32,7 @@ groups:
 templates:
   app:
     source: app.conf.j2
-    destination: app.conf
+    destination: own/app.conf
     secrets: {password: {secret: password, encode: json}}
     check: [sh, -c, '! grep wrong "$0"', "{staged}"]
 jobs:
@@ -40,7 +40,12 @@ jobs:
 END
 
 member 1 --master-key n1.key
+# The second node keeps this mount, as a disk of its own. It has the file already, and must not save a copy.
+mount -t tmpfs none own
+mount --make-rprivate /
+echo "password=\"$mark-1\"" >own/app.conf
 member 2 --master-key 'command:cat n2.key'
+umount own
 has 'regrow secret new-key' put password 1
 regrow secret new-key n1.key
 has 'regrow secret set' regrow apply
@@ -51,8 +56,8 @@ regrow apply --wait 1m
 is "$(hashed 1)" sort -u app-{0,1}.password
 is "$(hashed k)" sort -u app-{0,1}.key
 is tmpfs stat -f -c %T "$(<app-0.path)"
-is "password=\"$mark-1\"" cat app.conf
-for file in app.conf "$(<app-0.path)"; do has 'Permission denied' setpriv --reuid nobody cat "$file"; done
+is "password=\"$mark-1\"" cat own/app.conf
+for file in own/app.conf "$(<app-0.path)"; do has 'Permission denied' setpriv --reuid nobody cat "$file"; done
 has unchanged put password 1
 has 'used by group/app' regrow secret rm password
 
@@ -63,10 +68,10 @@ regrow apply --wait 1m
 put password wrong
 soon has 'rolled.back' regrow events
 soon has 'password=.?\*\*\*' regrow explain template/app
-is "password=\"$mark-2\"" cat app.conf
+is "password=\"$mark-2\"" cat own/app.conf
 soon has '2 of 2 healthy' regrow status
 regrow template diff app >answers/diff 2>&1 || true
-has 'password=\*\*\*' regrow job run leak --follow
+has 'password=\*\*\*' regrow job run leak
 
 echo "--- a new master key must be on all nodes"
 regrow secret new-key n1.key
@@ -92,7 +97,7 @@ echo "--- the search"
 grep -q 'connecting with \*\*\*' answers/all
 grep -rq secrets/value/password n1/store
 grep -rq secrets/value/password backups
-is ./app.conf grep -rlsF -D skip -f <(echo "$mark"; printf %s "$mark" | base64) .
+is ./own/app.conf grep -rlsF -D skip -f <(echo "$mark"; printf %s "$mark" | base64) .
 
 echo "--- the file in memory goes with its instance"
 regrow down

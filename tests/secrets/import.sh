@@ -5,6 +5,7 @@
 export HOME=$PWD LC_ALL=C.UTF-8
 
 regrow secret new-key credentials/regrow-master-key
+regrow init --node n1 --address 127.0.0.1
 CREDENTIALS_DIRECTORY=$PWD/credentials agent 1
 value_is() { printf %s "$2" | has unchanged regrow secret set "$1" --dry-run; }
 
@@ -26,8 +27,8 @@ value_is key $'one\ntwo\n'
 value_is inline 'in line'
 
 echo "--- rights"
-token=$(regrow token create ci --role operator --secret 'shop-*')
-as_ci() { REGROW_TOKEN=$token regrow --agent http://127.0.0.1:8500 "$@"; }
+regrow token create ci --role operator --secret 'shop-*' >token
+as_ci() { regrow --data none --tls-ca n1/keys/ca.pem --token-file token --agent https://127.0.0.1:8500 "$@"; }
 spec() { echo "{cluster: prod, groups: {app: {size: 0, command: [$1], environment: {P: {secret: $2}}}}}" >regrow.yaml; }
 as_ci secret set shop-new --random
 has '--secret pin' as_ci secret set pin --random

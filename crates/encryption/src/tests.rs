@@ -50,6 +50,7 @@ fn a_file_reads_what_was_written_and_notices_a_flipped_bit() {
         file.read_at(&mut read, from).expect("read");
         assert_eq!(read, model[from as usize..], "round {round}");
     }
+    file.sync().expect("synced");
     sim.flip("file", 1_100, 3);
     assert_eq!(file.read_at(&mut model, 0).expect_err("damaged").to_string(), "it is damaged at byte 1024");
 }

@@ -247,6 +247,7 @@ groups: {groups: {size: 1, command: [serve]}}
 templates: {templates: {source: list.j2, destination: list}}
 jobs: {jobs: {exec: {command: [run]}}}
 schedules: {schedules: {job: jobs, every: 1h}}
+deploy: {deploy: {git: /git}}
 ";
     let schema = regrow_model::spec::schema();
     let sections = schema["properties"].as_object().expect("sections").keys();

@@ -96,12 +96,12 @@ impl Files {
         if !check.is_empty() {
             let (this, name, files) = (self.clone(), template.clone(), files.to_vec());
             let staged =
-                crate::blocking(move || this.stage(&name, digest, files)).await.map_err(write)?.map_err(write)?;
+                crate::blocking(move || this.stage(&name, digest, &files)).await.map_err(write)?.map_err(write)?;
             judge(&staged, check, directory).await.map_err(|error| (Stage::Check, error))?;
         }
         let (files, secrets) = (files.to_vec(), self.secrets.clone());
         crate::blocking(move || -> Result<Option<SavedSet>, WorldError> {
-            let before = before::keep(&folder, &files)?.map(|kept| kept.digest);
+            let before = before::keep(&folder, &secrets.fill_files(&files)?)?.map(|kept| kept.digest);
             let kept = SavedSet::keep(&folder, digest, &files)?;
             if let Some(before) = before {
                 kept::mark(&folder, |marks| {
@@ -122,14 +122,10 @@ impl Files {
         .map_err(write)
     }
 
-    fn stage(&self, template: &Name, digest: Digest, mut files: Vec<File>) -> Result<stage::Staged, WorldError> {
-        let mut folder = self.of(template);
-        for file in files.iter_mut().filter(|file| !file.secrets.is_empty()) {
-            folder = self.memory.create(template.as_str(), 0o700)?;
-            file.content =
-                String::from_utf8_lossy(&self.secrets.fill(file.content.as_bytes().to_vec(), &file.secrets)?).into();
-        }
-        stage::Staged::new(&folder, digest, &files)
+    fn stage(&self, template: &Name, digest: Digest, files: &[File]) -> Result<stage::Staged, WorldError> {
+        let has_secrets = files.iter().any(|file| !file.secrets.is_empty());
+        let folder = if has_secrets { self.memory.create(template.as_str(), 0o700)? } else { self.of(template) };
+        stage::Staged::new(&folder, digest, &self.secrets.fill_files(files)?)
     }
 
     /// An error without the secrets of a kept set: programs quote the line that they do not understand.

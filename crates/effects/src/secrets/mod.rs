@@ -12,6 +12,7 @@ use crate::error::error;
 use aho_corasick::AhoCorasick;
 use base64::Engine;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use regrow_model::action::File;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::secret::{Placeholder, SecretVersion};
 use regrow_model::spec::Encoding;
@@ -46,6 +47,15 @@ impl SecretReader {
         // In one pass: a value that looks like a placeholder stays as it is.
         let finder = AhoCorasick::new(placeholders.iter().map(ToString::to_string)).expect("placeholders are short");
         Ok(finder.replace_all_bytes(&content, &values))
+    }
+
+    /// The same for a set. Blocks.
+    pub(crate) fn fill_files(&self, files: &[File]) -> Result<Vec<File>, WorldError> {
+        let mut files = files.to_vec();
+        for file in files.iter_mut().filter(|file| !file.secrets.is_empty()) {
+            file.content = String::from_utf8_lossy(&self.fill(file.content.as_bytes().to_vec(), &file.secrets)?).into();
+        }
+        Ok(files)
     }
 
     /// What hides these secrets; `None` if there are none.

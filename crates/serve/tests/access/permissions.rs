@@ -95,7 +95,7 @@ async fn requests_ask() {
         (Method::POST, "/api/hooks/nightly", Some(Asked::Signed)),
         (Method::GET, "/api/tokens", Some(Asked::Credentials(Read))),
         (Method::POST, "/api/tokens/ci/revoke", Some(Asked::Credentials(Write))),
-        (Method::GET, "/api/secrets", None),
+        (Method::GET, "/api/unknown", None),
         (Method::GET, "/api/openapi.json/more", None),
         (Method::GET, "/api/health/more", None),
         (Method::GET, "//api//tokens", None),
