@@ -87,7 +87,7 @@ fn mail_is_threaded_and_never_falls_back_to_clear_text() {
     let target = |n: usize, tls| {
         let sender = "from: Regrow <regrow@example.com>, login: {user: regrow, password: {file: password}}";
         format!(
-            "ca: smtp.pem, email: {{host: 127.0.0.1, port: {}, tls: {tls}, to: [t{n}@example.com], {sender}}}",
+            "ca: smtp.pem, email: {{host: 127.0.0.1, port: {}, tls: {tls}, to: [gone@example.com, t{n}@example.com], {sender}}}",
             ports[n]
         )
     };
@@ -103,7 +103,7 @@ fn mail_is_threaded_and_never_falls_back_to_clear_text() {
     mail(2);
     repair(&cluster);
     for recipient in ["t0@example.com", "t1@example.com"] {
-        let own: Vec<Value> = mail(4).into_iter().filter(|message| message["to"] == recipient).collect();
+        let own: Vec<Value> = mail(4).into_iter().filter(|message| has(&message["to"], recipient)).collect();
         assert_eq!(own[0]["subject"], "[shop] job/backup has failed");
         assert!(has(&own[1]["in-reply-to"], own[0]["message-id"].as_str().expect("an id")), "{own:?}");
     }

@@ -87,13 +87,13 @@ regrow apply --wait 1m
 echo "--- the search"
 {
     regrow status --json; regrow events --json; regrow audit; regrow plan regrow.yaml; regrow secret ls --json
-    regrow template render app; regrow template diff app; regrow logs app-0; regrow logs app-1
+    regrow template render app; regrow template diff app; for node in n1 n2; do regrow logs app --data $node 2>&1 || true; done
     for object in group/app instance/app-0 service/app template/app job/leak secret/password; do regrow explain "$object"; done
     for path in '' metrics api/status api/secrets v1/health/service/app; do curl -fs "127.0.0.1:8500/$path"; done
     etcdctl --endpoints 10.77.0.1:2379 get --prefix /
     etcdctl --endpoints 10.77.0.1:2379 snapshot save answers/snapshot
     cat /proc/[0-9]*/cmdline || true
-} >answers/all 2>&1
+} >answers/all
 grep -q 'connecting with \*\*\*' answers/all
 grep -rq secrets/value/password n1/store
 grep -rq secrets/value/password backups

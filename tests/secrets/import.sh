@@ -13,8 +13,10 @@ printf '\xef\xbb\xbf# saved by Notepad\r\nexport DB="a b#c"\r\nEMPTY=\r\nPIN=012
 regrow secret import .env --prefix shop-
 value_is shop-db 'a b#c'
 value_is shop-pin 0123
-printf '%s\n' FIRST=1234 "SECOND=pa\$sword" >.env
-has 'nothing was changed' regrow secret import .env
+for doubtful in "pa\$sword" '"pass"word"' ' # fill in'; do
+    printf '%s\n' FIRST=1234 "SECOND=$doubtful" >.env
+    has 'Line 2 .*nothing was changed' regrow secret import .env
+done
 is 2 jq '.secrets | length' <(regrow secret ls --json)
 
 echo sesame >password
@@ -27,8 +29,8 @@ value_is key $'one\ntwo\n'
 value_is inline 'in line'
 
 echo "--- rights"
-regrow token create ci --role operator --secret 'shop-*' >token
-as_ci() { regrow --data none --tls-ca n1/keys/ca.pem --token-file token --agent https://127.0.0.1:8500 "$@"; }
+regrow token create ci --role operator --secret 'shop-*' >ci.token
+as_ci() { regrow --data none --tls-ca n1/keys/ca.pem --token-file ci.token --agent https://127.0.0.1:8500 "$@"; }
 spec() { echo "{cluster: prod, groups: {app: {size: 0, command: [$1], environment: {P: {secret: $2}}}}}" >regrow.yaml; }
 as_ci secret set shop-new --random
 has '--secret pin' as_ci secret set pin --random

@@ -46,7 +46,7 @@ pub(crate) fn interpolate(text: &str, scopes: &[&Variables], unset: &mut Vec<Str
     Ok(out + rest)
 }
 
-/// Adds the variables of an environment file to `own`, and returns a note for each line that uses an unset one.
+/// Adds the variables of an environment file to `own`, and returns a note for each line that may not be read as it was meant.
 pub fn read(file: &str, text: &str, outer: &Variables, own: &mut Variables) -> Result<Vec<String>, Error> {
     let mut notes = Vec::new();
     let mut lines = text.lines().zip(1..);
@@ -66,11 +66,19 @@ pub fn read(file: &str, text: &str, outer: &Variables, own: &mut Variables) -> R
             own.extend(outer.get(name).map(|value| (name.to_owned(), value.clone())));
             continue;
         };
+        if value.starts_with(' ') && value.trim_start().starts_with('#') {
+            notes.push(format!("Line {number} has a comment in place of its value."));
+        }
         let value = value.trim_start();
         let template = match value.chars().next() {
             Some(quote @ ('"' | '\'')) => {
-                let further = lines.by_ref().flat_map(|(line, _)| "\n".chars().chain(line.chars()));
-                unquote(value[1..].chars().chain(further), quote).ok_or_else(|| invalid("a quote is not closed"))?
+                let further = lines.by_ref().flat_map(|(line, _)| line.chars().chain(['\n']));
+                let mut text = value[1..].chars().chain(['\n']).chain(further);
+                let inside = unquote(&mut text, quote).ok_or_else(|| invalid("a quote is not closed"))?;
+                if !matches!(text.find(|c| !matches!(c, ' ' | '\t')), Some('\n' | '#')) {
+                    notes.push(format!("Line {number} has text after the closing quote, which is left out."));
+                }
+                inside
             }
             _ => value.split(" #").next().unwrap_or(value).trim_end().to_owned(),
         };

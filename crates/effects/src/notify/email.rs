@@ -2,6 +2,7 @@
 
 use super::Credentials;
 use super::request::in_time;
+use lettre::address::Envelope;
 use lettre::message::{Mailbox, SinglePart};
 use lettre::transport::smtp::client::{Certificate, CertificateStore, Tls, TlsParameters};
 use lettre::transport::smtp::{SMTP_PORT, SUBMISSION_PORT, SUBMISSIONS_PORT};
@@ -24,10 +25,39 @@ pub(super) async fn send(
         message = message.in_reply_to(first.id.clone()).references(first.id.clone());
     }
     let message = message.singlepart(SinglePart::plain(delivery.notice.body())).map_err(refused)?;
-    match in_time(&email.host, transport(email, credentials).await?.send(message)).await? {
-        Ok(_) => Ok(MessageId { id, ..MessageId::default() }),
-        Err(error) => Err(SendError::Unavailable(format!("{}: {error}", email.host))),
+    let transport = transport(email, credentials).await?;
+    match in_time(&email.host, transport.send(message.clone())).await? {
+        Ok(_) => {}
+        Err(error) if error.is_permanent() && email.to.len() > 1 => {
+            send_to_each(&transport, &email.host, &message).await?
+        }
+        Err(error) => return Err(SendError::Unavailable(format!("{}: {error}", email.host))),
     }
+    Ok(MessageId { id, ..MessageId::default() })
+}
+
+/// In one transaction, a mailbox that is gone would keep the message from all others.
+async fn send_to_each(
+    transport: &AsyncSmtpTransport<Tokio1Executor>,
+    host: &str,
+    message: &Message,
+) -> Result<(), SendError> {
+    let (all, text, mut failures) = (message.envelope(), message.formatted(), Vec::new());
+    for recipient in all.to() {
+        let envelope = Envelope::new(all.from().cloned(), vec![recipient.clone()]).map_err(refused)?;
+        if let Err(error) = in_time(host, transport.send_raw(&envelope, &text)).await? {
+            let why = format!("{host}: mail to {recipient}: {error}");
+            if !error.is_permanent() {
+                return Err(SendError::Unavailable(why));
+            }
+            failures.push(why);
+        }
+    }
+    if failures.len() == all.to().len() {
+        return Err(SendError::Unavailable(failures.join("; ")));
+    }
+    failures.iter().for_each(|why| tracing::warn!("{why}"));
+    Ok(())
 }
 
 async fn transport(email: &Email, credentials: &Credentials) -> Result<AsyncSmtpTransport<Tokio1Executor>, SendError> {

@@ -23,6 +23,9 @@ const MASK_FORM_BYTES_MIN: usize = 4;
 /// A shorter secret is not looked for across spaces: two words beside each other may be it by chance.
 const MASK_LOOSE_BYTES_MIN: usize = 8;
 
+/// Shortest field of a secret in JSON that is masked by itself. Shorter ones are mostly ordinary words.
+const FIELD_BYTES_MIN: usize = 12;
+
 /// Longest secret whose base64 is masked too.
 const SECRET_BASE64_BYTES_MAX: usize = 8 << 10;
 
@@ -75,7 +78,15 @@ impl Mask {
         let (mut plain, mut patterns) = (BTreeSet::<String>::new(), BTreeSet::new());
         for value in secrets.into_iter().map(Secret::expose) {
             // A secret of several lines, as a key, may come out line by line.
-            for part in value.lines().chain([value]).map(str::trim).filter(|part| part.len() >= SECRET_BYTES_MIN) {
+            let document: serde_json::Map<_, _> = serde_json::from_str(value).unwrap_or_default();
+            let fields = document.values().filter_map(|it| it.as_str()).filter(|it| it.len() >= FIELD_BYTES_MIN);
+            for part in value
+                .lines()
+                .chain([value])
+                .chain(fields.flat_map(str::lines))
+                .map(str::trim)
+                .filter(|part| part.len() >= SECRET_BYTES_MIN)
+            {
                 plain.insert(part.to_owned());
                 if !part.is_ascii() {
                     plain.extend(escaped(part));
@@ -198,11 +209,20 @@ fn is_blank(c: char) -> bool {
 /// several bytes, or as a sign that it cannot be shown.
 const WIDE: u8 = 0x80;
 
-/// A text without quotes, backslashes, white space and `+` (a space in a form), its escapes read.
+/// A text without colours, quotes, backslashes, white space and `+` (a space in a form), its escapes read.
 fn reduced(text: &[u8]) -> Vec<Unit> {
     let mut units: Vec<Unit> = Vec::with_capacity(text.len());
+    let mut is_colour = false;
     for (at, byte) in text.iter().enumerate() {
-        push(&mut units, Unit { byte: *byte, from: at, to: at + 1 });
+        match byte {
+            0x1b => is_colour = true,
+            b'[' | b';' | b'0'..=b'9' if is_colour => {}
+            b'm' | b'K' if is_colour => is_colour = false,
+            _ => {
+                is_colour = false;
+                push(&mut units, Unit { byte: *byte, from: at, to: at + 1 });
+            }
+        }
     }
     units.retain(|unit| unit.byte != b'\\');
     units
@@ -339,6 +359,12 @@ mod tests {
             let (head, tail) = (out.starts_with("a: "), out.ends_with(", b"));
             assert!(head && tail && !out.contains("dor") && !out.contains("hid"), "{shown}: {out}");
         }
+    }
+
+    #[test]
+    fn a_field_of_a_json_secret_in_colour() {
+        let mask = mask(&[r#"{"type": "user", "key": "Tr0ub4dor-xyz"}"#]);
+        assert_eq!(mask.masked("user Tr0\x1b[01;31m\x1b[Kub4\x1b[mdor-xyz".to_owned()), "user ***");
     }
 
     /// Shows a secret that has nothing of ASCII.

@@ -51,5 +51,9 @@ fn value(line: &str) -> Result<(&str, &str), String> {
 
 /// Removes quotes only if they enclose everything.
 fn unquoted(line: &str) -> &str {
-    if let Ok((whole, "")) = value(line) { whole } else { line }
+    match value(line) {
+        _ if line.starts_with("```") => super::slack::without_code_style(line),
+        Ok((whole, "")) => whole,
+        _ => line,
+    }
 }

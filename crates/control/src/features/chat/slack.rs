@@ -9,7 +9,7 @@ use serde_json::Value;
 /// Reads a mention, a direct message, a slash command or a click; `None` for everything else.
 pub fn request(payload: &Value, now: Time) -> Option<Request> {
     match payload["type"].as_str() {
-        Some("event_callback") => message(&payload["event"], now),
+        Some("event_callback") => message(&payload["event"], &payload["authorizations"][0], now),
         Some("block_actions") => click(payload, now),
         None => slash_command(payload, now),
         Some(_) => None,
@@ -21,13 +21,15 @@ pub(super) fn is_direct(channel: &str) -> bool {
     channel.starts_with('D')
 }
 
-fn message(event: &Value, now: Time) -> Option<Request> {
+fn message(event: &Value, app: &Value, now: Time) -> Option<Request> {
     // Neither a bot's message nor the edit of an old command may start anything.
     if ["bot_id", "subtype", "edited"].iter().any(|key| !event[key].is_null()) {
         return None;
     }
     let text = event["text"].as_str()?.trim_start();
-    let after_mention = text.strip_prefix("<@").and_then(|rest| Some(rest.split_once('>')?.1));
+    let is_app = |user: &str| app["is_bot"] != true || app["user_id"].as_str() == user.split('|').next();
+    let mention = text.strip_prefix("<@").and_then(|rest| rest.split_once('>'));
+    let after_mention = mention.filter(|(user, _)| is_app(user)).map(|(_, rest)| rest);
     let text = match event["type"].as_str()? {
         // A mention within a sentence talks about the app, not to it.
         "app_mention" => after_mention?,
@@ -85,10 +87,14 @@ pub(super) fn as_typed(text: &str) -> String {
     }
     let plain = (plain + rest).replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&");
     let plain = plain.replace(['“', '”', '„'], "\"").replace(['‘', '’'], "'").replace(['\u{a0}', '\u{202f}'], " ");
-    let line = plain.trim();
-    let line = if line.starts_with('`') { line.trim_matches('`').trim() } else { line };
+    let line = without_code_style(plain.trim());
     // What is cut is still too long, so it is refused and never run in part.
     line[..line.floor_char_boundary(2 * LINE_BYTES_MAX)].to_owned()
+}
+
+/// Removes one pair of marks that enclose everything.
+pub(super) fn without_code_style(text: &str) -> &str {
+    ["```", "`"].iter().find_map(|mark| text.strip_prefix(mark)?.strip_suffix(mark)).map_or(text, str::trim)
 }
 
 /// What a link shows, and the text after it. `text` begins after the `<`.

@@ -72,6 +72,8 @@ fn lines_are_read_as_people_type_them() {
             r#"args="echo 'a  b' && cat <x >y &lt;""#,
         ),
         ("adhoc dev all uri url=<https://a.example/?x&amp;y>", r#"args="url=https://a.example/?x&y""#),
+        ("adhoc dev all shell ```df -h```", r#"args="df -h""#),
+        ("`adhoc dev all shell echo `date``", r#"args="echo `date`""#),
         ("adhoc dev all shell “df -h”", r#"args="df -h""#),
         ("adhoc dev all wait_for host=db env=prod", r#"args="host=db env=prod" env="dev" host="all""#),
         ("reboot", "there is no command or job `reboot`"),
@@ -138,5 +140,15 @@ fn only_new_messages_of_people_to_the_app_are_commands() {
         event[key] = value;
         let request = slack::request(&json!({"type": "event_callback", "event": event}), Time(0));
         assert_eq!(request.map(|it| it.input), is_command.then(|| Input::Text("pause".into())), "{event}");
+    }
+}
+
+#[test]
+fn a_message_to_a_colleague_is_no_command() {
+    for (text, is_command) in [("<@UAPP> pause", true), ("<@UBOB> pause it with <@UAPP>", false)] {
+        let event = json!({"type": "app_mention", "text": text, "user": "UANN", "channel": "COPS", "ts": "1.1"});
+        let payload =
+            json!({"type": "event_callback", "event": event, "authorizations": [{"is_bot": true, "user_id": "UAPP"}]});
+        assert_eq!(slack::request(&payload, Time(0)).is_some(), is_command, "{text}");
     }
 }

@@ -92,8 +92,9 @@ impl Restore {
                 "versions": told.versions, "leases": told.leases, "bytes": told.bytes, "sha256": told.sha256,
             }));
         }
+        let key = if self.master_key.is_some() { ", and the same --master-key" } else { "" };
         say(format!(
-            "Restored {} into {}: revision {}, {} keys, {} leases, verified\nStart it with: regrow agent --data {}",
+            "Restored {} into {}: revision {}, {} keys, {} leases, verified\nStart it with: regrow agent --data {}{key}",
             self.file.display(),
             data.display(),
             told.revision,
