@@ -13,7 +13,7 @@ esac
 [ "$1" = test ] && packages="$packages wrk iproute2 iptables docker-registry slapd ldap-utils chromium chromium-driver python3-selenium"
 [ "$1" = test ] && ! command -v npm >/dev/null && packages="$packages npm"
 [ "$1" = test ] && packages="$packages bind9 bind9-dnsutils unbound dnsmasq-base mariadb-server galera-4 rsync lsof postgresql"
-[ "$1" = test ] && packages="$packages git gpg gpg-agent age jq"
+[ "$1" = test ] && packages="$packages git gpg gpg-agent age jq sqlite3"
 [ "$1" = bench ] && packages="$packages docker-compose bind9 knot dnsperf"
 if [ "$1" = test ] || [ "$1" = bench ]; then
     packages="$packages busybox-static"

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Who may depend on whom among our own crates: one way, and nothing on the binary. `sim` is for tests.
-const MAY_KNOW: [(&str, &[&str]); 14] = [
+const MAY_KNOW: [(&str, &[&str]); 16] = [
     ("text", &[]),
     ("model", &[]),
     ("compose", &["model"]),
@@ -12,7 +12,9 @@ const MAY_KNOW: [(&str, &[&str]); 14] = [
     ("store", &["model", "text"]),
     ("encryption", &["store", "text"]),
     ("control", &["model"]),
-    ("effects", &["model", "control", "redis-client", "text"]),
+    ("confd", &["model", "control"]),
+    ("inventory", &["control"]),
+    ("effects", &["confd", "inventory", "model", "control", "redis-client", "text"]),
     ("serve", &["model", "control", "store", "gossip", "text"]),
     ("redis-client", &["text"]),
     ("redis", &["redis-client", "text"]),
@@ -20,12 +22,26 @@ const MAY_KNOW: [(&str, &[&str]); 14] = [
     ("sim", &["model", "control", "gossip", "store"]),
     (
         "regrow",
-        &["model", "control", "effects", "serve", "store", "gossip", "redis", "jobs", "text", "compose", "encryption"],
+        &[
+            "model",
+            "control",
+            "effects",
+            "serve",
+            "store",
+            "gossip",
+            "redis",
+            "jobs",
+            "text",
+            "compose",
+            "confd",
+            "inventory",
+            "encryption",
+        ],
     ),
 ];
 
 /// Crates that read no clock, no randomness, no environment, no file and no socket.
-const PURE: [&str; 4] = ["model", "gossip", "control", "compose"];
+const PURE: [&str; 6] = ["model", "gossip", "control", "compose", "confd", "inventory"];
 
 /// What a pure crate's sources may not name, and why.
 const BANNED: [(&str, &str); 13] = [

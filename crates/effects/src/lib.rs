@@ -13,6 +13,7 @@
 
 pub mod cgi;
 mod checks;
+pub mod confd;
 pub mod deploy;
 pub mod doctor;
 mod durable;
@@ -22,8 +23,10 @@ mod files;
 mod handler;
 mod haproxy;
 mod http;
+pub mod inventory;
 pub mod login;
 mod logs;
+pub mod lookup;
 pub mod notify;
 mod open_files;
 mod output;
@@ -33,6 +36,7 @@ mod pidfd;
 mod port;
 mod probe;
 mod proc;
+mod program;
 mod provider;
 pub mod run;
 mod secrets;

@@ -21,7 +21,11 @@ pub(crate) fn user(name: &str) -> Result<User, WorldError> {
 pub(crate) fn ids(owner: &str) -> Result<(Uid, Gid), WorldError> {
     match owner.split_once(':') {
         None => user(owner).map(|user| (user.uid, user.gid)),
-        Some((name, group_name)) => Ok((user(name)?.uid, group(group_name)?)),
+        Some((name, group_name)) => {
+            // A number needs no entry in the user database: it may be the user of a container.
+            let uid = name.parse().map(Uid::from_raw).or_else(|_| user(name).map(|user| user.uid))?;
+            Ok((uid, group(group_name)?))
+        }
     }
 }
 

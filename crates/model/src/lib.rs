@@ -20,6 +20,7 @@ pub mod event;
 pub mod image;
 pub mod key;
 pub mod limits;
+pub mod lookup;
 pub mod name;
 pub mod object;
 pub mod observed;

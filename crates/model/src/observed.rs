@@ -30,6 +30,9 @@ pub struct Node {
     /// URLs of its etcd API for clients.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub etcd: Vec<String>,
+    /// The public keys of its SSH server when its agent started, each as `TYPE BASE64`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub host_keys: Vec<String>,
 }
 
 /// What the cluster takes a member of gossip for: `/regrow/observed/member/<name>`.
@@ -353,6 +356,19 @@ pub struct Template {
     /// Files that were there before the first set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Before>,
+    /// This node's place in a wave, while it has a change to load.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub turn: Option<Turn>,
+}
+
+/// A node's place in the wave of a template.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Turn {
+    /// It waits behind the nodes whose records are older.
+    Queued,
+    /// It installs, loads or restores files.
+    Active,
 }
 
 /// Files that were there before a template's first set, kept on its node.

@@ -85,6 +85,8 @@ pub enum Rule {
     Pause,
     /// A guard of a template.
     Guard,
+    /// A template waits for its turn among the nodes.
+    Wave,
     /// A crash loop's wait.
     Backoff,
     /// An object named by `after` is not ready.

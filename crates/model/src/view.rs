@@ -50,6 +50,8 @@ pub struct Local {
     pub peers: Peers,
     /// Prefixes whose keys templates read and that are not in [`View::keys`] yet.
     pub unread: BTreeSet<String>,
+    /// What DNS and the disk have answered to templates.
+    pub lookups: Arc<crate::lookup::Answers>,
 }
 
 /// The contents of a rendered set.

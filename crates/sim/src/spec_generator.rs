@@ -294,6 +294,8 @@ fn template(source: &str, destination: &str) -> Template {
         guard: Guard::default(),
         wait: Wait::default(),
         secrets: Default::default(),
+        language: Default::default(),
+        wave: Default::default(),
     }
 }
 

@@ -66,7 +66,7 @@ pub fn resolve(
                     limits::TEMPLATE_SOURCE_BYTES_MAX
                 )),
                 Some(text) => {
-                    if let Err(error) = template::validate(source, text) {
+                    if let Err(error) = template::validate(source, text, wanted.language) {
                         errors.sources.push(format!("template/{name}: {error}"));
                     }
                     let (source, text) = (source.clone(), text.clone());

@@ -51,6 +51,7 @@ fn rule(rule: Rule) -> &'static str {
         Rule::SecondSource => "the node's lease has not expired",
         Rule::Quarantine => "the quarantine of a member",
         Rule::Pause => "the pause",
+        Rule::Wave => "the wave",
         Rule::Guard => "a guard",
         Rule::Backoff => "the backoff of a crash loop",
         Rule::After => "the order of starts and stops",

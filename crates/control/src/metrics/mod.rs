@@ -152,7 +152,14 @@ fn limit(rule: Rule) -> Option<&'static str> {
         Rule::Quarantine => Some("quarantine"),
         Rule::Pause => Some("pause"),
         Rule::Guard => Some("guard"),
-        Rule::Backoff | Rule::After | Rule::Drain | Rule::KnownBad | Rule::Placement | Rule::Data | Rule::Image => None,
+        Rule::Wave
+        | Rule::Backoff
+        | Rule::After
+        | Rule::Drain
+        | Rule::KnownBad
+        | Rule::Placement
+        | Rule::Data
+        | Rule::Image => None,
     }
 }
 

@@ -221,6 +221,10 @@ impl Reconciler {
                 self.dirty |= prefixes != self.view.local.unread;
                 self.view.local.unread = prefixes;
             }
+            Input::LookedUp(answers) => {
+                self.dirty |= answers != self.view.local.lookups;
+                self.view.local.lookups = answers;
+            }
             Input::Led(lead) => {
                 self.dirty |= lead != self.lead;
                 self.lead = lead;

@@ -91,6 +91,8 @@ pub enum Input {
     Led(Option<Revision>),
     /// The prefixes of users' keys that templates want and that could not be read yet: such templates wait.
     Unread(BTreeSet<String>),
+    /// The answers to [`crate::features::template::lookups`].
+    LookedUp(Arc<regrow_model::lookup::Answers>),
     /// Somebody wants something changed.
     Asked {
         /// For the answer.

@@ -2,6 +2,7 @@
 
 mod backups;
 mod drain;
+pub mod hosts;
 mod instances;
 mod services;
 mod store_members;

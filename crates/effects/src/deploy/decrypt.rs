@@ -1,6 +1,6 @@
 //! Decrypts a file of a repository with `age` or `sops`.
 
-use super::program::{self, LOCAL_TIMEOUT};
+use crate::program::{self, LOCAL_TIMEOUT};
 use regrow_model::deploy::Encryption;
 use regrow_text::Secret;
 use std::path::Path;

@@ -3,8 +3,8 @@
 //! Git never checks anything out, so no hook, filter or submodule of the repository can run. It reads no configuration
 //! of the system or the user.
 
-use super::program::{self, LOCAL_TIMEOUT};
 use super::{Remote, cannot};
+use crate::program::{self, LOCAL_TIMEOUT};
 use regrow_control::features::deploy::Fetched;
 use regrow_model::deploy::{CommitId, CommitInfo};
 use regrow_model::limits::COMMITS_KEPT;

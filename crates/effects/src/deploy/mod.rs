@@ -7,7 +7,6 @@ mod folder;
 pub mod forge;
 mod mirror;
 mod objects;
-mod program;
 mod remote;
 mod signature;
 

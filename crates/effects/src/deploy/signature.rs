@@ -1,8 +1,8 @@
 //! Verifies the signature of a commit. Only the keys that the deploy names count, not those of the agent's user.
 
 use super::Mirror;
-use super::program::{self, LOCAL_TIMEOUT};
 use super::remote::write_lines;
+use crate::program::{self, LOCAL_TIMEOUT};
 use regrow_model::deploy::CommitId;
 use regrow_model::spec::Signers;
 use std::path::Path;

@@ -21,6 +21,8 @@ mod kept;
 mod stage;
 mod swap;
 
+pub(crate) use swap::resemble;
+
 use crate::error::{error, failed, io_error};
 use crate::exec::{self, Exec, Leftovers};
 use crate::secrets::{MemoryFolder, SecretReader};

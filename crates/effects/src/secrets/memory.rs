@@ -25,6 +25,11 @@ impl MemoryFolder {
         )
     }
 
+    /// The folder of this user's commands that run without an agent.
+    pub(crate) fn of_user() -> MemoryFolder {
+        MemoryFolder::of(format!("user {}", rustix::process::geteuid().as_raw()).as_ref())
+    }
+
     /// Creates a folder in it.
     pub(crate) fn create(&self, name: &str, mode: u32) -> Result<PathBuf, WorldError> {
         let no_tmpfs = || error(WorldErrorKind::Other, "files with secrets need a tmpfs at /run or /dev/shm");

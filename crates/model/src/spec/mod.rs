@@ -62,7 +62,7 @@ pub use scripts::{SCRIPTS_PATH, ScriptFolder};
 pub use secret::{Encoding, EnvironmentSecret, EnvironmentValue, Secret, TemplateSecret};
 pub use service::Service;
 pub use store::{Backup, Encrypt, Store};
-pub use template::{Guard, Probe, Reload, Template, TemplateFile, Wait};
+pub use template::{Guard, Language, Probe, Reload, Template, TemplateFile, Wait};
 pub use volume::Volume;
 
 use crate::Name;

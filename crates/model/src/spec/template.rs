@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// A set of files that are rendered, checked, swapped, loaded and proved together. Either `source` and `destination`
 /// for one file, or `files` for several.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Template {
     /// The one file's source, relative to the spec's folder. `*.tmpl` is Go text/template with confd's functions,
@@ -55,6 +55,29 @@ pub struct Template {
     /// How bursts coalesce.
     #[serde(default)]
     pub wait: Wait,
+    /// How many nodes may load a change at a time. The first failure stops the others. Default: all at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wave: Option<u32>,
+    /// The language of its sources: `go` or `jinja`. Default: by their names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub language: Option<Language>,
+}
+
+/// The language of a template's source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Language {
+    /// Go's text/template with confd's functions.
+    Go,
+    /// Jinja.
+    Jinja,
+}
+
+impl Language {
+    /// What the name of a source implies.
+    pub fn of(source: &str) -> Language {
+        if source.ends_with(".tmpl") { Language::Go } else { Language::Jinja }
+    }
 }
 
 /// One file of a set.

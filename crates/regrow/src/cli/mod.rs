@@ -22,6 +22,7 @@ mod grouped_help;
 mod image;
 mod import;
 mod init;
+mod inventory;
 mod job;
 mod join;
 mod key;
@@ -124,6 +125,9 @@ enum Command {
     Job(job::Job),
     Exec(Box<exec::Exec>),
     Worker(worker::Worker),
+    Inventory(inventory::Inventory),
+    SshConfig(inventory::SshConfig),
+    Hosts(inventory::Hosts),
     Agent(agent::Agent),
     Init(init::Init),
     Node(node::Node),
@@ -197,6 +201,9 @@ async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Notify(command) => command.run(&target).await,
         Command::Logs(command) => command.run(&target).await,
         Command::Exec(command) => command.run(&target).await,
+        Command::Inventory(command) => command.run(&target).await,
+        Command::SshConfig(command) => command.run(&target).await,
+        Command::Hosts(command) => command.run(&target).await,
         Command::Job(command) => command.run(&target).await,
         Command::Deploy(command) => command.run(&target).await,
         Command::Group(command) => command.run(&target).await,

@@ -18,6 +18,7 @@ use regrow_control::features::registry::RegistryError;
 use regrow_control::features::secret::SecretError;
 use regrow_control::metrics::Tally;
 use regrow_control::reconcile::{Answer, Command, CommandError, Reconciler};
+use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::usage::Usage;
 use regrow_control::status::{self, Drained, Status};
 use regrow_effects::World;
@@ -153,6 +154,10 @@ impl Agent for Handle {
             let store_outage = self.store_contact.outage((Instant::now(), status.at));
             Ok(Status { store_outage, ..status })
         })
+    }
+
+    fn hosts(&self) -> BoxFuture<'_, Result<ClusterHosts, AgentError>> {
+        Box::pin(self.look(|reconciler| status::hosts::hosts(reconciler.view())))
     }
 
     fn usage(&self, query: UsageQuery) -> BoxFuture<'_, Result<Usage, AgentError>> {

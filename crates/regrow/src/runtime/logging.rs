@@ -16,7 +16,7 @@ use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
 /// Starts the log. `REGROW_LOG` is the least level that is shown: `error warn info debug trace`; default `info`.
-pub(super) fn start(node: Name) {
+pub(crate) fn start(node: Name) {
     let level = std::env::var("REGROW_LOG").ok().and_then(|level| level.parse().ok()).unwrap_or(Level::INFO);
     let human = rustix::termios::isatty(std::io::stderr());
     let lines = Lines { node, level, human };

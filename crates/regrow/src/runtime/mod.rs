@@ -23,8 +23,9 @@ mod leader_task;
 mod leadership;
 mod listeners;
 mod listing;
-mod logging;
+pub(crate) mod logging;
 mod logs;
+mod lookups;
 mod metrics;
 mod node_address;
 mod notify;
@@ -151,8 +152,8 @@ impl Runtime {
         let (address, version) = (address.to_string(), env!("CARGO_PKG_VERSION").to_owned());
         let tags = settings.gossip.as_ref().map(gossip::GossipSettings::tags).unwrap_or_default();
         let listeners::Urls { http, etcd } = listeners.urls.clone();
-        let record =
-            Node { address, version, since: now(), away: false, tags, http, hosts_store: switch.is_hosted(), etcd };
+        let (hosts_store, host_keys) = (switch.is_hosted(), regrow_effects::inventory::host_keys());
+        let record = Node { address, version, since: now(), away: false, tags, http, hosts_store, etcd, host_keys };
         let environment = std::env::vars_os()
             .filter(|(name, _)| name != NOTIFY_SOCKET)
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
@@ -230,6 +231,7 @@ impl Runtime {
         let services =
             RegistryApi::new(handle.clone(), published, store.clone(), files, (&node).into(), store_contact.clone());
         tokio::spawn(leadership.keep(inbox.clone(), led, store_contact.clone()));
+        keepers.spawn(lookups::run(handle.clone(), inbox.clone()));
         keepers.spawn(secrets::follow_keyring(handle.clone(), hosted.clone()));
         hosted.open_socket(&settings.node, &mut keepers)?;
         if let Some(gossip_handle) = &gossip_handle {

@@ -3,6 +3,7 @@
 //! | request | response |
 //! |---|---|
 //! | `GET /api/status` | [`regrow_control::status::Status`] |
+//! | `GET /api/hosts` | [`ClusterHosts`] |
 //! | `GET /api/usage?node=` | what nodes and instances use: [`regrow_control::status::usage::Usage`] |
 //! | `GET /api/plan` | what the agent would do now: [`Applied`] |
 //! | `POST /api/plan` of a [`Bundle`] | what applying it would do: [`Applied`] |
@@ -38,6 +39,7 @@ use regrow_control::access::{Access, Asked};
 use regrow_control::apply::{Replication, Resolved};
 use regrow_control::reconcile::{Command, Restart};
 use regrow_control::status::Drained;
+use regrow_control::status::hosts::ClusterHosts;
 use regrow_model::desired::{NodeGoal, StoreMember};
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
 use std::sync::Arc;
@@ -51,6 +53,7 @@ pub(crate) type Changed = Result<(Extension<CauseId>, Json<Applied>), Refusal>;
 const PERMISSIONS: &[Permission] = &[
     ("/api/health", |_| Asked::Health),
     ("/api/status", |_| Asked::Overview(Kind::Cluster)),
+    ("/api/hosts", |_| Asked::Objects(Access::Read, Kind::Node)),
     ("/api/usage", |_| Asked::Overview(Kind::Cluster)),
     // A preview changes nothing.
     ("/api/plan", |_| Asked::Objects(Access::Read, Kind::Cluster)),
@@ -94,6 +97,7 @@ pub(crate) fn api(agent: Shared) -> Api {
     Api::new("/api", PERMISSIONS)
         .route("/api/health", get(async || "ok\n"))
         .route("/api/status", get(status))
+        .route("/api/hosts", get(hosts))
         .route("/api/usage", get(usage_of_nodes))
         .route("/api/plan", get(plan).post(preview))
         .route("/api/apply", post(apply_bundle))
@@ -121,6 +125,10 @@ pub(crate) fn api(agent: Shared) -> Api {
 
 async fn status(State(agent): State<Shared>) -> Answered<regrow_control::status::Status> {
     Ok(Json(agent.status().await?))
+}
+
+async fn hosts(State(agent): State<Shared>) -> Answered<ClusterHosts> {
+    Ok(Json(agent.hosts().await?))
 }
 
 async fn usage_of_nodes(

@@ -6,6 +6,7 @@ use crate::wire::{EventsQuery, LogsQuery, RenderedTemplate, UsageQuery};
 use regrow_control::apply::{Difference, Replication, Resolved};
 use regrow_control::explain::Explanation;
 use regrow_control::reconcile::{Answer, Command};
+use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::usage::Usage;
 use regrow_control::status::{Drained, Status};
 use regrow_model::desired::StoreMember;
@@ -24,6 +25,8 @@ pub type Lines = mpsc::Receiver<String>;
 pub trait Agent: Send + Sync + 'static {
     /// The cluster at a glance.
     fn status(&self) -> BoxFuture<'_, Result<Status, AgentError>>;
+    /// The machines of the cluster.
+    fn hosts(&self) -> BoxFuture<'_, Result<ClusterHosts, AgentError>>;
     /// What nodes and their instances use.
     fn usage(&self, query: UsageQuery) -> BoxFuture<'_, Result<Usage, AgentError>>;
     /// What applying a spec would change, and the first actions of the agent.

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use regrow_control::features::{chat, notify::Notice, registry};
+use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::{
     apply::{Difference, Replication, Resolved},
     explain::Explanation,
@@ -59,6 +60,9 @@ fn no_membership<T: Send + 'static>() -> BoxFuture<'static, Result<T, Membership
 
 impl Agent for Unavailable {
     fn status(&self) -> BoxFuture<'_, Result<Overview, AgentError>> {
+        unavailable()
+    }
+    fn hosts(&self) -> BoxFuture<'_, Result<ClusterHosts, AgentError>> {
         unavailable()
     }
     fn usage(&self, _: UsageQuery) -> BoxFuture<'_, Result<Usage, AgentError>> {

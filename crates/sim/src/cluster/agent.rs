@@ -217,6 +217,7 @@ fn told(input: &Input) -> String {
         Input::Members(peers) => format!("told: {} members", peers.by_name.len()),
         Input::Led(lead) => format!("told: leads {lead:?}"),
         Input::Unread(prefixes) => format!("told: not read {prefixes:?}"),
+        Input::LookedUp(answers) => format!("told: {} lookups", answers.len()),
         Input::Adopted { .. } => "told: adopted".to_owned(),
         Input::ClockSet { by } => format!("told: the clock was set by {by} ms"),
     }

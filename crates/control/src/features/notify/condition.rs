@@ -76,6 +76,7 @@ pub(super) fn held<'a>(facts: &Facts<'a>) -> Option<&'a Held> {
         | Rule::SecondSource
         | Rule::Quarantine
         | Rule::Guard
+        | Rule::Wave
         | Rule::Backoff
         | Rule::KnownBad
         | Rule::Image => false,

@@ -39,13 +39,15 @@ pub(super) struct Reads {
     pub(super) services: BTreeSet<Name>,
     /// Other records by key, [`ALL_SERVICES`], `env:NAME`, a user's key as `key:KEY`, and folders of users' keys.
     pub(super) others: BTreeSet<String>,
+    /// How many of these are lookups.
+    pub(super) lookups: usize,
 }
 
 impl Reads {
     /// What a recorded set had looked at.
     pub(super) fn of(inputs: &Inputs) -> Reads {
         let others = inputs.keys.keys().filter(|key| !key.starts_with(REGISTERED)).cloned().collect();
-        Reads { services: inputs.services.keys().cloned().collect(), others }
+        Reads { services: inputs.services.keys().cloned().collect(), others, ..Reads::default() }
     }
 }
 
@@ -106,6 +108,9 @@ fn other_input(view: &View, folders: &Folders, other: &str) -> (Revision, u64) {
             }
             None => (Revision::ZERO, 0),
         };
+    }
+    if let Some(lookup) = super::lookups::parse(other) {
+        return (Revision::ZERO, Digest::of_json(&view.local.lookups.get(&lookup)).number());
     }
     if let Some(key) = other.strip_prefix(ONE_KEY) {
         return view.keys.get(key).map_or((Revision::ZERO, 0), |entry| (entry.revision, 1));
@@ -187,6 +192,7 @@ fn of_key(view: &View, key: &str) -> Change {
         }
         Some(Key::Node(name)) => named(&Ref::new(regrow_model::Kind::Node, &name).to_string(), None),
         Some(Key::Cluster) => named("cluster", view.cluster.as_ref().map(|cluster| cluster.cause.clone())),
+        None if key.starts_with(super::lookups::PREFIX) => named("the result of a lookup", None),
         _ => named(key.strip_prefix(ONE_KEY).unwrap_or(key), None),
     }
 }

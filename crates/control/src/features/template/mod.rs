@@ -21,13 +21,16 @@
 
 mod haproxy;
 mod inputs;
+mod lookups;
 mod outcome;
 mod plan;
 mod render;
 
+pub use lookups::{lookups, render_with_lookups};
 pub use outcome::{forget, outcome, remember};
-pub(crate) use render::absolute;
+pub use render::absolute;
 pub use render::keys::watched;
+pub use render::matches_pattern;
 pub use render::{Position, RenderError, RenderedSet, render, validate};
 
 use regrow_model::{Name, Plan, Time, View};

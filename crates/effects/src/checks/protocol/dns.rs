@@ -9,23 +9,37 @@ use hickory_proto::rr::{Name, RData};
 use regrow_model::spec::protocol::Dns;
 
 pub(super) async fn check(options: &Dns, endpoint: Endpoint<'_>) -> Result<String, String> {
-    let (id, query) = encode(options).map_err(|error| format!("cannot ask for {}: {error}", options.name))?;
-    if !options.tcp {
+    judge(
+        options,
+        &ask((endpoint.host, endpoint.port), &options.name, options.record_type.as_str(), options.tcp).await?,
+    )
+}
+
+/// Sends a query, over TCP if `tcp` or if the answer is truncated. It has no time limit.
+pub(crate) async fn ask(
+    (host, port): (&str, u16),
+    name: &str,
+    record_type: &str,
+    tcp: bool,
+) -> Result<Message, String> {
+    let (id, query) = encode(name, record_type).map_err(|error| format!("cannot ask for {name}: {error}"))?;
+    let endpoint = Endpoint { host, port };
+    if !tcp {
         let response = decode(id, &udp::exchange(&udp::resolve(endpoint).await?, &query).await?)?;
         if !response.metadata.truncation {
-            return judge(options, &response);
+            return Ok(response);
         }
     }
     let mut connection = Connection::open(endpoint).await?;
     connection.write(&[&(query.len() as u16).to_be_bytes(), query.as_slice()].concat()).await?;
     let length = connection.read_exact(2).await?.get_u16();
-    judge(options, &decode(id, &connection.read_exact(length.into()).await?)?)
+    decode(id, &connection.read_exact(length.into()).await?)
 }
 
-fn encode(options: &Dns) -> Result<(u16, Vec<u8>), ProtoError> {
+fn encode(name: &str, record_type: &str) -> Result<(u16, Vec<u8>), ProtoError> {
     let mut message = Message::query();
     message.metadata.recursion_desired = true;
-    message.add_query(Query::query(Name::from_ascii(&options.name)?, options.record_type.as_str().parse()?));
+    message.add_query(Query::query(Name::from_ascii(name)?, record_type.parse()?));
     Ok((message.metadata.id, message.to_vec()?))
 }
 

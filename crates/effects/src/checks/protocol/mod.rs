@@ -4,7 +4,7 @@
 //! Each protocol's `check` returns a text for people: `Ok` passes, `Err` fails.
 
 mod connection;
-mod dns;
+pub(crate) mod dns;
 mod galera;
 mod grpc;
 mod mysql;

@@ -32,6 +32,9 @@ pub(super) fn check(template: &Template, at: &At<'_>, written: &Written<'_>, wro
             wrong.key(&at, format!("there is no service `{service}`"), help);
         }
     }
+    if template.wave == Some(0) {
+        wrong.value(&at.get("wave"), "no node would ever load the template", "write 1 or more");
+    }
     let wait = at.get("wait");
     field::span(&wait.get("max"), template.wait.max, wrong);
     if template.wait.min > template.wait.max {

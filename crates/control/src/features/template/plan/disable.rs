@@ -26,7 +26,8 @@ impl Step<'_> {
         }
         let world = self.world.get_or_init(|| Arc::new(World::new(self.view, self.node)));
         let Ok(set) = render::render_with(world, self.view, self.template, self.folders) else { return false };
-        self.may_be_loaded(&set, &mut later)
+        !self.awaits_lookups(&set.inputs, &mut later)
+            && self.may_be_loaded(&set, &mut later)
             && !self.known_bad(&set, &mut later)
             && self.disable(&set, pending_since, plan)
     }
@@ -57,7 +58,9 @@ impl Step<'_> {
     fn running_haproxy(&self) -> Option<super::tell::Haproxy<'_>> {
         let reload = self.template.spec.reload.as_ref().filter(|reload| reload.haproxy_socket.is_some())?;
         let written = self.status.written.as_ref()?;
-        if self.status.problem.is_some() || self.is_astray(written) || self.is_to_be_loaded(written) {
+        // What a new source leaves out may be its fault, so that waits for the wave.
+        let is_untried = self.template.spec.wave.is_some() && written.inputs.template != self.template.revision;
+        if is_untried || self.status.problem.is_some() || self.is_astray(written) || self.is_to_be_loaded(written) {
             return None;
         }
         match self.readers(reload, Some(self.now), &mut Plan::default()) {

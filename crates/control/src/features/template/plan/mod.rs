@@ -5,6 +5,7 @@ mod guard;
 mod refuse;
 mod settle;
 mod tell;
+mod wave;
 
 use super::inputs::{self, Change, Folders, Reads};
 use super::render::keys::watched;
@@ -38,7 +39,7 @@ pub(super) fn plan(view: &View, node: &Name, now: Time) -> Plan {
     for (name, template) in &view.templates {
         let status = view.template_status.get(&(name.clone(), node.clone()));
         let status = status.map(|status| (*status.value).clone()).unwrap_or_default();
-        Step { view, node, name, template, status, now, world: &world, folders: &folders }.next(&mut plan);
+        Step { view, node, name, template, status, now, world: &world, folders: &folders }.next_in_wave(&mut plan);
     }
     for (name, at) in view.template_status.keys() {
         if at == node && !view.templates.contains_key(name) {
@@ -64,7 +65,7 @@ fn forget(view: &View, name: &Name, node: &Name, now: Time) -> Planned {
 }
 
 impl Step<'_> {
-    fn next(self, plan: &mut Plan) {
+    fn next(&self, plan: &mut Plan) {
         if let Some(why) = crate::features::deploy::awaited(self.view, &Ref::new(Kind::Template, self.name), self.node)
         {
             return self.hold(Rule::After, &why, None, plan);
@@ -93,6 +94,9 @@ impl Step<'_> {
             }
         }
         let tried = self.tried();
+        if tried.is_some_and(|tried| self.awaits_lookups(tried, plan)) {
+            return;
+        }
         let reads = tried.map(Reads::of).unwrap_or_default();
         let inputs = inputs::current(self.view, self.template, &reads, tried, self.folders);
         if tried == Some(&inputs) {
@@ -195,6 +199,8 @@ impl Step<'_> {
     fn render(&self, plan: &mut Plan) {
         let world = self.world.get_or_init(|| Arc::new(World::new(self.view, self.node)));
         match render::render_with(world, self.view, self.template, self.folders) {
+            Err(failure) if self.awaits_lookups(&failure.inputs, plan) => {}
+            Ok(set) if self.awaits_lookups(&set.inputs, plan) => {}
             Err(failure) => self.refuse(Stage::Render, &failure.error.to_string(), failure.inputs, None, plan),
             Ok(set) => {
                 if self.may_be_loaded(&set, plan) {
@@ -202,6 +208,14 @@ impl Step<'_> {
                 }
             }
         }
+    }
+
+    fn awaits_lookups(&self, inputs: &Inputs, plan: &mut Plan) -> bool {
+        let waits = !super::lookups::are_answered(self.view, inputs);
+        if waits {
+            self.hold(Rule::After, "its lookups are not answered yet", None, plan);
+        }
+        waits
     }
 
     fn take(&self, set: RenderedSet, plan: &mut Plan) {
@@ -233,7 +247,7 @@ impl Step<'_> {
             None => "it is not on this node yet".to_owned(),
             Some(_) => format!("{} changed", change.input),
         };
-        plan.actions.push(self.planned(action, why, cause));
+        self.install_in_turn(self.planned(action, why, cause), plan);
     }
 
     /// The inputs changed and the files did not: the record of the inputs goes on, for those who wait for it.

@@ -6,6 +6,8 @@ use super::keys::{Keys, Pair, literal};
 use super::words::Words;
 use crate::features::registry::{self, Endpoint};
 use crate::features::template::inputs::{ALL_SERVICES, ONE_KEY, Reads};
+use crate::features::template::lookups;
+use regrow_model::lookup::{Answer, Answers, LOOKUPS_MAX, Lookup};
 use regrow_model::{Entry, Key, Name, Time, View, desired, observed};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -69,6 +71,7 @@ pub(in crate::features::template) struct World {
     node: Name,
     address: String,
     applied: Time,
+    lookups: Arc<Answers>,
 }
 
 impl World {
@@ -91,7 +94,13 @@ impl World {
             node: node.clone(),
             address: view.nodes.get(node).map(|node| node.address.clone()).unwrap_or_default(),
             applied: view.cluster.as_ref().map(|cluster| cluster.at).unwrap_or_default(),
+            lookups: view.local.lookups.clone(),
         }
+    }
+
+    /// The same with another time for `datetime`.
+    pub(in crate::features::template) fn at(self, applied: Time) -> World {
+        World { applied, ..self }
     }
 }
 
@@ -105,6 +114,8 @@ pub(super) struct Context {
     reads: Mutex<Reads>,
     pub(super) budget: Budget,
     pub(super) words: Words,
+    /// Where relative paths start.
+    pub(super) root: String,
 }
 
 impl Context {
@@ -118,6 +129,7 @@ impl Context {
             reads: Mutex::new(Reads::default()),
             budget: Budget::new(),
             words,
+            root: template.root.clone(),
         }
     }
 
@@ -137,6 +149,7 @@ impl Context {
             reads: Mutex::new(Reads::default()),
             budget: Budget::new(),
             words: self.words.clone(),
+            root: self.root.clone(),
         }
     }
 
@@ -194,6 +207,19 @@ impl Context {
     pub(super) fn applied(&self) -> Time {
         self.note_other(Key::Cluster.to_string());
         self.world.applied
+    }
+
+    /// `None`: it is not answered yet. The rendering goes on, to find more questions.
+    pub(super) fn look_up(&self, lookup: &Lookup) -> Result<Option<&Answer>, String> {
+        let mut count = 0;
+        self.note(|reads| {
+            reads.lookups += usize::from(reads.others.insert(lookups::input_name(lookup)));
+            count = reads.lookups;
+        });
+        if count > LOOKUPS_MAX {
+            return Err(format!("a template may make {LOOKUPS_MAX} different lookups"));
+        }
+        self.world.lookups.get(lookup).map(|answer| answer.as_ref().map_err(String::clone)).transpose()
     }
 
     pub(super) fn value(&self, key: &str) -> Result<Option<String>, String> {

@@ -20,6 +20,7 @@ use super::inputs::{self, Folders};
 use context::Context;
 use regrow_model::action::File;
 use regrow_model::observed::Inputs;
+use regrow_model::spec::Language;
 use regrow_model::{Digest, Entry, Name, View, desired};
 use std::sync::Arc;
 
@@ -48,11 +49,14 @@ pub fn render(view: &View, node: &Name, name: &Name) -> Result<RenderedSet, Rend
     render_with(&Arc::new(World::new(view, node)), view, template, &Folders::default()).map_err(|failure| failure.error)
 }
 
-/// Checks the syntax of a source in the language that its name chooses, and that every function that a Go source
+/// Checks the syntax of a source in the given language or that of its name, and that every function that a Go source
 /// calls is there. What depends on values shows when it is rendered.
-pub fn validate(name: &str, text: &str) -> Result<(), RenderError> {
+pub fn validate(name: &str, text: &str, language: Option<Language>) -> Result<(), RenderError> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    if is_go(name) { go::validate(name, text) } else { jinja::validate(name, text) }
+    match language.unwrap_or(Language::of(name)) {
+        Language::Go => go::validate(name, text),
+        Language::Jinja => jinja::validate(name, text),
+    }
 }
 
 /// Why a template does not render, with the inputs that were read up to there: as long as they stay, so does the error.
@@ -84,7 +88,10 @@ fn files(context: &Arc<Context>, template: &desired::Template) -> Result<Vec<Fil
         let source = template.sources.get(index).ok_or_else(|| RenderError::Record {
             what: format!("the source of {} is missing from its record: apply the spec again", target.destination),
         })?;
-        let render = if is_go(&source.name) { go::render } else { jinja::render };
+        let render = match template.spec.language.unwrap_or(Language::of(&source.name)) {
+            Language::Go => go::render,
+            Language::Jinja => jinja::render,
+        };
         // An editor's byte-order mark is no part of a file: programs stumble over it.
         let text = source.text.strip_prefix('\u{feff}').unwrap_or(&source.text);
         let content = render(&source.name, text, context)?;
@@ -124,12 +131,13 @@ fn parse_mode(mode: &str) -> Result<u32, RenderError> {
 }
 
 /// A path of the spec from its folder on.
-pub(crate) fn absolute(root: &str, path: &str) -> String {
+pub fn absolute(root: &str, path: &str) -> String {
     glob::clean(&if path.starts_with('/') { path.to_owned() } else { format!("{root}/{path}") })
 }
 
-fn is_go(name: &str) -> bool {
-    name.ends_with(".tmpl")
+/// Whether a name matches a pattern of Go's `path.Match`. A malformed pattern matches nothing.
+pub fn matches_pattern(pattern: &str, name: &str) -> bool {
+    glob::matches(pattern, name).unwrap_or(false)
 }
 
 /// The folder that relative destinations lead to, where there is a link in them: in another folder behind the same link

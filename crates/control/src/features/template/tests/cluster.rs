@@ -216,7 +216,7 @@ impl Cluster {
         self.tell(&recorded.events);
     }
 
-    fn commit(&mut self, changes: &[key::Change]) {
+    pub(super) fn commit(&mut self, changes: &[key::Change]) {
         let revision = Revision(self.view.revision.0 + 1);
         for change in changes {
             match change {

@@ -147,17 +147,10 @@ fn services_are_there_too() {
 }
 
 #[test]
-fn functions_that_ask_the_world_are_left_out_and_say_so() {
-    for function in ["lookupIP", "lookupSRV", "fileExists"] {
-        let text = go(&format!("x\n{{{{range {function} \"a\"}}}}{{{{end}}}}"));
-        assert!(
-            text.starts_with(&format!("error: a.tmpl:2:9: `{function}` is left out of confd's functions: ")),
-            "{text}"
-        );
-    }
+fn unknown_functions_are_named_when_a_spec_is_applied() {
     check(&[(r#"{{getvv "/a"}}"#, "error: a.tmpl:1:3: no function is called `getvv`; did you mean `getv`?")]);
-    let error = template::validate("a.tmpl", "{{ lookupIP \"a\" }}").unwrap_err();
-    assert!(error.to_string().starts_with("a.tmpl:1:4: `lookupIP` is left out"), "known when it is applied: {error}");
+    let error = template::validate("a.tmpl", "{{ cgetv \"/a\" }}", None).unwrap_err();
+    assert!(error.to_string().starts_with("a.tmpl:1:4: `cgetv` works only in `regrow template run`"), "{error}");
 }
 
 #[test]

@@ -237,7 +237,7 @@ proptest! {
         cluster.endpoints(&["web-0:21000"]);
         for source in ["a.j2", "a.tmpl"] {
             let rendered = cluster.render(source, &text);
-            if template::validate(source, &text).is_err() {
+            if template::validate(source, &text, None).is_err() {
                 prop_assert!(rendered.starts_with("error: "));
             }
         }

@@ -116,10 +116,10 @@ fn what_is_not_there_is_an_error_with_its_place() {
         ("{{ 'a'|upcase }}", "error: a.cfg.j2:1:8: filter upcase is unknown"),
         ("{% include 'x' %}", "error: a.cfg.j2:1:4: tried to include non-existing template 'x'"),
     ]);
-    let error = template::validate("a.cfg.j2", "a\n{{ b").unwrap_err();
+    let error = template::validate("a.cfg.j2", "a\n{{ b", None).unwrap_err();
     assert!(error.to_string().starts_with("a.cfg.j2:2:"), "{error}");
     assert_eq!(
-        template::validate("a.cfg.j2", "{{ anything.goes }}"),
+        template::validate("a.cfg.j2", "{{ anything.goes }}", None),
         Ok(()),
         "values are not known when it is applied"
     );

@@ -5,3 +5,4 @@ mod confd;
 mod hostile;
 mod jinja;
 mod steps;
+mod wave;

@@ -4,7 +4,7 @@
 use super::super::context::{Context, Member};
 use super::super::error::hint;
 use super::super::glob;
-use super::{text, time};
+use super::{lookup, text, time};
 use gotmpl::{FuncMap, Result, TemplateError, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ const ENGINE: [&str; 17] = [
 const ENGINE_MORE: [&str; 2] = ["slice", "urlquery"];
 
 /// Ours, with the fewest and the most arguments.
-const OURS: [(&str, usize, usize); 42] = [
+const OURS: [(&str, usize, usize); 51] = [
     ("add", 2, 2),
     ("atoi", 1, 1),
     ("base", 1, 1),
@@ -68,21 +68,28 @@ const OURS: [(&str, usize, usize); 42] = [
     ("toLower", 1, 1),
     ("toUpper", 1, 1),
     ("trimSuffix", 2, 2),
+    ("cget", 1, 1),
+    ("cgets", 1, 1),
+    ("cgetv", 1, 1),
+    ("cgetvs", 1, 1),
+    ("fileExists", 1, 1),
+    ("lookupIP", 1, 1),
+    ("lookupIPV4", 1, 1),
+    ("lookupIPV6", 1, 1),
+    ("lookupSRV", 3, 3),
     ("cluster", 0, 0),
     ("node", 0, 0),
     ("vars", 0, 0),
 ];
 
-/// confd's functions that are left out, and why.
-const LEFT_OUT: [(&str, &str); 7] = [
-    ("lookupIP", "it asks the DNS while rendering"),
-    ("lookupSRV", "it asks the DNS while rendering"),
-    ("fileExists", "it looks at the node's files while rendering"),
-    ("cget", "values are not encrypted in the store"),
-    ("cgets", "values are not encrypted in the store"),
-    ("cgetv", "values are not encrypted in the store"),
-    ("cgetvs", "values are not encrypted in the store"),
-];
+/// The same as [`known`] for a spec. Every reader can see what its templates render to, so they cannot decrypt.
+pub(super) fn known_in_spec(name: &str) -> std::result::Result<(), String> {
+    known(name)?;
+    match name.starts_with("cget") {
+        true => Err(format!("`{name}` works only in `regrow template run`; in a spec, use the template's `secrets`")),
+        false => Ok(()),
+    }
+}
 
 /// Whether a function is there; else why not, or which was perhaps meant.
 pub(super) fn known(name: &str) -> std::result::Result<(), String> {
@@ -90,11 +97,6 @@ pub(super) fn known(name: &str) -> std::result::Result<(), String> {
     let ours = OURS.iter().map(|(name, ..)| name);
     if engine.clone().chain(ours.clone()).any(|known| *known == name) {
         return Ok(());
-    }
-    if let Some((_, why)) = LEFT_OUT.iter().find(|(left_out, _)| *left_out == name) {
-        return Err(format!(
-            "`{name}` is left out of confd's functions: {why}, so equal inputs could render unequally"
-        ));
     }
     let hint = hint(name, engine.chain(ours).copied());
     Err(format!("no function is called `{name}`{hint}"))
@@ -159,6 +161,12 @@ fn call(context: &Context, name: &str, args: &[Value]) -> Answer {
             values.sort();
             all(values.into_iter().map(text))
         }
+        "cget" | "cgets" | "cgetv" | "cgetvs" => lookup::decrypted(context, &call(context, &name[1..], args)?)?,
+        "fileExists" => lookup::file(context, string(0)?)?,
+        "lookupIP" => lookup::addresses(context, string(0)?, "")?,
+        "lookupIPV4" => lookup::addresses(context, string(0)?, ".")?,
+        "lookupIPV6" => lookup::addresses(context, string(0)?, ":")?,
+        "lookupSRV" => lookup::services(context, string(0)?, string(1)?, string(2)?)?,
         "exists" => Value::Bool(context.exists(string(0)?)?),
         "ls" => all(context.list(string(0)?)?.into_iter().map(text)),
         "lsdir" => all(context.list_folders(string(0)?)?.into_iter().map(text)),
@@ -256,7 +264,7 @@ pub(super) fn all(values: impl Iterator<Item = Value>) -> Value {
     Value::List(values.collect())
 }
 
-fn map<const N: usize>(entries: [(&str, Value); N]) -> Value {
+pub(super) fn map<const N: usize>(entries: [(&str, Value); N]) -> Value {
     Value::Map(Arc::new(entries.into_iter().map(|(key, value)| (key.into(), value)).collect()))
 }
 

@@ -1,6 +1,7 @@
 //! Go's text/template with confd's functions: the engine's settings, its errors, and its bounds.
 
 mod functions;
+mod lookup;
 mod text;
 mod time;
 mod tree;
@@ -20,12 +21,12 @@ type Trees = BTreeMap<String, ListNode>;
 
 /// Checks the syntax, and that every function that is called exists.
 pub(super) fn validate(name: &str, source: &str) -> Result<(), RenderError> {
-    parse(name, source).map(drop)
+    parse(name, source, functions::known_in_spec).map(drop)
 }
 
 /// Renders one source.
 pub(super) fn render(name: &str, source: &str, context: &Arc<Context>) -> Result<String, RenderError> {
-    let trees = parse(name, source)?;
+    let trees = parse(name, source, functions::known)?;
     let mut page = BoundedText::default();
     let result = template(name, &trees, context, None).execute_template_fmt(&mut page, name, &Value::Nil);
     let result = result.map_err(|error| {
@@ -35,7 +36,7 @@ pub(super) fn render(name: &str, source: &str, context: &Arc<Context>) -> Result
     page.finish(name, result)
 }
 
-fn parse(name: &str, source: &str) -> Result<Trees, RenderError> {
+fn parse(name: &str, source: &str, known: tree::Known) -> Result<Trees, RenderError> {
     let syntax = |place: Position, message: String| RenderError::Syntax { place, message };
     let fault = |fault: tree::Fault| {
         let place = fault.offset.map_or(Position::file(name), |offset| Position::at(name, source, offset));
@@ -53,7 +54,7 @@ fn parse(name: &str, source: &str) -> Result<Trees, RenderError> {
     // A source of definitions only, or of nothing at all, has no tree of its own name.
     trees.entry(name.to_owned()).or_insert_with(|| ListNode { pos: gotmpl::parse::Pos::new(0, 1), nodes: Vec::new() });
     for tree in trees.values_mut() {
-        tree::prepare(tree).map_err(fault)?;
+        tree::prepare(tree, known).map_err(fault)?;
     }
     Ok(trees)
 }

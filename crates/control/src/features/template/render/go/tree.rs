@@ -13,6 +13,9 @@ pub(super) struct Fault {
     pub(super) message: String,
 }
 
+/// Refuses the functions that a source may not call.
+pub(super) type Known = fn(&str) -> Result<(), String>;
+
 /// Put behind a source to see whether the parser came so far.
 const END: &str = "\0end of the source\0";
 
@@ -48,27 +51,27 @@ fn reaches_end(source: &str) -> Option<bool> {
 
 /// Checks that every function exists, makes methods of times into calls, and lets every named template pay for its
 /// run: the engine bounds the depth of such calls, and a template that calls itself twice takes 2^depth of them.
-pub(super) fn prepare(tree: &mut ListNode) -> Result<(), Fault> {
-    list(tree)?;
+pub(super) fn prepare(tree: &mut ListNode, known: Known) -> Result<(), Fault> {
+    list(tree, known)?;
     tree.nodes.insert(0, call(tree.pos, functions::STEP));
     Ok(())
 }
 
-fn list(tree: &mut ListNode) -> Result<(), Fault> {
+fn list(tree: &mut ListNode, known: Known) -> Result<(), Fault> {
     for node in &mut tree.nodes {
         match node {
-            Node::List(inner) => list(inner)?,
-            Node::Action(action) => pipe(&mut action.pipe)?,
+            Node::List(inner) => list(inner, known)?,
+            Node::Action(action) => pipe(&mut action.pipe, known)?,
             Node::If(branch) | Node::Range(branch) | Node::With(branch) => {
-                pipe(&mut branch.pipe)?;
-                list(&mut branch.body)?;
+                pipe(&mut branch.pipe, known)?;
+                list(&mut branch.body, known)?;
                 if let Some(other) = &mut branch.else_body {
-                    list(other)?;
+                    list(other, known)?;
                 }
             }
             Node::Template(template) => {
                 if let Some(inner) = &mut template.pipe {
-                    pipe(inner)?;
+                    pipe(inner, known)?;
                 }
             }
             Node::Text(_) | Node::Define(_) | Node::Break(_) | Node::Continue(_) => {}
@@ -77,7 +80,7 @@ fn list(tree: &mut ListNode) -> Result<(), Fault> {
     Ok(())
 }
 
-fn pipe(pipe: &mut PipeNode) -> Result<(), Fault> {
+fn pipe(pipe: &mut PipeNode, known: Known) -> Result<(), Fault> {
     for command in &mut pipe.commands {
         // `datetime.Format "…"` is a method of a time: the engine has functions only.
         if let Some(Expr::Chain(pos, inner, fields)) = command.args.first()
@@ -88,19 +91,17 @@ fn pipe(pipe: &mut PipeNode) -> Result<(), Fault> {
             command.args[0] = Expr::Identifier(*pos, functions::time_method(method).into());
         }
         for argument in &mut command.args {
-            expression(argument)?;
+            expression(argument, known)?;
         }
     }
     Ok(())
 }
 
-fn expression(expression_: &mut Expr) -> Result<(), Fault> {
+fn expression(expression_: &mut Expr, known: Known) -> Result<(), Fault> {
     match expression_ {
-        Expr::Identifier(pos, name) => {
-            functions::known(name).map_err(|message| Fault { offset: Some(pos.offset), message })
-        }
-        Expr::Pipe(_, inner) => pipe(inner),
-        Expr::Chain(_, inner, _) => expression(inner),
+        Expr::Identifier(pos, name) => known(name).map_err(|message| Fault { offset: Some(pos.offset), message }),
+        Expr::Pipe(_, inner) => pipe(inner, known),
+        Expr::Chain(_, inner, _) => expression(inner, known),
         Expr::Dot(_)
         | Expr::Field(..)
         | Expr::Variable(..)

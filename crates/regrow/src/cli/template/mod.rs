@@ -1,3 +1,9 @@
+mod backend;
+mod run;
+mod runner;
+
+pub(super) use run::read_settings as read_confd_settings;
+
 use super::Target;
 use crate::exit::{Failure, print, print_json};
 use clap::{Args, Subcommand};
@@ -5,12 +11,13 @@ use regrow_control::status::Status;
 use regrow_model::Name;
 use regrow_serve::wire::RenderedTemplate;
 
-/// List templates, print their output or a diff
+/// Show templates, or run those of confd
 ///
 /// Examples:
 ///   regrow template ls
 ///   regrow template render haproxy
 ///   regrow template diff haproxy
+///   regrow template run --confdir /etc/confd
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Template {
@@ -36,18 +43,19 @@ enum Verb {
         /// The template
         name: Name,
     },
+    Run(Box<run::Run>),
 }
 
 impl Template {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        let client = target.client()?;
         match self.verb {
+            Verb::Run(command) => command.run(target).await,
             Verb::Ls { json } => {
-                let status: Status = client.get("/api/status").await?;
+                let status: Status = target.client()?.get("/api/status").await?;
                 if json { print_json(&status.templates) } else { print(&list(&status)) }
             }
             Verb::Render { name } => {
-                let rendered: RenderedTemplate = client.get(&format!("/api/templates/{name}")).await?;
+                let rendered: RenderedTemplate = target.client()?.get(&format!("/api/templates/{name}")).await?;
                 let several = rendered.files.len() > 1;
                 for file in &rendered.files {
                     if several {
@@ -58,7 +66,7 @@ impl Template {
                 Ok(())
             }
             Verb::Diff { name } => {
-                let rendered: RenderedTemplate = client.get(&format!("/api/templates/{name}")).await?;
+                let rendered: RenderedTemplate = target.client()?.get(&format!("/api/templates/{name}")).await?;
                 for file in &rendered.files {
                     let current = file.current.as_deref().unwrap_or("");
                     print(&unified(&file.destination, current, &file.content))?;

@@ -1,22 +1,10 @@
+//! `regrow import compose`.
+
+use super::{absolute, folder_of, write_new};
 use crate::exit::{Code, Failure, plain, print, say};
-use clap::{Args, Subcommand};
+use clap::Args;
 use regrow_compose::{FILE_NAMES, Input, Severity};
-use std::fs::File;
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Component, Path, PathBuf};
-
-/// Translate a Compose file into a spec
-#[derive(Args)]
-pub(super) struct Import {
-    #[command(subcommand)]
-    format: Format,
-}
-
-#[derive(Subcommand)]
-enum Format {
-    Compose(Compose),
-}
+use std::path::{Path, PathBuf};
 
 /// Translate a Compose file into a spec
 ///
@@ -27,7 +15,7 @@ enum Format {
 ///   regrow import compose --output regrow.yaml
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-struct Compose {
+pub(super) struct Compose {
     /// The Compose file. Default: compose.yaml, compose.yml, docker-compose.yml or docker-compose.yaml
     file: Option<PathBuf>,
     /// Write the spec to this new file, which only you can read
@@ -50,16 +38,8 @@ struct Compose {
     profile: Vec<String>,
 }
 
-impl Import {
-    pub(super) fn run(self) -> Result<(), Failure> {
-        match self.format {
-            Format::Compose(compose) => compose.run(),
-        }
-    }
-}
-
 impl Compose {
-    fn run(self) -> Result<(), Failure> {
+    pub(super) fn run(self) -> Result<(), Failure> {
         let file = self.file.or_else(|| FILE_NAMES.into_iter().map(PathBuf::from).find(|path| path.exists()));
         let file = file.ok_or_else(|| {
             Failure::usage("there is no Compose file in this folder\n  name one: regrow import compose FILE")
@@ -100,25 +80,6 @@ impl Compose {
     }
 }
 
-/// A pipe has no folder, so the working directory stands in for it.
-fn folder_of(file: &Path) -> &Path {
-    let is_pipe = ["/dev/stdin", "/dev/fd", "/proc"].iter().any(|prefix| file.starts_with(prefix));
-    file.parent().filter(|_| !is_pipe).unwrap_or(Path::new(""))
-}
-
-/// Symbolic links stay, also those in `PWD`: Compose names the project and its volumes after the link.
-fn absolute(path: &Path) -> Result<String, Failure> {
-    let cannot = |error| Failure::usage(format!("cannot find {}: {error}", Path::new(".").join(path).display()));
-    let real = std::env::current_dir().map_err(cannot)?;
-    let named = std::env::var_os("PWD").map(PathBuf::from);
-    let named = named.filter(|named| named.is_absolute() && named.canonicalize().is_ok_and(|found| found == real));
-    let mut whole: PathBuf = named.unwrap_or(real).join(path).components().collect();
-    if whole.components().any(|part| part == Component::ParentDir) {
-        whole = whole.canonicalize().map_err(cannot)?;
-    }
-    whole.to_str().map(str::to_owned).ok_or_else(|| Failure::usage(format!("{} is not UTF-8", whole.display())))
-}
-
 fn read_if_present(path: &Path) -> Result<Option<String>, String> {
     match regrow_text::read(path) {
         Ok(text) => Ok(Some(text)),
@@ -126,17 +87,4 @@ fn read_if_present(path: &Path) -> Result<Option<String>, String> {
         Err(error) if error.is_missing() || path.is_dir() => Ok(None),
         Err(error) => Err(error.to_string()),
     }
-}
-
-fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
-    let failure = |error: std::io::Error| match error.kind() {
-        ErrorKind::AlreadyExists => Failure::new(
-            Code::Refused,
-            format!("{} exists; nothing was written\n  remove it, or name another file with --output", path.display()),
-        ),
-        _ => Failure::failed(format!("cannot write {}: {error}", path.display())),
-    };
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path).map_err(failure)?;
-    // Half a spec may still be valid, so it must not stay.
-    file.write_all(text.as_bytes()).inspect_err(|_| drop(std::fs::remove_file(path))).map_err(failure)
 }

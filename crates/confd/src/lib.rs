@@ -1,0 +1,27 @@
+//! confd's files, without I/O: its [`Settings`], its template [`Resource`]s, and how its backends name [`keys`].
+//!
+//! `regrow template run` renders resources with [`Resource::render`], and `regrow import confd` calls [`translate`].
+//! Errors are sentences for people. Source: the documentation of confd 0.16.
+
+mod import;
+pub mod keys;
+mod resource;
+mod settings;
+
+pub use import::{Translation, translate};
+pub use resource::Resource;
+pub use settings::Settings;
+
+/// Reads TOML. Keys ignore case, as in confd. An error does not quote its line, which may have a password.
+fn from_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {
+    let table = toml::from_str(text).map_err(|error| {
+        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+        format!("line {}: {}", before.split('\n').count(), error.message())
+    })?;
+    lowercase(toml::Value::Table(table)).try_into().map_err(|error| error.to_string().trim().replace('\n', " "))
+}
+
+fn lowercase(value: toml::Value) -> toml::Value {
+    let toml::Value::Table(table) = value else { return value };
+    toml::Value::Table(table.into_iter().map(|(key, value)| (key.to_lowercase(), lowercase(value))).collect())
+}

@@ -1,0 +1,35 @@
+//! Answers the lookups of this node's templates, and asks them again at an interval.
+
+use super::Handle;
+use super::driver::Message;
+use regrow_control::features::template;
+use regrow_control::reconcile::Input;
+use regrow_effects::lookup::Resolver;
+use regrow_model::plan::Rule;
+use regrow_model::{Kind, lookup};
+use std::time::{Duration, Instant};
+use tokio::sync::mpsc;
+
+/// Time until a template is noticed that waits for a first answer.
+const POLL: Duration = Duration::from_secs(1);
+
+/// Runs until the agent ends.
+pub(super) async fn run(agent: Handle, inbox: mpsc::Sender<Message>) {
+    let (mut resolver, mut renewed) = (Resolver::default(), Instant::now());
+    loop {
+        let is_due = !resolver.answers().is_empty() && renewed.elapsed() >= lookup::INTERVAL;
+        let wanted = agent.look(move |it| {
+            let waits = it.held().iter().any(|held| held.object.kind == Kind::Template && held.rule == Rule::After);
+            (is_due || waits).then(|| template::lookups(it.view(), it.node()))
+        });
+        let Ok(wanted) = wanted.await else { return };
+        if is_due {
+            resolver.expire();
+            renewed = Instant::now();
+        }
+        match resolver.resolve(wanted.unwrap_or_default()).await || is_due {
+            true => _ = inbox.send(Message::Input(Input::LookedUp(resolver.answers()))).await,
+            false => tokio::time::sleep(POLL).await,
+        }
+    }
+}
