@@ -30,6 +30,11 @@ fn secrets_and_signatures() {
 }
 
 #[test]
+fn secrets_of_the_cluster() {
+    run("deploy/secrets.sh", 1, &[], &[]);
+}
+
+#[test]
 fn nodes_kills_and_full_disks() {
     run("deploy/nodes.sh", 2, &[], &[]);
 }

@@ -52,8 +52,13 @@ fn value(line: &str) -> Result<(&str, &str), String> {
 /// Removes quotes only if they enclose everything.
 fn unquoted(line: &str) -> &str {
     match value(line) {
-        _ if line.starts_with("```") => super::slack::without_code_style(line),
+        _ if line.starts_with("```") => without_code_style(line),
         Ok((whole, "")) => whole,
         _ => line,
     }
+}
+
+/// Removes one pair of marks that enclose everything.
+pub(super) fn without_code_style(text: &str) -> &str {
+    ["```", "`"].iter().find_map(|mark| text.strip_prefix(mark)?.strip_suffix(mark)).map_or(text, str::trim)
 }

@@ -1,5 +1,6 @@
 //! Slack's payloads, which are the same over Socket Mode and the Events API.
 
+use super::arguments::without_code_style;
 use super::command::LINE_BYTES_MAX;
 use super::{Input, Request};
 use regrow_model::{Digest, Time};
@@ -90,11 +91,6 @@ pub(super) fn as_typed(text: &str) -> String {
     let line = without_code_style(plain.trim());
     // What is cut is still too long, so it is refused and never run in part.
     line[..line.floor_char_boundary(2 * LINE_BYTES_MAX)].to_owned()
-}
-
-/// Removes one pair of marks that enclose everything.
-pub(super) fn without_code_style(text: &str) -> &str {
-    ["```", "`"].iter().find_map(|mark| text.strip_prefix(mark)?.strip_suffix(mark)).map_or(text, str::trim)
 }
 
 /// What a link shows, and the text after it. `text` begins after the `<`.

@@ -30,7 +30,10 @@ impl Deploy<'_> {
             .objects
             .iter()
             .try_for_each(|(object, it)| secret::check_object(self.view, object, &it.definition))
-            .map_err(|error| error.to_string())?;
+            .map_err(|error| match error {
+                secret::SecretError::Missing { .. } => format!("{error}, then `regrow deploy retry {}`", self.name),
+                _ => error.to_string(),
+            })?;
         release.objects.keys().try_for_each(|object| match owner(self.view, object) {
             Some(other) if other != self.name => {
                 Err(format!("{object} belongs to deploy/{other}; rename one of the two"))

@@ -30,7 +30,8 @@ pub(super) fn follow(edit: &mut Edit<'_>) {
     }
     if !new.is_empty() {
         let what_next = if reverts { format!(", to be reverted in {}", spec.revert_after) } else { String::new() };
-        edit.event(EventKind::Drifted, &format!("changed by hand{what_next}: {}", summary(&new)));
+        let files = if new[0].object == deploy.object() { "files of " } else { "" };
+        edit.event(EventKind::Drifted, &format!("changed by hand{what_next}: {files}{}", summary(&new)));
     }
     if !due.is_empty() {
         edit.event(EventKind::Applied, &format!("reverted changes by hand: {}", summary(&due)));

@@ -35,7 +35,11 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
     let (view, touched) = (deploy.view, deploy.touched(release));
     let names = |kind| touched.iter().filter(move |object| object.kind == kind).map(|object| &object.name);
     let (roster, since) = (Roster::of(view), rollout.since.unwrap_or(now));
-    let groups = worst(names(Kind::Group).map(|name| of_group(view, &roster, name, since, now)));
+    // A group may have gone back by itself, from the same version with a secret that fails.
+    let is_back =
+        |name: &Name| rollout.phase == Phase::RollingBack && group::standing(view, &roster, name, now).settled;
+    let groups =
+        worst(names(Kind::Group).filter(|name| !is_back(name)).map(|name| of_group(view, &roster, name, since, now)));
     let groups = match groups {
         Health::Waiting(_) if now.since(since) >= PLACEMENT_GRACE => {
             of_placement(deploy, &touched, now).unwrap_or(groups)
@@ -87,7 +91,7 @@ fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Tim
     let (object, version) = (Ref::new(Kind::Group, name), wanted.version());
     if let Some(bad) = view.group_status.get(name).and_then(|status| status.bad.iter().find(|it| it.version == version))
     {
-        return Health::Failed(format!("{object}: {}", bad.reason));
+        return Health::Failed(format!("{object}: {}{}", bad.reason, new_secret(view, name).unwrap_or_default()));
     }
     if group::standing(view, roster, name, now).settled {
         return Health::Healthy;
@@ -103,9 +107,21 @@ fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Tim
     let status = instance(view, id, assignment, now);
     let reason = status.reason.map(|reason| format!(": {reason}")).unwrap_or_default();
     match assignment.crashes >= CRASHES_MAX && assignment.at >= since {
-        true => Health::Failed(format!("{object}: {id} exited {} times in a row{reason}", assignment.crashes)),
+        true => Health::Failed(format!(
+            "{object}: {id} exited {} times in a row{reason}{}",
+            assignment.crashes,
+            new_secret(view, name).unwrap_or_default()
+        )),
         false => Health::Waiting(format!("{object}: {id} is {}{reason}", status.state)),
     }
+}
+
+/// A commit may fail only because it comes with a value that has never worked.
+fn new_secret(view: &View, group: &Name) -> Option<String> {
+    let (wanted, good) =
+        (&view.groups.get(group)?.secrets, &view.group_status.get(group)?.good.as_ref()?.group.secrets);
+    let (name, _) = wanted.iter().find(|(name, version)| good.get(*name).is_some_and(|good| good != *version))?;
+    Some(format!("; the new value of the secret `{name}` may be the cause"))
 }
 
 /// An instance that fits on no node waits for one, unless another commit is queued: that may be the fix.

@@ -7,11 +7,14 @@ use crate::features::span;
 use regrow_model::spec::Topic;
 use regrow_model::{CauseId, Digest, Kind, Name, Ref, Time};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// Most lines that wait to be sent. Older ones are only counted.
 const LINES_MAX: usize = 20;
 /// Longest line, in bytes.
 const LINE_BYTES_MAX: usize = 300;
+/// How long after the verdict on a commit the events of its objects still belong to it.
+const ROLLBACK_TIME: Duration = Duration::from_secs(60);
 
 /// One problem of one object.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -20,6 +23,9 @@ pub(super) struct Incident {
     pub(super) topic: Topic,
     pub(super) object: Ref,
     pub(super) cause: Option<CauseId>,
+    /// For a deploy, the objects for which its commit has failed.
+    #[serde(default)]
+    blamed: Vec<Ref>,
     /// The last failure.
     summary: String,
     opened: Time,
@@ -68,6 +74,7 @@ impl Incident {
             topic,
             object: signal.object.clone(),
             cause: signal.cause.clone(),
+            blamed: Vec::new(),
             summary: String::new(),
             opened: signal.at,
             last_failure: signal.at,
@@ -89,10 +96,12 @@ impl Incident {
             self.object == signal.object && signal.topic.is_none_or(|topic| !is_by_topic || topic == self.topic);
         let is_consequence =
             self.topic == Topic::NodeLost && self.cause == signal.cause && signal.object.kind != Kind::Node;
-        // A commit is rolled back because one of its objects has failed.
-        let is_verdict =
-            signal.object.kind == Kind::Deploy && self.object != signal.object && self.cause == signal.cause;
-        !self.is_resolved && (is_same || is_consequence || is_verdict)
+        let is_verdict = signal.blamed.contains(&self.object);
+        !self.is_resolved && (is_same || is_consequence || is_verdict || self.is_of_rollback(signal))
+    }
+
+    fn is_of_rollback(&self, signal: &Signal) -> bool {
+        self.blamed.contains(&signal.object) && signal.at.since(self.last_failure) <= ROLLBACK_TIME
     }
 
     pub(super) fn add(&mut self, signal: &Signal) {
@@ -100,7 +109,11 @@ impl Incident {
         self.events += 1;
         self.lines.push(format!("{} {text}", signal.at.utc()));
         self.lines.drain(..self.lines.len().saturating_sub(LINES_MAX));
-        let Some(topic) = signal.topic else { return };
+        let Some(topic) = signal.topic.filter(|_| !self.is_of_rollback(signal)) else { return };
+        if !signal.blamed.is_empty() {
+            // It is the commit's incident from now on, and stays open until a commit works.
+            (self.object, self.blamed, self.topic) = (signal.object.clone(), signal.blamed.clone(), topic);
+        }
         (self.last_failure, self.cleared) = (signal.at, None);
         if topic >= self.topic {
             (self.topic, self.summary, self.cause) = (topic, text, signal.cause.clone());

@@ -1,8 +1,9 @@
 //! What an event means for notifications.
 
+use regrow_model::deploy::Verdict;
 use regrow_model::event::EventKind;
 use regrow_model::spec::Topic;
-use regrow_model::{CauseId, Event, Kind, Ref, Time};
+use regrow_model::{CauseId, Event, InstanceId, Kind, Ref, Time};
 
 /// Something that opens an incident, or is a detail of one.
 pub(super) struct Signal {
@@ -13,11 +14,13 @@ pub(super) struct Signal {
     pub(super) text: String,
     pub(super) at: Time,
     pub(super) cause: Option<CauseId>,
+    /// The groups and templates that the verdict on a failed commit names.
+    pub(super) blamed: Vec<Ref>,
 }
 
 impl Signal {
     pub(super) fn new(topic: Topic, object: Ref, text: String, at: Time) -> Signal {
-        Signal { topic: Some(topic), object, text, at, cause: None }
+        Signal { topic: Some(topic), object, text, at, cause: None, blamed: Vec::new() }
     }
 
     /// The event's `detail` is left out: it is the output of a program, which may contain secrets.
@@ -29,8 +32,16 @@ impl Signal {
             text: format!("{}: {}", event.object, event.message),
             at: event.at,
             cause: Some(event.cause.clone()),
+            blamed: if event.kind == EventKind::DeployFailed { blamed(&event.message) } else { Vec::new() },
         }
     }
+}
+
+fn blamed(verdict: &str) -> Vec<Ref> {
+    let group = |word: &str| word.parse().ok().map(|id: InstanceId| Ref::new(Kind::Group, &id.group));
+    let reason = verdict.split_once(Verdict::RolledBack.as_str()).map_or("", |(_, reason)| reason);
+    let named = reason.split([' ', ':']).filter_map(|word| word.parse().ok().or_else(|| group(word)));
+    named.filter(|object| matches!(object.kind, Kind::Group | Kind::Template)).collect()
 }
 
 fn topic(kind: EventKind) -> Option<Topic> {

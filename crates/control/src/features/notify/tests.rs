@@ -245,13 +245,22 @@ fn each_event_is_new_once_even_if_it_is_committed_late() {
 }
 
 #[test]
-fn a_commit_that_is_rolled_back_shares_the_incident_of_its_group() {
+fn a_commit_that_is_rolled_back_takes_over_the_incident_of_its_group() {
     let mut scene = Scene::new(slack("#ops"));
-    let causes = [(); 3].map(|()| scene.world.cause());
-    scene.event(EventKind::RolledBack, "group/web", &causes[0]);
-    scene.event(EventKind::DeployFailed, "deploy/app", &causes[0]);
-    scene.event(EventKind::Drifted, "deploy/app", &causes[1]);
-    scene.event(EventKind::FetchFailed, "deploy/app", &causes[2]);
-    scene.pass(5);
-    assert_eq!(scene.open(), [Topic::RolledBack, Topic::Drift, Topic::Failed]);
+    let [crash, commit, edit] = [(); 3].map(|()| scene.world.cause());
+    scene.event(EventKind::Exited, "instance/web-0", &crash);
+    scene.pass(2);
+    let verdict = "commit 1 was rolled back: service/front: web-0 fails its check";
+    let events = vec![Draft::new(EventKind::DeployFailed, "deploy/app".parse().expect("an object"), verdict, &commit)];
+    scene.world.commit(Recorded { changes: Vec::new(), events });
+    scene.event(EventKind::RolledBack, "group/web", &crash);
+    scene.event(EventKind::Drifted, "deploy/app", &edit);
+    scene.pass(10);
+    assert_eq!(scene.posts(), ["[shop] group/web has failed", "[shop] deploy/app was changed by hand"]);
+    assert!(
+        scene
+            .attempts
+            .iter()
+            .any(|it| it.notice.title == "[shop] deploy/app has failed" && it.notice.summary.ends_with(verdict))
+    );
 }
