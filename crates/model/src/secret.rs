@@ -94,6 +94,13 @@ impl SecretVersion {
     }
 }
 
+impl Placeholder {
+    /// Whether a rendered text has one.
+    pub fn is_in(text: &str) -> bool {
+        text.contains("<Secret \"")
+    }
+}
+
 /// As `<Secret "db" version 3>`. Filters for case, quotes and URLs all change this text, which is how they are noticed.
 impl fmt::Display for Placeholder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

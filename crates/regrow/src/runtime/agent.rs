@@ -24,6 +24,7 @@ use regrow_control::status::{self, Drained, Status};
 use regrow_effects::World;
 use regrow_jobs::Queue;
 use regrow_model::desired::StoreMember;
+use regrow_model::secret::Placeholder;
 use regrow_model::spec::Encrypt;
 use regrow_model::{Kind, Name, Plan, Ref, Standing};
 use regrow_serve::wire::{EventsQuery, LogsQuery, RenderedFile, RenderedTemplate, UsageQuery};
@@ -241,14 +242,21 @@ impl Agent for Handle {
     fn template(&self, name: Name) -> BoxFuture<'_, Result<RenderedTemplate, AgentError>> {
         Box::pin(async move {
             let wanted = name.clone();
-            let rendered = self.look(move |reconciler| reconciler.render(&wanted)).await?;
+            let (rendered, placed) =
+                self.look(move |it| (it.render(&wanted), it.view().local.written.get(&wanted).cloned())).await?;
             let set = match rendered {
                 None => return Err(AgentError::NotFound(format!("there is no template `{name}`"))),
                 Some(Err(error)) => return Err(AgentError::Refused(error.to_string())),
                 Some(Ok(set)) => set,
             };
-            let files = set.files.into_iter().map(|file| RenderedFile {
-                current: std::fs::read_to_string(&file.destination).ok(),
+            // A destination has the values of its secrets. The set that it was written from has placeholders.
+            let placed = placed.map(|set| set.contents).filter(|all| all.iter().any(|text| Placeholder::is_in(text)));
+            let files = set.files.into_iter().enumerate().map(|(at, file)| RenderedFile {
+                current: match &placed {
+                    Some(contents) => contents.get(at).map(ToString::to_string),
+                    None if file.secrets.is_empty() => std::fs::read_to_string(&file.destination).ok(),
+                    None => None,
+                },
                 destination: file.destination,
                 content: file.content.to_string(),
             });
