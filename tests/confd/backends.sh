@@ -25,7 +25,7 @@ rm confd.toml
 
 start 1 etcd etcd --enable-v2
 soon etcdctl put /app/web/a v3
-gives '' --node 127.0.0.1:2379
+has 'use --backend etcdv3' once --node 127.0.0.1:2379
 ETCDCTL_API=2 etcdctl set /app/web/a v2
 gives v2 --node 127.0.0.1:2379
 gives v3 --backend etcdv3
@@ -41,3 +41,8 @@ for value in one two; do
     stop TERM n1
     agent 1
 done
+stop TERM run
+
+resource out '{{getv "/db/host"}} {{getv "port" "80"}}' 'keys = ["DB_HOST"]'
+DB_HOST=db once --backend env
+is 'db 80' cat out

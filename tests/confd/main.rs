@@ -26,3 +26,8 @@ fn lookups_and_import() {
 fn six_nodes_and_a_bad_template() {
     run("confd/wave.sh", 6, &[], &[]);
 }
+
+#[test]
+fn forty_configurations() {
+    run("confd/corpus.sh", 1, &[], &[]);
+}

@@ -56,6 +56,11 @@ impl Resource {
         self.others.keys()
     }
 
+    /// The same with its keys as the backend `env` names them: `DB_HOST` stands for `/db/host`.
+    pub fn for_environment(self) -> Resource {
+        Resource { keys: self.keys.iter().map(|key| key.to_lowercase().replace('_', "/")).collect(), ..self }
+    }
+
     /// What the keys that it reads begin with in the backend.
     pub fn prefixes(&self) -> impl Iterator<Item = String> {
         self.keys.iter().map(|key| join(&self.prefix, key.trim_end_matches("/*")))

@@ -27,9 +27,9 @@ pub fn replace(file: &[u8], name: &str, content: Option<&str>) -> Result<Vec<u8>
 fn new_place(lines: &[&[u8]]) -> usize {
     let (mut is_inside, mut place) = (false, 0);
     for (at, line) in lines.iter().enumerate() {
-        let line = String::from_utf8_lossy(line).to_lowercase().replace('=', " ");
+        let line = String::from_utf8_lossy(line).to_lowercase().replace(['=', '"'], " ");
         match line.split_whitespace().collect::<Vec<_>>()[..] {
-            ["host", "*"] | ["match", "all"] if !is_inside => return place,
+            ["host", "*", ..] | ["match", "all"] if !is_inside => return place,
             ["#", mark @ ("begin" | "end"), ..] => is_inside = mark == "begin",
             [first, ..] if first.starts_with('#') => continue,
             _ => {}

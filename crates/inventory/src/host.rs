@@ -84,6 +84,9 @@ impl Host {
         {
             return Err(format!("its {what} may have only letters, digits and `{signs}`, and no `-` at its start"));
         }
+        if self.get(ADDRESS).iter().chain([&self.name]).any(|text| text.matches(':').count() == 1) {
+            return Err("its port belongs in `port`, not behind a colon".to_owned());
+        }
         if let Some(port) = self.vars.get_mut(PORT) {
             *port = port_number(&text(port)).ok_or("its port is not a number from 1 to 65535")?.into();
         }

@@ -25,6 +25,14 @@ const MACHINES: [(&str, &str, &str); 13] = [
     ("vultr_instance", "/main_ip", "/internal_ip"),
 ];
 
+/// Resources that attach an address to a machine, whose own attributes show it late or never: the type, the attribute with the
+/// machine's id, and that with the address.
+const FLOATING: [(&str, &str, &str); 3] = [
+    ("aws_eip", "instance", "public_ip"),
+    ("aws_eip_association", "instance_id", "public_ip"),
+    ("openstack_compute_floatingip_associate_v2", "instance_id", "floating_ip"),
+];
+
 /// The `ansible_host` resources of a state; without any, its machines; without any, the addresses in its outputs.
 pub fn hosts(text: &str, prefers_private: bool) -> Result<Vec<Host>, String> {
     let file: Value = serde_json::from_str(text).map_err(|error| format!("it is not JSON: {error}"))?;
@@ -59,8 +67,11 @@ fn instances(state: &Value) -> impl Iterator<Item = (&Value, &Value)> {
 
 fn declared(state: &Value) -> Vec<Host> {
     let host = |attributes: &Value| {
-        let mut host =
-            Host { vars: attributes["variables"].as_object().cloned().unwrap_or_default(), ..Host::default() };
+        let mut host = Host {
+            vars: attributes["variables"].as_object().or(attributes["vars"].as_object()).cloned().unwrap_or_default(),
+            ..Host::default()
+        };
+        host.set(&Field::Name, attributes["inventory_hostname"].clone());
         host.set(&Field::Name, attributes["name"].clone());
         host.set(&Field::Groups, attributes["groups"].clone());
         host
@@ -73,19 +84,30 @@ fn declared(state: &Value) -> Vec<Host> {
 
 /// Machines that share a name are named after their places in the state instead.
 fn machines(state: &Value, prefers_private: bool) -> Vec<Host> {
-    let all: Vec<_> =
-        instances(state).filter_map(|(resource, instance)| machine(resource, instance, prefers_private)).collect();
+    let attached = instances(state).filter_map(|(resource, instance)| {
+        let (_, id, address) = FLOATING.iter().find(|(kind, ..)| resource["type"] == *kind)?;
+        instance["attributes"][id].as_str().zip(instance["attributes"][address].as_str())
+    });
+    let floating = attached.collect();
+    let all: Vec<_> = instances(state)
+        .filter_map(|(resource, instance)| machine(resource, instance, &floating, prefers_private))
+        .collect();
     let mut counts = BTreeMap::new();
     all.iter().for_each(|(host, _)| *counts.entry(host.name.clone()).or_insert(0) += 1);
     let is_named = |host: &Host| !host.name.is_empty() && counts[&host.name] == 1;
     all.into_iter().map(|(host, place)| if is_named(&host) { host } else { Host { name: place, ..host } }).collect()
 }
 
-fn machine(resource: &Value, instance: &Value, prefers_private: bool) -> Option<(Host, String)> {
+fn machine(
+    resource: &Value,
+    instance: &Value,
+    floating: &BTreeMap<&str, &str>,
+    prefers_private: bool,
+) -> Option<(Host, String)> {
     let (_, public, private) = MACHINES.iter().find(|(kind, ..)| resource["type"] == *kind)?;
     let attributes = &instance["attributes"];
     let text = |place: &str| attributes.pointer(place)?.as_str().filter(|text| !text.is_empty());
-    let (public, private) = (text(public), text(private));
+    let (public, private) = (text("/id").and_then(|id| floating.get(id).copied()).or(text(public)), text(private));
     let address = if prefers_private { private.or(public) } else { public.or(private) }?;
     let name = ["/name", "/tags/Name", "/label"].into_iter().find_map(text).unwrap_or_default();
     let (module, group) = (resource["module"].as_str().unwrap_or_default(), resource["name"].as_str()?);

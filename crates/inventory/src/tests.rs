@@ -29,6 +29,7 @@ fn bad_tables_name_their_line() {
         ("name\na\n\n# next\n*", "line 5: its name may have only"),
         ("name,ip\na,-oProxyCommand", "line 2: its address"),
         ("name,user\na,\"ops\nProxyCommand id\"", "line 2: its user"),
+        ("ip\n10.0.0.5:2222", "line 2: its port belongs"),
         ("name,port\na,2.222", "line 2: its port"),
         ("name,groups\na,web,db", "line 2: column 3 has no title"),
         ("name,note\na,\"open\nb,lost\n", "line 2: a quote is not closed"),
@@ -42,13 +43,14 @@ fn bad_tables_name_their_line() {
 fn machines_of_a_state_keep_apart_and_show_no_other_attribute() {
     let instance = |index: u8, public: &str| {
         let tags = json!({"Name": "web", "env": "prod"});
-        json!({"index_key": index, "attributes": {"public_ip": public, "private_ip": format!("10.0.0.{index}"), "tags": tags, "user_data": "secret"}})
+        json!({"index_key": index, "attributes": {"id": format!("i-{index}"), "public_ip": public, "private_ip": format!("10.0.0.{index}"), "tags": tags, "user_data": "secret"}})
     };
     let mut deposed = instance(9, "");
     deposed["deposed"] = json!("1");
     let state = json!({"version": 4, "resources": [
+        {"mode": "managed", "type": "aws_eip", "instances": [{"attributes": {"instance": "i-1", "public_ip": "192.0.2.1"}}]},
         {"mode": "data", "type": "aws_instance", "name": "theirs", "instances": [instance(8, "")]},
-        {"mode": "managed", "module": "module.shop", "type": "aws_instance", "name": "web", "instances": [instance(1, "192.0.2.1"), instance(2, ""), deposed]},
+        {"mode": "managed", "module": "module.shop", "type": "aws_instance", "name": "web", "instances": [instance(1, "192.0.2.200"), instance(2, ""), deposed]},
     ]});
     let read = |private| merged(terraform::hosts(&state.to_string(), private));
     assert_eq!(lines::hosts(&read(false), None), "192.0.2.1\tshop-web-aws-1\n10.0.0.2\tshop-web-aws-2\n");

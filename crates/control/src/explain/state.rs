@@ -300,6 +300,7 @@ fn template(view: &View, name: &Name, now: Time) -> Option<State> {
     let mut lines = Vec::new();
     let mut cause = wanted.map(|wanted| wanted.cause.clone());
     let mut parts = Vec::new();
+    let has_problem = statuses.iter().any(|(_, status)| status.problem.is_some());
     for ((_, node), status) in statuses {
         for (what, set) in [("written", &status.written), ("loaded", &status.loaded)] {
             let Some(set) = set else { continue };
@@ -320,6 +321,7 @@ fn template(view: &View, name: &Name, now: Time) -> Option<State> {
                     lines.push(format!("tried again on {node} in {}", ago(now, problem.retry_at)));
                 }
             }
+            (None, ..) if has_problem => {}
             (None, Some(loaded), Some(written)) if loaded.digest == written.digest => {
                 summary = format!("set {} is loaded", loaded.digest.short());
                 cause = Some(loaded.cause.clone());
@@ -330,10 +332,15 @@ fn template(view: &View, name: &Name, now: Time) -> Option<State> {
             }
             (None, _, None) => {}
         }
+        lines.extend(status.turn.map(|turn| match turn {
+            observed::Turn::Queued if has_problem => format!("{node} waits: the wave is stopped"),
+            observed::Turn::Queued => format!("{node} waits for its turn in the wave"),
+            observed::Turn::Active => format!("{node} has its turn in the wave"),
+        }));
         for bad in &status.bad {
             lines.push(format!("set {} was refused {} ago: {}", bad.version.short(), ago(bad.since, now), bad.reason));
         }
-        if let Some(since) = status.pending_since {
+        if let Some(since) = status.pending_since.filter(|_| status.turn.is_none()) {
             lines.push(format!("waiting on {node} for further changes for {}", ago(since, now)));
         }
     }

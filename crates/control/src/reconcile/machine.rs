@@ -17,7 +17,7 @@ use regrow_model::{
     Action, CauseId, Found, Handle, Held, InstanceId, Key, Kind, Name, Observation, Outcome, Plan, Planned, Recorded,
     Ref, Revision, Time, View, desired, observed,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The rules of the runtime; see the module's documentation.
@@ -183,6 +183,11 @@ impl Reconciler {
                 Change::Delete(key) => view.delete(&key),
             }
         }
+        // The keys of a new prefix would seem to be missing.
+        let watched =
+            |view: &View| BTreeSet::from_iter(view.templates.values().flat_map(|it| template::watched(&it.spec)));
+        let new = &watched(&view) - &watched(&self.view);
+        view.local.unread.extend(new);
         Plans::of(&view, &self.node, leads, now).merged()
     }
 

@@ -8,12 +8,9 @@ use std::path::{Path, PathBuf};
 /// Ends a loop of symbolic links.
 const DEPTH_MAX: usize = 8;
 
-/// All `*.toml` below `conf.d`, in the order of their paths. Errors: there are none.
+/// All `*.toml` below `conf.d`, in the order of their paths.
 pub fn resource_files(confdir: &Path) -> Result<Vec<PathBuf>, String> {
-    let folder = confdir.join("conf.d");
-    Some(files(&folder, "*.toml", 0)?)
-        .filter(|all| !all.is_empty())
-        .ok_or_else(|| format!("{} has no *.toml", folder.display()))
+    files(&confdir.join("conf.d"), "*.toml", 0)
 }
 
 /// A resource and the text of its source.

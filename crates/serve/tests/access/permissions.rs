@@ -56,7 +56,7 @@ async fn requests_ask() {
     for (method, path, expect) in [
         (Method::GET, "/api/health", Some(Asked::Health)),
         (Method::GET, "/api/status", Some(Asked::Overview(Kind::Cluster))),
-        (Method::GET, "/api/hosts", Some(Asked::Objects(Access::Read, Kind::Node))),
+        (Method::GET, "/api/hosts", Some(Asked::Objects(Read, Kind::Node))),
         (Method::GET, "/api/usage", Some(Asked::Overview(Kind::Cluster))),
         (Method::GET, "/metrics", Some(Asked::Overview(Kind::Cluster))),
         (Method::GET, "/api/members?status=alive", Some(Asked::Overview(Kind::Node))),

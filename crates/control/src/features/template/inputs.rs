@@ -2,6 +2,7 @@
 
 use super::render::keys;
 use crate::features::registry::{self, Endpoint};
+use regrow_model::lookup::Lookup;
 use regrow_model::observed::Inputs;
 use regrow_model::{CauseId, Digest, Entry, Key, Name, Ref, Revision, Time, View, desired, key, observed};
 use std::cell::RefCell;
@@ -12,6 +13,9 @@ pub(super) const ALL_SERVICES: &str = "/regrow/desired/service";
 
 /// Begins a single key of the users in [`Reads::others`].
 pub(super) const ONE_KEY: &str = "key:";
+
+/// Begins a lookup in [`Reads::others`]. JSON follows.
+pub(super) const LOOKUP: &str = "lookup:";
 
 /// Begins the entry for the registered endpoints of a service in [`Inputs::keys`].
 const REGISTERED: &str = "registered:";
@@ -95,6 +99,10 @@ fn index(view: &View, service: &Name) -> Revision {
     view.service_index.get(service).map_or(Revision::ZERO, |index| index.revision)
 }
 
+pub(super) fn lookup_of(input: &str) -> Option<Lookup> {
+    serde_json::from_str(input.strip_prefix(LOOKUP)?).ok()
+}
+
 fn other_input(view: &View, folders: &Folders, other: &str) -> (Revision, u64) {
     if other == ALL_SERVICES {
         let newest = view.services.values().map(|service| service.revision).max();
@@ -109,7 +117,7 @@ fn other_input(view: &View, folders: &Folders, other: &str) -> (Revision, u64) {
             None => (Revision::ZERO, 0),
         };
     }
-    if let Some(lookup) = super::lookups::parse(other) {
+    if let Some(lookup) = lookup_of(other) {
         return (Revision::ZERO, Digest::of_json(&view.local.lookups.get(&lookup)).number());
     }
     if let Some(key) = other.strip_prefix(ONE_KEY) {
@@ -192,7 +200,7 @@ fn of_key(view: &View, key: &str) -> Change {
         }
         Some(Key::Node(name)) => named(&Ref::new(regrow_model::Kind::Node, &name).to_string(), None),
         Some(Key::Cluster) => named("cluster", view.cluster.as_ref().map(|cluster| cluster.cause.clone())),
-        None if key.starts_with(super::lookups::PREFIX) => named("the result of a lookup", None),
+        None if key.starts_with(LOOKUP) => named("the result of a lookup", None),
         _ => named(key.strip_prefix(ONE_KEY).unwrap_or(key), None),
     }
 }

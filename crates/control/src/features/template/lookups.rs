@@ -1,15 +1,12 @@
 //! What templates ask DNS and the disk. A rendering with an unanswered question is thrown away, and done again with the answer.
 
-use super::inputs::Folders;
+use super::inputs::{Folders, lookup_of};
 use super::render::{self, RenderError, RenderedSet, World};
 use regrow_model::lookup::Lookup;
 use regrow_model::observed::Inputs;
 use regrow_model::{Entry, Name, Time, View, desired};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// Begins a question in [`Inputs::keys`].
-pub(super) const PREFIX: &str = "lookup:";
 
 /// The questions of a node's templates: those of the last attempts, and those that a rendering would ask now.
 pub fn lookups(view: &View, node: &Name) -> BTreeSet<Lookup> {
@@ -44,14 +41,6 @@ pub(super) fn are_answered(view: &View, inputs: &Inputs) -> bool {
     of(inputs).all(|lookup| view.local.lookups.contains_key(&lookup))
 }
 
-pub(super) fn input_name(lookup: &Lookup) -> String {
-    format!("{PREFIX}{}", serde_json::json!(lookup))
-}
-
-pub(super) fn parse(input: &str) -> Option<Lookup> {
-    serde_json::from_str(input.strip_prefix(PREFIX)?).ok()
-}
-
 fn of(inputs: &Inputs) -> impl Iterator<Item = Lookup> {
-    inputs.keys.keys().filter_map(|input| parse(input))
+    inputs.keys.keys().filter_map(|input| lookup_of(input))
 }

@@ -44,6 +44,9 @@ impl Confd {
                 .for_each(|key| say(format!("Warning: {}: `{}` is ignored.", path.display(), plain(key))));
             resources.push((path.file_name().unwrap_or_default().to_string_lossy().into_owned(), resource, source));
         }
+        if resources.is_empty() {
+            return Err(Failure::usage(format!("{}/conf.d has no *.toml", self.confdir.display())));
+        }
         let sources = absolute(&self.confdir.join("templates"))?;
         let translation = regrow_confd::translate(&self.cluster, &sources, &resources).map_err(Failure::usage)?;
         self.output.map_or_else(|| print(&translation.spec), |path| write_new(&path, &translation.spec))?;

@@ -39,6 +39,9 @@ impl Sources {
         let mut inventory = Inventory::new(&all.groups);
         for (source, answer) in all.sources.iter().zip(answers.await) {
             let hosts = self.or_last(source, answer, &cache(source, target, with_failed))?;
+            if hosts.is_empty() {
+                say(format!("Warning: {source} has no hosts."));
+            }
             hosts.into_iter().for_each(|host| inventory.add(host));
         }
         inventory.set_defaults(&all.vars);

@@ -22,7 +22,7 @@ const WATCH_MAX: Duration = Duration::from_secs(60);
 
 pub(super) enum Backend {
     Store { store: Remote, read_at: Revision },
-    Etcd2 { urls: Vec<String>, ca: Option<PathBuf> },
+    Etcd2 { urls: Vec<String>, ca: Option<PathBuf>, newer_api: Remote },
     Redis { nodes: Vec<String>, password: Option<Secret>, separator: String },
     Files { paths: Vec<PathBuf>, filter: String },
     Environment,
@@ -51,6 +51,7 @@ impl Backend {
         let url = |node: String| if node.contains("://") { node } else { format!("{scheme}://{node}") };
         let urls = |default| nodes(default).into_iter().map(url).collect::<Vec<_>>();
         let store = |store| Backend::Store { store, read_at: Revision(0) };
+        let open = |default| access.open(&urls(default).join(",").parse().map_err(Failure::usage)?, "--node");
         Ok(match settings.backend.as_deref() {
             None if settings.nodes.is_empty() => {
                 store(StoreTarget { store: None, access }.open(target.data.as_deref())?)
@@ -58,10 +59,10 @@ impl Backend {
             None | Some("etcd") if access.tls_cert.is_some() => {
                 return Err(Failure::usage("a client certificate works only with --backend etcdv3"));
             }
-            None | Some("etcd") => Backend::Etcd2 { urls: urls("127.0.0.1:4001"), ca: access.tls_ca },
-            Some("etcdv3") => {
-                store(access.open(&urls("127.0.0.1:2379").join(",").parse().map_err(Failure::usage)?, "--node")?)
+            None | Some("etcd") => {
+                Backend::Etcd2 { urls: urls("127.0.0.1:4001"), newer_api: open("127.0.0.1:4001")?, ca: access.tls_ca }
             }
+            Some("etcdv3") => store(open("127.0.0.1:2379")?),
             Some("redis") => {
                 let separator = settings.separator.clone().filter(|it| !it.is_empty()).unwrap_or("/".to_owned());
                 Backend::Redis { nodes: nodes("127.0.0.1:6379"), password: key.map(Secret::new), separator }
@@ -101,8 +102,13 @@ impl Backend {
                 values.retain(|key, _| !key.starts_with(regrow_model::key::ROOT));
                 Ok(values)
             }
-            Backend::Etcd2 { urls, ca } => {
-                first_answer(urls, async |url| etcd2::read(url, ca.as_deref(), prefixes).await).await
+            Backend::Etcd2 { urls, ca, newer_api } => {
+                let values = first_answer(urls, async |url| etcd2::read(url, ca.as_deref(), prefixes).await).await?;
+                // Builds of confd after 0.16 mean version 3 by `etcd`.
+                if values.is_empty() && tokio::time::timeout(POLL, has_keys(newer_api, prefixes)).await == Ok(true) {
+                    return Err("only the API of etcd 3 has them; use --backend etcdv3".to_owned());
+                }
+                Ok(values)
             }
             Backend::Redis { nodes, password, separator } => {
                 first_answer(nodes, async |node| redis::read(node, password.as_ref(), separator, prefixes).await).await
@@ -137,4 +143,15 @@ async fn first_answer(nodes: &[String], read: impl AsyncFn(&str) -> Result<Value
         }
     }
     Err(errors.join("; "))
+}
+
+async fn has_keys(store: &Remote, prefixes: &[String]) -> bool {
+    let folders = prefixes.iter().map(|prefix| RangeRequest::prefix(format!("{}/", prefix.trim_end_matches('/'))));
+    for request in folders.chain(prefixes.iter().cloned().map(RangeRequest::key)) {
+        let Ok(found) = store.range(request).await else { return false };
+        if found.kvs.iter().any(|it| !it.key.starts_with(regrow_model::key::ROOT.as_bytes())) {
+            return true;
+        }
+    }
+    false
 }

@@ -34,6 +34,9 @@ pub(super) struct Run {
     /// The address of a server. Can be repeated
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     node: Vec<String>,
+    /// For addresses without one: http or https
+    #[arg(long)]
+    scheme: Option<String>,
     /// What is put before all keys, in place of each resource's `prefix`
     #[arg(long)]
     prefix: Option<String>,
@@ -86,6 +89,7 @@ impl Run {
         all.backend = self.backend.or(all.backend);
         all.nodes = if self.node.is_empty() { all.nodes } else { self.node };
         all.file = if self.file.is_empty() { all.file } else { self.file };
+        all.scheme = self.scheme.or(all.scheme);
         all.prefix = self.prefix.or(all.prefix);
         all.interval = self.interval.or(all.interval);
         all.filter = self.filter.or(all.filter);

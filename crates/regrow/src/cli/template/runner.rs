@@ -110,13 +110,14 @@ impl Runner {
     }
 
     async fn round(&mut self) -> Result<BTreeSet<Finding>, String> {
-        let read = |path: PathBuf| (read_resource(&self.confdir, &path, self.settings.prefix.as_deref()), path);
+        let read = |path: PathBuf| (self.resource(&path), path);
         let resources: Vec<_> = resource_files(&self.confdir)?.into_iter().map(read).collect();
         let prefixes = resources.iter().flat_map(|(read, _)| read).flat_map(|(resource, _)| resource.prefixes());
         self.prefixes = Vec::from_iter(prefixes.collect::<BTreeSet<_>>());
         let values = self.backend.read(&self.prefixes, &self.environment).await;
         let values = values.map_err(|why| format!("cannot read the keys: {why}"))?;
         let (mut findings, mut destinations) = (BTreeSet::new(), BTreeSet::new());
+        findings.extend(resources.is_empty().then(|| Finding::Warning("conf.d has no *.toml".to_owned())));
         for (read, path) in &resources {
             let ignored = read.iter().flat_map(|(resource, _)| resource.ignored());
             findings.extend(ignored.map(|key| Finding::Warning(format!("{}: `{key}` is ignored", path.display()))));
@@ -130,6 +131,11 @@ impl Runner {
             findings.extend(result.unwrap_or_else(|why| Some(Finding::Error(format!("{}: {why}", path.display())))));
         }
         Ok(findings)
+    }
+
+    fn resource(&self, path: &Path) -> Result<(Resource, String), String> {
+        let (resource, source) = read_resource(&self.confdir, path, self.settings.prefix.as_deref())?;
+        Ok((if matches!(self.backend, Backend::Environment) { resource.for_environment() } else { resource }, source))
     }
 
     async fn update(&mut self, resource: &Resource, source: &str, values: &Values) -> Result<Option<Finding>, String> {

@@ -61,7 +61,7 @@ impl Step<'_> {
             // The change may be what has cut it off.
             if counts && !is_running && (is_active || failed.is_some()) {
                 return Some(format!(
-                    "stopped: node {node} went down in its turn; `regrow node drain {node}` goes on without it"
+                    "stopped: node {node} went down in its turn; start its agent, or run `regrow node remove {node}`"
                 ));
             }
             if let Some(why) = failed.filter(|_| !is_canary) {

@@ -5,8 +5,7 @@ use super::error::hint;
 use super::keys::{Keys, Pair, literal};
 use super::words::Words;
 use crate::features::registry::{self, Endpoint};
-use crate::features::template::inputs::{ALL_SERVICES, ONE_KEY, Reads};
-use crate::features::template::lookups;
+use crate::features::template::inputs::{ALL_SERVICES, LOOKUP, ONE_KEY, Reads};
 use regrow_model::lookup::{Answer, Answers, LOOKUPS_MAX, Lookup};
 use regrow_model::{Entry, Key, Name, Time, View, desired, observed};
 use std::collections::BTreeMap;
@@ -213,7 +212,7 @@ impl Context {
     pub(super) fn look_up(&self, lookup: &Lookup) -> Result<Option<&Answer>, String> {
         let mut count = 0;
         self.note(|reads| {
-            reads.lookups += usize::from(reads.others.insert(lookups::input_name(lookup)));
+            reads.lookups += usize::from(reads.others.insert(format!("{LOOKUP}{}", serde_json::json!(lookup))));
             count = reads.lookups;
         });
         if count > LOOKUPS_MAX {

@@ -169,14 +169,23 @@ impl Keys {
 
     /// A single key must lie within a declared prefix: whether another exists is not known here.
     fn must_hold(&self, key: &str) -> Result<(), String> {
-        if self.declared.iter().any(|prefix| within(key, prefix)) { Ok(()) } else { Err(self.undeclared(key)) }
+        if self.has_all() || self.declared.iter().any(|prefix| within(key, prefix)) {
+            Ok(())
+        } else {
+            Err(self.undeclared(key))
+        }
     }
 
     /// A search must lie within a declared prefix or above one.
     fn must_touch(&self, path: &str) -> Result<(), String> {
         let path = if path == "/" { path } else { path.trim_end_matches('/') };
         let touches = |prefix: &String| within(path, prefix) || within(prefix, path) || prefix.starts_with(path);
-        if self.declared.iter().any(touches) { Ok(()) } else { Err(self.undeclared(path)) }
+        if self.has_all() || self.declared.iter().any(touches) { Ok(()) } else { Err(self.undeclared(path)) }
+    }
+
+    /// Then a name without its first slash is only a key that does not exist, as in confd.
+    fn has_all(&self) -> bool {
+        self.prefix.is_empty() && self.declared == ["/"]
     }
 
     fn undeclared(&self, key: &str) -> String {

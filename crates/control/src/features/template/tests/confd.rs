@@ -126,6 +126,10 @@ fn datetime_is_when_the_spec_was_applied() {
     check(&[
         ("{{datetime}}", "1970-01-01 00:16:40 +0000 UTC"),
         (r#"{{datetime.Format "Jan 2, 2006 at 3:04pm (MST)"}}"#, "Jan 1, 1970 at 12:16am (UTC)"),
+        (
+            r#"{{$t := datetime}}{{$t.Format "2006"}} {{datetime.UTC.Format "06"}} {{add datetime.Unix 1}}"#,
+            "1970 70 1001",
+        ),
         ("{{datetime.Unix}}", "1000"),
         ("{{datetime.Year}}", "error: a.tmpl:1:3: no function is called `datetime.Year`; did you mean `datetime.UTC`?"),
     ]);

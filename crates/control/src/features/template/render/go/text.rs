@@ -111,6 +111,15 @@ pub(super) fn bounded(table: &mut FuncMap, context: &Arc<Context>) {
             name.to_owned(),
             Arc::new(move |args: &[Value]| {
                 let bytes = args.iter().map(|arg| printed(arg) + 1).fold(0u64, u64::saturating_add);
+                // Go escapes what `print` makes of several arguments.
+                if !name.starts_with("print") && args.len() != 1 {
+                    return engine(
+                        &context,
+                        name,
+                        &[engine(&context, "print", args, bytes)?],
+                        bytes.saturating_mul(growth),
+                    );
+                }
                 engine(&context, name, args, bytes.saturating_mul(growth))
             }),
         );

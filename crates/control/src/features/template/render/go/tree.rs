@@ -82,13 +82,13 @@ fn list(tree: &mut ListNode, known: Known) -> Result<(), Fault> {
 
 fn pipe(pipe: &mut PipeNode, known: Known) -> Result<(), Fault> {
     for command in &mut pipe.commands {
-        // `datetime.Format "…"` is a method of a time: the engine has functions only.
-        if let Some(Expr::Chain(pos, inner, fields)) = command.args.first()
-            && let Expr::Identifier(_, name) = inner.as_ref()
-            && name == "datetime"
-            && let [method] = fields.as_slice()
+        // Only a time has this method, and all times of a rendering are the same.
+        if let [first, _] = command.args.as_mut_slice()
+            && let Expr::Chain(pos, _, fields) | Expr::Variable(pos, _, fields) = first.clone()
+            && without_zone(&fields) == ["Format"]
         {
-            command.args[0] = Expr::Identifier(*pos, functions::time_method(method).into());
+            expression(first, known)?;
+            *first = Expr::Identifier(pos, functions::time_method("Format").into());
         }
         for argument in &mut command.args {
             expression(argument, known)?;
@@ -98,6 +98,13 @@ fn pipe(pipe: &mut PipeNode, known: Known) -> Result<(), Fault> {
 }
 
 fn expression(expression_: &mut Expr, known: Known) -> Result<(), Fault> {
+    // `datetime.Unix` is a method of a time: the engine has functions only.
+    if let Expr::Chain(pos, inner, fields) = &*expression_
+        && matches!(inner.as_ref(), Expr::Identifier(_, name) if name == "datetime")
+    {
+        let method = without_zone(fields).first().map_or("UTC", |method| method.as_str());
+        *expression_ = Expr::Identifier(*pos, functions::time_method(method).into());
+    }
     match expression_ {
         Expr::Identifier(pos, name) => known(name).map_err(|message| Fault { offset: Some(pos.offset), message }),
         Expr::Pipe(_, inner) => pipe(inner, known),
@@ -110,6 +117,11 @@ fn expression(expression_: &mut Expr, known: Known) -> Result<(), Fault> {
         | Expr::Bool(..)
         | Expr::Nil(_) => Ok(()),
     }
+}
+
+/// Times are always in UTC.
+fn without_zone(methods: &[SmolStr]) -> &[SmolStr] {
+    &methods[methods.iter().take_while(|method| matches!(method.as_str(), "UTC" | "Local")).count()..]
 }
 
 /// A copy in which each action first notes its place in `at`.
