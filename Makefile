@@ -45,7 +45,8 @@ test: install-test lint
 BIG := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_max=4096:glibc.malloc.tcache_count=60000
 
 # Tests that are heavy have two sizes: a bounded one in `make test`, and this one.
-soak: install-test
+soak:
+	@REGROW_FULL=1 scripts/install.sh test
 	$(CARGO) build --locked -p regrow
 	REGROW_FULL=1 $(CARGO) nextest run --locked --profile soak $(or $(ONLY),--workspace --exclude regrow-gossip)
 	$(if $(ONLY),,REGROW_FULL=1 $(BIG) $(CARGO) nextest run --release --locked --profile soak -j1 -p regrow-gossip)

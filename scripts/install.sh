@@ -13,8 +13,8 @@ esac
 [ "$1" = test ] && packages="$packages wrk iproute2 iptables docker-registry slapd ldap-utils chromium chromium-driver python3-selenium"
 [ "$1" = test ] && ! command -v npm >/dev/null && packages="$packages npm"
 [ "$1" = test ] && packages="$packages bind9 bind9-dnsutils unbound dnsmasq-base mariadb-server galera-4 rsync lsof postgresql"
-[ "$1" = test ] && packages="$packages git gpg gpg-agent age jq sqlite3"
-[ "$1" = bench ] && packages="$packages docker-compose bind9 knot dnsperf"
+[ "$1" = test ] && packages="$packages git gpg gpg-agent age jq rsyslog rsyslog-openssl sqlite3"
+[ "$1" = bench ] && packages="$packages docker-compose bind9 knot dnsperf jq"
 if [ "$1" = test ] || [ "$1" = bench ]; then
     packages="$packages busybox-static"
     # Debian's package would replace a Docker from its makers.
@@ -97,6 +97,8 @@ if [ "$1" = test ]; then
     newer sops go-sops
     # Debian builds Prometheus without discovery by Consul.
     newer prometheus prometheus
+    # It takes a minute to start, so only "make soak" uses it.
+    [ -z "${REGROW_FULL:-}" ] || newer opensearch opensearch=3
 fi
 
 # A certified OpenID provider.

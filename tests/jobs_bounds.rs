@@ -51,6 +51,7 @@ fn output_is_bounded() {
     assert!(log.len() > 900 << 10 && log.len() <= (1 << 20) + (64 << 10), "{} bytes of log", log.len());
     assert!(log.contains("the output has more than 1 MiB") && log.contains("are left out here"));
     assert!(log.contains("the last line") && log.contains("the end"));
+    assert!(cluster.ok(&["logs", "loud", "--limit", "1"]).contains("the output exceeds output_mib"));
     let grown = peak_mib(cluster.agent_pid()).saturating_sub(memory);
     assert!(grown < 64, "the agent's memory grew by {grown} MiB");
     let grown = bytes_of(&cluster.path("data")).saturating_sub(disk);

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Who may depend on whom among our own crates: one way, and nothing on the binary. `sim` is for tests.
-const MAY_KNOW: [(&str, &[&str]); 16] = [
+const MAY_KNOW: [(&str, &[&str]); 17] = [
     ("text", &[]),
+    ("logs", &[]),
     ("model", &[]),
     ("compose", &["model"]),
     ("gossip", &["model"]),
@@ -14,8 +15,8 @@ const MAY_KNOW: [(&str, &[&str]); 16] = [
     ("control", &["model"]),
     ("confd", &["model", "control"]),
     ("inventory", &["control"]),
-    ("effects", &["confd", "inventory", "model", "control", "redis-client", "text"]),
-    ("serve", &["model", "control", "store", "gossip", "text"]),
+    ("effects", &["confd", "inventory", "logs", "model", "control", "redis-client", "text"]),
+    ("serve", &["model", "control", "store", "gossip", "logs", "text"]),
     ("redis-client", &["text"]),
     ("redis", &["redis-client", "text"]),
     ("jobs", &["model", "control", "store", "redis-client", "text"]),
@@ -36,6 +37,7 @@ const MAY_KNOW: [(&str, &[&str]); 16] = [
             "confd",
             "inventory",
             "encryption",
+            "logs",
         ],
     ),
 ];

@@ -254,6 +254,7 @@ impl World {
             scripts: Default::default(),
             notify: Default::default(),
             chat: None,
+            logs: Default::default(),
             name: name("shop"),
             root: "/srv".into(),
             governor: serde_json::from_value(governor).expect("a governor's spec"),

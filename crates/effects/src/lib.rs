@@ -24,6 +24,7 @@ mod handler;
 mod haproxy;
 mod http;
 pub mod inventory;
+pub mod log_server;
 pub mod login;
 mod logs;
 pub mod lookup;

@@ -18,6 +18,9 @@ pub struct Cluster {
     /// What is done for the store.
     #[serde(default, skip_serializing_if = "spec::Store::is_default")]
     pub store: spec::Store,
+    /// Servers that the output of instances and jobs is shipped to.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub logs: BTreeMap<Name, spec::LogTarget>,
     /// Logins with company accounts.
     #[serde(default, skip_serializing_if = "spec::Access::is_default")]
     pub access: spec::Access,

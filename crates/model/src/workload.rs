@@ -140,6 +140,8 @@ impl desired::Group {
             replace_failing: _,
             hooks: _,
         } = &self.spec;
+        // The agent keeps the archive, so its limits change without a restart.
+        let logs = &spec::Logs { archive_mib: None, archive_for: None, ..*logs };
         let version = match provider {
             Provider::Process => Digest::of_json(&(
                 (provider, command, directory, environment, user),

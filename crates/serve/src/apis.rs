@@ -9,6 +9,7 @@ use crate::docker::{self, Docker};
 use crate::doctor::{self, Doctor};
 use crate::jobs::{self, Jobs};
 use crate::login::{self, LimitedLogins, Logins};
+use crate::logs::{self, Logs};
 use crate::membership::{self, Membership};
 use crate::metrics::{self, Metrics};
 use crate::mount::Api;
@@ -39,6 +40,8 @@ pub struct Backends {
     pub dashboard: Arc<dyn Dashboard>,
     /// Company accounts and sessions.
     pub logins: Arc<dyn Logins>,
+    /// The archives of logs, and their targets.
+    pub logs: Arc<dyn Logs>,
     /// The scripts below `/cgi-bin`.
     pub scripts: Arc<dyn Scripts>,
     /// The notification targets.
@@ -67,6 +70,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         doctor,
         dashboard,
         logins,
+        logs,
         scripts,
         notifications,
         chat,
@@ -82,6 +86,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         jobs: jobs.clone(),
         scripts: scripts.clone(),
         logins: logins.clone(),
+        logs: logs.clone(),
         streams: Default::default(),
     });
     let deploys = deploy::http::Backend { deploys, agent: agent.clone() };
@@ -89,6 +94,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         first_page,
         other_pages,
         login::http::api(logins),
+        logs::api(logs),
         scripts::api(scripts),
         notify::api(notifications),
         chat::api(chat),

@@ -31,6 +31,7 @@ pub mod http;
 pub mod jobs;
 mod listener;
 pub mod login;
+pub mod logs;
 pub mod membership;
 mod metrics;
 pub mod mount;

@@ -98,6 +98,8 @@ pub enum Asked<'a> {
     /// Maintenance of the whole store (compaction, snapshots, checksums, alarms), and anything else that is for
     /// administrators.
     Maintenance(&'static str),
+    /// A search of logs. The API leaves out the output of kinds that the caller may not read.
+    Logs,
     /// The objects of a kind and their states, without logs, events and definitions.
     Overview(Kind),
     /// Objects of a kind.
@@ -200,6 +202,9 @@ fn by_grant(grant: &Grant, asked: &Asked<'_>) -> Result<Visibility, Option<Role>
             (Role::Operator, is_admin || regrow_model::secret::is_covered(&grant.secrets, name))
         }
         Asked::Store => (Role::Reader, true),
+        Asked::Logs => {
+            (Role::Reader, [Kind::Group, Kind::Instance, Kind::Job].into_iter().any(|kind| reaches(grant, kind)))
+        }
         Asked::Overview(kind) | Asked::Objects(Access::Read, kind) => (Role::Reader, reaches(grant, kind)),
         Asked::Objects(Access::Write, kind) => (Role::Operator, reaches(grant, kind)),
         Asked::Maintenance(_) | Asked::Credentials(_) => (Role::Admin, !grant.is_narrowed()),
@@ -222,6 +227,7 @@ fn with_own_keys(asked: &Asked<'_>) -> Option<Visibility> {
         Asked::Script(_)
         | Asked::Secret(_)
         | Asked::Keys(..)
+        | Asked::Logs
         | Asked::Maintenance(_)
         | Asked::Objects(..)
         | Asked::Members(_)

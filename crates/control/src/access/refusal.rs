@@ -51,7 +51,7 @@ impl Refusal {
             (_, Asked::Leases(_), None) => {
                 "the token is limited to objects (--kind), and leases belong to keys".to_owned()
             }
-            (_, Asked::Overview(_) | Asked::Objects(..) | Asked::Members(_) | Asked::Script(_), None) => {
+            (_, Asked::Logs | Asked::Overview(_) | Asked::Objects(..) | Asked::Members(_) | Asked::Script(_), None) => {
                 "the token is limited to other objects".to_owned()
             }
             (_, Asked::Health | Asked::Public | Asked::Signed | Asked::Store, None) => "no rule allows it".to_owned(),
@@ -78,6 +78,7 @@ fn words(asked: &Asked<'_>) -> String {
         Asked::Leases(access) => format!("{} leases", verb(*access)),
         Asked::Store => "read the status of the store".to_owned(),
         Asked::Maintenance(what) | Asked::Members(what) => (*what).to_owned(),
+        Asked::Logs => "search logs".to_owned(),
         Asked::Overview(kind) => format!("list objects of the kind {}", kind.as_str()),
         Asked::Objects(access, kind) => format!("{} objects of the kind {}", verb(*access), kind.as_str()),
         Asked::Credentials(access) => format!("{} credentials and the audit log", verb(*access)),

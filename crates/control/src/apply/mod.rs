@@ -126,6 +126,7 @@ fn cluster(view: &View, resolved: &Resolved, cause: &CauseId, now: Time, applied
         root: resolved.root.clone(),
         governor: spec.governor.clone(),
         store: spec.store.clone(),
+        logs: spec.logs.clone(),
         access: spec.access.clone(),
         scripts: spec.scripts.clone(),
         notify: spec.notify.clone(),
@@ -134,8 +135,12 @@ fn cluster(view: &View, resolved: &Resolved, cause: &CauseId, now: Time, applied
         at: same.map_or(now, |same| same.at),
     };
     let settings = |cluster: &desired::Cluster| {
-        let desired::Cluster { governor, store, access, scripts, notify, chat, .. } = cluster;
-        serde_json::json!([governor, store, {"access": access, "scripts": scripts, "notify": notify, "chat": chat}])
+        let desired::Cluster { governor, store, access, scripts, notify, chat, logs, .. } = cluster;
+        serde_json::json!([
+            governor,
+            store,
+            {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs},
+        ])
     };
     if same.is_none_or(|same| same.root != wanted.root || settings(same) != settings(&wanted)) {
         let object = Ref::new(Kind::Cluster, &wanted.name);

@@ -3,6 +3,7 @@
 use regrow_model::process::LogKeep;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek, Write};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -103,7 +104,7 @@ impl Keep {
     }
 
     fn open_file(&mut self) -> io::Result<()> {
-        fs::create_dir_all(&self.folder)?;
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
         let mut file = OpenOptions::new().append(true).create(true).open(self.folder.join(CURRENT))?;
         self.written = file.seek(io::SeekFrom::End(0))?;
         self.file = Some(file);

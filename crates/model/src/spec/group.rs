@@ -433,10 +433,18 @@ pub struct Logs {
     /// Closed files kept. 0 to 1,000; default 3.
     #[schemars(range(min = 0, max = limits::LOG_FILES_MAX))]
     pub keep: u32,
+    /// Size of the compressed lines that each node keeps of the whole group, for searching and shipping, in MiB. 1 to
+    /// 65,536; default 256.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = limits::LOG_SIZE_MIB_MAX))]
+    pub archive_mib: Option<u64>,
+    /// How long those lines are kept. At least 1 s; default 7 days.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub archive_for: Option<Span>,
 }
 
 impl Default for Logs {
     fn default() -> Logs {
-        Logs { size_mib: 10, keep: 3 }
+        Logs { size_mib: 10, keep: 3, archive_mib: None, archive_for: None }
     }
 }

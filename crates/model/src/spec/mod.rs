@@ -17,6 +17,7 @@ mod governor;
 mod group;
 mod job;
 mod load;
+mod logs;
 mod lookalike;
 mod near;
 mod notify;
@@ -50,6 +51,7 @@ pub use job::{
     StepKind, Target, When,
 };
 pub use load::{SourceFile, is_spec_file, load};
+pub use logs::{LogProtocol, LogTarget};
 pub use lookalike::doubts;
 pub use notify::{
     Destination, Email, MattermostChannel, NotifyTarget, SlackChannel, SmtpLogin, SmtpTls, TeamsWorkflow, Topic,
@@ -100,6 +102,9 @@ pub struct Spec {
     /// What is done for the store.
     #[serde(default, skip_serializing_if = "Store::is_default")]
     pub store: Store,
+    /// Servers that the output of instances and jobs is shipped to.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub logs: BTreeMap<Name, LogTarget>,
     /// Logins with company accounts.
     #[serde(default, skip_serializing_if = "Access::is_default")]
     pub access: Access,

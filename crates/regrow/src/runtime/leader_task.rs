@@ -1,6 +1,7 @@
-//! A task that runs only on the leader, with a part of the spec.
+//! A task that runs with a part of the spec, usually only on the leader.
 
 use super::Handle;
+use regrow_control::reconcile::Reconciler;
 use regrow_model::desired::Cluster;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +17,18 @@ pub(super) async fn run<S: PartialEq, F: Future<Output = ()> + Send + 'static>(
     section: fn(&Cluster) -> &S,
     task: impl Fn(Arc<Cluster>) -> F,
 ) {
+    run_while(agent, Reconciler::leads, section, task).await;
+}
+
+/// The same under another condition than leadership. When the agent's loop ends, it returns the task, which still runs.
+pub(super) async fn run_while<S: PartialEq, F: Future<Output = ()> + Send + 'static>(
+    agent: Handle,
+    condition: fn(&Reconciler) -> bool,
+    section: fn(&Cluster) -> &S,
+    task: impl Fn(Arc<Cluster>) -> F,
+) -> JoinSet<()> {
     let (mut running, mut current) = (JoinSet::new(), None::<Arc<Cluster>>);
-    while let Ok(wanted) = agent.look(|it| it.view().cluster.clone().filter(|_| it.leads())).await {
+    while let Ok(wanted) = agent.look(move |it| it.view().cluster.clone().filter(|_| condition(it))).await {
         let is_same = current
             .as_ref()
             .zip(wanted.as_ref())
@@ -31,4 +42,5 @@ pub(super) async fn run<S: PartialEq, F: Future<Output = ()> + Send + 'static>(
         }
         tokio::time::sleep(INTERVAL).await;
     }
+    running
 }

@@ -23,6 +23,7 @@ mod leader_task;
 mod leadership;
 mod listeners;
 mod listing;
+mod log_archive;
 pub(crate) mod logging;
 mod logs;
 mod lookups;
@@ -105,6 +106,7 @@ pub(crate) struct Runtime {
     /// What looks after the keys; ends with it.
     keepers: JoinSet<()>,
     workers: jobs::Workers,
+    logs: log_archive::LogArchive,
     drain: Duration,
     place: (regrow_model::Name, Node),
     is_alone: bool,
@@ -260,10 +262,18 @@ impl Runtime {
             doctor::DoctorApi::new(handle.clone(), gossip_handle.clone(), &data, &settings, listeners.has_dns());
         let clock_offset = doctor.monitor_clock(&mut keepers);
         let drain = settings.jobs.drain;
-        let worker = work(&data, &node, settings.jobs, secrets.clone()).await?;
+        let logs = log_archive::LogArchive::start(&handle, &node, &store, &data, &mut keepers)?;
+        let worker = work(&data, &node, settings.jobs, secrets.clone(), logs.clone()).await?;
         tokio::spawn(jobs::follow_hooks(handle.clone(), queue.clone(), inbox.clone()));
         let workers = jobs::Workers::start(&queue, Arc::new(handle.clone()), worker);
-        let exporter = metrics::Exporter::new(handle.clone(), store_contact, timed_store, queue.clone(), clock_offset);
+        let exporter = metrics::Exporter::new(
+            handle.clone(),
+            store_contact,
+            timed_store,
+            queue.clone(),
+            clock_offset,
+            logs.clone(),
+        );
         let notifier = notify::start(&handle, &store, &queue, &data, &mut keepers);
         let jobs_api = Arc::new(jobs::JobsApi::new(handle.clone(), queue, secrets));
         services.until_listed().await;
@@ -275,6 +285,7 @@ impl Runtime {
             consul,
             dashboard: Arc::new(dashboard::DashboardApi::new(handle.clone(), jobs_api.clone(), record_store)),
             logins: access.logins,
+            logs: Arc::new(logs.clone()),
             scripts: Arc::new(handle.clone()),
             chat: chat::start(&handle, &store, &jobs_api, access.guard.audit(), &notifier.pacer, &mut keepers),
             notifications: notifier,
@@ -298,6 +309,7 @@ impl Runtime {
             gossip_handle,
             keepers,
             workers,
+            logs,
             drain,
             place,
             is_alone,
@@ -366,6 +378,9 @@ impl Runtime {
         workers.close().await;
         let ending = ending.unwrap_or(Ok(Ending::Left));
         self.listeners.close();
+        if matches!(ending, Ok(Ending::Halted | Ending::Removed)) {
+            self.logs.flush().await;
+        }
         drop(self.keepers);
         self.journal.close();
         let own_name = self.place.0.clone();
@@ -405,6 +420,7 @@ async fn work(
     node: &regrow_model::Name,
     settings: jobs::JobSettings,
     secrets: jobs::Secrets,
+    logs: log_archive::LogArchive,
 ) -> Result<Option<(regrow_jobs::worker::Settings, Arc<jobs::JobRunner>)>, Failure> {
     let runs = Runs::open(data.join("runs"), OWN_PROGRAM.into()).map_err(Failure::failed)?;
     runs.clean().await;
@@ -413,7 +429,7 @@ async fn work(
         return Ok(None);
     }
     let settings = regrow_jobs::worker::Settings { node: node.clone(), labels, room, drain };
-    Ok(Some((settings, Arc::new(jobs::JobRunner::new(runs, secrets)))))
+    Ok(Some((settings, Arc::new(jobs::JobRunner::new(runs, secrets, Some(logs))))))
 }
 
 /// Takes the agent's place, as soon as the store is there. `hosted`: nobody else reaches the store yet, so whoever has

@@ -136,6 +136,6 @@ fn is_change(asked: &Asked<'_>) -> bool {
         Asked::Objects(access, _) | Asked::Credentials(access) | Asked::Leases(access) => *access == Access::Write,
         Asked::Keys(access, _) => *access == Access::Write,
         Asked::Members(_) | Asked::Maintenance(_) | Asked::Secret(_) | Asked::Signed => true,
-        Asked::Health | Asked::Public | Asked::Script(_) | Asked::Store | Asked::Overview(_) => false,
+        Asked::Health | Asked::Public | Asked::Script(_) | Asked::Store | Asked::Logs | Asked::Overview(_) => false,
     }
 }

@@ -3,10 +3,12 @@
 use super::LogSource;
 use super::viewer::Viewer;
 use super::widgets::{Tone, badge, sentence};
+use crate::OutputOf;
 use crate::wire::Refusal;
 use axum::http::{StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
+use regrow_control::access::Asked;
 use regrow_control::status::{Overall, Status};
 use regrow_model::{Digest, Kind, Name};
 use std::sync::LazyLock;
@@ -68,6 +70,7 @@ pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Respo
         ("/ui/services", "Services", true),
         ("/ui/nodes", "Nodes", true),
         ("/ui/jobs", "Jobs", viewer.reads(Kind::Job)),
+        ("/ui/logs", "Logs", viewer.require(Asked::Logs).is_ok()),
         ("/ui/events", "Events", viewer.reads(Kind::Cluster)),
     ];
     let sections = |all: &[Markup]| html! { @for section in all { div data-section { (section) } } };
@@ -96,8 +99,8 @@ pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Respo
         main.split[!content.side.is_empty()] data-shape=[(content.refresh != Refresh::Never).then(|| content.shape())] {
             div {
                 (sections(&content.main))
-                @if content.log.is_some() {
-                    section.card { h2 { "Output" span { "the latest lines" } } pre #log tabindex="0" {} }
+                @if let Some(log) = &content.log {
+                    section.card { h2 { "Output" span { "the latest lines" @if let Some(url) = search_url(log) { a href=(url) { "Search" } } } } pre #log tabindex="0" {} }
                 }
             }
             @if !content.side.is_empty() { aside { (sections(&content.side)) } }
@@ -142,4 +145,12 @@ pub(super) fn document(status: StatusCode, title: &str, body: Markup) -> Respons
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
     (status, headers, Html(document.into_string())).into_response()
+}
+
+fn search_url(log: &LogSource) -> Option<String> {
+    match log {
+        LogSource::Instances(OutputOf::Group(name)) => Some(format!("/ui/logs?name={name}")),
+        LogSource::Instances(OutputOf::Instance(id)) => Some(format!("/ui/logs?name={id}")),
+        LogSource::Run(_) => None,
+    }
 }

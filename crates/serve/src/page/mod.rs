@@ -23,6 +23,7 @@ pub(crate) use login::refused;
 
 use crate::jobs::Jobs;
 use crate::login::LimitedLogins;
+use crate::logs::Logs;
 use crate::mount::{Api, CrossOrigin, FORM_BYTES_MAX, Permission};
 use crate::scripts::Scripts;
 use crate::{Agent, Answer, Lines, OutputOf};
@@ -98,6 +99,7 @@ pub(crate) struct Pages {
     pub(crate) jobs: Arc<dyn Jobs>,
     pub(crate) scripts: Arc<dyn Scripts>,
     pub(crate) logins: Arc<LimitedLogins>,
+    pub(crate) logs: Arc<dyn Logs>,
     pub(crate) streams: live::Streams,
 }
 

@@ -39,6 +39,7 @@ use regrow_serve::{
 use regrow_serve::{
     chat::ChatInbox,
     login::{Logins, Methods, Proof, Session},
+    logs,
     notify::{Notifications, TargetStatus},
     page::{Dashboard, LogSource, Snapshot},
     scripts::Scripts,
@@ -315,6 +316,18 @@ impl Notifications for Unavailable {
     }
 }
 
+impl logs::Logs for Unavailable {
+    fn search(&self, _: logs::SearchRequest) -> regrow_serve::Answer<'_, logs::SearchResponse> {
+        unavailable()
+    }
+    fn status(&self, _: logs::StatusQuery) -> regrow_serve::Answer<'_, logs::LogsStatus> {
+        unavailable()
+    }
+    fn load(&self, _: logs::LoadRequest) -> regrow_serve::Answer<'_, regrow_logs::ship::Reply> {
+        unavailable()
+    }
+}
+
 impl ChatInbox for Unavailable {
     fn signing_secret(&self) -> regrow_serve::Answer<'_, Option<Secret>> {
         unavailable()
@@ -366,6 +379,7 @@ pub(crate) fn apis(jobs: Arc<dyn Jobs>) -> Vec<Api> {
         dashboard: agent.clone(),
         logins: agent.clone(),
         scripts: agent.clone(),
+        logs: agent.clone(),
         notifications: agent.clone(),
         chat: agent.clone(),
         services: agent.clone(),

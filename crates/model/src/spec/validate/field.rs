@@ -145,7 +145,7 @@ pub(super) fn address(at: &At<'_>, address: &str, wrong: &mut Wrongs) {
 }
 
 /// `name`, `name:80`, `127.0.0.1:80`, `[::1]:80`.
-fn is_host(host: &str) -> bool {
+pub(super) fn is_host(host: &str) -> bool {
     let (named, port) = match host.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
         Some((address, rest)) => (address.parse::<std::net::Ipv6Addr>().is_ok(), rest),
         None => {

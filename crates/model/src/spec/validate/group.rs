@@ -40,6 +40,9 @@ pub(super) fn check(name: &Name, group: &Group, at: &At<'_>, written: &Written<'
     change(group, at, wrong);
     field::span(&at.get("drain"), group.drain, wrong);
     field::span(&at.get("grace"), group.grace, wrong);
+    if let Some(age) = group.logs.archive_for.filter(|age| age.0.as_secs() == 0) {
+        wrong.value(&at.get("logs").get("archive_for"), format!("{age} is shorter than 1s"), "for example `30d`");
+    }
     field::positive(&at.get("replace_failing"), group.replace_failing, wrong);
     let stop = at.get("stop");
     field::signal(&stop.get("signal"), &group.stop.signal, &["STOP"], wrong);

@@ -7,6 +7,7 @@ mod deploy;
 mod field;
 mod group;
 mod job;
+mod logs;
 mod notify;
 mod order;
 mod port;
@@ -61,6 +62,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     container::checks(spec, &written, wrong);
     deploy::check(spec, &root.get("deploy"), wrong);
     governor(&spec.governor, &root.get("governor"), wrong);
+    logs::check(spec, &root.get("logs"), wrong);
     store::check(&spec.store, &root.get("store"), wrong);
     access::check(&spec.access, &root.get("access"), wrong);
     scripts::check(spec, &root.get("scripts"), wrong);

@@ -3,16 +3,16 @@
 use crate::exit::plain;
 use crate::run_log;
 use crate::runtime::Handle;
-use regex::Regex;
 use regrow_model::RunId;
 use regrow_model::run::Line;
 use regrow_serve::jobs::Jobs;
 use regrow_serve::jobs::wire::LogPiece;
+use regrow_serve::logs::without_colours;
 use regrow_serve::page::LogSource;
 use regrow_serve::wire::LogsQuery;
 use regrow_serve::{Agent, AgentError, Lines, OutputOf};
 use serde_json::Value;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc::{self, Sender};
 
@@ -79,9 +79,4 @@ fn text_of(pieces: &[LogPiece]) -> String {
     lines
         .map(|line: Line| run_log::shown(&Line { line: line.line.as_deref().map(without_colours), ..line }, false))
         .collect()
-}
-
-fn without_colours(text: &str) -> String {
-    static CODES: LazyLock<Regex> = LazyLock::new(|| Regex::new("\x1b\\[[0-9;?]*[A-Za-z]").expect("a pattern"));
-    if text.contains('\x1b') { CODES.replace_all(text, "").into_owned() } else { text.to_owned() }
 }

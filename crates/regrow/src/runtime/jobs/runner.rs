@@ -1,6 +1,7 @@
 //! Has runs carried out for the worker: with their secrets, and from the step where an earlier try was.
 
 use super::Secrets;
+use crate::runtime::log_archive::LogArchive;
 use regrow_control::features::job::policy::End;
 use regrow_effects::run::Runs;
 use regrow_jobs::{BoxFuture, Output, Runner, Stop};
@@ -13,12 +14,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub(crate) struct JobRunner {
     runs: Runs,
     secrets: Secrets,
+    /// `None` on a worker without an agent.
+    logs: Option<LogArchive>,
     under_way: Mutex<BTreeMap<RunId, Name>>,
 }
 
 impl JobRunner {
-    pub(crate) fn new(runs: Runs, secrets: Secrets) -> JobRunner {
-        JobRunner { runs, secrets, under_way: Mutex::default() }
+    pub(crate) fn new(runs: Runs, secrets: Secrets, logs: Option<LogArchive>) -> JobRunner {
+        JobRunner { runs, secrets, logs, under_way: Mutex::default() }
     }
 
     /// Runs that are being carried out, and their jobs.
@@ -69,7 +72,9 @@ impl Runner for JobRunner {
         Box::pin(async move {
             self.table().insert(run.id.clone(), run.order.job.clone());
             let _under_way = UnderWay(self, run.id.clone());
-            self.carry_out(&run, &history, output, stop).await
+            let Some(logs) = &self.logs else { return self.carry_out(&run, &history, output, stop).await };
+            let (sender, lines) = tokio::sync::mpsc::channel(output.max_capacity());
+            tokio::join!(self.carry_out(&run, &history, sender, stop), logs.record_run(&run, lines, output)).0
         })
     }
 }

@@ -63,7 +63,7 @@ pub(crate) async fn work_alone(settings: Standalone) -> Result<(), Failure> {
         _ = interrupt.recv() => return Ok(()),
         _ = terminate.recv() => return Ok(()),
     };
-    let runner = Arc::new(JobRunner::new(runs, Secrets::of_worker(store, keychain)));
+    let runner = Arc::new(JobRunner::new(runs, Secrets::of_worker(store, keychain), None));
     let JobSettings { room, labels, drain, .. } = settings.jobs;
     let worker = worker::Settings { node: settings.node, labels, room, drain };
     let mut workers = Workers::start(&queue, Arc::new(Nothing), Some((worker, runner)));

@@ -48,7 +48,8 @@ struct Piece<'a> {
 impl Filter {
     /// The filter of a query. Refuses one that makes no sense.
     pub(super) fn of(query: &LogsQuery) -> Result<Filter, AgentError> {
-        let since = query.since.as_deref().map(time).transpose().map_err(AgentError::Usage)?;
+        let since =
+            query.since.as_deref().map(|text| time(text, SystemTime::now())).transpose().map_err(AgentError::Usage)?;
         let compile = |pattern: &String| {
             let mut builder = RegexBuilder::new(pattern);
             let regex = builder.size_limit(PATTERN_BYTES_MAX).dfa_size_limit(PATTERN_BYTES_MAX).build();
@@ -106,10 +107,10 @@ impl Filter {
 }
 
 /// A duration before now, or a time.
-fn time(text: &str) -> Result<SystemTime, String> {
+pub(in crate::runtime) fn time(text: &str, now: SystemTime) -> Result<SystemTime, String> {
     let wrong = || format!("`{text}` is neither a duration, such as 10m, nor a time, such as 2026-12-01T02:30:00Z");
     match humantime::parse_duration(text) {
-        Ok(length) => SystemTime::now().checked_sub(length).ok_or_else(wrong),
+        Ok(length) => now.checked_sub(length).map(|time| time.max(SystemTime::UNIX_EPOCH)).ok_or_else(wrong),
         Err(_) => humantime::parse_rfc3339_weak(text).map_err(|_| wrong()),
     }
 }

@@ -14,6 +14,8 @@
 mod files;
 mod filter;
 
+pub(super) use filter::time as parse_time;
+
 use super::other_agents::{self, OtherAgents};
 use super::record_store::RecordStore;
 use super::{Handle, events, now};

@@ -3,12 +3,14 @@
 //! The store and the queue are asked by the leader alone, and not waited for: where one does not answer, its numbers are
 //! missing and all others are there.
 
+mod logs;
 mod timed_store;
 
 pub(super) use timed_store::TimedStore;
 
 use super::agent::Handle;
 use super::doctor::ClockOffset;
+use super::log_archive::LogArchive;
 use super::now;
 use super::store_contact::StoreContact;
 use MetricKind::{Counter, Gauge};
@@ -36,6 +38,7 @@ pub(super) struct Exporter {
     store: Arc<TimedStore>,
     queue: Arc<dyn Queue>,
     clock_offset: ClockOffset,
+    logs: LogArchive,
 }
 
 impl Exporter {
@@ -45,8 +48,9 @@ impl Exporter {
         store: Arc<TimedStore>,
         queue: Arc<dyn Queue>,
         clock_offset: ClockOffset,
+        logs: LogArchive,
     ) -> Exporter {
-        Exporter { agent, contact, store, queue, clock_offset }
+        Exporter { agent, contact, store, queue, clock_offset, logs }
     }
 
     async fn gather(&self) -> Result<Page, AgentError> {
@@ -66,6 +70,9 @@ impl Exporter {
         page.single("regrow_store_reachable", Gauge, help, f64::from(u8::from(is_reachable)));
         self.store.write(&mut page);
         self.clock_offset.write(&mut page);
+        if let Ok(Ok(logs)) = timeout(ASK_MAX, self.logs.own_status()).await {
+            logs::write(&mut page, &logs);
+        }
         let mut metric =
             page.metric("regrow_job_runs_total", Counter, "Runs of jobs that this agent ended, by result.");
         let ended = self.queue.ended();

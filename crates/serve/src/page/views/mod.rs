@@ -2,6 +2,7 @@
 
 mod groups;
 mod jobs;
+mod logs;
 mod nodes;
 mod object;
 mod overview;
@@ -32,8 +33,9 @@ struct Sources<'a> {
 /// The content for a viewer's address, or why there is none.
 pub(super) async fn render(pages: &Pages, viewer: &Viewer, snapshot: &Snapshot) -> Content {
     let late = |_| Err(AgentError::Unavailable("the store or the queue does not answer".to_owned()).into());
-    let content =
-        tokio::time::timeout(RENDER_MAX, view(Sources { pages, viewer, snapshot })).await.unwrap_or_else(late);
+    // A search has its own time limit, after which it shows what it has.
+    let limit = if viewer.uri.path() == logs::PATH { Duration::MAX } else { RENDER_MAX };
+    let content = tokio::time::timeout(limit, view(Sources { pages, viewer, snapshot })).await.unwrap_or_else(late);
     content.unwrap_or_else(|refusal| Content {
         // It names the viewer, so it is not for others with the same rights.
         refresh: if refusal.kind == RefusalKind::Denied { Refresh::Never } else { Refresh::WithSnapshot },
@@ -49,6 +51,7 @@ async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
         ("services", "") => Ok(services::view(from)),
         ("nodes", "") => Ok(nodes::view(from)),
         ("events", "") => timeline::view(from),
+        ("logs", "") => logs::view(from).await,
         ("search", "") => search::view(from).await,
         ("jobs", "") => jobs::all(from).await,
         ("job", name) => jobs::job(from, crate::mount::name(name)?).await,

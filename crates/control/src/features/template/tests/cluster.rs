@@ -31,6 +31,7 @@ impl Cluster {
         let mut cluster = Cluster { view: View::default(), now: Time(1_000_000), events: Vec::new() };
         let cause = cluster.cause();
         let record = desired::Cluster {
+            logs: Default::default(),
             access: Default::default(),
             scripts: Default::default(),
             notify: Default::default(),

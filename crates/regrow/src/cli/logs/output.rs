@@ -1,60 +1,22 @@
-use super::Target;
+//! The latest output of an instance or a group, from their output files, the oldest first.
+
+use super::Logs;
+use crate::client::Client;
 use crate::exit::{Code, Failure, plain, print, say};
-use clap::Args;
 use regrow_model::{InstanceId, Name};
 use regrow_serve::OutputOf;
 use regrow_serve::wire::LogsQuery;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// Show the output of an instance or a group, from any node
-///
-/// For a group, each line has the instance's name in front. If the output of a node is missing,
-/// the command shows the rest, names the node, and exits with code 5.
-///
-/// Examples:
-///   regrow logs web-0
-///   regrow logs web --follow
-///   regrow logs web --since 10m --grep 'error|timeout'
-#[derive(Args)]
-#[command(verbatim_doc_comment)]
-pub(super) struct Logs {
-    /// An instance, such as web-0, or a group
-    #[arg(value_name = "INSTANCE|GROUP")]
-    name: String,
-    /// Keep printing new lines until Ctrl-C, or until the instances are removed
-    #[arg(long, short)]
-    follow: bool,
-    /// Show the last N lines of each instance, at most 100000. Default: 100; with --since all
-    #[arg(long, value_name = "N")]
-    tail: Option<usize>,
-    /// Show lines since this time: a duration before now, such as 10m, or a time, such as 2026-12-01T02:30:00Z
-    #[arg(long, value_name = "TIME")]
-    since: Option<String>,
-    /// Show only lines that match this regular expression
-    #[arg(long, value_name = "REGEX")]
-    grep: Option<String>,
-    /// Show only output on this node. Default: for an instance the node that runs it, for a group all nodes
-    #[arg(long, value_name = "NAME")]
-    node: Option<Name>,
-    /// Print one JSON object per line (ts, stream, line; for a group also instance) instead of text
-    #[arg(long)]
-    json: bool,
-}
-
 impl Logs {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        let wrong = |_| {
-            let text = "is not the name of an instance, such as web-0, or of a group; `regrow status` lists them";
-            Failure::usage(format!("`{}` {text}", self.name))
-        };
-        let group = OutputOf::Group(Name::new(&self.name).map_err(wrong)?);
-        let Logs { follow, tail, since, grep, node, json, .. } = self;
+    pub(super) async fn show_output(&self, client: &Client, name: &Name) -> Result<(), Failure> {
+        let group = OutputOf::Group(name.clone());
+        let Logs { follow, tail, since, grep, node, json, .. } = self.clone();
         let query = LogsQuery { tail, follow, since, grep, node, forwarded: false };
-        let client = target.client()?;
         let mut shown = Shown { json, pieces: Pieces::default(), is_incomplete: false };
         let requests = async {
-            let Ok(id) = self.name.parse::<InstanceId>() else {
+            let Ok(id) = name.as_str().parse::<InstanceId>() else {
                 return client.lines(&query.path(&group), |line| shown.line(line)).await;
             };
             match client.lines(&query.path(&OutputOf::Instance(id)), |line| shown.line(line)).await {

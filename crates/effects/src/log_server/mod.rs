@@ -1,0 +1,112 @@
+//! Requests to the servers that logs are shipped to. No error or reply contains credentials.
+
+mod index;
+mod syslog;
+
+pub use index::IndexSettings;
+
+use crate::http::tls::Tls;
+use crate::http::{ReadMode, Request, Response, Target};
+use crate::secrets::Mask;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use http::{HeaderValue, header};
+use regrow_logs::ship::{Document, Protocol, Reply, Verdict};
+use regrow_model::spec::{LogProtocol, LogTarget};
+use regrow_text::Secret;
+use std::path::Path;
+use std::time::Duration;
+
+/// Time limit of a request.
+const TIMEOUT: Duration = Duration::from_secs(45);
+/// Enough for a bulk response with an error for each line.
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
+
+/// A target of the spec, with its credentials.
+pub struct LogServer {
+    protocol: Protocol,
+    url: String,
+    tls: Tls,
+    /// The scheme and the credentials of the `Authorization` header.
+    authorization: Option<(&'static str, Secret)>,
+    /// Servers quote credentials in their errors.
+    mask: Mask,
+}
+
+/// What a target speaks.
+pub fn protocol(target: &LogTarget) -> Protocol {
+    match target.protocol {
+        LogProtocol::Elasticsearch => Protocol::Elasticsearch,
+        LogProtocol::Loki => Protocol::Loki,
+        LogProtocol::VictoriaLogs => Protocol::VictoriaLogs,
+        LogProtocol::Syslog => Protocol::Syslog,
+    }
+}
+
+impl LogServer {
+    /// `root`: the spec's folder. `secret`: the value of the target's password or token.
+    pub fn new(target: &LogTarget, root: &str, secret: Option<Secret>) -> LogServer {
+        let protocol = protocol(target);
+        let authorization = secret.as_ref().map(Secret::expose).map(|secret| match &target.user {
+            Some(user) => ("Basic", Secret::new(BASE64_STANDARD.encode(format!("{user}:{secret}")))),
+            None if protocol == Protocol::Elasticsearch => ("ApiKey", Secret::new(secret.trim())),
+            None => ("Bearer", Secret::new(secret.trim())),
+        });
+        let mask = Mask::new(secret.iter().chain(authorization.iter().map(|(_, credentials)| credentials)));
+        // Other shippers want the whole path in their settings, so people copy it.
+        let path = protocol.endpoint().and_then(|(path, _)| path.split('?').next()).unwrap_or("/");
+        let url = target.url.trim_end_matches('/').trim_end_matches(path).to_owned();
+        let tls = Tls::with_ca(target.ca.as_ref().map(|ca| Path::new(root).join(ca)));
+        LogServer { protocol, url, tls, authorization, mask }
+    }
+
+    /// Sends documents once.
+    pub async fn send(&self, documents: &[Document]) -> Reply {
+        self.try_send(documents).await.unwrap_or_else(|why| Reply::All(Verdict::Retry(why)))
+    }
+
+    async fn try_send(&self, documents: &[Document]) -> Result<Reply, String> {
+        let body = self.protocol.request(documents);
+        let Some((path, content_type)) = self.protocol.endpoint() else {
+            self.in_time(syslog::send(&self.url, self.tls.clone(), body.as_bytes())).await?;
+            return Ok(Reply::All(Verdict::Accepted));
+        };
+        let url = format!("{}{path}", self.url);
+        let response = self.request("POST", &url, content_type, &body).await?;
+        let reply = self.protocol.reply(response.code, &response.body, response.summary());
+        // A refusal that an empty request gets too is not about the line: HTTP to a TLS port, for example.
+        if let (Reply::All(Verdict::Refused(why)), [_]) = (&reply, documents)
+            && self.request("POST", &url, content_type, &self.protocol.request(&[])).await?.summary() == *why
+        {
+            return Err(why.clone());
+        }
+        Ok(reply)
+    }
+
+    async fn request(
+        &self,
+        method: &str,
+        url: &str,
+        content_type: &'static str,
+        body: &str,
+    ) -> Result<Response, String> {
+        let mut headers = vec![(header::CONTENT_TYPE, HeaderValue::from_static(content_type))];
+        if let Some((scheme, credentials)) = &self.authorization {
+            let value = HeaderValue::from_str(&format!("{scheme} {}", credentials.expose()));
+            headers.push((header::AUTHORIZATION, value.map_err(|_| "the token contains a control character")?));
+        }
+        let (target, tls) = (&Target::url(url)?, self.tls.clone());
+        let request = Request { target, method, headers, body: body.as_bytes(), tls, mode: ReadMode::Whole };
+        let mut response = self.in_time(crate::http::send(request, RESPONSE_BYTES_MAX)).await?;
+        if !response.is_success() {
+            response.status = self.mask.masked(response.status);
+            response.body = self.mask.masked(String::from_utf8_lossy(&response.body).into()).into();
+        }
+        Ok(response)
+    }
+
+    async fn in_time<T>(&self, exchange: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+        let late = |_| Err(format!("no response within {} s", TIMEOUT.as_secs()));
+        let result = tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(late);
+        result.map_err(|why| format!("{}: {}", self.url, self.mask.masked(why)))
+    }
+}

@@ -1,0 +1,54 @@
+//! Compressed lines in a file that never changes.
+//!
+//! The name is the index of times: `FIRST-COUNT-OLDEST-NEWEST.chunk`. The content is the [`Index`], and a frame with the
+//! lines as one LZ4 block.
+
+use crate::index::Index;
+use crate::line::Span;
+use crate::{Query, file};
+use std::fs::{DirEntry, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Chunk {
+    pub(crate) span: Span,
+    pub(crate) bytes: u64,
+}
+
+impl Chunk {
+    pub(crate) fn write(folder: &Path, span: Span, lines: &[u8]) -> io::Result<Chunk> {
+        let content =
+            [Index::of(lines).encode()?, file::frame(&lz4_flex::block::compress_prepend_size(lines))].concat();
+        let chunk = Chunk { span, bytes: content.len() as u64 };
+        file::replace(&chunk.path(folder), &content)?;
+        Ok(chunk)
+    }
+
+    /// `None` for other files.
+    pub(crate) fn of(entry: &DirEntry) -> Option<Chunk> {
+        let name = entry.file_name();
+        let mut numbers = name.to_str()?.strip_suffix(".chunk")?.split('-');
+        let mut next = || numbers.next()?.parse().ok();
+        let span = Span { first: next()?, count: next()?, oldest: next()?, newest: next()? };
+        Some(Chunk { span, bytes: entry.metadata().ok()?.len() })
+    }
+
+    pub(crate) fn path(&self, folder: &Path) -> PathBuf {
+        let Span { first, count, oldest, newest } = self.span;
+        folder.join(format!("{first:012}-{count}-{oldest}-{newest}.chunk"))
+    }
+
+    /// Decompresses into `lines`. Returns `false` instead if the file was dropped, or its index rules out the query.
+    pub(crate) fn read(&self, folder: &Path, query: &Query, lines: &mut Vec<u8>) -> io::Result<bool> {
+        let Some(mut file) = file::if_exists(File::open(self.path(folder)))? else { return Ok(false) };
+        if !query.may_match(&Index::decode(&mut file)?) {
+            return Ok(false);
+        }
+        let payload = file::read_frame(&mut file)?;
+        let (size, block) = lz4_flex::block::uncompressed_size(&payload).map_err(|_| file::damaged())?;
+        lines.resize(size, 0);
+        lz4_flex::block::decompress_into(block, lines).map_err(|_| file::damaged())?;
+        Ok(true)
+    }
+}

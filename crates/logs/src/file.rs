@@ -1,0 +1,62 @@
+//! Files that survive a crash: atomic replacement, and frames with checksums.
+
+use serde::de::DeserializeOwned;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+
+/// Writes a file completely or not at all, and durably. One writer at a time for each folder.
+pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
+    let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
+    create_folder(folder)?;
+    let (temporary, folder) = (folder.join(".new"), File::open(folder)?);
+    let mut file = File::create(&temporary)?;
+    // Half a file must not take the last room on a full disk.
+    file.write_all(content).and_then(|()| file.sync_all()).inspect_err(|_| _ = fs::remove_file(&temporary))?;
+    fs::rename(&temporary, path)?;
+    folder.sync_all()
+}
+
+/// Creates a folder and its parents, closed to other users.
+pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+/// `None` in place of the error for a file that does not exist.
+pub(crate) fn if_exists<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// `None` if the file does not exist or is damaged.
+pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
+    Ok(if_exists(fs::read(path))?.and_then(|bytes| serde_json::from_slice(&bytes).ok()))
+}
+
+/// The length and the CRC-32 of the payload, each 4 bytes little-endian, and the payload.
+pub(crate) fn frame(payload: &[u8]) -> Vec<u8> {
+    [&(payload.len() as u32).to_le_bytes()[..], &crc32fast::hash(payload).to_le_bytes(), payload].concat()
+}
+
+/// The payload of the next frame. `InvalidData`: it is incomplete or damaged.
+pub(crate) fn read_frame(from: &mut impl Read) -> io::Result<Vec<u8>> {
+    // A damaged length must not allocate gigabytes.
+    const RESERVED_MAX: usize = 4 << 20;
+    let mut header = [[0; 4]; 2];
+    match from.read_exact(header.as_flattened_mut()) {
+        Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Err(damaged()),
+        result => result?,
+    }
+    let [length, checksum] = header.map(u32::from_le_bytes);
+    let mut payload = Vec::with_capacity(RESERVED_MAX.min(length as usize));
+    from.take(length.into()).read_to_end(&mut payload)?;
+    let is_whole = payload.len() == length as usize && crc32fast::hash(&payload) == checksum;
+    if is_whole { Ok(payload) } else { Err(damaged()) }
+}
+
+pub(crate) fn damaged() -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, "the file is damaged")
+}

@@ -1,0 +1,73 @@
+//! Fields of JSON lines: exactly with a parser, and approximately without one.
+
+use serde::de::{Deserializer, MapAccess, Visitor};
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+/// The value at a dotted path: a string unescaped, anything else as written. `a.b` is `{"a":{"b":…}}` or `{"a.b":…}`.
+pub(crate) fn field<'a>(line: &'a str, path: &str) -> Option<Cow<'a, str>> {
+    let value = find(line, path)?;
+    if value.starts_with('"') { serde_json::from_str(value).ok().map(|Text(text)| text) } else { Some(value.into()) }
+}
+
+/// The line, if it is a JSON object.
+pub(crate) fn object(line: &str) -> Option<&RawValue> {
+    line.trim_start().starts_with('{').then(|| serde_json::from_str(line).ok())?
+}
+
+/// Whether JSON encoders write this byte as it is. Some escape `/`, `<`, `+`, or all that is not ASCII.
+pub(crate) fn is_verbatim(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'@')
+}
+
+/// Skips the colon after a key, and the opening quote of a string.
+pub(crate) fn value_after_key(text: &[u8]) -> Option<&[u8]> {
+    let value = text.trim_ascii_start().strip_prefix(b":")?.trim_ascii_start();
+    Some(value.strip_prefix(b"\"").unwrap_or(value))
+}
+
+/// The value after a key, if it is a string without escapes.
+pub(crate) fn string_after_key(text: &[u8]) -> Option<&str> {
+    let value = text.strip_prefix(b":")?.trim_ascii_start().strip_prefix(b"\"")?;
+    let end = memchr::memchr2(b'"', b'\\', value).filter(|end| value[*end] == b'"')?;
+    std::str::from_utf8(&value[..end]).ok()
+}
+
+/// The number that a text begins with.
+pub(crate) fn leading_number(text: &[u8]) -> Option<f64> {
+    let digits = text.split(|byte| !matches!(byte, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E')).next()?;
+    number(std::str::from_utf8(digits).ok()?)
+}
+
+pub(crate) fn number(text: &str) -> Option<f64> {
+    text.parse().ok().filter(|number: &f64| number.is_finite())
+}
+
+fn find<'a>(object: &'a str, path: &str) -> Option<&'a str> {
+    serde_json::Deserializer::from_str(object).deserialize_map(PathVisitor(path)).ok()?
+}
+
+/// A string that is copied only if it has escapes.
+#[derive(serde::Deserialize)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+
+struct PathVisitor<'p>(&'p str);
+
+impl<'a> Visitor<'a> for PathVisitor<'_> {
+    type Value = Option<&'a str>;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<M: MapAccess<'a>>(self, mut map: M) -> Result<Self::Value, M::Error> {
+        let mut found = None;
+        while let Some((Text(key), value)) = map.next_entry::<Text<'a>, &RawValue>()? {
+            found = found.or_else(|| match self.0.strip_prefix(&*key)? {
+                "" => Some(value.get()),
+                rest => find(value.get(), rest.strip_prefix('.')?),
+            });
+        }
+        Ok(found)
+    }
+}

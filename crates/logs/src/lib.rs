@@ -1,0 +1,42 @@
+//! The archive of one node's logs.
+//!
+//! **Flow.** The output of each [`Source`] goes to its [`Log`] in the [`Archive`]: the [`Collector`] copies that of
+//! instances from their files, and the agent appends that of jobs. A log numbers its lines and
+//! compresses them in chunks. A [`Search`] scans the chunks for a [`Query`] on several threads. [`ship`] reads them in
+//! order and encodes them for other servers.
+//!
+//! **Guarantees.** A line keeps its number, so a reader's position is one number for each source, and what it has missed
+//! is a difference of two numbers.
+//!
+//! Calls block on the disk, and none uses the network. Times are milliseconds since 1970.
+//! Why so: `docs/design/0064-logs.md`.
+
+mod archive;
+mod chunk;
+mod file;
+mod found;
+mod head;
+pub mod histogram;
+mod index;
+mod json;
+mod line;
+mod log;
+mod query;
+mod search;
+pub mod ship;
+mod source;
+mod tail;
+
+pub use archive::{Archive, Positions, Retention, Usage};
+pub use found::{Found, Hit};
+pub use line::{Line, Lines, Stream, rfc3339};
+pub use log::Log;
+pub use query::{Query, QueryError};
+pub use search::Search;
+pub use source::Source;
+pub use tail::Collector;
+
+/// A panic of another thread does not make the logs unreadable.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

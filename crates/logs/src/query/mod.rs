@@ -1,0 +1,116 @@
+//! Which lines are wanted.
+//!
+//! A query is applied in three stages, each dearer than the one before: the index rules out chunks, a [`Prefilter`] finds
+//! candidates in the bytes of a chunk, and only those are parsed as JSON.
+
+mod parse;
+mod prefilter;
+
+pub use parse::QueryError;
+
+use crate::index::Index;
+use crate::{Line, json};
+use prefilter::Prefilter;
+use regex::Regex;
+use std::cmp::Ordering;
+
+/// Terms that must all hold, such as `status>=500 path~"^/api" !timeout`. The empty query matches every line.
+#[derive(Clone, Debug, Default)]
+pub struct Query {
+    terms: Vec<Term>,
+    /// The most selective first.
+    prefilters: Vec<Prefilter>,
+}
+
+#[derive(Clone, Debug)]
+struct Term {
+    subject: Subject,
+    test: Test,
+    is_negated: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Subject {
+    Text,
+    Stream,
+    Run,
+    Host,
+    Field(String),
+}
+
+#[derive(Clone, Debug)]
+enum Test {
+    Contains(String),
+    Equals(String),
+    Matches(Regex),
+    Compares(Comparison),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Comparison {
+    accepts: fn(Ordering) -> bool,
+    bound: f64,
+}
+
+impl Query {
+    /// Reads a query. `grep`: a regular expression that the whole line must match too.
+    pub fn parse(text: &str, grep: Option<&str>) -> Result<Query, QueryError> {
+        let mut terms = parse::terms(text)?;
+        if let Some(pattern) = grep {
+            terms.push(Term { subject: Subject::Text, test: parse::regex(pattern)?, is_negated: false });
+        }
+        let mut prefilters: Vec<_> = terms.iter().filter_map(Prefilter::of).collect();
+        prefilters.sort_by_key(Prefilter::rank);
+        Ok(Query { terms, prefilters })
+    }
+
+    /// Whether a line is wanted.
+    pub fn matches(&self, line: &Line<'_>) -> bool {
+        self.terms.iter().all(|term| term.holds(line))
+    }
+
+    /// Whether a chunk can have a match.
+    pub(crate) fn may_match(&self, index: &Index) -> bool {
+        self.prefilters.iter().all(|prefilter| prefilter.may_match(index))
+    }
+
+    /// The stored lines that pass the prefilters, with their numbers. `number`: that of the first of `lines`.
+    pub(crate) fn candidates<'a>(&self, mut lines: &'a [u8], mut number: u64) -> impl Iterator<Item = (u64, Line<'a>)> {
+        let found = std::iter::from_fn(move || {
+            let at = self.prefilters.first().map_or(Some(0), |prefilter| prefilter.find(lines))?;
+            let start = memchr::memrchr(b'\n', &lines[..at]).map_or(0, |end| end + 1);
+            let end = at + memchr::memchr(b'\n', &lines[at..])?;
+            let found = (number + memchr::memchr_iter(b'\n', &lines[..start]).count() as u64, &lines[start..end]);
+            (number, lines) = (found.0 + 1, &lines[end + 1..]);
+            Some(found)
+        });
+        found
+            .filter(|(_, line)| self.prefilters.iter().skip(1).all(|prefilter| prefilter.find(line).is_some()))
+            .filter_map(|(number, line)| Some((number, Line::parse(line)?)))
+    }
+}
+
+impl Term {
+    fn holds(&self, line: &Line<'_>) -> bool {
+        let value = match &self.subject {
+            Subject::Text => Some(line.text.into()),
+            Subject::Stream => Some(line.stream.as_str().into()),
+            Subject::Run => Some(line.run.into()),
+            Subject::Host => Some(line.host.into()),
+            Subject::Field(path) => json::field(line.text, path),
+        };
+        let passes = value.is_some_and(|value| match &self.test {
+            Test::Contains(text) => value.contains(text),
+            Test::Equals(text) => value == *text,
+            Test::Matches(regex) => regex.is_match(&value),
+            Test::Compares(comparison) => json::number(&value).is_some_and(|number| comparison.passes(number)),
+        });
+        passes != self.is_negated
+    }
+}
+
+impl Comparison {
+    fn passes(self, number: f64) -> bool {
+        number.partial_cmp(&self.bound).is_some_and(self.accepts)
+    }
+}

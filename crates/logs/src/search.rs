@@ -1,0 +1,130 @@
+//! Scans logs on several threads, the newest chunks first.
+
+use crate::line::Span;
+use crate::{Found, Hit, Line, Log, Positions, Query, Source, lock};
+use std::cmp::Reverse;
+use std::num::NonZeroU64;
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+/// Leaves the other cores of a large machine to its instances.
+const THREADS_MAX: usize = 4;
+
+/// A search on one node.
+#[derive(Debug)]
+pub struct Search {
+    /// The name of the node, for the hits.
+    pub node: String,
+    /// Which lines.
+    pub query: Query,
+    /// When they were written.
+    pub times: Range<u64>,
+    /// Most hits. Without a histogram, the search ends as soon as it has the newest.
+    pub limit: usize,
+    /// Counts all matches in steps of so many milliseconds.
+    pub step: Option<NonZeroU64>,
+    /// No chunk is begun after this.
+    pub deadline: Instant,
+}
+
+/// The lines that a thread scans at a time.
+struct Task<'a> {
+    source: &'a Source,
+    log: &'a Log,
+    numbers: Range<u64>,
+    newest: u64,
+}
+
+/// What the threads share.
+#[derive(Default)]
+struct Progress<'a> {
+    /// The newest last.
+    tasks: Vec<Task<'a>>,
+    found: Found,
+    problem: Option<String>,
+}
+
+impl Search {
+    /// Searches the lines from `positions` on, and moves those to the ends of the logs: a second call finds only what is
+    /// new. Returns what was found and, if some lines could not be searched, why.
+    pub fn run(&self, logs: &[(Source, Arc<Log>)], positions: &mut Positions) -> (Found, Option<String>) {
+        let mut tasks = Vec::new();
+        for (source, log) in logs {
+            let position = positions.entry(source.clone()).or_default();
+            if *position > log.numbers().end {
+                // The log was removed, and counts from 0 again.
+                *position = 0;
+            }
+            for span @ Span { first, oldest, newest, .. } in log.spans(*position) {
+                if newest >= self.times.start && oldest < self.times.end {
+                    tasks.push(Task { source, log, numbers: first.max(*position)..span.end(), newest });
+                }
+                *position = span.end();
+            }
+        }
+        tasks.sort_by_key(|task| task.newest);
+        let threads = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX).min(tasks.len());
+        let progress = Mutex::new(Progress { tasks, ..Progress::default() });
+        std::thread::scope(|scope| (0..threads).for_each(|_| _ = scope.spawn(|| self.work(&progress))));
+        let Progress { found, problem, .. } = std::mem::take(&mut *lock(&progress));
+        (found, problem)
+    }
+
+    fn work(&self, progress: &Mutex<Progress<'_>>) {
+        // Threads that share a regular expression contend for its cache.
+        let (query, mut lines) = (self.query.clone(), Vec::new());
+        while let Some(task) = self.next_task(progress) {
+            match task.log.read(task.numbers.start, &query, &mut lines) {
+                Ok(None) => {}
+                Ok(Some(first)) => {
+                    let matches = query.candidates(&lines, first).filter(|(number, line)| {
+                        task.numbers.contains(number) && self.times.contains(&line.time) && query.matches(line)
+                    });
+                    let found = self.summarize(task.source, matches.collect());
+                    lock(progress).found.merge(found, self.limit);
+                }
+                Err(error) => {
+                    let problem = format!("cannot read lines {:?} of {}: {error}", task.numbers, task.source.name());
+                    lock(progress).problem = Some(problem);
+                }
+            }
+        }
+    }
+
+    fn next_task<'a>(&self, progress: &Mutex<Progress<'a>>) -> Option<Task<'a>> {
+        let mut progress = lock(progress);
+        let newest = progress.tasks.last()?.newest;
+        let is_full = self.limit == 0 || progress.found.cutoff().is_some_and(|cutoff| newest < cutoff.time);
+        if is_full && self.step.is_none() {
+            return None;
+        }
+        if Instant::now() >= self.deadline {
+            progress.problem = Some(format!("the time limit ended the search at lines of {}", crate::rfc3339(newest)));
+            return None;
+        }
+        progress.tasks.pop()
+    }
+
+    fn summarize(&self, source: &Source, mut matches: Vec<(u64, Line<'_>)>) -> Found {
+        let mut found = Found { has_more: matches.len() > self.limit, ..Found::default() };
+        if let Some(step) = self.step {
+            matches.iter().for_each(|(_, line)| *found.histogram.entry(line.time - line.time % step).or_default() += 1);
+        }
+        matches.sort_by_key(|(number, line)| Reverse((line.time, *number)));
+        for (number, Line { time, stream, run, host, text }) in matches.into_iter().take(self.limit) {
+            let (node, source) = (self.node.clone(), source.clone());
+            found.hits.push(Hit {
+                time,
+                node,
+                source,
+                number,
+                stream,
+                run: run.into(),
+                host: host.into(),
+                line: text.into(),
+            });
+        }
+        found
+    }
+}

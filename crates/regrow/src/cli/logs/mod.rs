@@ -1,0 +1,125 @@
+//! `regrow logs`. It has no subcommands, because a group may have any name: `load` is a load only with `--into`.
+
+mod load;
+mod output;
+mod search;
+mod status;
+
+use super::Target;
+use crate::exit::{Code, Failure, plain};
+use clap::Args;
+use regrow_model::Name;
+use std::collections::BTreeMap;
+
+/// Show or search the output of instances and jobs, from any node
+///
+/// With only the name of an instance or a group, it shows their latest output, the oldest first.
+/// With a query, --until, --limit or --histogram, it searches the archives of all nodes, which
+/// have stopped and replaced instances too, and shows the newest first. If the output of a node
+/// is missing, the command shows the rest, names the node, and exits with code 5.
+///
+/// All terms of a query must hold:
+///   timeout  "timed out"  ~REGEX      text anywhere in the line
+///   level=error  user.id!=7           a field of a JSON line
+///   status>=500  path~"^/api"         a number; a regular expression
+///   !TERM                             the opposite
+///
+/// Examples:
+///   regrow logs web-0
+///   regrow logs web --follow
+///   regrow logs web --since 10m --grep 'error|timeout'
+///   regrow logs shop --since 1h 'status>=500 path~"^/api"'
+///   regrow logs shop level=error --histogram
+///   regrow logs --status
+///   regrow logs load --into elastic old.jsonl
+#[derive(Args, Clone)]
+#[command(verbatim_doc_comment)]
+#[command(override_usage = "regrow logs [OPTIONS] <NAME> [QUERY]...
+       regrow logs --status
+       regrow logs load --into <TARGET> <FILE>...")]
+pub(super) struct Logs {
+    /// An instance, such as web-0, a group, a job, or the cluster
+    #[arg(required_unless_present = "status")]
+    name: Option<String>,
+    /// What to search for
+    query: Vec<String>,
+    /// Keep printing new lines until Ctrl-C; without a search, until the instances are removed
+    #[arg(long, short, conflicts_with_all = ["until", "histogram"])]
+    follow: bool,
+    /// Show the last N lines of each instance, at most 100000. Default: 100; with --since all. In a search: as --limit
+    #[arg(long, value_name = "N")]
+    tail: Option<usize>,
+    /// Search, and show the newest N matches, at most 100000. Default: 100
+    #[arg(long, value_name = "N", conflicts_with_all = ["tail", "histogram"])]
+    limit: Option<usize>,
+    /// Show lines since this time: a duration before now, such as 10m, or a time, such as 2026-12-01T02:30:00Z
+    #[arg(long, value_name = "TIME")]
+    since: Option<String>,
+    /// Search lines before this time
+    #[arg(long, value_name = "TIME")]
+    until: Option<String>,
+    /// Show only lines that match this regular expression
+    #[arg(long, value_name = "REGEX")]
+    grep: Option<String>,
+    /// Count the matches over time. Default for --since: 1h
+    #[arg(long)]
+    histogram: bool,
+    /// Show only output on this node. Default: for an instance the node that runs it, otherwise all nodes
+    #[arg(long, value_name = "NAME")]
+    node: Option<Name>,
+    /// Print one JSON object per line (ts, stream, line; for a group also instance) instead of text
+    #[arg(long)]
+    json: bool,
+    /// Show what each node keeps, has dropped and has shipped
+    #[arg(long, conflicts_with_all = ["name", "into"], conflicts_with_all = FILTERS)]
+    status: bool,
+    /// Load files (- for standard input) into this Elasticsearch target of the spec. The index has no replicas and is not
+    /// refreshed meanwhile; its settings are restored afterwards, also after a kill. Prints the lines that were refused
+    #[arg(long, value_name = "TARGET", conflicts_with = "node", conflicts_with_all = FILTERS)]
+    into: Option<Name>,
+}
+
+const FILTERS: [&str; 7] = ["follow", "tail", "limit", "since", "until", "grep", "histogram"];
+
+impl Logs {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        let Some(name) = &self.name else { return status::show(&target.client()?, self.node, self.json).await };
+        let how_to_load = "to load files: regrow logs load --into TARGET FILE...";
+        match self.into {
+            Some(_) if name != "load" || self.query.is_empty() => return Err(Failure::usage(how_to_load)),
+            Some(into) => return load::run(target.client()?, into, &self.query).await,
+            None => {}
+        }
+        let wrong = "is not the name of an instance, such as web-0, or of a group; `regrow status` lists them";
+        let name = Name::new(name).map_err(|_| Failure::usage(format!("`{name}` {wrong}")))?;
+        self.show(&target.client()?, &name).await.map_err(|failure| match failure.code {
+            Code::NotFound if name.as_str() == "load" => {
+                Failure::new(failure.code, format!("{}\n  {how_to_load}", failure.message))
+            }
+            _ => failure,
+        })
+    }
+
+    async fn show(&self, client: &crate::client::Client, name: &Name) -> Result<(), Failure> {
+        if !self.query.is_empty() || self.until.is_some() || self.limit.is_some() || self.histogram {
+            return self.print_search(client, name, self.search(client, name).await?).await;
+        }
+        match self.show_output(client, name).await {
+            // A job, the cluster, or a group that was removed.
+            Err(failure) if failure.code == Code::NotFound => match self.search(client, name).await {
+                Ok(first) if first.positions.values().any(|logs| !logs.is_empty()) => {
+                    self.print_search(client, name, first).await
+                }
+                _ => Err(failure),
+            },
+            result => result,
+        }
+    }
+}
+
+/// Fails if nodes are missing, with a line for each.
+fn check_complete(missing: &BTreeMap<Name, String>) -> Result<(), Failure> {
+    let lines: Vec<_> =
+        missing.iter().map(|(node, why)| format!("logs of node {node} are missing: {}", plain(why))).collect();
+    if lines.is_empty() { Ok(()) } else { Err(Failure::new(Code::Unreachable, lines.join("\n  "))) }
+}

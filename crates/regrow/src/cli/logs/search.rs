@@ -1,0 +1,110 @@
+//! Searches the archives, and prints matches or their counts.
+
+use super::{Logs, check_complete};
+use crate::client::Client;
+use crate::exit::{Code, Failure, plain, print, say};
+use crate::format;
+use regrow_logs::{Hit, Stream, rfc3339};
+use regrow_model::{Name, Time};
+use regrow_serve::logs::{SearchRequest, SearchResponse, without_colours};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const PATH: &str = "/api/logs/search";
+const FOLLOW_EVERY: Duration = Duration::from_millis(500);
+/// The longest bar of a histogram.
+const BAR_COLUMNS: u64 = 44;
+
+impl Logs {
+    pub(super) async fn search(&self, client: &Client, name: &Name) -> Result<SearchResponse, Failure> {
+        client.post(PATH, &self.request(name)).await
+    }
+
+    /// Prints a response, and with `--follow` all that comes after it.
+    pub(super) async fn print_search(
+        &self,
+        client: &Client,
+        name: &Name,
+        first: SearchResponse,
+    ) -> Result<(), Failure> {
+        if self.follow {
+            return tokio::select! {
+                result = self.follow_search(client, name, first) => result,
+                _ = tokio::signal::ctrl_c() => Ok(()),
+            };
+        }
+        if self.histogram {
+            print(&histogram(&first.found.histogram, self.json))?;
+        } else {
+            self.print_hits(first.found.hits.iter())?;
+            if first.found.has_more {
+                say("regrow: there are older matches: raise --limit, or use --until");
+            }
+        }
+        check_complete(&first.missing)
+    }
+
+    fn request(&self, name: &Name) -> SearchRequest {
+        let Logs { grep, since, until, histogram, node, .. } = self.clone();
+        let limit = if histogram { Some(0) } else { self.limit.or(self.tail) };
+        let (name, query) = (Some(name.clone()), self.query.join(" "));
+        SearchRequest { name, query, grep, since, until, limit, histogram, node, ..SearchRequest::default() }
+    }
+
+    /// The positions are kept here, so it resumes after a restart of any agent.
+    async fn follow_search(&self, client: &Client, name: &Name, first: SearchResponse) -> Result<(), Failure> {
+        let (since, limit) = (Some(rfc3339(first.at)), Some(SearchRequest::LIMIT_MAX));
+        let mut request = SearchRequest { since, limit, ..self.request(name) };
+        let (mut next, mut reported) = (Ok::<_, Failure>(first), None);
+        loop {
+            let problem = match next {
+                Ok(response) => {
+                    if response.found.has_more && !request.after.is_empty() {
+                        say("regrow: too many new matches; the older ones are left out here");
+                    }
+                    self.print_hits(response.found.hits.iter().rev())?;
+                    request.after.extend(response.positions);
+                    check_complete(&response.missing).err().map(|failure| failure.message)
+                }
+                Err(failure) if matches!(failure.code, Code::Unreachable | Code::TimedOut) => Some(failure.message),
+                Err(failure) => return Err(failure),
+            };
+            if problem != reported {
+                say(format!("regrow: {}", problem.as_deref().unwrap_or("all nodes answer again")));
+                reported = problem;
+            }
+            tokio::time::sleep(FOLLOW_EVERY).await;
+            next = client.post(PATH, &request).await;
+        }
+    }
+
+    fn print_hits<'a>(&self, hits: impl Iterator<Item = &'a Hit>) -> Result<(), Failure> {
+        print(&hits.map(if self.json { as_json } else { as_text }).collect::<String>())
+    }
+}
+
+fn as_text(hit: &Hit) -> String {
+    let mark = if hit.stream == Stream::Stderr { '!' } else { '|' };
+    let source = format!("{} {}", hit.source.name(), hit.host);
+    plain(&format!("{} {} {mark} {}", rfc3339(hit.time), source.trim_end(), without_colours(&hit.line))) + "\n"
+}
+
+fn as_json(hit: &Hit) -> String {
+    let mut line = json!({"ts": rfc3339(hit.time), "stream": hit.stream, "line": hit.line, "node": hit.node});
+    let labels = hit.source.labels().into_iter().chain([("run", &*hit.run), ("host", &hit.host)]);
+    labels.filter(|(_, value)| !value.is_empty()).for_each(|(key, value)| line[key] = value.into());
+    format!("{line}\n")
+}
+
+fn histogram(counts: &BTreeMap<u64, u64>, json: bool) -> String {
+    let most = counts.values().copied().fold(1, u64::max);
+    let row = |(start, count): (&u64, &u64)| {
+        if json {
+            return json!({"ts": rfc3339(*start), "count": count}).to_string();
+        }
+        let (bar, width) = ("█".repeat((count * BAR_COLUMNS).div_ceil(most) as usize), most.to_string().len());
+        format!("{}  {count:>width$}  {bar}", format::at(Time(*start)))
+    };
+    counts.iter().map(|step| format!("{}\n", row(step).trim_end())).collect()
+}

@@ -1,0 +1,88 @@
+//! The logs of all nodes over HTTP.
+//!
+//! | request | response |
+//! |---|---|
+//! | `POST /api/logs/search` of a [`SearchRequest`] | [`SearchResponse`] |
+//! | `GET /api/logs/status?node=` | [`LogsStatus`] |
+//! | `POST /api/logs/load` of a [`LoadRequest`] | [`Reply`] |
+
+mod wire;
+
+pub use wire::{LoadRequest, LoadStep, LogsStatus, NodeLogs, SearchRequest, SearchResponse, Shipping, StatusQuery};
+
+use crate::Answer;
+use crate::access::{Caller, RequestContext};
+use crate::mount::{Api, Permission, read};
+use crate::wire::Refusal;
+use axum::body::Bytes;
+use axum::extract::{DefaultBodyLimit, Query, State};
+use axum::routing::{get, post};
+use axum::{Extension, Json};
+use regex::Regex;
+use regrow_control::access::{Access, Asked};
+use regrow_logs::ship::Reply;
+use regrow_model::Kind;
+use std::sync::{Arc, LazyLock};
+
+/// A full batch and one more line, of which JSON may escape every byte.
+const LOAD_BYTES_MAX: usize = 40 << 20;
+
+const PERMISSIONS: &[Permission] = &[
+    ("/api/logs/search", |_| Asked::Logs),
+    ("/api/logs/status", |_| Asked::Objects(Access::Read, Kind::Cluster)),
+    ("/api/logs/load", |_| Asked::Objects(Access::Write, Kind::Cluster)),
+];
+
+/// The archives of the nodes, and the targets that they ship to.
+pub trait Logs: Send + Sync + 'static {
+    /// Errors: `Usage`, a wrong query or time; `NotFound`, nothing has the name.
+    fn search(&self, request: SearchRequest) -> Answer<'_, SearchResponse>;
+    /// What each node keeps and has shipped.
+    fn status(&self, query: StatusQuery) -> Answer<'_, LogsStatus>;
+    /// One step of a bulk load. Errors: `Refused`, another load is not over; `Unavailable`, the server or the store failed.
+    fn load(&self, request: LoadRequest) -> Answer<'_, Reply>;
+}
+
+/// Output without the codes for a terminal's colours and cursor.
+pub fn without_colours(text: &str) -> String {
+    static CODES: LazyLock<Regex> = LazyLock::new(|| Regex::new("\x1b\\[[0-9;?]*[A-Za-z]").expect("a pattern"));
+    if text.contains('\x1b') { CODES.replace_all(text, "").into_owned() } else { text.to_owned() }
+}
+
+/// Searches what the caller may read.
+pub(crate) async fn search_as(
+    logs: &dyn Logs,
+    caller: &Caller,
+    mut request: SearchRequest,
+) -> Result<SearchResponse, Refusal> {
+    let reads = |kind| caller.may(&Asked::Objects(Access::Read, kind)).is_ok();
+    request.without_instances |= !reads(Kind::Group) && !reads(Kind::Instance);
+    request.without_jobs |= !reads(Kind::Job);
+    Ok(logs.search(request).await?)
+}
+
+pub(crate) fn api(logs: Arc<dyn Logs>) -> Api {
+    Api::new("/api/logs", PERMISSIONS)
+        .route("/api/logs/search", post(search))
+        .route("/api/logs/status", get(status))
+        .route("/api/logs/load", post(load).layer(DefaultBodyLimit::max(LOAD_BYTES_MAX)))
+        .with_state(logs)
+}
+
+type Backend = State<Arc<dyn Logs>>;
+
+async fn search(
+    logs: Backend,
+    context: Extension<RequestContext>,
+    body: Bytes,
+) -> Result<Json<SearchResponse>, Refusal> {
+    search_as(&**logs, context.caller(), read(body)?).await.map(Json)
+}
+
+async fn status(logs: Backend, Query(query): Query<StatusQuery>) -> Result<Json<LogsStatus>, Refusal> {
+    Ok(Json(logs.status(query).await?))
+}
+
+async fn load(logs: Backend, body: Bytes) -> Result<Json<Reply>, Refusal> {
+    Ok(Json(logs.load(read(body)?).await?))
+}

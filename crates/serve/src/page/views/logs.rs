@@ -1,0 +1,108 @@
+//! The search of logs: a form, counts over time, and the newest matches.
+
+use super::Sources;
+use crate::logs::{self, SearchRequest, SearchResponse, without_colours};
+use crate::page::layout::{Content, Refresh};
+use crate::page::viewer::Fields;
+use crate::page::widgets::{self, card, clock, count, sentence, url};
+use crate::wire::Refusal;
+use axum::http::StatusCode;
+use maud::{Markup, html};
+use regrow_control::access::Asked;
+use regrow_logs::{Hit, Source, Stream, rfc3339};
+use regrow_model::Time;
+
+pub(super) const PATH: &str = "/ui/logs";
+const LINES_MAX: usize = 200;
+/// Of one line.
+const SHOWN_BYTES_MAX: usize = 4 << 10;
+
+pub(super) async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
+    from.viewer.require(Asked::Logs)?;
+    let (status, result) = match search(from).await {
+        Ok(response) => (StatusCode::OK, result(&from.viewer.query, &response)),
+        Err(refusal) => (refusal.kind.status(), html! { p.notice.bad role="alert" { (sentence(&refusal.error)) } }),
+    };
+    let main = vec![super::object::heading("", "Logs", html! {}), form(from), result];
+    Ok(Content { status, refresh: Refresh::Never, ..Content::new("Logs", main) })
+}
+
+async fn search(Sources { pages, viewer, .. }: Sources<'_>) -> Result<SearchResponse, Refusal> {
+    let given = |field| Some(viewer.query.get(field).trim()).filter(|text| !text.is_empty());
+    let request = SearchRequest {
+        name: given("name").map(crate::mount::name).transpose()?,
+        query: viewer.query.get("q").to_owned(),
+        since: given("since").map(str::to_owned),
+        until: given("until").map(str::to_owned),
+        limit: Some(LINES_MAX),
+        histogram: true,
+        ..SearchRequest::default()
+    };
+    logs::search_as(&*pages.logs, viewer.context.caller(), request).await
+}
+
+fn form(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
+    let value = |field| viewer.query.get(field);
+    html! { section.card.padded.fields { form action=(PATH) {
+        label.query { "Query" input name="q" type="search" value=(value("q")) placeholder=r#"status>=500 path~"^/api" timeout"#; }
+        label { "Group, instance or job" input name="name" value=(value("name")) placeholder="all" list="groups"; }
+        datalist #groups { @for group in &snapshot.status.groups { option value=(group.name) {} } }
+        label { "Since" input name="since" value=(value("since")) placeholder="1h"; }
+        label { "Until" input name="until" value=(value("until")) placeholder="now"; }
+        button.primary { "Search" }
+    } } }
+}
+
+fn result(fields: &Fields, response: &SearchResponse) -> Markup {
+    let (found, total) = (&response.found, response.found.histogram.values().sum::<u64>());
+    html! {
+        @for (node, why) in &response.missing { p.notice.warning { "Lines of node " (node) " are missing: " (sentence(why)) } }
+        @if found.hits.is_empty() {
+            (widgets::empty("No line matches in this time."))
+        } @else {
+            (card(&count(total as usize, "line"), html! { "choose a bar to see its lines" }, histogram(fields, response)))
+            (card("The newest first", html! { @if found.has_more { (found.hits.len()) " of " (total) } }, html! { @for hit in &found.hits { (row(hit)) } }))
+        }
+    }
+}
+
+fn histogram(fields: &Fields, SearchResponse { found, step_ms, .. }: &SearchResponse) -> Markup {
+    let steps = &found.histogram;
+    let most = steps.values().copied().fold(1, u64::max);
+    let link = |start: u64| {
+        let (since, until) = (rfc3339(start), rfc3339(start + step_ms));
+        url(PATH, [("q", fields.get("q")), ("name", fields.get("name")), ("since", &since), ("until", &until)])
+    };
+    html! { figure.padded.histogram {
+        svg.chart.changing viewBox={ "0 0 " (10 * steps.len()) " 50" } preserveAspectRatio="none" aria-label="Lines over time" {
+            @for (number, (start, lines)) in steps.iter().enumerate().filter(|(_, (_, lines))| **lines > 0) {
+                @let height = (50 * lines).div_ceil(most);
+                a href=(link(*start)) {
+                    title { (count(*lines as usize, "line")) " from " (rfc3339(*start)) }
+                    rect.area x=(10 * number) width="9" height="50" {}
+                    rect x=(10 * number) y=(50 - height) width="9" height=(height) {}
+                }
+            }
+        }
+        @if let Some((first, last)) = steps.keys().next().zip(steps.keys().next_back()) {
+            p.soft { (clock(Time(*first))) (clock(Time(last + step_ms))) }
+        }
+    } }
+}
+
+fn row(hit: &Hit) -> Markup {
+    let (shown, rest) = hit.line.split_at(hit.line.floor_char_boundary(SHOWN_BYTES_MAX));
+    let page = match &hit.source {
+        Source::Instance(id) => format!("/ui/instance/{id}"),
+        Source::Job(_) => format!("/ui/run/{}", hit.run),
+    };
+    html! { div.hit {
+        (clock(Time(hit.time)))
+        span { a href=(page) { (hit.source.name()) } " " span.soft { (hit.node) " " (hit.host) } }
+        code.soft[hit.stream == Stream::Regrow] {
+            @if hit.stream == Stream::Stderr { span.sign.warning title="standard error" { "!" } }
+            (without_colours(shown))
+            @if !rest.is_empty() { span.soft { " … " (count(rest.len(), "byte")) " more" } }
+        }
+    } }
+}
