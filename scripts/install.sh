@@ -109,6 +109,15 @@ if [ "$1" = test ] && ! [ -d "$oidc/node_modules/oidc-provider" ]; then
     $sudo env "PATH=$PATH" npm install --silent --ignore-scripts --prefix "$oidc" oidc-provider@8.8.1
 fi
 
+# An emulator of AWS.
+moto=/usr/local/lib/regrow-tests/moto
+if [ "$1" = test ] && ! [ -x "$moto/bin/moto_server" ]; then
+    echo "installing: moto (from PyPI)"
+    [ "$(id -u)" = 0 ] && sudo="" || sudo="sudo"
+    $sudo /usr/bin/python3 -m venv "$moto"
+    $sudo "$moto/bin/pip" install -q 'moto[ec2]==5.2.1' flask flask-cors
+fi
+
 if [ "$1" = test ] && ! cargo nextest --version >/dev/null 2>&1; then
     echo "installing: cargo-nextest"
     cargo install --locked cargo-nextest

@@ -52,3 +52,10 @@ soon() { # COMMAND…: it succeeds within a minute
         sleep 0.05
     done
 }
+
+moto() { # An emulator of AWS on this host's port 5000, and variables that point clients at it and away from any real metadata service
+    export AWS_ENDPOINT_URL=http://127.0.0.1:5000 AWS_ACCESS_KEY_ID=testing AWS_SECRET_ACCESS_KEY=testing
+    export AWS_DEFAULT_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true
+    start 1 moto moto_server -H 127.0.0.1 -p 5000
+    soon curl -fs "$AWS_ENDPOINT_URL/moto-api/"
+}
