@@ -327,7 +327,6 @@ impl Index {
             let Some(due) = self.superseded.pop_front_if(|superseded| superseded.rev <= oldest) else {
                 return false;
             };
-            self.history -= u64::from(due.bytes);
             self.prune_entry(due.place, oldest);
         }
         self.superseded.front().is_some_and(|superseded| superseded.rev <= oldest)
@@ -357,10 +356,34 @@ impl Index {
                 older.shrink_to(older.len() * 2);
             }
         }
+        // Both at once: a key gives up all its old versions at the first of its changes, and the quota reads the difference.
         self.bytes -= freed;
+        self.history -= freed;
     }
 }
 
 fn bytes(key: &[u8], version: &Version) -> u64 {
     key.len() as u64 + u64::from(version.len) + VERSION_OVERHEAD_BYTES
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// What the quota counts for live keys does not move while history is given up step by step.
+    #[test]
+    fn pruning_in_steps_leaves_the_size_of_live_keys() {
+        let mut index = Index::default();
+        for (rev, version) in (1..).zip([1, 2, 3, 0, 1, 2]) {
+            index.push(
+                b"key",
+                Version { rev, create: 1, version, lease: 0, offset: 0, file: 1, len: 100, sub: 0, value: None },
+            );
+        }
+        let live = index.bytes - index.history;
+        while index.prune(6, 1) {
+            assert_eq!(index.bytes, live + index.history);
+        }
+        assert_eq!((index.bytes, index.history), (live, 0));
+    }
 }
