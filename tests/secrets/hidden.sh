@@ -100,5 +100,5 @@ grep -rq secrets/value/password backups
 is ./own/app.conf grep -rlsF -D skip -f <(echo "$mark"; printf %s "$mark" | base64) .
 
 echo "--- the file in memory goes with its instance"
-regrow down
+regrow down --cluster prod
 soon test ! -e "$(<app-0.path)"
