@@ -6,12 +6,13 @@ use std::borrow::Cow;
 
 /// The value at a dotted path: a string unescaped, anything else as written. `a.b` is `{"a":{"b":…}}` or `{"a.b":…}`.
 pub(crate) fn field<'a>(line: &'a str, path: &str) -> Option<Cow<'a, str>> {
-    let value = find(line, path)?;
+    let value = find(without_mark(line), path)?;
     if value.starts_with('"') { serde_json::from_str(value).ok().map(|Text(text)| text) } else { Some(value.into()) }
 }
 
 /// The line, if it is a JSON object.
 pub(crate) fn object(line: &str) -> Option<&RawValue> {
+    let line = without_mark(line);
     line.trim_start().starts_with('{').then(|| serde_json::from_str(line).ok())?
 }
 
@@ -43,6 +44,11 @@ pub(crate) fn number(text: &str) -> Option<f64> {
     text.parse().ok().filter(|number: &f64| number.is_finite())
 }
 
+/// Some programs begin their output with a byte-order mark.
+fn without_mark(line: &str) -> &str {
+    line.trim_start_matches('\u{feff}')
+}
+
 fn find<'a>(object: &'a str, path: &str) -> Option<&'a str> {
     serde_json::Deserializer::from_str(object).deserialize_map(PathVisitor(path)).ok()?
 }
@@ -63,11 +69,24 @@ impl<'a> Visitor<'a> for PathVisitor<'_> {
     fn visit_map<M: MapAccess<'a>>(self, mut map: M) -> Result<Self::Value, M::Error> {
         let mut found = None;
         while let Some((Text(key), value)) = map.next_entry::<Text<'a>, &RawValue>()? {
-            found = found.or_else(|| match self.0.strip_prefix(&*key)? {
+            let here = self.0.strip_prefix(&*key).and_then(|rest| match rest {
                 "" => Some(value.get()),
                 rest => find(value.get(), rest.strip_prefix('.')?),
             });
+            // Of a key that occurs twice the last value counts, as in jq.
+            found = here.or(found);
         }
         Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn marks_and_repeated_keys() {
+        let line = "\u{feff}{\"a\":2,\"a\":1}";
+        assert_eq!((field(line, "a").as_deref(), object(line).is_some()), (Some("1"), true));
     }
 }

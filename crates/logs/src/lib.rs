@@ -29,7 +29,7 @@ mod tail;
 
 pub use archive::{Archive, Positions, Retention, Usage};
 pub use found::{Found, Hit};
-pub use line::{Line, Lines, Stream, rfc3339};
+pub use line::{Line, Lines, Stream, parse_time, rfc3339};
 pub use log::Log;
 pub use query::{Query, QueryError};
 pub use search::Search;

@@ -37,6 +37,9 @@ pub enum QueryError {
     /// A regular expression is wrong or too large.
     #[error("`{0}` cannot be searched for: {1}")]
     Regex(String, regex::Error),
+    /// `_stream` is compared with something that no line has.
+    #[error("there is no stream `{0}`: there are stdout, stderr and regrow")]
+    Stream(String),
     /// Too many terms.
     #[error("a query may have {TERMS_MAX} terms")]
     TooLong,
@@ -83,6 +86,9 @@ fn term(text: &str) -> Result<(Term, &str), QueryError> {
         path => Subject::Field(path.to_owned()),
     };
     let (value, rest) = value(rest)?;
+    if field == "_stream" && operator.ends_with('=') && !matches!(value.as_str(), "stdout" | "stderr" | "regrow") {
+        return Err(QueryError::Stream(value));
+    }
     Ok((Term { subject, test: test(operator, value)?, is_negated: is_negated != operator.starts_with('!') }, rest))
 }
 

@@ -38,8 +38,12 @@ impl Logs {
             print(&histogram(&first.found.histogram, self.json))?;
         } else {
             self.print_hits(first.found.hits.iter())?;
-            if first.found.has_more {
-                say("regrow: there are older matches: raise --limit, or use --until");
+            if let Some(oldest) = first.found.hits.last().filter(|_| first.found.has_more) {
+                // Other lines may have the same millisecond, so the next page includes it.
+                say(format!(
+                    "regrow: there are older matches: raise --limit, or use --until {}",
+                    rfc3339(oldest.time + 1)
+                ));
             }
         }
         check_complete(&first.missing)

@@ -111,13 +111,19 @@ pub(in crate::runtime) fn time(text: &str, now: SystemTime) -> Result<SystemTime
     let wrong = || format!("`{text}` is neither a duration, such as 10m, nor a time, such as 2026-12-01T02:30:00Z");
     match humantime::parse_duration(text) {
         Ok(length) => now.checked_sub(length).map(|time| time.max(SystemTime::UNIX_EPOCH)).ok_or_else(wrong),
-        Err(_) => humantime::parse_rfc3339_weak(text).map_err(|_| wrong()),
+        Err(_) => humantime::parse_rfc3339_weak(text).ok().or_else(|| regrow_logs::parse_time(text)).ok_or_else(wrong),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn times_with_an_offset_and_dates() {
+        let at = |text| time(text, SystemTime::now()).expect("a time");
+        assert_eq!([at("2026-01-02T01:00:00+01:00"), at("2026-01-02")], [at("2026-01-02T00:00:00Z"); 2]);
+    }
 
     fn passed(since: Option<&str>, grep: Option<&str>, lines: &[(&str, &str, bool)]) -> Vec<String> {
         let (since, grep) = (since.map(str::to_owned), grep.map(str::to_owned));
