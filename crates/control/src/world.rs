@@ -255,6 +255,7 @@ impl World {
             notify: Default::default(),
             chat: None,
             logs: Default::default(),
+            pools: Default::default(),
             name: name("shop"),
             root: "/srv".into(),
             governor: serde_json::from_value(governor).expect("a governor's spec"),

@@ -7,6 +7,7 @@
 //!   Or they are [`Containers`] of the node's Docker.
 //! - Runs of jobs are carried out ([`run`]), each under a supervisor ([`supervisor_main`]) that ends it with its worker.
 //! - Commits are fetched and checked out ([`deploy`]).
+//! - Cloud machines and their addresses are managed ([`ec2`]).
 //! - Files are put in place as whole sets, and kept.
 //! - Everything has a bound: time, output, connections, processes. Every refusal has a name
 //!   ([`regrow_model::observed::WorldErrorKind`]) and a text that says what, to what, and why.
@@ -18,6 +19,7 @@ pub mod confd;
 pub mod deploy;
 pub mod doctor;
 mod durable;
+pub mod ec2;
 mod error;
 mod exec;
 mod files;
@@ -39,6 +41,7 @@ mod port;
 mod probe;
 mod proc;
 mod program;
+pub mod prometheus;
 mod provider;
 pub mod run;
 mod secrets;

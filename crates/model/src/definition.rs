@@ -19,6 +19,13 @@ pub enum Definition {
         /// See [`crate::desired::Group::pinned`].
         pinned: Option<String>,
     },
+    /// A group of machines.
+    Machines {
+        /// What the spec says.
+        spec: Box<spec::MachineGroup>,
+        /// Where its relative paths start, absolute.
+        root: String,
+    },
     /// A template.
     Template {
         /// What the spec says.
@@ -57,6 +64,7 @@ impl Definition {
                 let login = spec.registry.iter().filter_map(|registry| registry.password.secret.as_ref());
                 spec.secret_variables().map(|(_, variable)| &variable.secret).chain(login).collect()
             }
+            Definition::Machines { spec, .. } => spec.secret().and_then(|it| it.secret.as_ref()).into_iter().collect(),
             Definition::Template { spec, .. } => spec.secrets.values().map(|it| &it.secret).collect(),
             Definition::Job { spec, .. } => {
                 spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.secret.as_ref()).collect()
@@ -71,7 +79,7 @@ impl Definition {
             Definition::Group { folder, .. } | Definition::Template { folder, .. } => {
                 *folder = SpecFolder { root: new, real_root: None };
             }
-            Definition::Job { root, .. } => *root = new,
+            Definition::Job { root, .. } | Definition::Machines { root, .. } => *root = new,
             Definition::Service(_) | Definition::Schedule(_) => {}
         }
         self
@@ -83,7 +91,7 @@ impl View {
     pub fn defined(&self) -> impl Iterator<Item = Ref> {
         let of = |kind| move |name| Ref::new(kind, name);
         (self.services.keys().map(of(Kind::Service)))
-            .chain(self.groups.keys().map(of(Kind::Group)))
+            .chain(self.groups.keys().chain(self.machine_groups.keys()).map(of(Kind::Group)))
             .chain(self.templates.keys().map(of(Kind::Template)))
             .chain(self.jobs.keys().map(of(Kind::Job)))
             .chain(self.schedules.keys().map(of(Kind::Schedule)))
@@ -94,6 +102,9 @@ impl View {
         let folder = |root: &String, real: &Option<String>| SpecFolder { root: root.clone(), real_root: real.clone() };
         match kind {
             Kind::Service => self.services.get(name).map(|service| Definition::Service(service.spec.clone())),
+            Kind::Group if let Some(group) = self.machine_groups.get(name) => {
+                Some(Definition::Machines { spec: group.spec.clone().into(), root: group.root.clone() })
+            }
             Kind::Group => self.groups.get(name).map(|group| Definition::Group {
                 spec: group.spec.clone().into(),
                 folder: folder(&group.root, &group.real_root),
@@ -110,7 +121,9 @@ impl View {
             Kind::Schedule => {
                 self.schedules.get(name).map(|schedule| Definition::Schedule(schedule.spec.clone().into()))
             }
-            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Deploy | Kind::Secret => None,
+            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Deploy | Kind::Secret | Kind::Pool => {
+                None
+            }
         }
     }
 }

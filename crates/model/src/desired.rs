@@ -21,6 +21,9 @@ pub struct Cluster {
     /// Servers that the output of instances and jobs is shipped to.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub logs: BTreeMap<Name, spec::LogTarget>,
+    /// Addresses that have one holder each.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pools: BTreeMap<Name, spec::Pool>,
     /// Logins with company accounts.
     #[serde(default, skip_serializing_if = "spec::Access::is_default")]
     pub access: spec::Access,
@@ -91,6 +94,20 @@ impl Group {
     pub fn registry(&self) -> Option<spec::Registry> {
         self.spec.registry.as_ref().map(|registry| registry.in_folder(&self.root))
     }
+}
+
+/// A group of machines as wanted: `/regrow/desired/machines/<name>`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct MachineGroup {
+    /// What the spec says, with later `group scale` in it.
+    pub spec: spec::MachineGroup,
+    /// The folder that relative paths start from, absolute.
+    pub root: String,
+    /// See [`Group::replace`].
+    #[serde(default)]
+    pub replace: u64,
+    /// The change that wrote it.
+    pub cause: CauseId,
 }
 
 /// A template as wanted: `/regrow/desired/template/<name>`.

@@ -156,6 +156,26 @@ pub enum EventKind {
     SecretSet,
     /// The data keys were sealed with another master key.
     KeyRotated,
+    /// A cloud machine was launched.
+    Launched,
+    /// A capacity pool has refused a launch.
+    LaunchRefused,
+    /// A spot instance will be interrupted, or may be.
+    MachineNotice,
+    /// A machine did not start, or was lost without a notice.
+    MachineFailed,
+    /// A machine is surely gone.
+    Terminated,
+    /// Something that a group of machines or a pool needs of the cloud fails.
+    CloudFailed,
+    /// It succeeds again.
+    CloudRecovered,
+    /// An address has a holder.
+    Claimed,
+    /// It has none any more.
+    Released,
+    /// A pool has no free address.
+    PoolEmpty,
     /// The governor or a guard holds something back.
     Held,
 }

@@ -8,6 +8,16 @@ pub const GROUP_NAME_LENGTH_MAX: usize = 56;
 pub const GROUP_SIZE_MAX: u32 = 10_000;
 /// Most objects of one kind in a spec.
 pub const OBJECTS_MAX: usize = 10_000;
+/// Largest target of a group of machines. All its machines are one record.
+pub const MACHINES_MAX: u32 = 1_000;
+/// Longest name of a group of machines: a machine's name adds a dash and eight digits.
+pub const MACHINE_GROUP_NAME_LENGTH_MAX: usize = 54;
+/// Most pairs of an instance type and a subnet in one group.
+pub const CAPACITY_POOLS_MAX: usize = 100;
+/// Most bytes of user data. EC2 takes 16 KiB, and Regrow's script needs some of that.
+pub const USER_DATA_BYTES_MAX: usize = 12 << 10;
+/// Most addresses of one pool.
+pub const POOL_ADDRESSES_MAX: usize = 1_000;
 /// Largest spec file, bytes: far above any that people write, and parsed in well under a second.
 pub const SPEC_BYTES_MAX: usize = 4 << 20;
 /// Most files of one spec.

@@ -186,6 +186,7 @@ impl View {
             Key::Images(node) => self.images.get_mut(node).into_iter().for_each(|entry| settle(entry, now)),
             Key::Backup(node) => self.backups.get_mut(node).into_iter().for_each(|entry| settle(entry, now)),
             Key::Deploy(name) => self.deploy_states.get_mut(name).into_iter().for_each(|entry| settle(entry, now)),
+            // The times of machines stay, because EC2's deadlines and bills follow the true time.
             // Nothing compares the times of other records with now. One that has such times gets a line here and above.
             _ => {}
         }

@@ -15,6 +15,7 @@ use crate::metrics::{self, Metrics};
 use crate::mount::Api;
 use crate::notify::{self, Notifications};
 use crate::page::{self, Dashboard, Pages};
+use crate::pools;
 use crate::registry::{self, ServiceRegistry};
 use crate::scripts::{self, Scripts};
 use crate::secrets::{self, Secrets};
@@ -101,12 +102,13 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         secrets::api(secrets, agent.clone()),
         consul::api(Consul::new(consul, services.clone(), agent.clone(), membership.clone(), metrics.clone())),
         registry::http::api(services),
-        agent::http::api(agent),
+        pools::api(agent.clone()),
+        agent::http::api(agent.clone()),
         membership::http::api(membership),
         tokens::api(registry),
         jobs::http::api(jobs.clone()),
         jobs::webhooks::api(jobs.clone()),
-        jobs::ansible::api(jobs),
+        jobs::ansible::api(jobs, agent),
         deploy::http::api(deploys.clone()),
         deploy::webhook::api(deploys),
         docker::http::api(docker),

@@ -37,6 +37,7 @@ mod metrics;
 pub mod mount;
 pub mod notify;
 pub mod page;
+pub mod pools;
 pub mod registry;
 pub mod scripts;
 pub mod secrets;

@@ -27,6 +27,7 @@ mod rng;
 mod run;
 mod seam;
 mod spec_generator;
+pub mod spot;
 mod store;
 mod timeline;
 mod workload;

@@ -21,6 +21,9 @@ impl Resolved {
             let pinned = spec.image.as_ref().and_then(|image| self.images.get(image)).cloned();
             add(Kind::Group, name, Definition::Group { spec: spec.clone().into(), folder: folder(), pinned });
         }
+        for (name, spec) in &self.spec.machine_groups {
+            add(Kind::Group, name, Definition::Machines { spec: spec.clone().into(), root: self.root.clone() });
+        }
         for (name, spec) in &self.spec.templates {
             let sources = self.sources.get(name).cloned().unwrap_or_default();
             add(Kind::Template, name, Definition::Template { spec: spec.clone().into(), folder: folder(), sources });
@@ -42,11 +45,18 @@ impl Applied {
         let write = match definition {
             Definition::Service(spec) => writer.service(spec),
             Definition::Group { spec, folder, pinned } => writer.group(spec, folder, pinned.as_ref()),
+            Definition::Machines { spec, root } => writer.machines(spec, root),
             Definition::Template { spec, folder, sources } => writer.template(spec, folder, sources),
             Definition::Job { spec, root } => writer.job(spec, root),
             Definition::Schedule(spec) => writer.schedule(spec, now),
         };
         if let Some((difference, record)) = write {
+            // A group that changes between instances and machines has another key.
+            match (&record, view.definition(object)) {
+                (Record::DesiredGroup(..), Some(Definition::Machines { .. }))
+                | (Record::DesiredMachines(..), Some(Definition::Group { .. })) => self.undefine(view, object, cause),
+                _ => {}
+            }
             self.put(difference, record);
         }
     }
@@ -55,12 +65,13 @@ impl Applied {
     pub(crate) fn undefine(&mut self, view: &View, object: &Ref, cause: &CauseId) {
         let key = match object.kind {
             Kind::Service => Key::DesiredService,
+            Kind::Group if view.machine_groups.contains_key(&object.name) => Key::DesiredMachines,
             Kind::Group => Key::DesiredGroup,
             Kind::Template => Key::DesiredTemplate,
             Kind::Job => Key::DesiredJob,
             Kind::Schedule => Key::DesiredSchedule,
             Kind::Deploy => Key::DesiredDeploy,
-            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Secret => return,
+            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Secret | Kind::Pool => return,
         };
         let key = key(object.name.clone());
         if view.revision_of(&key) != Revision::ZERO {
@@ -118,6 +129,18 @@ impl Writer<'_> {
         let difference = Difference::between(object.clone(), old.map(|old| &old.spec), &record.spec);
         let difference = difference.with("folder", old.map(|old| old.folder()), record.folder());
         Some((difference, Record::DesiredGroup(object.name.clone(), Box::new(record))))
+    }
+
+    fn machines(self, spec: &spec::MachineGroup, root: &str) -> Write {
+        let Writer { view, object, cause } = self;
+        let old = view.machine_groups.get(&object.name);
+        // Only the file of a secret is looked for in the folder.
+        old.is_none_or(|old| old.spec != *spec || old.root != root && spec.secret().is_some()).then(|| {
+            let (root, replace) = (root.to_owned(), old.map_or(0, |old| old.replace));
+            let record = desired::MachineGroup { spec: spec.clone(), root, replace, cause: cause.clone() };
+            let difference = Difference::between(object.clone(), old.map(|old| &old.spec), spec);
+            (difference, Record::DesiredMachines(object.name.clone(), Box::new(record)))
+        })
     }
 
     fn template(self, spec: &spec::Template, folder: &SpecFolder, sources: &[Source]) -> Write {

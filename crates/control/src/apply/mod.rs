@@ -127,6 +127,7 @@ fn cluster(view: &View, resolved: &Resolved, cause: &CauseId, now: Time, applied
         governor: spec.governor.clone(),
         store: spec.store.clone(),
         logs: spec.logs.clone(),
+        pools: spec.pools.clone(),
         access: spec.access.clone(),
         scripts: spec.scripts.clone(),
         notify: spec.notify.clone(),
@@ -135,11 +136,11 @@ fn cluster(view: &View, resolved: &Resolved, cause: &CauseId, now: Time, applied
         at: same.map_or(now, |same| same.at),
     };
     let settings = |cluster: &desired::Cluster| {
-        let desired::Cluster { governor, store, access, scripts, notify, chat, logs, .. } = cluster;
+        let desired::Cluster { governor, store, access, scripts, notify, chat, logs, pools, .. } = cluster;
         serde_json::json!([
             governor,
             store,
-            {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs},
+            {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs, "pools": pools},
         ])
     };
     if same.is_none_or(|same| same.root != wanted.root || settings(same) != settings(&wanted)) {

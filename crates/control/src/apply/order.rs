@@ -1,5 +1,6 @@
 //! Orders that change a few records: scale, replace, restart, pause, resume, halt.
 
+use crate::features::machines;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Digest, InstanceId, Key, Kind, Name, Recorded, Ref, Time, View, desired, limits};
@@ -17,6 +18,12 @@ pub enum OrderError {
     /// It does not fit the secrets.
     #[error(transparent)]
     Secret(#[from] crate::features::secret::SecretError),
+    /// A group of machines refuses it.
+    #[error(transparent)]
+    Machines(#[from] machines::MachineError),
+    /// An address pool refuses it.
+    #[error(transparent)]
+    Pool(#[from] crate::features::pool::PoolError),
     /// There is no such group; the caller's fault.
     #[error("there is no group `{name}`{}", known(.groups))]
     NoGroup {
@@ -135,12 +142,15 @@ fn known(groups: &[String]) -> String {
 fn group<'a>(view: &'a View, name: &Name) -> Result<&'a desired::Group, OrderError> {
     view.groups.get(name).map(|entry| &**entry).ok_or_else(|| OrderError::NoGroup {
         name: name.to_string(),
-        groups: view.groups.keys().map(Name::to_string).collect(),
+        groups: view.groups.keys().chain(view.machine_groups.keys()).map(Name::to_string).collect(),
     })
 }
 
 /// Sets a group's size. It stays so until the spec is applied again.
 pub fn scale(view: &View, name: &Name, size: u32, cause: &CauseId) -> Result<Recorded, OrderError> {
+    if let Some(old) = view.machine_groups.get(name) {
+        return machines::scale(name, old, size, cause);
+    }
     let old = group(view, name)?;
     if size > limits::GROUP_SIZE_MAX {
         return Err(OrderError::Size { size });
@@ -173,6 +183,9 @@ pub fn scale(view: &View, name: &Name, size: u32, cause: &CauseId) -> Result<Rec
 ///
 /// `pinned`: what the image means now, if that was looked up.
 pub fn replace(view: &View, name: &Name, pinned: Option<&str>, cause: &CauseId) -> Result<Recorded, OrderError> {
+    if let Some(old) = view.machine_groups.get(name) {
+        return Ok(machines::replace(name, old, cause));
+    }
     let mut new = group(view, name)?.clone();
     if let Some(pinned) = pinned {
         new.pinned = Some(pinned.to_owned());

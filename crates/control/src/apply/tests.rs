@@ -253,7 +253,10 @@ deploy: {deploy: {git: /git}}
     let sections = schema["properties"].as_object().expect("sections").keys();
     let created = told(&View::default(), all);
     for section in sections.filter(|section| {
-        !matches!(section.as_str(), "cluster" | "governor" | "store" | "access" | "scripts" | "notify" | "chat")
+        !matches!(
+            section.as_str(),
+            "cluster" | "governor" | "store" | "access" | "scripts" | "notify" | "chat" | "logs" | "pools"
+        )
     }) {
         let object = created.iter().any(|line| line.starts_with("Create ") && line.ends_with(&format!("/{section}")));
         assert!(object, "`{section}` of the spec is not applied: {created:?}");
@@ -269,4 +272,16 @@ fn a_group_on_each_node_keeps_its_size() {
     group.spec.size = 3;
     view.put(Record::DesiredGroup(name("proxy"), Box::new(group)), Revision(view.revision.0 + 1));
     assert_eq!(told(&view, spec), Vec::<String>::new());
+}
+
+/// A group that becomes one of machines has one record, and `group scale` sets its target.
+#[test]
+fn a_group_can_change_between_instances_and_machines() {
+    let machines = "cluster: shop\ngroups: {db: {provider: ec2, ec2: {region: r-1, image: ami-1, types: [a.b], subnets: [subnet-1]}}}";
+    let view = applied(applied(View::default(), SPEC), machines);
+    assert_eq!((view.groups.len(), view.machine_groups.len(), told(&view, machines).len()), (0, 1, 0));
+    let scaled = after(view.clone(), scale(&view, &name("db"), 7, &cause()).expect("it is scaled"));
+    assert_eq!(scaled.machine_groups[&name("db")].spec.capacity.target, 7);
+    let back = applied(scaled, SPEC);
+    assert_eq!((back.groups.len(), back.machine_groups.len()), (2, 0));
 }

@@ -6,6 +6,7 @@
 //!
 //! Caveat: events are kept up to a number; a chain whose events are gone is shown as far as it is left.
 
+mod cloud;
 mod state;
 mod text;
 

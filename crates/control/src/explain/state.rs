@@ -1,5 +1,6 @@
 //! What the records say of an object.
 
+use super::cloud;
 use super::text::ago;
 use crate::features::deploy::{Deploy, owner};
 use crate::features::member::{OTHER_STORE, on_other_store};
@@ -23,7 +24,8 @@ pub(super) struct State {
 pub(super) fn of(view: &View, object: &Ref, now: Time) -> State {
     let mut state = match object.kind {
         Kind::Instance => object.instance_id().and_then(|id| instance(view, &id, now)),
-        Kind::Group => group(view, &object.name, now),
+        Kind::Group => cloud::machines(view, &object.name, now).or_else(|| group(view, &object.name, now)),
+        Kind::Pool => cloud::pool(view, &object.name),
         Kind::Service => service(view, &object.name, now),
         Kind::Template => template(view, &object.name, now),
         Kind::Node => node(view, &object.name, now),

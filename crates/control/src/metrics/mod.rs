@@ -5,6 +5,7 @@
 //!
 //! **Labels** are names of the spec and words of closed lists: never a pid, a digest, the id of a run or free text.
 
+mod cloud;
 mod page;
 mod tally;
 #[cfg(test)]
@@ -54,6 +55,7 @@ pub fn write(page: &mut Page, known: Known<'_>) {
         groups(page, known);
         services(page, known.view);
         store_members(page, known.view);
+        cloud::write(page, known.view, known.now);
     }
 }
 

@@ -1,7 +1,7 @@
 //! What can be asked of a reconciler.
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
-use crate::features::{deploy, registry, secret};
+use crate::features::{deploy, machines, pool, registry, secret};
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
 use serde::Serialize;
@@ -54,6 +54,10 @@ pub enum Command {
     Registry(Box<registry::Request>),
     /// Change the state of a deploy.
     Deploy(Name, Box<deploy::Request>),
+    /// Change the records of cloud machines.
+    Machines(Box<machines::Request>),
+    /// Change the claims of an address pool.
+    Pool(Name, Box<pool::Request>),
     /// Change secrets or their keys.
     Secret(Box<secret::Request>),
     /// Hold planned changes back.
@@ -122,6 +126,9 @@ impl Command {
             Command::Scale(group, size) => plain(apply::scale(view, group, *size, cause)?),
             Command::Replace { group, pinned, .. } => plain(apply::replace(view, group, pinned.as_deref(), cause)?),
             Command::Restart(Restart::Instance(id)) => plain(apply::restart(view, std::slice::from_ref(id), cause)?),
+            Command::Restart(Restart::Group(group)) if view.machine_groups.contains_key(group) => {
+                Err(machines::MachineError::Restart(group.clone()).into())
+            }
             Command::Restart(Restart::Group(group)) => {
                 let instances: Vec<InstanceId> = view.assignments_of(group).map(|(id, _)| id.clone()).collect();
                 if instances.is_empty() {
@@ -140,6 +147,8 @@ impl Command {
             Command::StoreMembers { record, why } => plain(apply::change_members(view, record.as_deref(), why, cause)?),
             Command::Registry(request) => plain(request.work_out(view, cause)?),
             Command::Deploy(name, request) => plain(request.work_out(view, name, cause, now)?),
+            Command::Machines(request) => plain(request.work_out(view)?),
+            Command::Pool(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Secret(request) => plain(request.work_out(view, cause, now)?),
             Command::Pause { why, length } => plain(apply::pause(view, why, *length, cause, now)),
             Command::Resume => plain(apply::resume(view, cause)?),

@@ -5,7 +5,7 @@ use super::command::{Answer, Command, CommandError};
 use super::recorder::Recorder;
 use super::{CommitError, Input, Output, StoreChange, Ticket, Transaction, boot, limits};
 use crate::apply::{self, Difference, Resolved};
-use crate::features::{backup, deploy, group, image, instance, member, service, template};
+use crate::features::{backup, deploy, group, image, instance, machines, member, pool, service, template};
 use crate::governor;
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::key::{Change, Record};
@@ -747,6 +747,8 @@ impl Plans {
         cluster.merge(group::plan(view, now));
         if leads {
             cluster.merge(deploy::plan(view, now));
+            cluster.merge(machines::plan(view, now));
+            cluster.merge(pool::plan(view, now));
         }
         Plans { node: own, cluster: governor::admit(view, now, cluster) }
     }

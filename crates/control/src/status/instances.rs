@@ -188,6 +188,8 @@ mod tests {
                 instances: vec![instance("web-0", "alpha", 1)],
             }],
             templates: Vec::new(),
+            machine_groups: Vec::new(),
+            pools: Vec::new(),
             backups: Vec::new(),
             store_members: Vec::new(),
             waiting: Vec::new(),

@@ -1,6 +1,7 @@
 //! The cluster at a glance: what `regrow status`, the API and the page show.
 
 mod backups;
+mod cloud;
 mod drain;
 pub mod hosts;
 mod instances;
@@ -17,6 +18,8 @@ pub use store_members::StoreMemberStatus;
 pub use text::{render, render_wide};
 
 use crate::features::deploy::{self, Deploy, DeployStatus, Progress};
+use crate::features::machines::{self, MachineGroupStatus};
+use crate::features::pool::{self, PoolStatus};
 use crate::features::secret::{self, KeyProblem};
 use crate::features::{Roster, group, image, member, unasked};
 use regrow_model::observed::{EndpointState, Inputs, Phase};
@@ -57,6 +60,12 @@ pub struct Status {
     pub services: Vec<ServiceStatus>,
     /// Groups with their instances.
     pub groups: Vec<GroupStatus>,
+    /// Groups of cloud machines.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub machine_groups: Vec<MachineGroupStatus>,
+    /// Address pools.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pools: Vec<PoolStatus>,
     /// Templates, by node.
     pub templates: Vec<TemplateStatus>,
     /// Backups of the store on the nodes that write them; empty if the spec orders none.
@@ -252,7 +261,12 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
             until: held.until,
         })
         .collect();
-    let health = overall(view, &groups, &templates);
+    let machine_groups = machines::statuses(view, now);
+    let health = match overall(view, &groups, &templates) {
+        _ if machine_groups.iter().any(MachineGroupStatus::is_degraded) => Overall::Degraded,
+        Overall::Healthy if machine_groups.iter().any(|group| !group.settled) => Overall::Changing,
+        health => health,
+    };
     Status {
         cluster: view.cluster.as_ref().map(|cluster| cluster.name.clone()),
         revision: view.revision,
@@ -267,6 +281,8 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         deploys: Deploy::all(view).map(|deploy| deploy.status(now)).collect(),
         services,
         groups,
+        machine_groups,
+        pools: pool::statuses(view),
         templates,
         backups: backups::backups(view, now),
         store_members: store_members::store_members(view),

@@ -1,7 +1,7 @@
 //! The status as a person reads it.
 
 use super::usage::Usage;
-use super::{MemberStatus, Overall, Status, TemplateStatus, instances};
+use super::{MemberStatus, Overall, Status, TemplateStatus, cloud, instances};
 use crate::features::member::OTHER_STORE;
 use regrow_model::Name;
 use regrow_model::desired::NodeGoal;
@@ -21,7 +21,7 @@ impl Paint {
     pub(super) fn state(&self, state: &str, width: usize) -> String {
         let text = format!("{state:<width$}");
         match state {
-            "healthy" | "loaded" | "current" => self.paint("32", &text),
+            "healthy" | "loaded" | "current" | "serving" => self.paint("32", &text),
             "failing" | "backing off" | "exited" | "refused" | "degraded" | "failed" | "dead" | "lost"
             | "unreachable" => self.paint("31", &text),
             _ => self.paint("33", &text),
@@ -50,6 +50,7 @@ fn text(status: &Status, usage: Option<&Usage>, colour: bool) -> String {
     header(&mut out, status, &paint);
     members(&mut out, status, &paint);
     deploys(&mut out, status, &paint);
+    cloud::machine_groups(&mut out, status, &paint);
     for group in &status.groups {
         let title = format!("group/{}", group.name);
         let _ = write!(out, "\n{}  {} of {} healthy", paint.paint("1", &title), group.healthy, group.size);
@@ -97,6 +98,7 @@ fn text(status: &Status, usage: Option<&Usage>, colour: bool) -> String {
             }
         }
     }
+    cloud::pools(&mut out, status, &paint);
     if !status.waiting.is_empty() {
         let _ = writeln!(out, "\n{}", paint.paint("1", "waiting"));
         for waiting in status.waiting.iter().take(10) {

@@ -73,6 +73,11 @@ async fn find() -> Result<Credentials, String> {
         Profile::Process(command) => return of_process(&command).await,
         Profile::Empty => {}
     }
+    if variable("AWS_WEB_IDENTITY_TOKEN_FILE").is_some() {
+        return Err(
+            "Regrow does not read AWS_WEB_IDENTITY_TOKEN_FILE; use a profile with `credential_process`".to_owned()
+        );
+    }
     let relative = variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI").map(|path| format!("http://169.254.170.2{path}"));
     if let Some(url) = relative.or_else(|| variable("AWS_CONTAINER_CREDENTIALS_FULL_URI")) {
         return of_container(&url).await;

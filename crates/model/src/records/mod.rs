@@ -13,6 +13,8 @@ mod tests;
 
 use crate::deploy::{Checkout, DeployState, Release};
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
+use crate::machines::{MachineGroupState, Notice};
+use crate::pool::PoolState;
 use crate::registry::{Id, PreparedQuery, RegisteredNode, Registration, Registrations};
 use crate::secret::{Keyring, NodeKeys, StoredSecret};
 use crate::view::{Entry, Local, UserKey};
@@ -45,6 +47,8 @@ objects! {
     Deploy = "deploy",
     /// A sealed value.
     Secret = "secret",
+    /// Addresses that have one holder each.
+    Pool = "pool",
 }
 
 records! {
@@ -60,6 +64,9 @@ records! {
     /// A group as the spec has it.
     DesiredGroup(name: Name) = "desired/group", Box<desired::Group>,
         groups: BTreeMap<Name, Entry<desired::Group>>;
+    /// A group of machines as the spec has it.
+    DesiredMachines(name: Name) = "desired/machines", Box<desired::MachineGroup>,
+        machine_groups: BTreeMap<Name, Entry<desired::MachineGroup>>;
     /// A template as the spec has it.
     DesiredTemplate(name: Name) = "desired/template", Box<desired::Template>,
         templates: BTreeMap<Name, Entry<desired::Template>>;
@@ -98,6 +105,13 @@ records! {
     /// A group as observed.
     Group(name: Name) = "observed/group", Box<observed::Group>,
         group_status: BTreeMap<Name, Entry<observed::Group>>;
+    /// The machines of a group.
+    Machines(name: Name) = "observed/machines", Box<MachineGroupState>,
+        machine_states: BTreeMap<Name, Entry<MachineGroupState>>;
+    /// What EC2 has announced to the spot instance of a node.
+    Notice(node: Name) = "observed/notice", Notice, notices: BTreeMap<Name, Entry<Notice>>;
+    /// Who holds the addresses of a pool.
+    Pool(name: Name) = "observed/pool", Box<PoolState>, pools: BTreeMap<Name, Entry<PoolState>>;
     /// An instance as observed.
     Instance(instance: InstanceId) = "observed/instance", Box<observed::Instance>,
         instances: BTreeMap<InstanceId, Entry<observed::Instance>>;

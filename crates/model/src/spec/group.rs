@@ -30,7 +30,7 @@ pub struct Group {
     /// those of `command`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub data: Vec<String>,
-    /// What runs them: `process`, which is the default, or `docker`.
+    /// What runs them: `process`, which is the default, or `docker`. With `ec2` it is a group of machines, with other keys.
     #[serde(default)]
     pub provider: Provider,
     /// With `provider: docker`, the image, such as `registry.example/web:1.4`. What a tag means is looked up when the spec is

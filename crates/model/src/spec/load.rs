@@ -185,6 +185,11 @@ fn shaped(root: &Node, wrong: &mut Wrongs) -> Option<Spec> {
     }
     // Only so that the other rules can be applied: there is an error already.
     out.entry("cluster").or_insert_with(|| Json::String("unknown".to_owned()));
+    if let Some(Json::Object(groups)) = out.get_mut("groups") {
+        let machines;
+        (machines, *groups) = std::mem::take(groups).into_iter().partition(|(_, group)| group.get("ec2").is_some());
+        out.insert("machine_groups".to_owned(), Json::Object(machines));
+    }
     match serde_json::from_value(Json::Object(out)) {
         Ok(spec) => Some(spec),
         Err(error) => {

@@ -19,10 +19,13 @@ mod job;
 mod load;
 mod logs;
 mod lookalike;
+mod machines;
 mod near;
 mod notify;
 mod placement;
+mod pool;
 pub mod protocol;
+mod scaling;
 mod schedule;
 mod schema;
 mod scripts;
@@ -53,11 +56,14 @@ pub use job::{
 pub use load::{SourceFile, is_spec_file, load};
 pub use logs::{LogProtocol, LogTarget};
 pub use lookalike::doubts;
+pub use machines::{Capacity, Cloud, Ec2, Join, MachineGroup, MachineHooks, Package, Spot, Strategy};
 pub use notify::{
     Destination, Email, MattermostChannel, NotifyTarget, SlackChannel, SmtpLogin, SmtpTls, TeamsWorkflow, Topic,
     Webhook,
 };
 pub use placement::{NodeSelector, Placement};
+pub use pool::Pool;
+pub use scaling::{LoadQuery, Scaling, ScheduledTarget};
 pub use schedule::{Misfire, Overlap, Schedule};
 pub use schema::schema;
 pub use scripts::{SCRIPTS_PATH, ScriptFolder};
@@ -81,9 +87,17 @@ pub struct Spec {
     /// Names with healthy endpoints.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub services: BTreeMap<Name, Service>,
-    /// Instances kept at a size.
+    /// Instances kept at a size, or cloud machines.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<Name, machines::AnyGroup>")]
     pub groups: BTreeMap<Name, Group>,
+    /// The entries of `groups` in a file that have `provider: ec2`. They share no other key with the rest.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(skip)]
+    pub machine_groups: BTreeMap<Name, MachineGroup>,
+    /// Addresses that have one holder each.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pools: BTreeMap<Name, Pool>,
     /// Files rendered from the view.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub templates: BTreeMap<Name, Template>,

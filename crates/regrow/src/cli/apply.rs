@@ -171,8 +171,13 @@ fn refused(status: &Status) -> Option<String> {
         Some(format!("version {version} of group {name} failed and was rolled back: {why}"))
     });
     let never_ran = status.deploys.iter().filter(|deploy| deploy.commit.is_none() && deploy.state == Progress::Failed);
-    let refused: Vec<String> =
-        refused.chain(never_ran.map(|it| format!("deploy/{}: {}", it.name, it.notes.join("; ")))).collect();
+    let machines = status.machine_groups.iter().filter_map(|group| {
+        Some(format!("version {} of group {} failed: {}", group.version, group.name, group.refused.as_ref()?))
+    });
+    let refused: Vec<String> = refused
+        .chain(machines)
+        .chain(never_ran.map(|it| format!("deploy/{}: {}", it.name, it.notes.join("; "))))
+        .collect();
     (!refused.is_empty()).then(|| refused.join("\n"))
 }
 
@@ -195,5 +200,10 @@ fn unfinished(status: &Status) -> Vec<String> {
         format!("template/{} is {}{why}", template.name, template.state)
     });
     let deploys = status.deploys.iter().filter_map(|it| Some(format!("deploy/{}: {}", it.name, it.notes.first()?)));
-    deploys.chain(groups).chain(templates).collect()
+    let machines = status.machine_groups.iter().filter(|it| !it.settled);
+    deploys
+        .chain(machines.map(|it| format!("group/{}: {}", it.name, it.summary())))
+        .chain(groups)
+        .chain(templates)
+        .collect()
 }

@@ -68,6 +68,9 @@ impl Down {
         let _: Applied = client.post("/api/halt", &()).await?;
         let stopping: usize = before.groups.iter().map(|group| group.instances.len()).sum();
         say(format!("Stopping {stopping} instance{} in order.", if stopping == 1 { "" } else { "s" }));
+        for group in before.machine_groups.iter().filter(|group| !group.machines.is_empty()) {
+            say(format!("Warning: the machines of group {} keep running in EC2, and cost money.", group.name));
+        }
         let gone = async {
             let mut left = stopping;
             loop {

@@ -36,6 +36,7 @@ mod node;
 mod notify;
 mod pause;
 mod plan;
+mod pool;
 mod prune;
 mod query;
 mod redis;
@@ -113,6 +114,7 @@ enum Command {
     Down(down::Down),
     Deploy(deploy::Deploy),
     Group(group::Group),
+    Pool(pool::Pool),
     Service(service::Service),
     Dns(dns::Dns),
     Template(template::Template),
@@ -207,6 +209,7 @@ async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Job(command) => command.run(&target).await,
         Command::Deploy(command) => command.run(&target).await,
         Command::Group(command) => command.run(&target).await,
+        Command::Pool(command) => command.run(&target).await,
         Command::Dns(command) => command.run(&target),
         Command::Service(command) => command.run(&target).await,
         Command::Template(command) => command.run(&target).await,

@@ -14,6 +14,7 @@ use super::{events, jobs, now};
 use regrow_control::apply::{self, Difference, Replication, Resolved};
 use regrow_control::explain::{self, Explanation};
 use regrow_control::features::deploy::DeployError;
+use regrow_control::features::pool::PoolError;
 use regrow_control::features::registry::RegistryError;
 use regrow_control::features::secret::SecretError;
 use regrow_control::metrics::Tally;
@@ -281,6 +282,7 @@ pub(super) fn order(error: &regrow_control::apply::OrderError) -> AgentError {
         | OrderError::NoInstance(_)
         | OrderError::NoNode { .. }
         | OrderError::Deploy(DeployError::NotFound(_) | DeployError::NoCommit { .. })
+        | OrderError::Pool(PoolError::NotFound(_))
         | OrderError::Secret(SecretError::NotFound(_))
         | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),
         _ => AgentError::Refused(error.to_string()),

@@ -27,12 +27,14 @@ mod log_archive;
 pub(crate) mod logging;
 mod logs;
 mod lookups;
+mod machines;
 mod metrics;
 mod node_address;
 mod notify;
 mod other_agents;
 mod other_store;
 mod peers;
+mod pools;
 mod record_store;
 pub(crate) mod registry;
 mod revocation;
@@ -276,6 +278,8 @@ impl Runtime {
         );
         let notifier = notify::start(&handle, &store, &queue, &data, &mut keepers);
         let jobs_api = Arc::new(jobs::JobsApi::new(handle.clone(), queue, secrets));
+        machines::start(&handle, jobs_api.clone(), &mut keepers);
+        keepers.spawn(pools::run(handle.clone()));
         services.until_listed().await;
         let backends = regrow_serve::Backends {
             agent: Arc::new(handle.clone()),

@@ -13,18 +13,20 @@
 //! defaults fill in the others. A field may occur several times: the values of `args` are joined by spaces, those of
 //! `role` and `tags` by commas.
 //!
+//! Without a job `ansible-set-eip`, that request claims an address of a pool (`set_eip`).
+//!
 //! Results are JSON in every state. A client that asks for `text/plain` gets the state as a bare word, as all clients
 //! once did.
 //!
 //! **Errors.** Unknown fields are refused, and so are other fields that occur twice. 404: the spec has no such job.
 
-use super::Jobs;
 use super::form::{self, FORM, cut, is_form};
 use super::http::{CallerContext, JobsApi, by, found, run_id};
 use super::route::{JSON, Route, Shape};
-use crate::AgentError;
+use super::{Jobs, set_eip};
 use crate::mount::{Api, CrossOrigin, Permission, is_json, read, usage};
 use crate::wire::{Refusal, RefusalKind};
+use crate::{Agent, AgentError};
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
@@ -33,7 +35,7 @@ use axum::response::{IntoResponse, Response};
 use regrow_control::access::{Access, Asked};
 use regrow_control::features::job::order::RunRequest;
 use regrow_model::limits::PARAMETER_BYTES_MAX;
-use regrow_model::run::{Recap, Run, State as RunState};
+use regrow_model::run::{Recap, State as RunState};
 use regrow_model::{Kind, Name};
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Value, json};
@@ -70,13 +72,13 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API for clients of Ansible job servers. Its routes work with and without a slash at the end.
-pub(crate) fn api(jobs: Arc<dyn Jobs>) -> Api {
+pub(crate) fn api(jobs: Arc<dyn Jobs>, agent: Arc<dyn Agent>) -> Api {
     let api = Api::new("/ansible", PERMISSIONS).cross_origin(CrossOrigin::ByHeaders);
     let add = |api: Api<JobsApi>, Route { path, handler, .. }: Route| {
         let path = path.trim_end_matches('/');
         api.route(path, handler.clone()).route(&format!("{path}/"), handler)
     };
-    routes().into_iter().fold(api, add).with_state(JobsApi::new(jobs))
+    routes().into_iter().fold(api, add).with_state(JobsApi { pools: Some(agent), ..JobsApi::new(jobs) })
 }
 
 pub(super) fn routes() -> Vec<Route> {
@@ -133,16 +135,24 @@ async fn start(
     caller: CallerContext,
 ) -> Result<String, Refusal> {
     let job = Name::new(request.job).expect("a name");
-    let run = RunRequest { parameters, ..RunRequest::default() };
-    match api.jobs.submit(job, run, by(caller)).await {
+    let run = RunRequest { parameters: parameters.clone(), ..RunRequest::default() };
+    let submitted = api.jobs.submit(job, run, by(caller)).await;
+    if let (Err(AgentError::NotFound(_)), Some(agent)) = (&submitted, &api.pools)
+        && request.job == SET_EIP.job
+        && let Some(id) = set_eip::claim(&**agent, &parameters).await?
+    {
+        return Ok(id);
+    }
+    match submitted {
         Ok(id) => Ok(id.to_string()),
         Err(AgentError::NotFound(_)) => Err(Refusal {
             kind: RefusalKind::NotFound,
             error: format!(
                 "there is no job `{}`: add it under `jobs:` in the spec, with the parameters {}; docs/guide/jobs.md \
-                 has an example to copy",
+                 has an example to copy{}",
                 request.job,
-                request.fields.join(", ")
+                request.fields.join(", "),
+                if request.job == SET_EIP.job { "; or add a pool named ROLE-ENV under `pools:`" } else { "" }
             ),
         }),
         Err(error) => Err(error.into()),
@@ -219,13 +229,18 @@ fn known(request: JobRequest, field: &str, bytes: usize) -> Result<(), Refusal> 
 async fn results(State(api): State<JobsApi>, Path(id): Path<String>, headers: HeaderMap) -> Result<Response, Refusal> {
     let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
     let wants_word = accept.contains("text/plain") && !accept.contains(JSON);
-    Ok(result_of(found(&api, &run_id(&id)?).await?, wants_word))
+    if let Some(agent) = &api.pools
+        && let Some((state, recap)) = set_eip::result(&**agent, &id).await?
+    {
+        return Ok(result_of(state, recap, wants_word));
+    }
+    let run = found(&api, &run_id(&id)?).await?;
+    Ok(result_of(run.state, run.result.map(|result| result.recap).unwrap_or_default(), wants_word))
 }
 
 /// A run as these clients expect it. One that failed on some hosts has its recap too.
-fn result_of(run: Run, wants_word: bool) -> Response {
-    let recap = run.result.map(|result| result.recap).unwrap_or_default();
-    let word = match run.state {
+fn result_of(state: RunState, recap: BTreeMap<String, Recap>, wants_word: bool) -> Response {
+    let word = match state {
         RunState::Queued | RunState::Parked => "in-queue",
         RunState::Running => "waiting",
         RunState::Succeeded => return Json(recap).into_response(),

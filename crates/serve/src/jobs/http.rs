@@ -41,11 +41,13 @@ use std::sync::{Arc, LazyLock};
 pub(super) struct JobsApi {
     pub(super) jobs: Arc<dyn Jobs>,
     pub(super) followers: Followers,
+    /// The agent, for the API that also claims addresses of pools.
+    pub(super) pools: Option<Arc<dyn crate::Agent>>,
 }
 
 impl JobsApi {
     pub(super) fn new(jobs: Arc<dyn Jobs>) -> JobsApi {
-        JobsApi { jobs, followers: Followers::default() }
+        JobsApi { jobs, followers: Followers::default(), pools: None }
     }
 }
 

@@ -7,6 +7,7 @@ mod form;
 pub mod http;
 mod openapi;
 mod route;
+mod set_eip;
 pub mod webhooks;
 pub mod wire;
 

@@ -1,6 +1,7 @@
 //! Whether a rollout can go on. Only what the commit changed counts: a failure elsewhere is not its fault.
 
 use super::{Deploy, history};
+use crate::features::machines::MachineGroupStatus;
 use crate::features::{Roster, group};
 use crate::status::instance;
 use regrow_model::deploy::{Phase, Release, Rollout};
@@ -86,6 +87,13 @@ fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>) -> Health {
 }
 
 fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Time) -> Health {
+    if let Some(status) = MachineGroupStatus::of(view, name, now).filter(|_| view.machine_groups.contains_key(name)) {
+        return match (status.refused.is_some(), status.settled) {
+            (true, _) => Health::Failed(format!("group/{name}: {}", status.summary())),
+            (false, true) => Health::Healthy,
+            (false, false) => Health::Waiting(format!("group/{name}: {}", status.summary())),
+        };
+    }
     // A removed group cannot fail. Its instances stop when their load balancers allow it.
     let Some(wanted) = view.groups.get(name) else { return Health::Healthy };
     let (object, version) = (Ref::new(Kind::Group, name), wanted.version());

@@ -91,7 +91,10 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
         let follows = if moving > 0 { format!("; replacing {}", counted(moving)) } else { String::new() };
         let message = format!("failed: {gossip}, and its lease in the store has expired{follows}");
         let mut planned = record(object(name), changes, format!("{name} is {message}"), &member.cause);
-        planned.events.push(Draft::new(EventKind::NodeDead, object(name), message, &member.cause));
+        // A node that has left with nothing to replace is no failure: retired machines do that all the time.
+        if failed || moving > 0 {
+            planned.events.push(Draft::new(EventKind::NodeDead, object(name), message, &member.cause));
+        }
         // It may be back in this moment.
         planned.given.push(Key::Node(name.clone()));
         plan.actions.push(planned);

@@ -4,6 +4,7 @@ use super::signal::Signal;
 use super::{Facts, Incident};
 use crate::doctor::resources::Capacity;
 use crate::features::deploy::Deploy;
+use crate::features::pool;
 use regrow_model::observed::WorldErrorKind;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::registry::{Checks, Health};
@@ -91,6 +92,13 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
     let name = &object.name;
     let fail = |checks: &Checks| checks.values().any(|check| check.status != Health::Passing);
     match object.kind {
+        Kind::Group if let Some(state) = view.machine_states.get(name) => {
+            !state.problems.is_empty()
+                || state.machines.values().filter(|it| it.serves()).count() < state.target as usize
+        }
+        Kind::Pool => view.pools.get(name).filter(|_| pool::spec_of(view, name).is_some()).is_some_and(|pool| {
+            pool.is_empty || pool.problem.is_some() || pool.claims.values().any(|claim| claim.problem.is_some())
+        }),
         Kind::Group => view.groups.get(name).is_some_and(|group| {
             view.assignments_of(name).filter(|(id, _)| view.is_healthy(id)).count() < group.spec.size as usize
         }),

@@ -259,7 +259,13 @@ impl Shapes {
     }
 
     /// A map in place of an environment variable's text names a secret. `{word}` is more likely text without its quotes.
+    /// A group is one of machines if it names a cloud.
     fn alternative<'s>(&'s self, schema: &'s Json, node: &Node) -> &'s Json {
+        if schema["$ref"] == "#/$defs/AnyGroup" {
+            let is_cloud = |provider: &Member| matches!(&provider.node.value, Value::Scalar(text, _) if text == "ec2");
+            let has_machines = node.member("ec2").is_some() || node.member("provider").is_some_and(is_cloud);
+            return &self.root["$defs"]["AnyGroup"]["anyOf"][usize::from(has_machines)];
+        }
         let is_map =
             matches!(&node.value, Value::Map(members) if members.iter().any(|member| !member.node.is_nothing()));
         if is_map && schema["$ref"] == "#/$defs/EnvironmentValue" {

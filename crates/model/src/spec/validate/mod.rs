@@ -8,8 +8,10 @@ mod field;
 mod group;
 mod job;
 mod logs;
+mod machines;
 mod notify;
 mod order;
+mod pool;
 mod port;
 mod schedule;
 mod scripts;
@@ -25,13 +27,21 @@ use super::{Governor, Spec};
 pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs) {
     let (services, groups, templates) = (root.get("services"), root.get("groups"), root.get("templates"));
     let (jobs, schedules) = (root.get("jobs"), root.get("schedules"));
-    let written = Written {
+    let mut written = Written {
         services: services.entries(),
         groups: groups.entries(),
         templates: templates.entries(),
         jobs: jobs.entries(),
         schedules: schedules.entries(),
+        pools: root.get("pools").entries(),
     };
+    for name in spec.machine_groups.keys() {
+        // What other objects name as a group has instances.
+        if let Some(at) = written.groups.remove(name.as_str()) {
+            machines::check(spec, name, &at, &written, wrong);
+        }
+    }
+    pool::check(spec, &root.get("pools"), wrong);
     for (name, object) in &spec.services {
         if let Some(at) = written.services.get(name.as_str()) {
             service::check(object, at, wrong);
@@ -85,6 +95,7 @@ struct Written<'a> {
     templates: Entries<'a>,
     jobs: Entries<'a>,
     schedules: Entries<'a>,
+    pools: Entries<'a>,
 }
 
 type Entries<'a> = std::collections::BTreeMap<&'a str, At<'a>>;

@@ -17,12 +17,7 @@ pub(super) fn check(spec: &Spec, schedule: &Schedule, at: &At<'_>, written: &Wri
             let help = "make them two schedules, or leave one out";
             wrong.key(&at.get("every"), "the schedule is `cron` and `every` at once", help);
         }
-        (Some(text), None) => {
-            if let Err(error) = Cron::parse(text) {
-                let help = "for example `cron: \"30 2 * * 1-5\"`: at 02:30 from Monday to Friday";
-                wrong.value(&at.get("cron"), format!("{} is not a cron expression: {error}", quoted(text)), help);
-            }
-        }
+        (Some(text), None) => cron(&at.get("cron"), text, wrong),
         (None, Some(every)) => {
             if every.0 < Duration::from_secs(1) {
                 let message = format!("a schedule cannot be due every {every}");
@@ -31,15 +26,26 @@ pub(super) fn check(spec: &Spec, schedule: &Schedule, at: &At<'_>, written: &Wri
             field::span(&at.get("every"), every, wrong);
         }
     }
-    if cron::zone(&schedule.zone).is_none() {
-        let message = format!("{} is not a time zone", quoted(&schedule.zone));
-        wrong.value(&at.get("zone"), message, "use its IANA name: `UTC`, `Europe/Berlin`, `America/New_York`");
-    }
+    zone(&at.get("zone"), &schedule.zone, wrong);
     field::span(&at.get("late"), schedule.late, wrong);
     let Some(job) = spec.jobs.get(&schedule.job) else { return };
     if let Err(errors) = job.answers(&schedule.parameters) {
         for error in errors {
             wrong.key(&at.get("parameters"), error.to_string(), "give its runs what the job asks for");
         }
+    }
+}
+
+pub(super) fn cron(at: &At<'_>, text: &str, wrong: &mut Wrongs) {
+    if let Err(error) = Cron::parse(text) {
+        let help = "for example `cron: \"30 2 * * 1-5\"`: at 02:30 from Monday to Friday";
+        wrong.value(at, format!("{} is not a cron expression: {error}", quoted(text)), help);
+    }
+}
+
+pub(super) fn zone(at: &At<'_>, zone: &str, wrong: &mut Wrongs) {
+    if cron::zone(zone).is_none() {
+        let message = format!("{} is not a time zone", quoted(zone));
+        wrong.value(at, message, "use its IANA name: `UTC`, `Europe/Berlin`, `America/New_York`");
     }
 }

@@ -1,20 +1,25 @@
+mod cost;
+
 use super::Target;
 use super::apply::until_healthy;
 use super::confirm::{can_ask, confirm};
 use crate::exit::{Code, Failure, print, print_json, say};
+use crate::format;
 use clap::{Args, Subcommand};
 use regrow_control::status::Status;
 use regrow_model::{InstanceId, Name};
 use regrow_serve::wire::{Applied, Move, Replace, Scale};
+use serde_json::{Value, json};
 use std::time::Duration;
 
-/// List, scale, replace or restart groups of instances
+/// List, scale, replace or restart groups
 ///
 /// Examples:
 ///   regrow group ls
 ///   regrow group scale web 6 --wait 30s
 ///   regrow group replace web --wait 1m
 ///   regrow group restart web-0
+///   regrow group cost workers
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Group {
@@ -30,11 +35,11 @@ enum Verb {
         #[arg(long)]
         json: bool,
     },
-    /// Change the number of instances, until a spec is applied again
+    /// Change the number of instances or machines, until a spec is applied again
     Scale {
         /// The group
         name: Name,
-        /// Number of instances
+        /// Number of instances or machines
         size: u32,
         #[command(flatten)]
         wait: Wait,
@@ -56,6 +61,7 @@ enum Verb {
         #[command(flatten)]
         wait: Wait,
     },
+    Cost(cost::Cost),
     /// Start an instance with `data` on another node, without its data
     ///
     /// For an instance whose node is lost for good, or after you have copied the
@@ -91,9 +97,15 @@ impl Group {
         let pull = matches!(self.verb, Verb::Replace { pull: true, .. });
         let (path, size, wait) = match &self.verb {
             Verb::Move { .. } => return Ok(()),
+            Verb::Cost(cost) => return cost.run(&client).await,
             Verb::Ls { json } => {
                 let status: Status = client.get("/api/status").await?;
-                return if *json { print_json(&status.groups) } else { print(&list(&status)) };
+                let machines = status.machine_groups.iter().map(|group| {
+                    json!({"name": group.name, "size": group.target, "healthy": group.serving, "version": group.version,
+                        "settled": group.settled, "refused": group.refused, "instances": [], "machines": group.machines})
+                });
+                let all: Vec<Value> = status.groups.iter().map(|group| json!(group)).chain(machines).collect();
+                return if *json { print_json(&all) } else { print(&list(&status)) };
             }
             Verb::Scale { name, size, wait } => (format!("/api/groups/{name}/scale"), Some(*size), wait),
             Verb::Replace { name, wait, .. } => (format!("/api/groups/{name}/replace"), None, wait),
@@ -161,11 +173,10 @@ async fn restart_path(target: &Target, name: &str) -> Result<String, Failure> {
 }
 
 fn list(status: &Status) -> String {
-    let width = status.groups.iter().map(|group| group.name.as_str().len()).max().unwrap_or(0).max(5);
-    let mut out = format!("{:<width$}  SIZE  HEALTHY  VERSION\n", "GROUP");
-    for group in &status.groups {
-        let (name, version) = (group.name.as_str(), &group.version);
-        out.push_str(&format!("{name:<width$}  {:<4}  {:<7}  {version}\n", group.size, group.healthy));
-    }
-    out
+    let row = |name: &Name, size: u32, healthy: usize, version: &str| {
+        vec![name.to_string(), size.to_string(), healthy.to_string(), version.to_owned()]
+    };
+    let instances = status.groups.iter().map(|it| row(&it.name, it.size, it.healthy, &it.version));
+    let machines = status.machine_groups.iter().map(|it| row(&it.name, it.target, it.serving, &it.version));
+    format::columns(&["GROUP", "SIZE", "HEALTHY", "VERSION"], &instances.chain(machines).collect::<Vec<_>>())
 }

@@ -31,6 +31,7 @@ pub(super) async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
         let events = timeline::chains(snapshot, CHAINS);
         content.side = vec![
             deploys(from),
+            machines(from),
             runs(from),
             card("What happened", html! { a href="/ui/events" { "All events" } }, events),
         ];
@@ -80,6 +81,17 @@ fn deploys(Sources { snapshot, .. }: Sources<'_>) -> Markup {
         }
     };
     html! { @if !deploys.is_empty() { (card("Deployed from git", html! {}, rows)) } }
+}
+
+fn machines(Sources { snapshot, .. }: Sources<'_>) -> Markup {
+    let groups = &snapshot.status.machine_groups;
+    let rows = html! {
+        @for group in groups {
+            @let word = if group.is_degraded() { "degraded" } else if group.settled { "healthy" } else { "changing" };
+            div.row { (link("group", &group.name)) span.soft { (group.serving) " of " (group.target) " serve" } (state(word)) }
+        }
+    };
+    html! { @if !groups.is_empty() { (card("Cloud machines", html! {}, rows)) } }
 }
 
 fn runs(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {

@@ -100,6 +100,27 @@ fn problems(Snapshot { status, usage, .. }: &Snapshot) -> Vec<Problem> {
         let Ref { kind, name } = &problem.object;
         add(Tone::Warning, *kind, name, format!("Encryption on {name} needs attention"), &problem.why, None);
     }
+    for group in status.machine_groups.iter().filter(|group| group.is_degraded() || !group.problems.is_empty()) {
+        let tone = if group.is_degraded() { Tone::Bad } else { Tone::Warning };
+        add(
+            tone,
+            Kind::Group,
+            &group.name,
+            format!("The machines of {} need attention", group.name),
+            &group.summary(),
+            None,
+        );
+    }
+    for pool in status.pools.iter().filter(|pool| pool.free == 0 || pool.problem.is_some()) {
+        add(
+            Tone::Warning,
+            Kind::Pool,
+            &pool.name,
+            format!("Pool {} needs attention", pool.name),
+            &pool.summary(),
+            None,
+        );
+    }
     for deploy in &status.deploys {
         let (tone, what) = match deploy.state {
             Progress::Failed => (Tone::Bad, "cannot apply its newest commit"),

@@ -12,6 +12,8 @@ const SHOWN_MAX: usize = 100;
 pub(super) async fn view(Sources { pages, viewer, snapshot }: Sources<'_>) -> Result<Content, Refusal> {
     let (status, query) = (&snapshot.status, viewer.query.get("q").trim());
     let mut all: Vec<String> = status.groups.iter().map(|it| format!("group/{}", it.name)).collect();
+    all.extend(status.machine_groups.iter().map(|it| format!("group/{}", it.name)));
+    all.extend(status.pools.iter().map(|it| format!("pool/{}", it.name)));
     all.extend(status.services.iter().map(|it| format!("service/{}", it.name)));
     all.extend(nodes::names(status).iter().map(|name| format!("node/{name}")));
     all.extend(status.templates.iter().map(|it| format!("template/{}", it.name)));

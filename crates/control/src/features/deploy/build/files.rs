@@ -75,6 +75,7 @@ pub(super) fn secret_files(definition: &Definition) -> Vec<String> {
             )
             .collect(),
         Definition::Group { spec, .. } => spec.registry.iter().filter_map(|it| it.password.file.clone()).collect(),
+        Definition::Machines { spec, .. } => spec.secret().and_then(|it| it.file.clone()).into_iter().collect(),
         Definition::Job { spec, .. } => {
             spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.file.clone()).collect()
         }

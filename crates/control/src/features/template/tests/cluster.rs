@@ -32,6 +32,7 @@ impl Cluster {
         let cause = cluster.cause();
         let record = desired::Cluster {
             logs: Default::default(),
+            pools: Default::default(),
             access: Default::default(),
             scripts: Default::default(),
             notify: Default::default(),

@@ -1,0 +1,32 @@
+//! What the records say of groups of machines and of address pools.
+
+use super::state::State;
+use super::text::ago;
+use crate::features::machines::{MachineGroupStatus, MachineStatus};
+use crate::features::pool::{AddressStatus, PoolStatus};
+use regrow_model::{Name, Time, View};
+
+pub(super) fn machines(view: &View, name: &Name, now: Time) -> Option<State> {
+    let status = MachineGroupStatus::of(view, name, now)?;
+    let line = |machine: &MachineStatus| {
+        let MachineStatus { name, state, since, market, pool, .. } = machine;
+        let id = machine.id.as_ref().map(|id| format!(" ({id})")).unwrap_or_default();
+        let reason = machine.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+        format!("{name}{id}, {market}, {pool}, {state} for {}{reason}", ago(*since, now))
+    };
+    let calls =
+        format!("{} calls to AWS in the last minute, of at most {}", status.calls_last_minute, status.calls_per_minute);
+    let lines = status.problems.iter().chain(&status.notes).cloned().chain(status.machines.iter().map(line));
+    Some(State { summary: status.summary(), lines: lines.chain([calls]).collect(), parts: Vec::new(), cause: None })
+}
+
+pub(super) fn pool(view: &View, name: &Name) -> Option<State> {
+    let status = PoolStatus::of(view, name)?;
+    let line = |address: &AddressStatus| {
+        let holder = address.holder.as_ref().map(|holder| format!(", claimed by {holder}")).unwrap_or_default();
+        let problem = address.problem.as_ref().map(|problem| format!(": {problem}")).unwrap_or_default();
+        format!("{} is {}{holder}{problem}", address.address, address.state())
+    };
+    let lines = status.addresses.iter().map(line).collect();
+    Some(State { summary: status.summary(), lines, parts: Vec::new(), cause: None })
+}

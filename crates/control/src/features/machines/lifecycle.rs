@@ -1,0 +1,222 @@
+//! Moves each machine from one phase to the next.
+
+use super::cloud::{CloudError, CloudErrorKind, TargetHealth};
+use super::nodes::NodeState;
+use super::observe::Seen;
+use super::placement;
+use super::round::Round;
+use crate::features::span;
+use regrow_model::event::EventKind;
+use regrow_model::machines::{Machine, MachinePhase};
+use regrow_model::{Name, Time};
+use std::time::Duration;
+
+/// The time that a node gets to move its instances before its machine is taken away.
+pub(super) const LEAVE_TIME: Duration = Duration::from_secs(15);
+/// A terminated machine is forgotten after so long, even if its node is not.
+const FORGET_WITHIN: Duration = Duration::from_secs(600);
+/// Refused launches that are remembered.
+const REFUSED_MAX: usize = 200;
+
+/// Whether a machine can serve.
+enum Readiness {
+    Ready,
+    Not(String),
+    /// A load balancer has not been asked yet.
+    Unknown,
+}
+
+pub(super) fn advance(round: &mut Round<'_>, seen: &Seen) {
+    let names: Vec<Name> = round.state.machines.keys().cloned().collect();
+    for name in &names {
+        take_notice(round, name);
+        let (machine, node, now) = (&round.state.machines[name], round.node(name), round.now);
+        let (spec, age) = (round.state.spec(), now.since(machine.since));
+        // A new leader first looks what has become of it.
+        let is_late = seen.listed_at.is_some_and(|at| at.since(machine.since) >= spec.boot_within.0);
+        match machine.phase {
+            MachinePhase::Launching if is_late => {
+                let why = format!("there was no answer within {}", spec.boot_within);
+                refuse_launch(round, name, &CloudError { kind: CloudErrorKind::Transient, why });
+            }
+            MachinePhase::Booting => boot(round, seen, name, is_late),
+            MachinePhase::Serving => watch(round, seen, name),
+            MachinePhase::Draining => {
+                let has_balancer = !round.state.spec_of(machine).ec2.target_groups.is_empty();
+                let is_drained = machine.registered.is_empty() && (!has_balancer || age >= spec.drain.0);
+                if is_drained || node.state == NodeState::Ready && ends_within(machine, LEAVE_TIME, now) {
+                    round.enter(name, MachinePhase::Leaving);
+                }
+            }
+            MachinePhase::Leaving if node.state != NodeState::Ready => round.enter(name, MachinePhase::Terminating),
+            MachinePhase::Terminated if node.is_forgotten || age >= FORGET_WITHIN => {
+                round.state.machines.remove(name);
+            }
+            MachinePhase::Launching | MachinePhase::Leaving | MachinePhase::Terminating | MachinePhase::Terminated => {}
+        }
+    }
+}
+
+/// Whether EC2 takes a machine away within some time.
+pub(super) fn ends_within(machine: &Machine, time: Duration, now: Time) -> bool {
+    machine.notice.interruption.is_some_and(|end| now.after(time) >= end)
+}
+
+/// Gives up a launch. The next one has another name, and so another client token.
+pub(super) fn refuse_launch(round: &mut Round<'_>, name: &Name, error: &CloudError) {
+    if round.state.machines.get(name).is_none_or(|machine| machine.phase != MachinePhase::Launching) {
+        return;
+    }
+    let machine = round.state.machines.remove(name).expect("it is there");
+    round.state.refused.push(name.clone());
+    let excess = round.state.refused.len().saturating_sub(REFUSED_MAX);
+    round.state.refused.drain(..excess);
+    let is_in_request = matches!(error.kind, CloudErrorKind::Invalid | CloudErrorKind::Denied);
+    if !is_in_request || !fail_version(round, &machine, &error.why) {
+        placement::refused(round, &machine, &error.why);
+    }
+}
+
+/// Gives up a machine that has never served.
+pub(super) fn fail_boot(round: &mut Round<'_>, name: &Name, why: &str) {
+    round.machine_event(EventKind::MachineFailed, name, &format!("did not start: {why}"));
+    round.enter(name, MachinePhase::Terminating);
+    let machine = round.machine(name).clone();
+    if !fail_version(round, &machine, why) {
+        let count = round.state.failed_boots.as_ref().map_or(0, |failed| failed.count).saturating_add(1);
+        round.state.failed_boots = Some(placement::failures(count, why, round.now));
+        let now = round.now;
+        round.pool(&machine.pool).into_iter().for_each(|pool| pool.failed_boot = Some(now));
+    }
+}
+
+/// A machine has ended, and nobody here has asked for it.
+pub(super) fn lose(round: &mut Round<'_>, name: &Name, why: &str) {
+    let machine = round.machine(name);
+    match machine.phase {
+        MachinePhase::Terminating | MachinePhase::Terminated => return,
+        MachinePhase::Booting if machine.notice.interruption.is_none() => return fail_boot(round, name, why),
+        MachinePhase::Serving => {
+            round.machine(name).cause = round.new_cause();
+            round.machine_event(EventKind::MachineFailed, name, &format!("is lost: {why}"));
+        }
+        MachinePhase::Launching | MachinePhase::Booting | MachinePhase::Draining | MachinePhase::Leaving => {}
+    }
+    round.enter(name, MachinePhase::Terminating);
+}
+
+pub(super) fn terminated(round: &mut Round<'_>, name: &Name) {
+    if round.machine(name).phase != MachinePhase::Terminated {
+        round.enter(name, MachinePhase::Terminated);
+        round.machine_event(EventKind::Terminated, name, "is terminated");
+    }
+}
+
+/// Returns whether the machine was the trial of a new version, which has now failed.
+fn fail_version(round: &mut Round<'_>, machine: &Machine, why: &str) -> bool {
+    let newest = round.state.version;
+    let Some(good) = round.state.good.filter(|good| *good != newest && machine.version == newest) else { return false };
+    if round.state.failure.replace(why.to_owned()).is_none() {
+        let message = format!("version {} failed, and the machines stay at {}: {why}", newest.short(), good.short());
+        round.event(EventKind::RolledBack, message, &machine.cause);
+    }
+    true
+}
+
+fn take_notice(round: &mut Round<'_>, name: &Name) {
+    let (new, now) = (round.node(name).notice, round.now);
+    let Machine { notice: old, phase, .. } = *round.machine(name);
+    if phase >= MachinePhase::Terminating || old.interruption.is_some() {
+        return;
+    }
+    let what = match (new.interruption, new.rebalance) {
+        (Some(end), _) => format!("is interrupted in {}", span(end.since(now))),
+        (None, Some(_)) if old.rebalance.is_none() => "may be interrupted soon: a spare is started".to_owned(),
+        (None, _) => return,
+    };
+    let cause = round.new_cause();
+    let machine = round.machine(name);
+    (machine.notice, machine.cause) = (new, cause);
+    round.machine_event(EventKind::MachineNotice, name, &what);
+    if new.interruption.is_some() {
+        placement::interrupted(round, name);
+    }
+}
+
+fn boot(round: &mut Round<'_>, seen: &Seen, name: &Name, is_late: bool) {
+    let machine = &round.state.machines[name];
+    if own_fault(round, seen, name).is_none() && machine.registered.is_empty() {
+        // The intent comes before the call here too.
+        round.machine(name).registered = round.state.spec_of(machine).ec2.target_groups.iter().cloned().collect();
+    }
+    let why = match readiness(round, seen, name) {
+        Readiness::Ready => return serve(round, name),
+        Readiness::Not(why) => why,
+        Readiness::Unknown if round.state.problems.is_empty() => return,
+        Readiness::Unknown => "its health in the target group is not known".to_owned(),
+    };
+    if is_late {
+        fail_boot(round, name, &format!("after {}, {why}", round.state.spec().boot_within));
+    }
+}
+
+fn serve(round: &mut Round<'_>, name: &Name) {
+    let Machine { since, version, .. } = *round.machine(name);
+    round.machine_event(EventKind::Passing, name, &format!("serves {} after its launch", span(round.now.since(since))));
+    round.enter(name, MachinePhase::Serving);
+    round.state.failed_boots = None;
+    let pool = round.machine(name).pool.clone();
+    round.pool(&pool).into_iter().for_each(|pool| pool.failed_boot = None);
+    if version == round.state.version && round.state.good.replace(version).is_some_and(|good| good != version) {
+        round.state.failure = None;
+        round.forget_failures();
+    }
+}
+
+fn watch(round: &mut Round<'_>, seen: &Seen, name: &Name) {
+    match (readiness(round, seen, name), round.machine(name).failing.is_some()) {
+        (Readiness::Not(why), false) => {
+            round.machine(name).cause = round.new_cause();
+            round.machine_event(EventKind::Failing, name, &format!("does not serve: {why}"));
+            round.machine(name).failing = Some((round.now, why));
+        }
+        (Readiness::Ready, true) if seen.listed_at.is_some() => {
+            round.machine(name).failing = None;
+            round.machine_event(EventKind::Passing, name, "serves again");
+        }
+        _ => {}
+    }
+}
+
+fn readiness(round: &Round<'_>, seen: &Seen, name: &Name) -> Readiness {
+    if let Some(why) = own_fault(round, seen, name) {
+        return Readiness::Not(why.to_owned());
+    }
+    let machine = &round.state.machines[name];
+    for group in &machine.registered {
+        match seen.health.get(group).map(|health| machine.id.as_ref().and_then(|id| health.get(id))) {
+            Some(Some(TargetHealth::Healthy)) => {}
+            Some(Some(TargetHealth::Unhealthy(why))) => return Readiness::Not(format!("its target group says: {why}")),
+            Some(None) => return Readiness::Not("it is not in its target group".to_owned()),
+            None => return Readiness::Unknown,
+        }
+    }
+    Readiness::Ready
+}
+
+/// What keeps a machine from serving, apart from load balancers.
+fn own_fault(round: &Round<'_>, seen: &Seen, name: &Name) -> Option<&'static str> {
+    let machine = &round.state.machines[name];
+    let (spec, is_new) = (round.state.spec_of(machine), machine.phase == MachinePhase::Booting);
+    match round.node(name).state {
+        _ if seen.stopped.contains(name) => Some("its instance is stopped"),
+        _ if machine.address.is_none() => Some("its instance does not run yet"),
+        _ if is_new && !machine.is_set_up && round.state.spec().hooks.on_boot.is_some() => {
+            Some("its on_boot job has not ended")
+        }
+        _ if spec.join.is_none() => None,
+        NodeState::Absent if is_new => Some("its agent has not joined; see /var/log/cloud-init-output.log there"),
+        NodeState::Absent | NodeState::Unreachable => Some("its agent does not answer"),
+        NodeState::Ready => None,
+    }
+}

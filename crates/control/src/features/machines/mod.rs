@@ -1,0 +1,43 @@
+//! Groups of cloud machines: kept at a target, on spot where there is some, and replaced before they are taken away.
+//!
+//! ```text
+//!   Facts ──► Controller::decide ──► Update ──► the store
+//!                    ▲                             │ the committed state
+//!   Controller::answered ◄── the cloud ◄── Controller::calls
+//! ```
+//!
+//! Flow of a round: take in the spec (`round`), the cloud's replies (`observe`) and the load (`scaling`); move each machine on
+//! (`lifecycle`); then `retire` what is too much and `launch` what is missing, in the pools that `placement` chooses.
+//! [`plan`] does what that means for nodes.
+//!
+//! Guarantees: calls follow only from committed state, and each can be repeated. A launch has its name as its client
+//! token, and a refused one is never sent again. A machine that serves is retired only when enough others serve, or when
+//! EC2 is about to take it. A machine with data is never retired. Instances that the state does not know are not touched.
+//!
+//! Caveats: a machine that is lost without a notice is missing until its replacement has booted, unless there is a `spare`.
+
+mod calls;
+mod cloud;
+mod controller;
+mod cost;
+mod launch;
+mod lifecycle;
+mod nodes;
+mod observe;
+mod pending;
+mod placement;
+mod request;
+mod retire;
+mod round;
+mod scaling;
+mod status;
+mod user_data;
+
+pub use cloud::{Call, CloudError, CloudErrorKind, Instance, InstanceState, Reply, TargetHealth, hook_parameters};
+pub use controller::{Controller, Facts};
+pub use nodes::{NodeFacts, NodeState, plan, watches_notices};
+pub use request::{MachineError, Request, Update};
+pub(crate) use request::{replace, scale};
+pub(crate) use status::statuses;
+pub use status::{MachineGroupStatus, MachineStatus};
+pub use user_data::user_data;

@@ -1,0 +1,239 @@
+//! What the answers of the cloud change in a group's state.
+
+use super::cloud::{Call, CloudError, CloudErrorKind, Instance, InstanceState, Reply, TargetHealth};
+use super::round::{Round, UNKNOWN};
+use super::{lifecycle, placement};
+use regrow_model::event::EventKind;
+use regrow_model::machines::{Machine, MachinePhase, Market, Notice};
+use regrow_model::{Name, Time};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// EC2's lists lag behind its changes. An instance is not believed to be gone before it has been missing for so long.
+const CONSISTENT_WITHIN: Duration = Duration::from_secs(300);
+/// Transient failures in a row that make a problem.
+const FAILURES_REPORTED: u32 = 4;
+/// Unknown instances that a message names.
+const NAMED_MAX: usize = 5;
+
+/// The result of a call.
+#[derive(Debug)]
+pub(super) struct Answer {
+    pub(super) call: Call,
+    pub(super) result: Result<Reply, CloudError>,
+    /// How often the call has failed in a row.
+    pub(super) failures: u32,
+}
+
+/// What this leader has learned, and the next one can ask for again.
+#[derive(Debug, Default)]
+pub(super) struct Seen {
+    /// When the last listing was complete.
+    pub(super) listed_at: Option<Time>,
+    pub(super) next_page: Option<String>,
+    pages: Vec<Instance>,
+    /// Machines whose instances are stopped.
+    pub(super) stopped: BTreeSet<Name>,
+    missing_since: BTreeMap<Name, Time>,
+    /// Ids that the last listing had and the state did not.
+    unknown: BTreeSet<String>,
+    /// By target group and id.
+    pub(super) health: BTreeMap<String, BTreeMap<String, TargetHealth>>,
+    pub(super) zones: Option<BTreeMap<String, String>>,
+    /// Prices have come, or the attempt has failed.
+    pub(super) has_asked_prices: bool,
+    /// `None`: the last query failed, or there was none yet.
+    pub(super) load: Option<f64>,
+    /// What the schedule says, and the minute for which that was worked out.
+    pub(super) scheduled: Option<(u64, Option<u32>)>,
+}
+
+impl Seen {
+    /// Forgets what depends on the spec.
+    pub(super) fn forget_settings(&mut self) {
+        (self.zones, self.has_asked_prices, self.load, self.scheduled) = (None, false, None, None);
+    }
+
+    fn is_long_missing(&self, name: &Name, now: Time) -> bool {
+        self.missing_since.get(name).is_some_and(|since| now.since(*since) >= CONSISTENT_WITHIN)
+    }
+}
+
+pub(super) fn take(round: &mut Round<'_>, seen: &mut Seen, Answer { call, result, failures }: Answer) {
+    match result {
+        Ok(reply) => {
+            round.problem(call.purpose(), None);
+            replied(round, seen, call, reply);
+        }
+        Err(error) => failed(round, seen, &call, error, failures),
+    }
+}
+
+fn replied(round: &mut Round<'_>, seen: &mut Seen, call: Call, reply: Reply) {
+    let phase = |round: &Round<'_>, name: &Name| round.state.machines.get(name).map(|machine| machine.phase);
+    match (call, reply) {
+        (Call::Launch(name), Reply::Launched(id)) if phase(round, &name) == Some(MachinePhase::Launching) => {
+            launched(round, &name, id);
+        }
+        (Call::Terminate(id), Reply::Terminated(state)) => {
+            let name = round.state.machines.iter().find(|(_, it)| it.id.as_ref() == Some(&id)).map(|it| it.0.clone());
+            let is_gone = |name: &Name| {
+                state.map_or(seen.is_long_missing(name, round.now), |state| state == InstanceState::Terminated)
+            };
+            name.filter(is_gone).into_iter().for_each(|name| lifecycle::terminated(round, &name));
+        }
+        (Call::Register(group, ids), Reply::Done) => {
+            let new = ids.into_iter().map(|id| (id, TargetHealth::Unhealthy("it was just added".to_owned())));
+            seen.health.entry(group).or_default().extend(new);
+        }
+        (Call::Deregister(group, ids), Reply::Done) => {
+            let is_named = |machine: &&mut Machine| machine.id.as_ref().is_some_and(|id| ids.contains(id));
+            for machine in round.state.machines.values_mut().filter(is_named) {
+                // Requests in flight get their time from now on.
+                if machine.registered.remove(&group) && machine.phase == MachinePhase::Draining {
+                    machine.since = round.now;
+                }
+            }
+        }
+        (Call::List(_), Reply::Listed(instances, next_page)) => {
+            seen.pages.extend(instances);
+            seen.next_page = next_page;
+            if seen.next_page.is_none() {
+                listed(round, seen);
+            }
+        }
+        (Call::Health(group), Reply::Health(health)) => drop(seen.health.insert(group, health)),
+        (Call::Zones, Reply::Zones(zones)) => seen.zones = Some(zones),
+        (Call::Prices, Reply::Prices(prices)) => {
+            let Some(zones) = &seen.zones else { return };
+            for pool in &mut round.state.pools {
+                let key = zones.get(&pool.id.subnet).map(|zone| (pool.id.instance_type.clone(), zone.clone()));
+                pool.spot_price = key.and_then(|key| prices.get(&key).copied());
+            }
+            seen.has_asked_prices = true;
+        }
+        (Call::Load, Reply::Load(load)) => seen.load = Some(load),
+        (Call::SetUp(name), Reply::SetUp(Some(end))) if phase(round, &name) == Some(MachinePhase::Booting) => match end
+        {
+            Ok(()) => round.machine(&name).is_set_up = true,
+            Err(why) => lifecycle::fail_boot(round, &name, &format!("its on_boot job failed: {why}")),
+        },
+        // The machine has moved on since, or its job still runs.
+        _ => {}
+    }
+}
+
+fn failed(round: &mut Round<'_>, seen: &mut Seen, call: &Call, error: CloudError, failures: u32) {
+    let is_lasting = failures >= FAILURES_REPORTED;
+    let (is_final, is_problem) = match error.kind {
+        CloudErrorKind::Transient => (false, is_lasting),
+        CloudErrorKind::Internal => (is_lasting, is_lasting),
+        CloudErrorKind::Credentials => (false, true),
+        CloudErrorKind::NoCapacity | CloudErrorKind::Denied | CloudErrorKind::Invalid => (true, true),
+    };
+    match call {
+        Call::Launch(name) if is_final => return lifecycle::refuse_launch(round, name, &error),
+        Call::List(_) => (seen.next_page, seen.pages) = (None, Vec::new()),
+        Call::Zones | Call::Prices => seen.has_asked_prices |= is_final || is_lasting,
+        Call::Load => seen.load = None,
+        _ => {}
+    }
+    if is_problem {
+        round.problem(call.purpose(), Some(error.why));
+    }
+}
+
+fn launched(round: &mut Round<'_>, name: &Name, id: String) {
+    round.enter(name, MachinePhase::Booting);
+    let machine = round.machine(name);
+    machine.id = Some(id);
+    let (pool, market) = (machine.pool.clone(), machine.market);
+    round.pool(&pool).map(|pool| pool.refusals.remove(&market));
+    round.machine_event(EventKind::Launched, name, &format!("launched: {market}, {pool}"));
+}
+
+/// Compares a complete listing with the state.
+fn listed(round: &mut Round<'_>, seen: &mut Seen) {
+    let (mut found, mut unknown) = (BTreeSet::new(), BTreeSet::new());
+    seen.stopped.clear();
+    for instance in std::mem::take(&mut seen.pages) {
+        let is_alive = !matches!(instance.state, InstanceState::ShuttingDown | InstanceState::Terminated);
+        let known = instance.machine.as_ref().and_then(|name| Some((name, round.state.machines.get(name)?)));
+        match (known.filter(|(_, machine)| machine.id.as_ref().is_none_or(|id| *id == instance.id)), &instance.machine)
+        {
+            (Some((name, _)), _) => {
+                follow(round, name, &instance);
+                seen.stopped.extend((instance.state == InstanceState::Stopped).then(|| name.clone()));
+                found.insert(name.clone());
+            }
+            (None, Some(name)) if is_alive && known.is_none() && round.state.refused.contains(name) => {
+                take_late(round, name, &instance);
+                found.insert(name.clone());
+            }
+            (None, _) => unknown.extend(is_alive.then_some(instance.id)),
+        }
+    }
+    let now = round.now;
+    let missing = round.state.machines.iter().filter(|(name, machine)| machine.id.is_some() && !found.contains(*name));
+    let missing = missing.map(|(name, _)| (name.clone(), seen.missing_since.get(name).copied().unwrap_or(now)));
+    seen.missing_since = missing.collect();
+    for name in seen.missing_since.keys().filter(|name| seen.is_long_missing(name, now)) {
+        lifecycle::lose(round, name, "EC2 does not list it any more");
+    }
+    // One listing may be stale, so it takes two.
+    let is_sure = |id: &&String| seen.unknown.contains(*id) || round.state.unknown.contains(*id);
+    round.state.unknown = unknown.iter().filter(is_sure).cloned().collect();
+    (seen.unknown, seen.listed_at) = (unknown, Some(now));
+    let ids: Vec<&str> = round.state.unknown.iter().take(NAMED_MAX).map(String::as_str).collect();
+    let why = format!(
+        "{} with this group's tags that it does not know: {}; they are left running, terminate them in EC2",
+        round.state.unknown.len(),
+        ids.join(", ")
+    );
+    round.problem(UNKNOWN, (!ids.is_empty()).then_some(why));
+}
+
+fn follow(round: &mut Round<'_>, name: &Name, instance: &Instance) {
+    if round.machine(name).phase == MachinePhase::Launching {
+        launched(round, name, instance.id.clone());
+    }
+    match instance.state {
+        InstanceState::Running if instance.address.is_some() => round.machine(name).address = instance.address.clone(),
+        InstanceState::Pending | InstanceState::Running | InstanceState::Stopped => {}
+        InstanceState::ShuttingDown | InstanceState::Terminated => {
+            let reason = instance.reason.as_deref().unwrap_or("no reason is given");
+            let (now, machine) = (round.now, round.machine(name));
+            if reason.starts_with("Server.Spot") && machine.notice.interruption.is_none() {
+                machine.notice.interruption = Some(now);
+                placement::interrupted(round, name);
+            }
+            lifecycle::lose(round, name, &format!("EC2 has terminated it: {reason}"));
+            if instance.state == InstanceState::Terminated {
+                lifecycle::terminated(round, name);
+            }
+        }
+    }
+}
+
+/// An instance of a launch that was given up: a call that was under way, or one of a leader that was paused.
+fn take_late(round: &mut Round<'_>, name: &Name, instance: &Instance) {
+    let Some(pool) = round.state.pools.first().map(|pool| pool.id.clone()) else { return };
+    let machine = Machine {
+        phase: MachinePhase::Terminating,
+        since: round.now,
+        version: round.state.version,
+        pool,
+        market: Market::OnDemand,
+        max_price: None,
+        id: Some(instance.id.clone()),
+        address: None,
+        replaces: None,
+        is_set_up: false,
+        registered: BTreeSet::new(),
+        failing: None,
+        notice: Notice::default(),
+        cause: round.state.cause.clone(),
+    };
+    round.state.machines.insert(name.clone(), machine);
+    round.machine_event(EventKind::Stopping, name, "is terminated: it appeared after its launch was given up");
+}

@@ -1,0 +1,103 @@
+//! Changes to the records of machines, each as one transaction.
+
+use crate::apply::OrderError;
+use regrow_model::event::{Draft, EventKind};
+use regrow_model::key::{Change, Record};
+use regrow_model::machines::{MachineGroupState, Notice};
+use regrow_model::{CauseId, Key, Kind, Name, Recorded, Ref, Revision, View, desired, limits};
+
+/// What a controller or a spot instance has to record.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Request {
+    /// The result of a round for this group.
+    Update(Name, Update),
+    /// What this node has read in its instance's metadata.
+    Notice(Name, Notice),
+}
+
+/// The result of a round.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Update {
+    /// The revision of the state that it was computed from.
+    pub base: Revision,
+    /// `None`: the group has left the spec, and has no machines any more.
+    pub state: Option<Box<MachineGroupState>>,
+    /// What has happened.
+    pub events: Vec<Draft>,
+}
+
+/// Why a request about machines is refused. Nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MachineError {
+    /// Another leader has written the state since. The next round starts from that.
+    #[error("the state of group `{0}` has changed")]
+    Stale(Name),
+    /// The caller's fault.
+    #[error("the target of group `{0}` follows its `scaling`: change `scaling.min` in the spec")]
+    Scaled(Name),
+    /// The caller's fault.
+    #[error("machines are replaced, not restarted: `regrow group replace {0}`")]
+    Restart(Name),
+    /// The caller's fault.
+    #[error("a group has 0 to {max} machines, not {0}", max = limits::MACHINES_MAX)]
+    Size(u32),
+}
+
+impl Request {
+    /// Its transaction.
+    pub fn work_out(&self, view: &View) -> Result<Recorded, MachineError> {
+        match self {
+            Request::Update(group, Update { base, state, events }) => {
+                let key = Key::Machines(group.clone());
+                if view.revision_of(&key) != *base {
+                    return Err(MachineError::Stale(group.clone()));
+                }
+                let put = |state| Change::Put(Record::Machines(group.clone(), state));
+                Ok(Recorded { changes: vec![state.clone().map_or(Change::Delete(key), put)], events: events.clone() })
+            }
+            Request::Notice(node, new) => {
+                // Each notice counts once, with the time at which it was first seen.
+                let old = view.notices.get(node).map(|old| **old).unwrap_or_default();
+                let (interruption, rebalance) =
+                    (old.interruption.or(new.interruption), old.rebalance.or(new.rebalance));
+                let notice = Some(Notice { interruption, rebalance }).filter(|notice| *notice != old);
+                let changes = notice.map(|notice| Change::Put(Record::Notice(node.clone(), notice)));
+                Ok(Recorded { changes: changes.into_iter().collect(), events: Vec::new() })
+            }
+        }
+    }
+}
+
+/// Sets a group's target. It stays so until the spec is applied again.
+pub(crate) fn scale(
+    name: &Name,
+    old: &desired::MachineGroup,
+    target: u32,
+    cause: &CauseId,
+) -> Result<Recorded, OrderError> {
+    if old.spec.scaling.is_some() {
+        return Err(MachineError::Scaled(name.clone()).into());
+    }
+    if target > limits::MACHINES_MAX {
+        return Err(MachineError::Size(target).into());
+    }
+    let mut new = old.clone();
+    match std::mem::replace(&mut new.spec.capacity.target, target) {
+        before if before == target => Ok(Recorded::default()),
+        before => Ok(write(name, new, EventKind::Scaled, &format!("scaled from {before} to {target}"), cause)),
+    }
+}
+
+/// Rolls out a new version of an unchanged group.
+pub(crate) fn replace(name: &Name, old: &desired::MachineGroup, cause: &CauseId) -> Recorded {
+    let new = desired::MachineGroup { replace: old.replace + 1, ..old.clone() };
+    write(name, new, EventKind::ReplaceAsked, "rolling replacement of every machine requested", cause)
+}
+
+fn write(name: &Name, group: desired::MachineGroup, kind: EventKind, message: &str, cause: &CauseId) -> Recorded {
+    let group = Box::new(desired::MachineGroup { cause: cause.clone(), ..group });
+    Recorded {
+        changes: vec![Change::Put(Record::DesiredMachines(name.clone(), group))],
+        events: vec![Draft::new(kind, Ref::new(Kind::Group, name), message, cause)],
+    }
+}
