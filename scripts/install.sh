@@ -14,6 +14,8 @@ esac
 [ "$1" = test ] && ! command -v npm >/dev/null && packages="$packages npm"
 [ "$1" = test ] && packages="$packages bind9 bind9-dnsutils unbound dnsmasq-base mariadb-server galera-4 rsync lsof postgresql"
 [ "$1" = test ] && packages="$packages git gpg gpg-agent age jq rsyslog rsyslog-openssl sqlite3"
+[ "$1" = test ] && packages="$packages bubblewrap skopeo python3-pip sudo unzip"
+[ "$1" = test ] && [ -n "${REGROW_FULL:-}" ] && packages="$packages bazel-bootstrap golang-go ruby ruby-bundler"
 [ "$1" = bench ] && packages="$packages docker-compose bind9 knot dnsperf jq"
 if [ "$1" = test ] || [ "$1" = bench ]; then
     packages="$packages busybox-static"

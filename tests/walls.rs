@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Who may depend on whom among our own crates: one way, and nothing on the binary. `sim` is for tests.
-const MAY_KNOW: [(&str, &[&str]); 17] = [
+const MAY_KNOW: [(&str, &[&str]); 19] = [
     ("text", &[]),
+    ("cache", &[]),
     ("logs", &[]),
     ("model", &[]),
     ("compose", &["model"]),
@@ -16,7 +17,8 @@ const MAY_KNOW: [(&str, &[&str]); 17] = [
     ("confd", &["model", "control"]),
     ("inventory", &["control"]),
     ("effects", &["confd", "inventory", "logs", "model", "control", "redis-client", "text"]),
-    ("serve", &["model", "control", "store", "gossip", "logs", "text"]),
+    ("delivery", &["cache", "effects", "model", "text"]),
+    ("serve", &["cache", "model", "control", "store", "gossip", "logs", "text"]),
     ("redis-client", &["text"]),
     ("redis", &["redis-client", "text"]),
     ("jobs", &["model", "control", "store", "redis-client", "text"]),
@@ -36,6 +38,8 @@ const MAY_KNOW: [(&str, &[&str]); 17] = [
             "compose",
             "confd",
             "inventory",
+            "cache",
+            "delivery",
             "encryption",
             "logs",
         ],

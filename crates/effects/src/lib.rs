@@ -67,7 +67,7 @@ pub use provider::ShimCommand;
 pub use provider::docker::{Containers, LocalImage, Login, SavedImage};
 pub use secrets::SecretReader;
 pub use shim::shim_main;
-pub use supervisor::supervisor_main;
+pub use supervisor::{end_marked, supervisor_main};
 pub use world::World;
 
 use regrow_model::observed::{WorldError, WorldErrorKind};

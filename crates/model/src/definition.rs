@@ -121,9 +121,14 @@ impl View {
             Kind::Schedule => {
                 self.schedules.get(name).map(|schedule| Definition::Schedule(schedule.spec.clone().into()))
             }
-            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Deploy | Kind::Secret | Kind::Pool => {
-                None
-            }
+            Kind::Cluster
+            | Kind::Node
+            | Kind::Instance
+            | Kind::Image
+            | Kind::Deploy
+            | Kind::Secret
+            | Kind::Pool
+            | Kind::Cache => None,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::duration::Span;
 use crate::spec::survey::Answers;
-use crate::spec::{Down, OnLoss, Retry, Secret, When};
+use crate::spec::{Checkout, Down, OnLoss, Retry, Secret, When};
 use crate::{Name, Time};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
@@ -317,6 +317,10 @@ pub enum Task {
     Ssh(SshTask),
     /// A request.
     Http(HttpTask),
+    /// A command of Regrow itself; its words are the arguments.
+    Regrow(ExecTask),
+    /// A commit for the following steps.
+    Checkout(Checkout),
     /// One after the other; none does nothing.
     Steps(Vec<StepTask>),
 }

@@ -2,6 +2,7 @@
 
 use crate::access::tokens::{self, Registry};
 use crate::agent::{self, Agent};
+use crate::cache;
 use crate::chat::{self, ChatInbox};
 use crate::consul::{self, Consul, ConsulBackend};
 use crate::deploy::{self, Deploys};
@@ -35,6 +36,8 @@ pub struct Backends {
     pub deploys: Arc<dyn Deploys>,
     /// The Docker of each node.
     pub docker: Arc<dyn Docker>,
+    /// The results of builds.
+    pub cache: regrow_cache::Cache,
     /// The checks of `regrow doctor`.
     pub doctor: Arc<dyn Doctor>,
     /// What the web page shows.
@@ -68,6 +71,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         jobs,
         deploys,
         docker,
+        cache,
         doctor,
         dashboard,
         logins,
@@ -112,6 +116,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         deploy::http::api(deploys.clone()),
         deploy::webhook::api(deploys),
         docker::http::api(docker),
+        cache::api(cache),
         doctor::api(doctor),
         metrics::api(metrics),
     ]

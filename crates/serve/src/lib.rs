@@ -6,6 +6,7 @@
 //! - [`agent`]: status, plans, changes and events.
 //! - [`deploy`]: deploys from git, and the webhooks of forges.
 //! - [`docker`]: images, and the state of Docker on each node.
+//! - `cache`: the results of builds, as Bazel's remote cache.
 //! - [`Doctor`]: what is wrong on each node and between nodes.
 //! - [`page`]: the web page; [`login`]: sessions; [`scripts`]: CGI.
 //! - [`jobs`]: jobs and their runs.
@@ -20,6 +21,7 @@
 pub mod access;
 pub mod agent;
 mod apis;
+mod cache;
 pub mod chat;
 pub mod consul;
 pub mod deploy;

@@ -71,7 +71,9 @@ impl Applied {
             Kind::Job => Key::DesiredJob,
             Kind::Schedule => Key::DesiredSchedule,
             Kind::Deploy => Key::DesiredDeploy,
-            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Secret | Kind::Pool => return,
+            Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Secret | Kind::Pool | Kind::Cache => {
+                return;
+            }
         };
         let key = key(object.name.clone());
         if view.revision_of(&key) != Revision::ZERO {

@@ -34,6 +34,8 @@ pub(super) fn of(view: &View, object: &Ref, now: Time) -> State {
         Kind::Schedule => schedule(view, &object.name, now),
         Kind::Image => image(view, object, now),
         Kind::Secret => secret(view, &object.name, now),
+        // It has no record: the kind exists for permissions.
+        Kind::Cache => None,
         Kind::Deploy => Deploy::of(view, &object.name).ok().map(|found| deploy(found, now)),
     };
     if let Some((state, owner)) = state.as_mut().zip(owner(view, object).and_then(|name| Deploy::of(view, name).ok())) {

@@ -16,7 +16,7 @@ impl Try<'_> {
         environment.extend(self.exposed());
         let program = Program {
             command: task.command.clone(),
-            directory: &self.path(task.directory.as_deref().unwrap_or(".")),
+            directory: &self.working_folder().join(task.directory.as_deref().unwrap_or(".")),
             environment,
             memory_mib: self.run.order.memory_mib,
             grace: self.run.order.grace.0,

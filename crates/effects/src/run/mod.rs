@@ -8,11 +8,13 @@
 
 mod ansible;
 mod artefacts;
+mod checkout;
 mod exec;
 mod folder;
 mod http;
 mod limits;
 mod process;
+mod regrow;
 mod sink;
 mod ssh;
 
@@ -93,6 +95,7 @@ impl Runs {
             }
         });
         let _ = cleaned.await;
+        self.clean_up(&self.cache());
     }
 
     /// Carries a run out, to its end or until `halt` says so: politely for a cancel, with SIGTERM and the order's grace,
@@ -147,6 +150,8 @@ impl Try<'_> {
     async fn task(&self, task: &Task) -> TaskResult {
         let came = match task {
             Task::Exec(task) => self.exec(task).await,
+            Task::Regrow(task) => self.regrow(task).await,
+            Task::Checkout(task) => self.checkout(task).await,
             Task::Ansible(task) => self.ansible(task).await,
             Task::Ssh(task) => self.ssh(task).await,
             Task::Http(task) => self.until_halted(self.http(task)).await,
@@ -180,7 +185,8 @@ impl Try<'_> {
     async fn steps(&self, steps: &[regrow_model::run::StepTask], done: &BTreeSet<Name>) -> End {
         let mut end = End { state: State::Succeeded, why: String::new(), result: RunResult::default() };
         for step in steps {
-            if done.contains(&step.name) {
+            // The checkout of an earlier try went with its folder.
+            if done.contains(&step.name) && !matches!(step.task, Task::Checkout(_)) {
                 continue;
             }
             let runs = match step.when {
@@ -249,6 +255,7 @@ impl Try<'_> {
         let mut all: BTreeMap<String, String> = base.collect();
         all.insert(MARK.to_owned(), self.folder.display().to_string());
         all.insert("REGROW_ARTEFACTS".to_owned(), self.artefacts().display().to_string());
+        all.insert("REGROW_SPEC_FOLDER".to_owned(), self.run.order.root.clone());
         all.insert("REGROW_RUN".to_owned(), self.run.id.to_string());
         all.insert("REGROW_ATTEMPT".to_owned(), self.run.attempt.to_string());
         all.insert("REGROW_JOB".to_owned(), self.run.order.job.to_string());

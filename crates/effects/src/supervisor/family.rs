@@ -48,7 +48,7 @@ pub(super) fn end_all(spare: Spare) {
 
 /// Kills every process of the machine whose environment, as it began, has `NAME=VALUE`, and who they start; gives how many
 /// were found. For what lost its supervisor.
-pub(crate) fn end_marked(mark: &str) -> usize {
+pub fn end_marked(mark: &str) -> usize {
     let mut found = BTreeSet::new();
     for _ in 0..LOOKS_MAX {
         let Ok(all) = proc::all() else {

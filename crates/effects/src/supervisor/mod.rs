@@ -36,7 +36,7 @@ pub(crate) const KILLED: u8 = 137;
 /// What a program that cannot be run is told to have ended with, as shells have it.
 pub(crate) const NOT_RUN: u8 = 127;
 
-pub(crate) use family::end_marked;
+pub use family::end_marked;
 
 /// The body of the hidden subcommand `supervisor`. `words`: what follows it.
 ///

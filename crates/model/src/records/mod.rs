@@ -49,6 +49,8 @@ objects! {
     Secret = "secret",
     /// Addresses that have one holder each.
     Pool = "pool",
+    /// The results of builds on a node.
+    Cache = "cache",
 }
 
 records! {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A thing to execute. Exactly one of `exec`, `ansible`, `adhoc`, `ssh`, `http` and `steps` says what.
+/// A thing to execute. Exactly one of `exec`, `ansible`, `adhoc`, `ssh`, `http`, `regrow` and `steps` says what.
 ///
 /// `${NAME}` in its texts is replaced by the parameter of that name, `$$` is a dollar sign. A value is always data: it
 /// stays one word of a command, is quoted for a remote shell, escaped in a URL, and never templated by Ansible.
@@ -41,6 +41,9 @@ pub struct Job {
     /// An HTTP request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     http: Option<Http>,
+    /// A command of Regrow itself, such as `[build]` or `[package, web]`, with the worker's cache and agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    regrow: Option<Exec>,
     /// Several of these, one after the other. An empty list does nothing, and is done at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     steps: Option<Vec<Step>>,
@@ -309,7 +312,22 @@ fn default_method() -> String {
     "GET".to_owned()
 }
 
-/// One step of a job. Exactly one of `exec`, `ansible`, `adhoc`, `ssh` and `http` says what.
+/// A commit of a git repository, in a folder that is removed when the run ends.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Checkout {
+    /// The repository: a URL, or a path relative to the spec's folder. Git uses the credentials of the worker's user.
+    pub git: String,
+    /// A whole commit id, a branch or a tag. Default `HEAD`.
+    #[serde(default = "default_commit")]
+    pub commit: String,
+}
+
+fn default_commit() -> String {
+    "HEAD".to_owned()
+}
+
+/// One step of a job. Exactly one of `exec`, `ansible`, `adhoc`, `ssh`, `http`, `regrow` and `checkout` says what.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Step {
@@ -330,6 +348,12 @@ pub struct Step {
     /// An HTTP request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     http: Option<Http>,
+    /// A command of Regrow itself, such as `[build]` or `[package, web]`, with the worker's cache and agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    regrow: Option<Exec>,
+    /// Checks out a commit. The `exec` and `regrow` steps after it run in that checkout instead of the spec's folder.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    checkout: Option<Checkout>,
     /// After what it runs. Default `success`: all before it succeeded.
     #[serde(default)]
     pub when: When,
@@ -352,6 +376,10 @@ pub enum StepKind<'a> {
     Ssh(&'a Ssh),
     /// A request.
     Http(&'a Http),
+    /// A command of Regrow itself.
+    Regrow(&'a Exec),
+    /// A commit for the following steps.
+    Checkout(&'a Checkout),
 }
 
 impl StepKind<'_> {
@@ -363,6 +391,8 @@ impl StepKind<'_> {
             StepKind::Adhoc(_) => "adhoc",
             StepKind::Ssh(_) => "ssh",
             StepKind::Http(_) => "http",
+            StepKind::Regrow(_) => "regrow",
+            StepKind::Checkout(_) => "checkout",
         }
     }
 }
@@ -372,13 +402,14 @@ impl fmt::Display for StepKind<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ", self.key())?;
         match self {
-            StepKind::Exec(exec) => f.write_str(&exec.command.join(" ")),
+            StepKind::Exec(exec) | StepKind::Regrow(exec) => f.write_str(&exec.command.join(" ")),
             StepKind::Ansible(Ansible { playbook: Some(playbook), .. }) => f.write_str(playbook),
             StepKind::Ansible(ansible) => write!(f, "roles {}", ansible.roles.join(", ")),
             StepKind::Adhoc(Adhoc { module, args: Some(args), .. }) => write!(f, "{module} {args}"),
             StepKind::Adhoc(adhoc) => f.write_str(&adhoc.module),
             StepKind::Ssh(ssh) => write!(f, "{}: {}", ssh.hosts.join(","), ssh.command.join(" ")),
             StepKind::Http(http) => write!(f, "{} {}", http.method, http.url),
+            StepKind::Checkout(checkout) => write!(f, "{} {}", checkout.git, checkout.commit),
         }
     }
 }
@@ -399,20 +430,22 @@ fn kinds<'a>(
     adhoc: &'a Option<Adhoc>,
     ssh: &'a Option<Ssh>,
     http: &'a Option<Http>,
+    regrow: &'a Option<Exec>,
 ) -> impl Iterator<Item = StepKind<'a>> {
     let exec = exec.as_ref().map(StepKind::Exec);
     let ansible = ansible.as_ref().map(StepKind::Ansible);
     let adhoc = adhoc.as_ref().map(StepKind::Adhoc);
     let ssh = ssh.as_ref().map(StepKind::Ssh);
     let http = http.as_ref().map(StepKind::Http);
-    [exec, ansible, adhoc, ssh, http].into_iter().flatten()
+    let regrow = regrow.as_ref().map(StepKind::Regrow);
+    [exec, ansible, adhoc, ssh, http, regrow].into_iter().flatten()
 }
 
 impl Step {
     /// The kinds that the file names. The rules accept a step that names one.
     pub(super) fn kinds(&self) -> impl Iterator<Item = StepKind<'_>> {
-        let Step { exec, ansible, adhoc, ssh, http, name: _, when: _, only: _ } = self;
-        kinds(exec, ansible, adhoc, ssh, http)
+        let Step { exec, ansible, adhoc, ssh, http, regrow, checkout, name: _, when: _, only: _ } = self;
+        kinds(exec, ansible, adhoc, ssh, http, regrow).chain(checkout.as_ref().map(StepKind::Checkout))
     }
 
     /// What it does; `None` only for one that the rules would refuse.
@@ -424,7 +457,8 @@ impl Step {
 impl Job {
     /// The kinds that the file names. The rules accept a job that names one.
     pub(super) fn kinds(&self) -> impl Iterator<Item = JobKind<'_>> {
-        let single = kinds(&self.exec, &self.ansible, &self.adhoc, &self.ssh, &self.http).map(JobKind::Single);
+        let single =
+            kinds(&self.exec, &self.ansible, &self.adhoc, &self.ssh, &self.http, &self.regrow).map(JobKind::Single);
         single.chain(self.steps.as_deref().map(JobKind::Steps))
     }
 

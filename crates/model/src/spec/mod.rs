@@ -7,6 +7,7 @@
 //! schema, `validate` applies the rules that a schema cannot say. Each tells all that it finds as [`Diagnostic`]s.
 
 mod access;
+mod build;
 mod chat;
 mod check;
 pub mod command;
@@ -25,6 +26,7 @@ mod notify;
 mod placement;
 mod pool;
 pub mod protocol;
+mod replica;
 mod scaling;
 mod schedule;
 mod schema;
@@ -42,6 +44,7 @@ mod yaml;
 
 pub use crate::workload::Provider;
 pub use access::{Access, Ldap, LdapBind, Oidc, is_loopback_url};
+pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_path};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
 pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Signers};
@@ -50,8 +53,8 @@ pub use extra_port::ExtraPort;
 pub use governor::{Budget, Freeze, Governor};
 pub use group::{Backoff, Cpus, Group, Hook, Hooks, Limits, Logs, Ports, Registry, Stop, Update};
 pub use job::{
-    Adhoc, Ansible, Concurrency, Down, Exec, Http, Job, JobKind, OnLoss, Parameter, ParameterType, Retry, Ssh, Step,
-    StepKind, Target, When,
+    Adhoc, Ansible, Checkout, Concurrency, Down, Exec, Http, Job, JobKind, OnLoss, Parameter, ParameterType, Retry,
+    Ssh, Step, StepKind, Target, When,
 };
 pub use load::{SourceFile, is_spec_file, load};
 pub use logs::{LogProtocol, LogTarget};
@@ -63,6 +66,7 @@ pub use notify::{
 };
 pub use placement::{NodeSelector, Placement};
 pub use pool::Pool;
+pub use replica::Replica;
 pub use scaling::{LoadQuery, Scaling, ScheduledTarget};
 pub use schedule::{Misfire, Overlap, Schedule};
 pub use schema::schema;
@@ -131,4 +135,13 @@ pub struct Spec {
     /// Commands in chat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chat: Option<Box<Chat>>,
+    /// Commands with declared inputs and outputs, whose results are cached.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub builds: BTreeMap<Name, Build>,
+    /// Pinned versions of programs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tools: BTreeMap<Name, Tool>,
+    /// How `regrow up --as` prepares and tests its copy of the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replica: Option<Box<Replica>>,
 }

@@ -4,9 +4,10 @@ use clap::Command;
 use std::fmt::Write;
 
 /// The headings, each with the first command below it. Commands are listed in the order of `super::Command`.
-const HEADINGS: [(&str, &str); 8] = [
+const HEADINGS: [(&str, &str); 9] = [
     ("Run services", "up"),
     ("Manage containers", "image"),
+    ("Build and package", "build"),
     ("Run jobs and commands", "job"),
     ("Manage the cluster", "agent"),
     ("Control access", "key"),

@@ -20,9 +20,10 @@ const AT_ONCE: usize = 4;
 /// Time between two updates of the progress bar.
 const REDRAW: Duration = Duration::from_millis(200);
 
-/// Copy container images to the nodes, without a registry
+/// Build container images, and copy them to the nodes
 ///
-/// Example:
+/// Examples:
+///   regrow image build web --base python:3.13-slim --tag shop-web:1.4
 ///   regrow image push shop-web:1.4
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
@@ -33,6 +34,7 @@ pub(super) struct Image {
 
 #[derive(Subcommand)]
 enum Verb {
+    Build(super::delivery::BuildImage),
     Push(Push),
 }
 
@@ -73,8 +75,10 @@ struct Transfer {
 
 impl Image {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        let Verb::Push(push) = self.verb;
-        push.run(&target.client()?).await
+        match self.verb {
+            Verb::Build(build) => build.run(),
+            Verb::Push(push) => push.run(&target.client()?).await,
+        }
     }
 }
 

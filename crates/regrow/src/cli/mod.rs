@@ -6,6 +6,7 @@ mod apply;
 mod audit;
 mod completions;
 mod confirm;
+mod delivery;
 mod deploy;
 mod dns;
 mod doctor;
@@ -124,6 +125,11 @@ enum Command {
     Import(import::Import),
     Doctor(doctor::Doctor),
     Prune(prune::Prune),
+    Build(delivery::Build),
+    Package(delivery::Package),
+    Packer(delivery::Packer),
+    Run(delivery::Run),
+    Cache(delivery::Cache),
     Job(job::Job),
     Exec(Box<exec::Exec>),
     Worker(worker::Worker),
@@ -216,6 +222,11 @@ async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Pause(command) => command.run(&target).await,
         Command::Resume(command) => command.run(&target).await,
         Command::Image(command) => command.run(&target).await,
+        Command::Build(command) => command.run(&target),
+        Command::Package(command) => command.run(),
+        Command::Packer(command) => command.run().await,
+        Command::Run(command) => command.run(),
+        Command::Cache(command) => command.run(),
         Command::Doctor(command) => command.run(&target).await,
         Command::Prune(command) => command.run(&target).await,
         Command::Login(command) => command.run(&target).await,

@@ -18,9 +18,14 @@ use std::time::Duration;
 /// remaining instances running. If the process is killed, instances also keep
 /// running. The next `regrow up` takes them over.
 ///
+/// With --as, the spec runs as a replica: in a copy of this machine, with a network and
+/// data of its own. The jobs in `replica.tests` run there, and then it is removed. The
+/// agent's flags do not apply to it.
+///
 /// Examples:
 ///   regrow up
 ///   regrow up examples/web/regrow.yaml --http 127.0.0.1:0
+///   regrow up --as test-42 --scale 0.1
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Up {
@@ -31,10 +36,15 @@ pub(super) struct Up {
     replace_cluster: ReplaceCluster,
     #[command(flatten)]
     flags: Flags,
+    #[command(flatten)]
+    replica: super::delivery::Replica,
 }
 
 impl Up {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        if let Some(name) = &self.replica.name {
+            return self.replica.run(name, &self.file, target).await;
+        }
         let mut bundle = bundle::read(&self.file)?;
         let settings = self.flags.settle(data_folder(target.data.as_deref(), true))?;
         let runtime = Runtime::start(settings).await?;

@@ -281,6 +281,8 @@ impl Runtime {
         machines::start(&handle, jobs_api.clone(), &mut keepers);
         keepers.spawn(pools::run(handle.clone()));
         services.until_listed().await;
+        let cache = regrow_cache::Cache::new(data.join("cache"));
+        cache.remove_uploads();
         let backends = regrow_serve::Backends {
             agent: Arc::new(handle.clone()),
             membership,
@@ -297,6 +299,7 @@ impl Runtime {
             jobs: jobs_api,
             deploys,
             docker: Arc::new(handle.docker()),
+            cache,
             doctor: Arc::new(doctor),
             metrics: Arc::new(exporter),
         };

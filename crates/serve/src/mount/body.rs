@@ -19,7 +19,9 @@ pub(crate) const FORM_BYTES_MAX: usize = 16 << 10;
 
 /// Ends a body that has not arrived within [`BODY_TIMEOUT`]. An archive is a `PUT` that has a limit of its own.
 pub(super) async fn with_deadline(request: Request) -> Request {
-    let is_archive = request.method() == Method::PUT && request.uri().path().starts_with("/api/docker/");
+    let path = request.uri().path();
+    let is_archive =
+        request.method() == Method::PUT && (path.starts_with("/api/docker/") || path.starts_with("/cache/cas/"));
     if is_archive || request.body().is_end_stream() {
         return request;
     }

@@ -7,7 +7,7 @@ use regrow_model::run::{
     AnsibleTask, ExecTask, HttpTask, Inventory, ModuleArgs, Order, Play, Slot, SshTask, StepTask, Task,
 };
 use regrow_model::spec::survey::{AnswerError, Answers, is_host, is_name};
-use regrow_model::spec::{Adhoc, Ansible, Exec, Http, JobKind, Ssh, Step, StepKind, Target};
+use regrow_model::spec::{Adhoc, Ansible, Checkout, Exec, Http, JobKind, Ssh, Step, StepKind, Target};
 use regrow_model::{Name, Time, View, desired};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -142,7 +142,9 @@ struct Maker<'a> {
 impl Maker<'_> {
     fn task(&self, kind: StepKind<'_>) -> Result<Task, OrderError> {
         match kind {
-            StepKind::Exec(exec) => self.exec(exec),
+            StepKind::Exec(exec) => self.exec(exec).map(Task::Exec),
+            StepKind::Regrow(exec) => self.exec(exec).map(Task::Regrow),
+            StepKind::Checkout(checkout) => self.checkout(checkout),
             StepKind::Ansible(ansible) => self.ansible(ansible),
             StepKind::Adhoc(adhoc) => self.adhoc(adhoc),
             StepKind::Ssh(ssh) => self.ssh(ssh),
@@ -150,13 +152,21 @@ impl Maker<'_> {
         }
     }
 
-    fn exec(&self, exec: &Exec) -> Result<Task, OrderError> {
+    fn exec(&self, exec: &Exec) -> Result<ExecTask, OrderError> {
         let mut environment = BTreeMap::new();
         for (name, value) in &exec.environment {
             environment.insert(name.clone(), self.texts.text(value)?);
         }
         let command = self.texts.words(&exec.command)?;
-        Ok(Task::Exec(ExecTask { command, directory: exec.directory.clone(), environment }))
+        Ok(ExecTask { command, directory: exec.directory.clone(), environment })
+    }
+
+    fn checkout(&self, checkout: &Checkout) -> Result<Task, OrderError> {
+        let commit = self.texts.text(&checkout.commit)?;
+        if !regrow_model::deploy::is_ref_name(&commit) {
+            return Err(place("the commit", &commit, "a commit id, a branch or a tag"));
+        }
+        Ok(Task::Checkout(Checkout { git: self.path("the repository", &checkout.git)?, commit }))
     }
 
     fn ansible(&self, ansible: &Ansible) -> Result<Task, OrderError> {
@@ -423,7 +433,7 @@ fn named(args: &str) -> Result<BTreeMap<String, String>, OrderError> {
 /// its limit, where a group stands for its members; of an inventory's file the limit as it is.
 pub(super) fn hosts(task: &Task) -> Vec<String> {
     let mut hosts = match task {
-        Task::Exec(_) | Task::Http(_) => Vec::new(),
+        Task::Exec(_) | Task::Http(_) | Task::Regrow(_) | Task::Checkout(_) => Vec::new(),
         Task::Ansible(task) => inventory::hosts(&task.inventory, &task.limit),
         Task::Ssh(task) => task.hosts.clone(),
         Task::Steps(steps) => steps.iter().flat_map(|step| hosts(&step.task)).collect(),
@@ -436,7 +446,7 @@ pub(super) fn hosts(task: &Task) -> Vec<String> {
 /// Takes dead hosts out of a task; whether something is left to do.
 pub(super) fn leave_out(task: &mut Task, dead: &BTreeSet<String>) -> bool {
     match task {
-        Task::Exec(_) | Task::Http(_) => true,
+        Task::Exec(_) | Task::Http(_) | Task::Regrow(_) | Task::Checkout(_) => true,
         Task::Ansible(task) => inventory::leave_out(task, dead),
         Task::Ssh(task) => {
             task.hosts.retain(|host| !dead.contains(host));

@@ -119,6 +119,6 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
         // The incident that collects what exceeds the limit.
         Kind::Cluster => view.groups.keys().any(|group| is_unhealthy(view, &Ref::new(Kind::Group, group))),
         Kind::Deploy => Deploy::of(view, name).is_ok_and(Deploy::is_failing),
-        Kind::Instance | Kind::Job | Kind::Schedule | Kind::Secret => false,
+        Kind::Instance | Kind::Job | Kind::Schedule | Kind::Secret | Kind::Cache => false,
     }
 }

@@ -4,8 +4,8 @@ use super::super::command::{ExpandError, expand};
 use super::super::diagnostic::{Wrongs, quoted};
 use super::super::tree::At;
 use super::super::{
-    Adhoc, Ansible, Exec, Http, Job, JobKind, Parameter, ParameterType, Secret, Ssh, Step, StepKind, Target, near,
-    schema,
+    Adhoc, Ansible, Checkout, Exec, Http, Job, JobKind, Parameter, ParameterType, Secret, Ssh, Step, StepKind, Target,
+    near, schema,
 };
 use super::field;
 use crate::limits::{CONCURRENCY_KEYS_MAX, JOB_HOSTS_MAX, PARAMETERS_MAX, STEPS_MAX};
@@ -57,6 +57,7 @@ fn step_keys() -> Vec<String> {
 /// What a job may be.
 fn job_keys() -> Vec<String> {
     let mut keys = step_keys();
+    keys.retain(|key| key != "checkout");
     keys.push("steps".to_owned());
     keys
 }
@@ -65,7 +66,8 @@ fn job_keys() -> Vec<String> {
 fn step_kind(job: &Job, kind: StepKind<'_>, at: &At<'_>, wrong: &mut Wrongs) {
     let at = at.get(kind.key());
     match kind {
-        StepKind::Exec(step) => exec(job, step, &at, wrong),
+        StepKind::Checkout(step) => checkout(job, step, &at, wrong),
+        StepKind::Exec(step) | StepKind::Regrow(step) => exec(job, step, &at, wrong),
         StepKind::Ansible(step) => ansible(job, step, &at, wrong),
         StepKind::Adhoc(step) => adhoc(job, step, &at, wrong),
         StepKind::Ssh(step) => ssh(job, step, &at, wrong),
@@ -193,6 +195,16 @@ fn exec(job: &Job, exec: &Exec, at: &At<'_>, wrong: &mut Wrongs) {
         of_environment(name, &at, wrong);
         text(job, &at, value, wrong);
     }
+}
+
+fn checkout(job: &Job, checkout: &Checkout, at: &At<'_>, wrong: &mut Wrongs) {
+    path(job, &at.get("git"), &checkout.git, wrong);
+    let authority = checkout.git.split_once("://").and_then(|(_, rest)| rest.split('/').next());
+    if authority.and_then(|it| it.rsplit_once('@')).is_some_and(|(user, _)| user.contains(':')) {
+        let help = "other users of the worker could read it; use an ssh key or a credential helper of git";
+        wrong.key(at, "the URL of the repository has a password", help);
+    }
+    text(job, &at.get("commit"), &checkout.commit, wrong);
 }
 
 /// Which program runs is the spec's to say.

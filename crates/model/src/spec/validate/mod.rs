@@ -1,6 +1,7 @@
 //! The rules that a spec of the right shape must still keep: values in range, names that exist, an order that ends.
 
 mod access;
+mod build;
 mod chat;
 mod container;
 mod deploy;
@@ -75,6 +76,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     logs::check(spec, &root.get("logs"), wrong);
     store::check(&spec.store, &root.get("store"), wrong);
     access::check(&spec.access, &root.get("access"), wrong);
+    build::check(spec, root, &written, wrong);
     scripts::check(spec, &root.get("scripts"), wrong);
     for (name, target) in &spec.notify {
         notify::check(target, &root.get("notify").get(name.as_str()), wrong);

@@ -33,7 +33,7 @@ pub(super) async fn follow(client: &Client, id: &RunId, quiet: bool) -> Result<R
             let path = follower.borrow().path(id);
             let lines = client.lines(&path, |line| follower.borrow_mut().take(line)).await;
             if let Some(run) = follower.borrow_mut().ended.take() {
-                return Ok(run);
+                return Ok::<_, Failure>(run);
             }
             if std::mem::take(&mut follower.borrow_mut().heard) {
                 reconnects = Reconnects::default();

@@ -49,7 +49,7 @@ pub(super) async fn view(from: Sources<'_>, object: Ref) -> Result<Content, Refu
         Kind::Service => details = services::services(status.services.iter().filter(|it| it.name == *name)),
         Kind::Template => details = services::templates(status.templates.iter().filter(|it| it.name == *name)),
         Kind::Cluster => buttons = button(if status.paused.is_some() { Verb::Resume } else { Verb::Pause }),
-        Kind::Job | Kind::Schedule | Kind::Image | Kind::Deploy | Kind::Secret | Kind::Pool => {}
+        Kind::Job | Kind::Schedule | Kind::Image | Kind::Deploy | Kind::Secret | Kind::Pool | Kind::Cache => {}
     }
     let head = heading(object.kind.as_str(), name.as_str(), buttons);
     let Some(mut explanation) = explanation else {

@@ -1,0 +1,65 @@
+//! The Procfile: a line `TYPE: COMMAND` for each type of process.
+
+use crate::error::{Error, Result};
+use serde::Serialize;
+use std::path::Path;
+
+/// A type of process.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Process {
+    /// Such as `web`.
+    pub name: String,
+    /// A line for the shell.
+    pub command: String,
+}
+
+impl Process {
+    /// Whether it keeps running. `release` runs once, for migrations, and `console` is for people.
+    pub(crate) fn is_service(&self) -> bool {
+        !matches!(self.name.as_str(), "release" | "console")
+    }
+
+    /// A single command replaces its shell, so that it gets the signals.
+    pub(crate) fn shell_line(&self) -> String {
+        let plain = self.command.replace(">&", "");
+        let is_single = !plain.contains([';', '&', '|', '(']) && !plain.starts_with("exec ");
+        match plain.split_whitespace().next() {
+            Some(first) if is_single && first.contains('=') => format!("exec env {}", self.command),
+            _ if is_single => format!("exec {}", self.command),
+            _ => self.command.clone(),
+        }
+    }
+}
+
+pub(super) fn read(folder: &Path) -> Result<Vec<Process>> {
+    let path = folder.join("Procfile");
+    match regrow_text::read(&path) {
+        Err(error) if error.is_missing() => {
+            let lookalike =
+                ["procfile", "Procfile.txt", "ProcFile"].into_iter().find(|name| folder.join(name).exists());
+            let help =
+                lookalike.map_or("write one, as `web: python3 server.py`".to_owned(), |it| format!("rename {it}"));
+            Err(Error::Input(format!("there is no Procfile in {}: {help}", folder.display())))
+        }
+        text => parse(&text?).map_err(|why| Error::Input(format!("{}: {why}", path.display()))),
+    }
+}
+
+fn parse(text: &str) -> std::result::Result<Vec<Process>, String> {
+    let mut processes: Vec<Process> = Vec::new();
+    for (number, line) in (1..).zip(text.lines().map(str::trim)) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+        let (name, command) = line.split_once(':').map(|(name, rest)| (name.trim(), rest.trim())).unwrap_or_default();
+        let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        if !is_name || !name.starts_with(char::is_alphanumeric) || command.is_empty() || command.contains('\0') {
+            return Err(format!("line {number} is not `TYPE: COMMAND`; a type has letters, digits, - and _"));
+        }
+        if processes.iter().any(|known| known.name == name) {
+            return Err(format!("line {number} has the type `{name}` again: rename or remove it"));
+        }
+        processes.push(Process { name: name.to_owned(), command: command.to_owned() });
+    }
+    if processes.is_empty() { Err("it has no process: add one, as `web: ./server`".to_owned()) } else { Ok(processes) }
+}

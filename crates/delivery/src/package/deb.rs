@@ -1,0 +1,55 @@
+//! The `.deb`. Source: deb-control(5), and chapter 6 of Debian's policy for the scripts.
+
+use super::{Format, Package, service};
+use crate::app::Staged;
+use crate::error::Result;
+use crate::tree::{self, Entry};
+use crate::{Scratch, program};
+use std::path::PathBuf;
+
+pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time: u64) -> Result<PathBuf> {
+    let (Package { version, maintainer, .. }, name) = (package, &package.app.name);
+    let architecture = match std::env::consts::ARCH {
+        _ if !staged.is_native => "all",
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        "arm" => "armhf",
+        "x86" => "i386",
+        "powerpc64" => "ppc64el",
+        other => other,
+    };
+    // Not the blocks on this disk, which depend on its file system.
+    let kib = |(path, entry): (PathBuf, Entry)| match entry {
+        Entry::File { .. } => staged.root.join(path).metadata().map_or(0, |file| file.len().div_ceil(1024)),
+        Entry::Folder | Entry::Link(_) => 1,
+    };
+    let size: u64 = tree::list_all(&staged.root)?.into_iter().map(kib).sum();
+    let control = format!(
+        "Package: {name}\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {maintainer}\n\
+         Installed-Size: {size}\nDepends: {}\nSection: misc\nPriority: optional\nDescription: The app {name}\n",
+        package.dependencies(Format::Deb, staged)
+    );
+    let folder = staged.root.join("DEBIAN");
+    tree::write(&folder, "control", &control, false)?;
+    tree::set_mode(&folder, &Entry::Folder)?;
+    tree::write(&folder, "conffiles", &format!("/etc/default/{name}\n"), false)?;
+    for (script, line) in [
+        ("postinst", r#"if [ "$1" = configure ]; then configure; restart; fi"#),
+        ("prerm", r#"if [ "$1" = remove ]; then stop; fi"#),
+        ("postrm", r#"if [ "$1" = purge ]; then rm -rf "/etc/$app/conf.d"; rmdir "/etc/$app" 2>/dev/null || true; fi"#),
+    ] {
+        tree::write(
+            &folder,
+            script,
+            &format!("#!/bin/sh\nset -e\n{}{line}\n", service::functions(&package.app)),
+            true,
+        )?;
+    }
+    let file = scratch.root().join(format!("{name}_{version}_{architecture}.deb"));
+    let mut dpkg = scratch.command("dpkg-deb");
+    // Every version of dpkg reads gzip, and its bytes do not depend on the number of cores.
+    dpkg.args(["--root-owner-group", "-Zgzip", "-z6", "--build"]).args([&staged.root, &file]);
+    program::output(dpkg.env("SOURCE_DATE_EPOCH", time.to_string()), "")?;
+    tree::remove(&folder)?;
+    Ok(file)
+}

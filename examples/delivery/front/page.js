@@ -1,0 +1,1 @@
+exports.page = ({ cents }) => `Tea costs ${(cents / 100).toFixed(2)}\n`;
