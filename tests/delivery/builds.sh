@@ -62,6 +62,13 @@ fails 'onnect' one 'x: {command: [curl, -sS, "http://127.0.0.1:8000/lib.txt"]}'
 has library one 'x: {command: [curl, -sS, "http://127.0.0.1:8000/lib.txt"], sandbox: network}'
 has private one 'x: {command: [cat, undeclared.txt], sandbox: none}'
 
+# What no build has made is never destroyed, and nothing is written through a link.
+mkdir notes ../outside && echo mine >notes/todo && ln -s ../outside away
+for _ in 1 2; do one 'x: {command: [mkdir, notes], outputs: [notes]}'; done
+is mine cat .regrow-replaced/*/notes/todo
+is 1 grep -c . <(ls .regrow-replaced)
+fails 'behind the link' one 'x: {command: [touch, away/file], outputs: [away/file]}'
+
 # Failures are not cached, and change nothing.
 for _ in 1 2; do fails 'exit code 3' one 'x: {command: [sh, -c, "echo 9 >lines; exit 3"], outputs: [lines]}'; done
 is 4 cat lines

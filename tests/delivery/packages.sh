@@ -50,7 +50,7 @@ life() { # The commands that install the first version, upgrade to the second, a
     soon is "$(<worker.pid)" pgrep -fx 'sleep 7777'
     stop TERM worker
     echo 'PORT=7000' >>/etc/default/py-shop
-    printf "it's \$(secret)" | py-shop config:set TOKEN
+    printf "it's \$(secret)\r\n" | py-shop config:set TOKEN
     is $'PORT=7000\nTOKEN=it\'s $(secret)' py-shop config
     fails 'cannot read its settings' setpriv --reuid 65534 --regid 65534 --clear-groups py-shop config
     is "" setpriv --reuid 65534 --regid 65534 --clear-groups grep -rs . /etc/default/py-shop /etc/py-shop

@@ -16,10 +16,12 @@ load() {
     set -a +u
     for file in "/etc/default/$app" "/etc/$app/conf.d"/*; do
         case $file in *~ | *.dpkg-* | *.rpmnew | *.rpmsave) continue ;; esac
-        # shellcheck disable=SC1090 # the administrator's files
-        [ ! -e "$file" ] || . "$file"
+        [ -e "$file" ] || continue
+        # Without the line ends and the byte-order mark of Windows.
+        text=$(sed '1s/^\xef\xbb\xbf//; s/\r$//' "$file")
+        eval "$text"
     done
-    unset file
+    unset file text
     set +a -u
     export PORT="${given:-$((${PORT:-6000} + 100 * ${place:-0}))}"
 }
@@ -49,7 +51,7 @@ check_name() {
 set_value() {
     name=${1%%=*}
     check_name "$name"
-    if [ "$name" = "$1" ]; then value=$(cat); else value=${1#*=}; fi
+    if [ "$name" = "$1" ]; then value=$(sed 's/\r$//'); else value=${1#*=}; fi
     new=$(mktemp "/etc/$app/conf.d/.XXXXXX")
     printf "%s='%s'\n" "$name" "$(printf %s "$value" | sed "s/'/'\\\\''/g")" >"$new"
     chgrp "$app" "$new"

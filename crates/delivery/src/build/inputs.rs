@@ -77,21 +77,26 @@ impl<'a> Inputs<'a> {
 
     /// The key with the files as they are in `folder`.
     pub(super) fn key(&self, folder: &Path) -> Result<Sha256> {
-        let mut fields = Fields::default();
-        fields.add("settings", "", self.settings.as_str());
-        for (path, entry) in &self.files {
-            let (name, file) = (path.as_os_str().as_bytes(), folder.join(path));
-            match entry {
-                Entry::Folder => fields.add("folder", name, ""),
-                Entry::Link(target) => fields.add("link", name, target.as_os_str().as_bytes()),
-                Entry::File { is_executable } => {
-                    let kind = if *is_executable { "executable" } else { "file" };
-                    fields.add(kind, name, Sha256::of_file(&file).cannot("read", &file)?.as_str());
-                }
+        content_hash("settings", self.settings.as_str(), folder, &self.files)
+    }
+}
+
+/// The hash of a field and of files as they are in `folder`.
+pub(super) fn content_hash(kind: &str, value: &str, folder: &Path, files: &Listing) -> Result<Sha256> {
+    let mut fields = Fields::default();
+    fields.add(kind, "", value);
+    for (path, entry) in files {
+        let (name, file) = (path.as_os_str().as_bytes(), folder.join(path));
+        match entry {
+            Entry::Folder => fields.add("folder", name, ""),
+            Entry::Link(target) => fields.add("link", name, target.as_os_str().as_bytes()),
+            Entry::File { is_executable } => {
+                let kind = if *is_executable { "executable" } else { "file" };
+                fields.add(kind, name, Sha256::of_file(&file).cannot("read", &file)?.as_str());
             }
         }
-        Ok(fields.0.finish())
     }
+    Ok(fields.0.finish())
 }
 
 impl Fields {

@@ -8,13 +8,14 @@
 //! the copies that the command saw, even if somebody edits the originals meanwhile.
 
 mod inputs;
+mod outputs;
 mod remote;
 mod sandbox;
 
 pub use remote::RemoteCache;
 
 use crate::error::{Cannot, Error, Result};
-use crate::tree::{self, Listing};
+use crate::tree;
 use crate::{Scratch, curl, docker, say};
 use inputs::Inputs;
 use regrow_cache::{ActionResult, Sha256};
@@ -148,7 +149,7 @@ impl Builder<'_> {
             return Err(Error::Failed("its inputs changed while it ran: run it again".to_owned()));
         }
         let (archive, cache) = (self.scratch.root().join(OUTPUTS), self.scratch.cache());
-        tree::pack(&folder, &outputs(build, &folder)?, tree::EPOCH, &archive)?;
+        tree::pack(&folder, &outputs::list(build, &folder)?, tree::EPOCH, &archive)?;
         let bytes = archive.metadata().cannot("read", &archive)?.len();
         let (archive, _) = cache.insert(&archive, None)?;
         cache.set_result(&key, &ActionResult::with_file(OUTPUTS, &archive, bytes).to_bytes())?;
@@ -183,27 +184,11 @@ impl Builder<'_> {
     fn restore(&self, build: &Build, archive: &Sha256) -> Result<()> {
         let folder = self.scratch.folder("restored")?;
         tree::unpack(&self.blob(archive)?, &folder)?;
-        outputs(build, &folder)?;
-        for output in build.outputs.iter().filter_map(|output| inner_path(output)) {
-            self.scratch.replace(&self.root.join(&output), |new| tree::rename(&folder.join(&output), new))?;
-        }
-        Ok(())
+        outputs::install(self, build, &folder)
     }
 
     fn blob(&self, hash: &Sha256) -> Result<PathBuf> {
         let gone = || Error::Failed("a result has just left the cache: raise `regrow cache limit`".to_owned());
         self.scratch.cache().blob(hash).ok_or_else(gone)
     }
-}
-
-fn outputs(build: &Build, folder: &Path) -> Result<Listing> {
-    let mut listing = Listing::new();
-    for output in build.outputs.iter().filter_map(|output| inner_path(output)) {
-        if tree::place(folder, &output)?.symlink_metadata().is_err() {
-            let output = output.display();
-            return Err(Error::Failed(format!("it did not make `{output}`: correct its command or its `outputs`")));
-        }
-        listing.append(&mut tree::list(folder, &output, &|_| false)?);
-    }
-    Ok(listing)
 }

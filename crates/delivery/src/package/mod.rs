@@ -62,7 +62,10 @@ impl Package {
     pub fn build(&self, scratch: &Scratch, formats: &[Format], folder: &Path) -> Result<Vec<PathBuf>> {
         let (time, real) = (source_date()?, folder.canonicalize().unwrap_or_default());
         let is_package = |path: &Path| path.extension().is_some_and(|end| end == "deb" || end == "rpm");
-        let staged = self.app.stage(scratch, &|path| path.parent() == Some(&real) && is_package(path))?;
+        let is_own =
+            |path: &Path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&self.app.name));
+        let staged =
+            self.app.stage(scratch, &|path| is_package(path) && (path.parent() == Some(&real) || is_own(path)))?;
         service::add_files(&self.app, &staged.root)?;
         tree::set_mode(&staged.root, &tree::Entry::Folder)?;
         for (path, entry) in tree::list_all(&staged.root)? {

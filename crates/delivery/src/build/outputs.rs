@@ -1,0 +1,53 @@
+//! Finds the outputs of a build, and puts them in their places without destroying anything that no build has made.
+
+use super::Builder;
+use super::inputs::content_hash;
+use crate::error::{Error, Result};
+use crate::say;
+use crate::tree::{self, Listing};
+use regrow_cache::{ActionResult, Sha256};
+use regrow_model::spec::{Build, inner_path};
+use std::path::Path;
+
+/// Where replaced files are kept, in the spec's folder.
+const REPLACED: &str = ".regrow-replaced";
+
+/// All outputs as they are in `folder`. Errors: one is missing.
+pub(super) fn list(build: &Build, folder: &Path) -> Result<Listing> {
+    let mut listing = Listing::new();
+    for output in build.outputs.iter().filter_map(|output| inner_path(output)) {
+        if tree::place(folder, &output)?.symlink_metadata().is_err() {
+            let output = output.display();
+            return Err(Error::Failed(format!("it did not make `{output}`: correct its command or its `outputs`")));
+        }
+        listing.append(&mut tree::list(folder, &output, &|_| false)?);
+    }
+    Ok(listing)
+}
+
+/// Moves the declared outputs from `folder` to the spec's folder.
+pub(super) fn install(builder: &Builder<'_>, build: &Build, folder: &Path) -> Result<()> {
+    let (root, scratch) = (builder.root, builder.scratch);
+    list(build, folder)?;
+    for output in build.outputs.iter().filter_map(|output| inner_path(output)) {
+        let (target, made) = (tree::place(root, &output)?, marker(folder, &output)?);
+        // The cache remembers which contents builds have made. Those can be made again.
+        scratch.cache().set_result(&made, &ActionResult::with_file("output", &made, 0).to_bytes())?;
+        if target.symlink_metadata().is_ok() && scratch.cache().result(&marker(root, &output)?).is_none() {
+            let kept = Path::new(REPLACED).join(scratch.id()).join(&output);
+            tree::write(root, &format!("{REPLACED}/.gitignore"), "*\n", false)?;
+            tree::rename(&target, &tree::place(root, &kept)?)?;
+            say(format!(
+                "warning: no build has made what was in {}: it is now in {}",
+                output.display(),
+                kept.display()
+            ));
+        }
+        scratch.replace(&target, |new| tree::rename(&folder.join(&output), new))?;
+    }
+    Ok(())
+}
+
+fn marker(folder: &Path, output: &Path) -> Result<Sha256> {
+    content_hash("output", "", folder, &tree::list(folder, output, &|_| false)?)
+}
