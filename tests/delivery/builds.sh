@@ -67,6 +67,7 @@ mkdir notes ../outside && echo mine >notes/todo && ln -s ../outside away
 for _ in 1 2; do one 'x: {command: [mkdir, notes], outputs: [notes]}'; done
 is mine cat .regrow-replaced/*/notes/todo
 is 1 grep -c . <(ls .regrow-replaced)
+rm -r .regrow-replaced
 fails 'behind the link' one 'x: {command: [touch, away/file], outputs: [away/file]}'
 
 # Failures are not cached, and change nothing.
