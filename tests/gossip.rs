@@ -388,7 +388,10 @@ fn six_hosts_with_serf() {
             // Gossip reaches each host with high probability only; Serf says then to try again.
             until(&format!("all hosts have done {words:?}"), || serf(from, &words).status.success().then_some(()));
         }
-        let listed = both(&serf(from, &["keys", "-list"]));
+        let listed = until("all hosts list their keys", || {
+            Some(serf(from, &["keys", "-list"])).filter(|it| it.status.success())
+        });
+        let listed = both(&listed);
         assert!(listed.contains(&format!("{new}  [6/6]")) && !listed.contains(old), "{listed}");
     }
 

@@ -252,12 +252,9 @@ deploy: {deploy: {git: /git}}
     let schema = regrow_model::spec::schema();
     let sections = schema["properties"].as_object().expect("sections").keys();
     let created = told(&View::default(), all);
-    for section in sections.filter(|section| {
-        !matches!(
-            section.as_str(),
-            "cluster" | "governor" | "store" | "access" | "scripts" | "notify" | "chat" | "logs" | "pools"
-        )
-    }) {
+    let settings = ["cluster", "governor", "store", "access", "scripts", "notify", "chat", "logs", "pools"];
+    let only_in_files = ["builds", "tools", "replica"];
+    for section in sections.filter(|it| !settings.contains(&it.as_str()) && !only_in_files.contains(&it.as_str())) {
         let object = created.iter().any(|line| line.starts_with("Create ") && line.ends_with(&format!("/{section}")));
         assert!(object, "`{section}` of the spec is not applied: {created:?}");
     }
