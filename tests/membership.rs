@@ -1,4 +1,4 @@
-//! Story A1: members become keys in the store, a death is one removal, whoever is given only the store finds the others,
+//! Members become keys in the store, a death is one removal, whoever is given only the store finds the others,
 //! and what a dead node ran is made whole elsewhere without twins. With real etcd and with a store that an agent hosts.
 
 #![allow(clippy::print_stderr, reason = "a test that is skipped says so")]

@@ -243,7 +243,7 @@ fn a_prefix_is_put_before_every_key_and_other_keys_are_not_there() {
     );
 }
 
-/// The kind of file that people bring: the load balancer of story A2, and nested folders.
+/// The kind of file that people bring: a load balancer, and nested folders.
 #[test]
 fn whole_files_render_as_confd_renders_them() {
     let mut cluster = Cluster::new();
