@@ -10,8 +10,8 @@ use support::jobs::Api;
 use support::sshd::Hosts;
 use support::{Cluster, until};
 
-/// Lines of 1,000 bytes that the loud job prints: 100 MB.
-const LINES: u64 = 100_000;
+/// Lines of 1,000 bytes that the loud job prints: 200 MB.
+const LINES: u64 = 200_000;
 
 /// What a process has had at most, in MiB.
 fn peak_mib(pid: u32) -> u64 {
@@ -30,7 +30,7 @@ fn bytes_of(folder: &Path) -> u64 {
     sizes.sum()
 }
 
-/// Shows that of 100 MB of output as much is kept as the job says, its end too, that the run goes on to its end, and that
+/// Shows that of 200 MB of output as much is kept as the job says, its end too, that the run goes on to its end, and that
 /// neither the agent's memory nor its disk takes the rest.
 #[test]
 fn output_is_bounded() {
