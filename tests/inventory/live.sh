@@ -45,6 +45,12 @@ END
 ansible-playbook play.yaml
 is '10.77.0.2 22 {{ 6 * 7 }}' cut -d ' ' -f 3- played
 
+echo "--- members of Serf are listed by any name that a host can have"
+start 2 serf serf agent -node Db1.example.com -bind 10.77.0.2:7950 -rpc-addr 127.0.0.1:7374 -join 10.77.0.1:7946 -tag role=db
+start 2 odd serf agent -node 'no host' -bind 10.77.0.2:7951 -rpc-addr 127.0.0.1:7375 -join 10.77.0.1:7946
+soon has '"no host" is left out.*@tag_role_db:[^@]*Db1.example.com' regrow inventory
+stop INT serf; stop INT odd
+
 echo "--- a failed node leaves the inventory, and stays in a mounted /etc/hosts"
 stop KILL n2
 listed() { regrow inventory --list | jq -c '._meta.hostvars | keys'; }

@@ -1,14 +1,22 @@
 //! Hosts from the cluster.
 
-use crate::Host;
 use crate::host::ADDRESS;
-use regrow_control::status::hosts::{ClusterHost, ClusterHosts};
+use crate::{Answer, Host};
+use regrow_control::status::hosts::ClusterHost;
 use serde_json::json;
 
 /// The groups are `regrow` or `failed`, each service by its name as in jobs, `group_NAME`, and `tag_KEY_VALUE`.
-pub fn hosts(all: ClusterHosts, with_failed: bool) -> Result<Vec<Host>, String> {
-    let wanted = all.into_iter().filter(|(_, host)| with_failed || !host.failed);
-    wanted.map(|(name, it)| host(name.to_string(), it).checked().map_err(|why| format!("node {name}: {why}"))).collect()
+///
+/// A member of Serf can have any name. One that is not fit for a host is left out, so that it cannot break the list.
+pub fn hosts(all: impl IntoIterator<Item = (String, ClusterHost)>, with_failed: bool) -> Answer {
+    let mut answer = Answer::default();
+    for (name, member) in all.into_iter().filter(|(_, host)| with_failed || !host.failed) {
+        match host(name.clone(), member).checked() {
+            Ok(host) => answer.hosts.push(host),
+            Err(why) => answer.left_out.push(format!("the member {name:?} is left out: {why}")),
+        }
+    }
+    answer
 }
 
 fn host(name: String, host: ClusterHost) -> Host {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use std::net::Ipv4Addr;
 
 pub(crate) const ADDRESS: &str = "ansible_host";
 pub(crate) const USER: &str = "ansible_user";
@@ -86,6 +87,11 @@ impl Host {
         }
         if self.get(ADDRESS).iter().chain([&self.name]).any(|text| text.matches(':').count() == 1) {
             return Err("its port belongs in `port`, not behind a colon".to_owned());
+        }
+        // ssh would read `010.0.0.1` as octal, and so reach another machine.
+        let is_numeric = |text: &String| text.contains('.') && text.chars().all(|c| c.is_ascii_digit() || c == '.');
+        if self.get(ADDRESS).filter(is_numeric).is_some_and(|text| text.parse::<Ipv4Addr>().is_err()) {
+            return Err("its address is not four numbers from 0 to 255 without leading zeros".to_owned());
         }
         if let Some(port) = self.vars.get_mut(PORT) {
             *port = port_number(&text(port)).ok_or("its port is not a number from 1 to 65535")?.into();

@@ -19,6 +19,21 @@ pub use source::{Database, Settings, Source};
 
 use indexmap::{IndexMap, IndexSet};
 
+/// What a source has answered.
+#[derive(Debug, Default)]
+pub struct Answer {
+    /// Its hosts.
+    pub hosts: Vec<Host>,
+    /// What it has that is no host, each as a sentence with the reason.
+    pub left_out: Vec<String>,
+}
+
+impl From<Vec<Host>> for Answer {
+    fn from(hosts: Vec<Host>) -> Answer {
+        Answer { hosts, left_out: Vec::new() }
+    }
+}
+
 /// Hosts and groups, each in the order of its first appearance.
 #[derive(Debug, Default)]
 pub struct Inventory {

@@ -2,6 +2,7 @@
 
 use crate::Inventory;
 use crate::host::{ADDRESS, KEY_FILE, PORT, USER};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::net::IpAddr;
 
@@ -43,4 +44,25 @@ pub fn hosts(inventory: &Inventory, domain: Option<&str>) -> String {
         Some(format!("{address}\t{}{name}\n", full.unwrap_or_default()))
     });
     lines.collect()
+}
+
+/// The names in `block` that an earlier line of the whole `file` gives another address, each with that line's number. Resolvers take
+/// the first. A machine's own name for its loopback address is customary, and does not count.
+pub fn shadowed<'a>(file: &'a str, block: &'a str) -> Vec<(&'a str, usize)> {
+    let mut first = BTreeMap::new();
+    for (line, address, name) in entries(file).filter(|(_, address, _)| !address.is_loopback()) {
+        first.entry((name, address.is_ipv4())).or_insert((line, address));
+    }
+    let earlier = |(_, address, name): (usize, IpAddr, &'a str)| {
+        first.get(&(name, address.is_ipv4())).filter(|(_, other)| *other != address).map(|(line, _)| (name, *line))
+    };
+    entries(block).filter_map(earlier).collect()
+}
+
+fn entries(file: &str) -> impl Iterator<Item = (usize, IpAddr, &str)> {
+    (1..).zip(file.lines()).flat_map(|(number, line)| {
+        let mut words = line.split('#').next().unwrap_or_default().split_whitespace();
+        let address = words.next().and_then(|word| word.parse().ok());
+        words.filter_map(move |name| Some((number, address?, name)))
+    })
 }

@@ -56,7 +56,10 @@ impl Settings {
     pub fn parse(text: &str, folder: &Path) -> Result<Settings, String> {
         let SettingsFile { sources, groups, vars } = serde_saphyr::from_str(text).map_err(|error| {
             let line = error.location().map(|at| format!("line {}: ", at.line())).unwrap_or_default();
-            format!("{line}expected YAML with a list of `sources`, and optionally `groups` and `vars`")
+            // The parser's own message would quote the line, which may have a password.
+            let has_tabs = text.lines().any(|line| line.starts_with('\t'));
+            let hint = if has_tabs { "; indent with spaces, not tabs" } else { "" };
+            format!("{line}expected YAML with a list of `sources`, and optionally `groups` and `vars`{hint}")
         })?;
         let sources =
             (1..).zip(&sources).map(|(at, it)| Source::parse(it, folder).map_err(|why| format!("source {at}: {why}")));
@@ -91,6 +94,9 @@ impl Source {
             }
             [("mariadb", Some(file)), ("query", Some(query))] => sql(Database::Mariadb(folder.join(file)), query),
             [("sqlite", Some(file)), ("query", Some(query))] => sql(Database::Sqlite(folder.join(file)), query),
+            [("terraform", _), ("address", _)] => return Err("`address` is `public` or `private`"),
+            [("sqlite" | "postgres" | "mariadb", _)] => return Err("a database needs a `query`"),
+            [("mysql", _), ..] => return Err("write `mariadb`, also for MySQL"),
             _ => {
                 return Err(
                     "write `cluster`, `csv: FILE`, `terraform: FILE` with or without `address: private`, or a `query` \

@@ -72,14 +72,22 @@ impl SshConfig {
         let inventory = self.options.inventory(target).await?;
         self.options.update(&or_default(self.file, "config")?, inventory.as_ref().map(lines::ssh_config), 0o600)?;
         let Some(file) = self.known_hosts else { return Ok(()) };
-        self.options.update(&or_default(file, "known_hosts")?, inventory.as_ref().map(lines::known_hosts), 0o600)
+        self.options.update(&or_default(file, "known_hosts")?, inventory.as_ref().map(lines::known_hosts), 0o600)?;
+        Ok(())
     }
 }
 
 impl Hosts {
     pub(in crate::cli) async fn run(self, target: &Target) -> Result<(), Failure> {
         let content = self.options.inventory(target).await?.map(|it| lines::hosts(&it, self.domain.as_deref()));
-        self.options.update(&self.file, content, 0o644)
+        let file = self.options.update(&self.file, content.clone(), 0o644)?;
+        for (name, line) in lines::shadowed(&String::from_utf8_lossy(&file), &content.unwrap_or_default()) {
+            say(format!(
+                "Warning: line {line} of {} gives {name} another address, and comes first.",
+                self.file.display()
+            ));
+        }
+        Ok(())
     }
 }
 
@@ -89,7 +97,8 @@ impl Options {
         Ok(if self.remove { None } else { Some(self.sources.read(target, true).await?) })
     }
 
-    fn update(&self, path: &Path, content: Option<String>, mode: u32) -> Result<(), Failure> {
+    /// Returns the file's new content.
+    fn update(&self, path: &Path, content: Option<String>, mode: u32) -> Result<Vec<u8>, Failure> {
         let name = path.display().to_string();
         let file = SharedFile::read(path).map_err(|error| Failure::failed(format!("cannot read {name}: {error}")))?;
         let new = block::replace(&file.content, self.block.as_str(), content.as_deref());
@@ -103,7 +112,7 @@ impl Options {
             file.write(&new, mode).map_err(|error| Failure::failed(format!("cannot write {name}: {error}")))?;
             say(format!("Updated {name}."));
         }
-        Ok(())
+        Ok(new)
     }
 }
 

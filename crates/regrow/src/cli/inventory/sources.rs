@@ -1,13 +1,17 @@
 //! Reads all sources side by side, and merges them in their order.
 
 use crate::cli::Target;
+use crate::client::Client;
 use crate::config::data_folder;
 use crate::exit::{Code, Failure, say};
 use clap::Args;
+use regrow_control::status::hosts::{ClusterHost, ClusterHosts};
 use regrow_effects::inventory::{Cache, query};
-use regrow_inventory::{Host, Inventory, Settings, Source, cluster, table, terraform};
-use regrow_model::Digest;
+use regrow_inventory::{Answer, Host, Inventory, Settings, Source, cluster, table, terraform};
+use regrow_model::{Digest, Name};
+use regrow_serve::membership::wire::MemberLine;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -77,6 +81,10 @@ fn settings(named: &Path) -> Result<Settings, Failure> {
         _ if named.as_os_str() == "cluster" => Source::Cluster,
         Some("csv" | "tsv") => Source::Csv(path),
         Some("tfstate" | "json") => Source::Terraform(path, false),
+        Some("db" | "sqlite" | "sqlite3") => {
+            let help = "name it in a file of sources, as `{sqlite: FILE, query: SELECT …}`";
+            return Err(Failure::usage(format!("{} is a database: {help}", named.display())));
+        }
         _ => {
             let parsed = Settings::parse(&text(named)?, path.parent().unwrap_or(&path));
             return parsed.map_err(|why| Failure::usage(format!("{}: {why}", named.display())));
@@ -86,13 +94,32 @@ fn settings(named: &Path) -> Result<Settings, Failure> {
 }
 
 async fn read(source: &Source, target: &Target, with_failed: bool) -> Result<Vec<Host>, Failure> {
-    let (hosts, code) = match source {
-        Source::Cluster => (cluster::hosts(target.client()?.get("/api/hosts").await?, with_failed), Code::Failed),
-        Source::Csv(path) => (table::from_csv(&text(path)?), Code::Usage),
-        Source::Terraform(path, private) => (terraform::hosts(&text(path)?, *private), Code::Usage),
-        Source::Sql(database, text) => (query(database, text).await, Code::Failed),
+    let Answer { hosts, left_out } = match source {
+        Source::Cluster => cluster::hosts(members(&target.client()?).await?, with_failed),
+        Source::Csv(path) => table::from_csv(&text(path)?).map_err(Failure::usage)?.into(),
+        Source::Terraform(path, private) => terraform::hosts(&text(path)?, *private).map_err(Failure::usage)?,
+        Source::Sql(database, text) => query(database, text).await.map_err(Failure::failed)?.into(),
     };
-    hosts.map_err(|why| Failure::new(code, why))
+    left_out.iter().for_each(|why| say(format!("Warning: {source}: {why}.")));
+    Ok(hosts)
+}
+
+/// The store knows only members whose names could be those of nodes. Gossip also knows `web1.example.com`.
+async fn members(client: &Client) -> Result<BTreeMap<String, ClusterHost>, Failure> {
+    let (hosts, members) = tokio::join!(client.get::<ClusterHosts>("/api/hosts"), client.get("/api/members"));
+    let mut all: BTreeMap<_, _> = hosts?.into_iter().map(|(name, host)| (name.to_string(), host)).collect();
+    let members: Vec<MemberLine> = match members {
+        // The agent answers, so its gossip is off.
+        Err(Failure { code: Code::Unreachable, .. }) => Vec::new(),
+        answer => answer?,
+    };
+    for MemberLine { name, address, status, tags, .. } in members {
+        if let (Err(_), Ok(address), false) = (Name::new(&name), address.parse::<SocketAddr>(), status == "left") {
+            let (address, failed) = (address.ip().to_string(), status == "failed");
+            all.insert(name, ClusterHost { address, failed, tags, ..ClusterHost::default() });
+        }
+    }
+    Ok(all)
 }
 
 fn text(path: &Path) -> Result<String, Failure> {
