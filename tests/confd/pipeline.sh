@@ -15,11 +15,12 @@ echo 'backend = "env"' >confd.toml
 resource out '{{getv "/v"}}' 'keys = ["/v"]' 'mode = "0640"' 'uid = 4321' 'gid = 4322' 'check_cmd = "sh check {{ .src }}"' 'reload_cmd = "sh reload"'
 V=one has '\+one' once --noop
 [ ! -e out ]
-V=one once; V=one once
+V=one regrow template run -confdir=. -onetime=true -backend env
+V=one once
 is '640 4321 4322' stat -c '%a %u %g' out
 V=invalid has 'stays as it is: check_cmd exited with code 1: invalid' once
 V=crash has 'is rolled back' once
-has 'out.tpl:1:.*/v.* does not exist' once
+has 'out.tpl:1:.*/v.* does not exist.*reads the keys below /v' once
 is 'one crash one' xargs <reloads
 is '640 4321 4322' stat -c '%a %u %g' out
 
@@ -41,6 +42,12 @@ V=two has 'broken.toml: line 1' once --sync-only
 is two cat out
 is 'crash two' xargs <reloads
 rm conf.d/*
+
+echo "--- what a reload starts can write when Regrow has ended"
+resource out started 'reload_cmd = "(until test -e go; do sleep 0.05; done; echo log && touch wrote) &"'
+once
+touch go
+soon test -e wrote
 
 echo "--- encrypted values"
 mkdir -m 700 gnupg

@@ -71,8 +71,8 @@ fn differences(resource: &Resource, source: &str) -> impl Iterator<Item = &'stat
             "its commands get only the variables PATH, HOME and LANG",
         ),
         (
-            has_relative_include && !check.is_empty(),
-            "the check sees the new file in another folder, so give `include` absolute paths",
+            has_relative_include && !check.is_empty() || check.contains("dirname"),
+            "the check sees the new file in another folder, so give `include` and the like absolute paths",
         ),
         (!resource.dest.starts_with('/'), "its destination is relative to the spec's folder"),
     ];

@@ -16,7 +16,8 @@ pub use settings::Settings;
 fn from_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {
     let table = toml::from_str(text).map_err(|error| {
         let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-        format!("line {}: {}", before.split('\n').count(), error.message())
+        let hint = if error.message().contains("leading zero") { "; put a mode in quotes, as \"0644\"" } else { "" };
+        format!("line {}: {}{hint}", before.split('\n').count(), error.message())
     })?;
     lowercase(toml::Value::Table(table)).try_into().map_err(|error| error.to_string().trim().replace('\n', " "))
 }

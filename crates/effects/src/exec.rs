@@ -44,7 +44,7 @@ pub(crate) struct Exec<'a> {
 pub(crate) enum Leftovers {
     /// They are killed.
     Kill,
-    /// They live on. Their output is not read any more.
+    /// They live on, and their output is discarded.
     Leave,
 }
 
@@ -136,7 +136,11 @@ pub(crate) async fn run(exec: Exec<'_>) -> Result<Ran, WorldError> {
         group.kill();
     }
     let status = group.status().map_err(cannot)?;
-    let _ = tokio::time::timeout(DRAIN_WAIT_MAX, take(&mut reader, &mut output)).await;
+    let is_held_open = tokio::time::timeout(DRAIN_WAIT_MAX, take(&mut reader, &mut output)).await.is_err();
+    if is_held_open && exec.leftovers == Leftovers::Leave {
+        // The program itself has done its work, so this is no reason to fail.
+        let _ = crate::blocking(move || discard(reader)).await;
+    }
     Ok(Ran { status, output: output.text() })
 }
 
@@ -169,6 +173,15 @@ async fn take(reader: &mut pipe::Receiver, output: &mut Output) {
     while let Ok(count @ 1..) = reader.read(&mut bytes).await {
         output.add(&bytes[..count]);
     }
+}
+
+/// Without a reader, the next write to the pipe would end the writer by SIGPIPE. The reader is a process, so that it outlives
+/// Regrow too; it ends with the last writer.
+fn discard(reader: pipe::Receiver) -> io::Result<()> {
+    let mut cat = Command::new("cat");
+    cat.stdin(reader.into_blocking_fd()?).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut cat = cat.current_dir("/").env_clear().env("PATH", PATH_DEFAULT).process_group(0).spawn()?;
+    std::thread::Builder::new().spawn(move || cat.wait()).map(drop)
 }
 
 /// A process and its group; both are killed when this is dropped before the end was asked for.

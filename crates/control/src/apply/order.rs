@@ -133,7 +133,7 @@ pub enum OrderError {
 
 fn known(groups: &[String]) -> String {
     if groups.is_empty() {
-        ": no spec was applied yet".to_owned()
+        ": no applied spec has a group".to_owned()
     } else {
         format!(": there are {}", groups.join(", "))
     }

@@ -152,7 +152,7 @@ fn orders_that_make_no_sense_are_refused() {
     assert!(refused(at("web", 1)).contains("min_healthy = 2"));
     assert!(refused(at("web", 10_001)).contains("not 10001"));
     assert!(refused(at("db", 2)).contains("fixed port 5432"));
-    assert!(refused(replace(&View::default(), &name("web"), None, &cause())).contains("no spec was applied yet"));
+    assert!(refused(replace(&View::default(), &name("web"), None, &cause())).contains("no applied spec has a group"));
     let nobody = InstanceId { group: name("web"), slot: 0 };
     assert!(refused(restart(&view, &[nobody], &cause())).contains("there is no instance `web-0`"));
     assert!(refused(resume(&view, &cause())).contains("not paused"));

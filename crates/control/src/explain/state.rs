@@ -357,7 +357,7 @@ fn stage(stage: observed::Stage) -> &'static str {
         observed::Stage::Guard => "is held by a guard",
         observed::Stage::Check => "is refused by its check",
         observed::Stage::Write => "cannot be written",
-        observed::Stage::Reload => "is written, but its reload fails",
+        observed::Stage::Reload => "fails to reload",
         observed::Stage::Probe => "was loaded, but its probe fails",
         observed::Stage::Health => "did not become healthy",
     }

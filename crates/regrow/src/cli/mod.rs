@@ -177,7 +177,8 @@ pub(crate) fn main() -> ExitCode {
         Some("supervisor") => return regrow_effects::supervisor_main(words),
         _ => {}
     }
-    let cli = match Cli::from_arg_matches(&grouped_help::add(Cli::command()).get_matches()) {
+    let words = template::with_two_dashes(std::env::args_os().collect());
+    let cli = match Cli::from_arg_matches(&grouped_help::add(Cli::command()).get_matches_from(words)) {
         Ok(cli) => cli,
         Err(error) => error.exit(),
     };

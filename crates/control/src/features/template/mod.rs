@@ -30,8 +30,8 @@ pub use lookups::{lookups, render_with_lookups};
 pub use outcome::{forget, outcome, remember};
 pub use render::absolute;
 pub use render::keys::watched;
-pub use render::matches_pattern;
 pub use render::{Position, RenderError, RenderedSet, render, validate};
+pub use render::{format_time, matches_pattern};
 
 use regrow_model::{Name, Plan, Time, View};
 

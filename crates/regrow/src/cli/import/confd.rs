@@ -34,7 +34,13 @@ pub(super) struct Confd {
 
 impl Confd {
     pub(super) fn run(self) -> Result<(), Failure> {
-        let prefix = self.prefix.or(read_confd_settings(&self.confdir, None)?.prefix);
+        let settings = read_confd_settings(&self.confdir, None)?;
+        if settings.noop || settings.sync_only {
+            say(
+                "Warning: `noop` and `sync-only` are not carried over: the spec writes the files and runs the commands.",
+            );
+        }
+        let prefix = self.prefix.or(settings.prefix);
         let mut resources = Vec::new();
         for path in resource_files(&self.confdir).map_err(Failure::usage)? {
             let read = read_resource(&self.confdir, &path, prefix.as_deref());

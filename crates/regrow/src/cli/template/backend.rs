@@ -54,7 +54,7 @@ impl Backend {
         let open = |default| access.open(&urls(default).join(",").parse().map_err(Failure::usage)?, "--node");
         Ok(match settings.backend.as_deref() {
             None if settings.nodes.is_empty() => {
-                store(StoreTarget { store: None, access }.open(target.data.as_deref())?)
+                store(StoreTarget { store: None, access }.open(target.data.as_deref()).map_err(without_agent)?)
             }
             None | Some("etcd") if access.tls_cert.is_some() => {
                 return Err(Failure::usage("a client certificate works only with --backend etcdv3"));
@@ -132,6 +132,12 @@ impl Backend {
         let first = tokio::time::timeout(WATCH_MAX, futures_util::future::select_all(watches)).await;
         tokio::time::sleep(first.ok().and_then(|(pause, ..)| pause).unwrap_or(POLL)).await;
     }
+}
+
+/// Replaces the advice of the commands that have `--store`.
+fn without_agent(Failure { code, message }: Failure) -> Failure {
+    let cause = message.lines().next().unwrap_or_default();
+    Failure::new(code, format!("{cause}\n  start an agent, or say where the keys are with --backend and --node"))
 }
 
 async fn first_answer(nodes: &[String], read: impl AsyncFn(&str) -> Result<Values, String>) -> Result<Values, String> {

@@ -2,7 +2,7 @@ mod backend;
 mod run;
 mod runner;
 
-pub(super) use run::read_settings as read_confd_settings;
+pub(super) use run::{read_settings as read_confd_settings, with_two_dashes};
 
 use super::Target;
 use crate::exit::{Failure, print, print_json};

@@ -6,6 +6,7 @@ use crate::cli::Target;
 use crate::exit::{Failure, plain, say};
 use clap::Args;
 use regrow_confd::Settings;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 const CONFDIR: &str = "/etc/confd";
@@ -101,6 +102,26 @@ impl Run {
         all.sync_only |= self.sync_only;
         Ok(all)
     }
+}
+
+/// The command line with a second dash before the flags of `template run`: scripts that start confd write `-onetime`.
+pub(in crate::cli) fn with_two_dashes(mut words: Vec<OsString>) -> Vec<OsString> {
+    let Some(start) = words.windows(2).position(|pair| pair == ["template", "run"]) else { return words };
+    // After `--`, the words are those of another program.
+    if words[..start].iter().any(|word| word == "--") {
+        return words;
+    }
+    let command = Run::augment_args(clap::Command::new("run"));
+    for word in &mut words[start..] {
+        let Some(flag) = word.to_str().and_then(|word| word.strip_prefix('-')) else { continue };
+        let flag = flag.strip_prefix('-').unwrap_or(flag);
+        let name = flag.split('=').next();
+        if let Some(known) = command.get_arguments().find(|argument| argument.get_long() == name) {
+            let flag = if known.get_action().takes_values() { flag } else { flag.trim_end_matches("=true") };
+            *word = format!("--{flag}").into();
+        }
+    }
+    words
 }
 
 /// Reads the named file, or the folder's `confd.toml` if there is one.

@@ -181,10 +181,11 @@ impl Runner {
                 _ => None,
             });
             let owner = resource.owner((rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw()));
-            return Ok((
-                File { owner, ..result.map_err(|error| error.to_string())?.files.remove(0) },
-                secrets.collect(),
-            ));
+            let keys = Vec::from_iter(resource.prefixes()).join(", ");
+            let keys =
+                if keys.is_empty() { "has no `keys`".to_owned() } else { format!("reads the keys below {keys}") };
+            let mut set = result.map_err(|error| format!("{error} (the resource {keys})"))?;
+            return Ok((File { owner, ..set.files.remove(0) }, secrets.collect()));
         }
         Err("its lookups do not end".to_owned())
     }

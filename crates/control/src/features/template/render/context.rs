@@ -235,7 +235,9 @@ impl Context {
             (None, Some(default)) => Ok(default.to_owned()),
             (None, None) => {
                 let key = self.words.show(key, "that it asks for");
-                Err(format!("the key {key} does not exist: set it, or give a default"))
+                let prefix = self.keys.stored("");
+                let below = if prefix.is_empty() { prefix } else { format!(" below `{prefix}`") };
+                Err(format!("the key {key} does not exist{below}: set it, or give a default"))
             }
         }
     }

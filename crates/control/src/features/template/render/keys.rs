@@ -217,7 +217,7 @@ fn within(key: &str, prefix: &str) -> bool {
 }
 
 fn terms(path: &str) -> Vec<String> {
-    glob::clean(path).split('/').map(str::to_owned).collect()
+    glob::clean(path).split('/').filter(|term| !term.is_empty()).map(str::to_owned).collect()
 }
 
 fn starts_with(path: &[String], start: &[String]) -> bool {

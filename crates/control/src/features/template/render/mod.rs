@@ -15,6 +15,7 @@ mod words;
 
 pub(super) use context::World;
 pub use error::{Position, RenderError};
+pub use go::time::format as format_time;
 
 use super::inputs::{self, Folders};
 use context::Context;

@@ -63,6 +63,7 @@ fn ls_and_lsdir_name_what_is_right_below() {
         (r#"{{ls "/ap"}}"#, "[]"),
         (r#"{{lsdir "/app"}}"#, "[db upstream]"),
         (r#"{{lsdir "/app/db"}}"#, "[]"),
+        (r#"{{index (ls "/") 0}} {{index (lsdir "/") 0}}"#, "app app"),
     ]);
 }
 
@@ -194,6 +195,7 @@ fn the_language_itself() {
             "error: a.tmpl:1:35: an {{end}} or {{else}} that belongs to nothing",
         ),
         ("{{end}}", "error: a.tmpl:1:1: an {{end}} or {{else}} that belongs to nothing"),
+        ("{{if 1}}a{{end}}\n{{range seq 1 2}}{{if 1}}b{{end}}", "error: a.tmpl:2:1: this block has no {{end}}"),
     ]);
 }
 

@@ -3,7 +3,7 @@
 mod functions;
 mod lookup;
 mod text;
-mod time;
+pub(super) mod time;
 mod tree;
 
 use super::budget::{BoundedText, STEPS_MAX};

@@ -34,7 +34,7 @@ pub(super) fn display(time: Time) -> String {
 }
 
 /// Go's `Time.Format`: the layout shows how the reference time, Mon Jan 2 15:04:05 MST 2006, would be written.
-pub(super) fn format(time: Time, layout: &str) -> String {
+pub fn format(time: Time, layout: &str) -> String {
     let parts = Parts::of(time);
     let mut out = String::with_capacity(layout.len() + 16);
     let mut rest = layout;

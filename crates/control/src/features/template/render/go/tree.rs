@@ -22,24 +22,30 @@ const END: &str = "\0end of the source\0";
 /// Most bytes that are parsed to find the place of one fault.
 const SEARCH_BYTES_MAX: usize = 8 << 20;
 
-/// Refuses an `{{end}}` or `{{else}}` too many: Go does, the engine takes it for the end of the source and loses the
-/// rest. A source that is wrong in another way is left to the engine's own words.
+/// Refuses an `{{end}}` or `{{else}}` too many or too few: Go does, the engine takes one too many for the end of the source
+/// and loses the rest. A source that is wrong in another way is left to the engine's own words.
 pub(super) fn not_cut_short(source: &str) -> Result<(), Fault> {
     if reaches_end(source) != Some(false) {
         return Ok(());
     }
-    // Whatever ends a block that is open has a prefix that is not a source of its own; the one too many has.
+    let starts = |words: &'static [&str]| {
+        source.rmatch_indices("{{").map(|(offset, _)| offset).filter(move |offset| {
+            let word = source[offset + 2..].trim_start_matches('-').trim_start();
+            words.iter().any(|start| word.starts_with(start))
+        })
+    };
+    // What comes before the faulty action is a whole source. What comes before an action inside a block is not.
+    let stray = starts(&["end", "else"]).map(|at| (at, "an {{end}} or {{else}} that belongs to nothing"));
+    let open = starts(&["if", "range", "with", "define", "block"]).map(|at| (at, "this block has no {{end}}"));
     let mut searched = 0;
-    let mut candidates = source.match_indices("{{").map(|(offset, _)| offset).filter(|offset| {
-        let word = source[offset + 2..].trim_start_matches('-').trim_start();
-        word.starts_with("end") || word.starts_with("else")
-    });
-    let offset = candidates.by_ref().find(|offset| {
+    let mut affordable = stray.chain(open).take_while(|(offset, _)| {
         searched += offset;
-        searched > SEARCH_BYTES_MAX || reaches_end(&source[..*offset]) == Some(true)
+        searched <= SEARCH_BYTES_MAX
     });
-    let offset = offset.filter(|_| searched <= SEARCH_BYTES_MAX);
-    Err(Fault { offset, message: "an {{end}} or {{else}} that belongs to nothing".to_owned() })
+    Err(match affordable.find(|(offset, _)| reaches_end(&source[..*offset]) == Some(true)) {
+        Some((offset, message)) => Fault { offset: Some(offset), message: message.to_owned() },
+        None => Fault { offset: None, message: "it has an {{end}} too many or too few".to_owned() },
+    })
 }
 
 /// Whether the parser takes in the whole source; `None` when it refuses it.
