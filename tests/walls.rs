@@ -17,7 +17,7 @@ const MAY_KNOW: [(&str, &[&str]); 19] = [
     ("confd", &["model", "control"]),
     ("inventory", &["control"]),
     ("effects", &["confd", "inventory", "logs", "model", "control", "redis-client", "text"]),
-    ("delivery", &["cache", "effects", "model", "text"]),
+    ("delivery", &["cache", "control", "effects", "model", "text"]),
     ("serve", &["cache", "model", "control", "store", "gossip", "logs", "text"]),
     ("redis-client", &["text"]),
     ("redis", &["redis-client", "text"]),

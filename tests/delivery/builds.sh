@@ -70,6 +70,16 @@ is 1 grep -c . <(ls .regrow-replaced)
 rm -r .regrow-replaced
 fails 'behind the link' one 'x: {command: [touch, away/file], outputs: [away/file]}'
 
+# A link to the sandbox's folder works outside it. Without a sandbox, the command's script is an input.
+one 'x: {command: [sh, -c, "mkdir -p made/in; echo text >made/file; ln -s $PWD/made/file made/in/link"], outputs: [made]}'
+is text cat made/in/link
+for word in first second; do
+    printf '#!/bin/sh\necho %s >said\n' $word >say && chmod +x say
+    one 'x: {command: [./say], sandbox: none, outputs: [said]}'
+    is $word cat said
+done
+rm -rf .regrow-replaced
+
 # Failures are not cached, and change nothing.
 for _ in 1 2; do fails 'exit code 3' one 'x: {command: [sh, -c, "echo 9 >lines; exit 3"], outputs: [lines]}'; done
 is 4 cat lines

@@ -60,6 +60,8 @@ is "$first" cat stamp
 # A damaged or absent remote cache only costs time.
 for blob in n1/cache/cas/*; do echo damage >>"$blob"; done
 has 'warning: .*its SHA-256 is.*stamp: built' machine d developer
+has 'damaged.*stamp: built' machine repairs builder --upload
+is 'stamp: cached' machine repaired developer
 stop TERM n1
 has 'warning: going on without.*stamp: built' machine e developer
 url=http://127.0.0.1:8500/cache fails 'without TLS' machine f developer

@@ -1,6 +1,7 @@
 //! Trees of files without what differs between machines: no times, no owners, two modes, and a fixed order.
 
 use crate::error::{Cannot, Error, Result};
+use regrow_control::features::template::matches_pattern;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -161,22 +162,29 @@ pub(crate) fn remove(path: &Path) -> Result<()> {
     fs::remove_dir(path).cannot("remove", path)
 }
 
-/// Whether a pattern covers a path. One without a slash inside is for names at any depth; `*` stands for any part of a name.
+/// Whether a pattern covers a path, as in `.gitignore`. One without a slash inside is for names at any depth.
 pub(crate) fn matches(pattern: &str, path: &Path) -> bool {
-    let pattern = pattern.trim_start_matches("**/").trim_end_matches('/');
+    let pattern = pattern.trim_end_matches('/');
     let names: Vec<_> = path.iter().map(|name| name.to_string_lossy()).collect();
     if !pattern.contains('/') {
         return names.last().is_some_and(|name| name_matches(pattern, name));
     }
-    let parts: Vec<&str> = pattern.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
-    parts.len() == names.len() && parts.iter().zip(&names).all(|(part, name)| name_matches(part, name))
+    // `reached[n]`: the parts so far cover the first n names.
+    let mut reached = vec![false; names.len() + 1];
+    reached[0] = true;
+    for part in pattern.split('/').filter(|part| !matches!(*part, "" | ".")) {
+        let covers = |count: usize| match part {
+            "**" => reached[..=count].contains(&true),
+            _ => count > 0 && reached[count - 1] && name_matches(part, &names[count - 1]),
+        };
+        reached = (0..=names.len()).map(covers).collect();
+    }
+    reached[names.len()]
 }
 
+/// Web frameworks name files like `[id].js`, so a pattern also stands for itself.
 fn name_matches(pattern: &str, name: &str) -> bool {
-    let Some((first, rest)) = pattern.split_once('*') else { return pattern == name };
-    let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let between = name.strip_prefix(first).and_then(|name| name.strip_suffix(last));
-    between.and_then(|name| middle.split('*').try_fold(name, |name, part| Some(name.split_once(part)?.1))).is_some()
+    pattern == name || pattern.contains(['*', '?', '[']) && matches_pattern(&pattern.replace("[!", "[^"), name)
 }
 
 #[cfg(test)]
@@ -195,6 +203,12 @@ mod tests {
             ("a*b*c", "aXbYc", true),
             ("a*b*c", "ac", false),
             ("ab*ba", "aba", false),
+            ("docs/**/*.psd", "docs/a.psd", true),
+            ("docs/**/*.psd", "docs/a/b/c.psd", true),
+            ("docs/**/*.psd", "web/docs/a.psd", false),
+            ("**/docs/*.psd", "web/docs/a.psd", true),
+            ("k?.[!x]ey", "k1.key", true),
+            ("[id].js", "pages/[id].js", true),
         ] {
             assert_eq!(matches(pattern, Path::new(path)), expect, "{pattern} {path}");
         }

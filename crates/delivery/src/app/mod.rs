@@ -2,6 +2,7 @@
 
 mod language;
 mod procfile;
+mod shell;
 
 pub use language::Language;
 pub use procfile::Process;
@@ -12,7 +13,7 @@ use crate::program::quoted;
 use crate::tree::{self, Entry, Listing};
 use serde::Serialize;
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 /// What is never packed: version control, local secrets, and what is installed anew.
 const NEVER: [&str; 8] = [".git", ".hg", ".regrow", ".regrow-*", ".env", ".env*.local", "__pycache__", ".DS_Store"];
@@ -129,7 +130,12 @@ impl App {
         for (path, entry) in listing {
             let Entry::Link(target) = entry else { continue };
             let inner: PathBuf = path.iter().skip(2).collect();
-            if target.iter().take_while(|part| *part == "..").count() >= inner.iter().count() {
+            let step = |depth: usize, part: Component<'_>| match part {
+                Component::ParentDir => depth.checked_sub(1),
+                Component::Normal(_) => Some(depth + 1),
+                Component::CurDir | Component::RootDir | Component::Prefix(_) => Some(depth),
+            };
+            if target.components().try_fold(inner.iter().skip(1).count(), step).is_none() {
                 let (inner, target, name) = (inner.display(), target.display(), &self.name);
                 let help = "copy the files into the app, or leave the link out with --exclude";
                 return Err(Error::Input(format!("the link {inner} leads out of {name}, to {target}: {help}")));

@@ -1,5 +1,6 @@
 //! The Procfile: a line `TYPE: COMMAND` for each type of process.
 
+use super::shell::{Words, is_assignment};
 use crate::error::{Error, Result};
 use serde::Serialize;
 use std::path::Path;
@@ -19,15 +20,14 @@ impl Process {
         !matches!(self.name.as_str(), "release" | "console")
     }
 
-    /// A single command replaces its shell, so that it gets the signals.
+    /// The command without its comment, so that arguments can follow. A single one replaces its shell, and so gets the signals.
     pub(crate) fn shell_line(&self) -> String {
-        let plain = self.command.replace(">&", "");
-        let is_single = !plain.contains([';', '&', '|', '(']) && !plain.starts_with("exec ");
-        match plain.split_whitespace().next() {
-            Some(first) if is_single && first.contains('=') => format!("exec env {}", self.command),
-            _ if is_single => format!("exec {}", self.command),
-            _ => self.command.clone(),
+        let Words { mut words, is_single } = Words::of(&self.command);
+        let program = words.iter().position(|word| !is_assignment(word));
+        if let Some(at) = program.filter(|at| is_single && words[*at] != "exec") {
+            words.insert(at, "exec");
         }
+        words.join(" ")
     }
 }
 
@@ -62,4 +62,25 @@ fn parse(text: &str) -> std::result::Result<Vec<Process>, String> {
         processes.push(Process { name: name.to_owned(), command: command.to_owned() });
     }
     if processes.is_empty() { Err("it has no process: add one, as `web: ./server`".to_owned()) } else { Ok(processes) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Shows which commands replace their shell.
+    #[test]
+    fn shell_lines() {
+        for (command, expect) in [
+            (r#"gunicorn "app:create_app()" 2>&1"#, r#"exec gunicorn "app:create_app()" 2>&1"#),
+            (r#"app -w $(nproc | tr -d ")") 'a;  b' c\&d"#, r#"exec app -w $(nproc | tr -d ")") 'a;  b' c\&d"#),
+            ("A=${PORT:-a b} B=$A app --c=d", "A=${PORT:-a b} B=$A exec app --c=d"),
+            ("A=1 exec app", "A=1 exec app"),
+            ("app a#b $# '#' # it's (old)", "exec app a#b $# '#'"),
+            ("migrate && app # both", "migrate && app"),
+            ("app | tee log", "app | tee log"),
+        ] {
+            assert_eq!(Process { name: "web".to_owned(), command: command.to_owned() }.shell_line(), expect);
+        }
+    }
 }

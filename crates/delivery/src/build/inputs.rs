@@ -130,10 +130,19 @@ fn files(builder: &Builder<'_>, build: &Build) -> Result<Listing> {
         }
         listing.append(&mut tree::list(builder.root, &input, &skip)?);
     }
+    if let Some(script) = own_script(build).filter(|it| !is_output(it) && builder.root.join(it).is_file()) {
+        listing.append(&mut tree::list(builder.root, &script, &skip)?);
+    }
     // A fresh checkout does not have the folders that exist only for outputs.
     let holds_output = |folder: &Path| outputs.iter().any(|output| output.starts_with(folder));
     listing.retain(|path, entry| *entry != Entry::Folder || !holds_output(path));
     Ok(listing)
+}
+
+/// The command, if it is a file of the project. Without a sandbox nothing shows that it is missing among the inputs.
+fn own_script(build: &Build) -> Option<PathBuf> {
+    let program = build.command.first().filter(|word| word.contains('/') && build.sandbox == Sandbox::None)?;
+    inner_path(Path::new(build.directory.as_deref().unwrap_or_default()).join(program).to_str()?)
 }
 
 /// `of_tools`: the programs that tools bring.

@@ -145,7 +145,9 @@ impl Builder<'_> {
             Sandbox::None => (self.root.to_owned(), key),
         };
         sandbox::run(self, build, inputs, &folder)?;
-        if build.sandbox == Sandbox::None && inputs.key(self.root)? != key {
+        if build.sandbox != Sandbox::None {
+            outputs::relink(build, &folder)?;
+        } else if inputs.key(self.root)? != key {
             return Err(Error::Failed("its inputs changed while it ran: run it again".to_owned()));
         }
         let (archive, cache) = (self.scratch.root().join(OUTPUTS), self.scratch.cache());

@@ -2,12 +2,13 @@
 
 use super::Builder;
 use super::inputs::content_hash;
-use crate::error::{Error, Result};
+use crate::error::{Cannot, Error, Result};
 use crate::say;
-use crate::tree::{self, Listing};
+use crate::tool::WORK;
+use crate::tree::{self, Entry, Listing};
 use regrow_cache::{ActionResult, Sha256};
 use regrow_model::spec::{Build, inner_path};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Where replaced files are kept, in the spec's folder.
 const REPLACED: &str = ".regrow-replaced";
@@ -23,6 +24,19 @@ pub(super) fn list(build: &Build, folder: &Path) -> Result<Listing> {
         listing.append(&mut tree::list(folder, &output, &|_| false)?);
     }
     Ok(listing)
+}
+
+/// Makes links to the sandbox's folder relative, because outside it they would lead nowhere.
+pub(super) fn relink(build: &Build, folder: &Path) -> Result<()> {
+    for (path, entry) in list(build, folder)? {
+        let Entry::Link(target) = entry else { continue };
+        let Ok(inner) = target.strip_prefix(WORK) else { continue };
+        let up: PathBuf = std::iter::once(".").chain(path.iter().skip(1).map(|_| "..")).collect();
+        let link = folder.join(path);
+        tree::remove(&link)?;
+        std::os::unix::fs::symlink(up.join(inner), &link).cannot("create", &link)?;
+    }
+    Ok(())
 }
 
 /// Moves the declared outputs from `folder` to the spec's folder.

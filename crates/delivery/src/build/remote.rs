@@ -4,7 +4,7 @@ use super::OUTPUTS;
 use crate::curl::{self, Credentials, Transfer, without_password};
 use crate::error::{Cannot, Error, Result};
 use crate::{Scratch, say};
-use regrow_cache::{ActionResult, Sha256};
+use regrow_cache::{ActionResult, CacheError, Sha256};
 use std::cell::Cell;
 use std::fs;
 
@@ -48,8 +48,13 @@ impl RemoteCache {
             if !self.request(scratch, &format!("cas/{archive}"), Transfer::Get(&file))? {
                 return Ok(None);
             }
-            let damaged = |error| Error::from(error).of(format!("blob {archive}"));
-            scratch.cache().insert(&file, Some(&archive)).map_err(damaged)?;
+            let inserted = scratch.cache().insert(&file, Some(&archive));
+            // It counts as missing: other blobs are still fetched, and a builder uploads this one again.
+            if let Err(error @ CacheError::Mismatch { .. }) = inserted {
+                say(format!("warning: a blob of the remote cache is damaged: {error}"));
+                return Ok(None);
+            }
+            inserted?;
             scratch.cache().set_result(key, &result)?;
             Ok(Some(archive))
         })

@@ -1,6 +1,8 @@
 //! `{{…}}` in the texts of a template: the functions of Packer, and pipes between them.
 
 use crate::error::{Error, Result};
+use regrow_control::features::template::format_time;
+use regrow_model::Time;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -62,7 +64,8 @@ impl Context {
     fn call(&self, words: &[Word<'_>]) -> Result<String> {
         use Word::{Name, Text};
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "()[] ./-'@_".contains(c);
-        let time = humantime::format_rfc3339_seconds(self.now).to_string();
+        let since_epoch = self.now.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let time = |layout| format_time(Time(since_epoch.as_millis() as u64), layout);
         Ok(match words {
             [Text(text)] => text.clone(),
             [Name(name)] if self.constants.contains_key(name) => self.constants[name].clone(),
@@ -70,9 +73,9 @@ impl Context {
                 Error::Input(format!("the variable `{name}` is not set: add it to `variables`, or give it with --var"))
             })?,
             [Name("env"), Text(name)] => std::env::var(name).unwrap_or_default(),
-            [Name("timestamp")] => self.now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs().to_string(),
-            [Name("isotime")] => time,
-            [Name("isotime"), Text(layout)] => go_time(layout, &time),
+            [Name("timestamp")] => since_epoch.as_secs().to_string(),
+            [Name("isotime")] => time("2006-01-02T15:04:05Z07:00"),
+            [Name("isotime"), Text(layout)] => time(layout),
             [Name("lower"), Text(text)] => text.to_lowercase(),
             [Name("upper"), Text(text)] => text.to_uppercase(),
             [Name("clean_resource_name" | "clean_ami_name"), Text(text)] => text.replace(|c| !is_allowed(c), "-"),
@@ -99,36 +102,6 @@ fn word(text: &str) -> Option<(Word<'_>, &str)> {
     Some((Word::Name(&text[..end]), &text[end..]))
 }
 
-/// Formats `time`, which is RFC 3339 in UTC, by a layout of Go.
-fn go_time(mut layout: &str, time: &str) -> String {
-    const MONTHS: &str = "JanFebMarAprMayJunJulAugSepOctNovDec";
-    let number = |at: usize| time[at..at + 2].parse::<usize>().unwrap_or(1);
-    let hour12 = format!("{:02}", (number(11) + 11) % 12 + 1);
-    let parts = [
-        ("2006", &time[..4]),
-        ("Z07:00", "Z"),
-        ("Z0700", "Z"),
-        ("-0700", "+0000"),
-        ("MST", "UTC"),
-        ("Jan", &MONTHS[number(5) * 3 - 3..][..3]),
-        ("01", &time[5..7]),
-        ("02", &time[8..10]),
-        ("15", &time[11..13]),
-        ("03", &hour12),
-        ("04", &time[14..16]),
-        ("05", &time[17..19]),
-        ("06", &time[2..4]),
-    ];
-    let mut out = String::new();
-    while let Some(first) = layout.chars().next() {
-        let same = &layout[..first.len_utf8()];
-        let (pattern, value) = parts.into_iter().find(|(it, _)| layout.starts_with(it)).unwrap_or((same, same));
-        out.push_str(value);
-        layout = &layout[pattern.len()..];
-    }
-    out
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -146,6 +119,7 @@ mod tests {
             ("{{ user \"name\" | lower | clean_resource_name }}", "web---uuid--"),
             ("{{timestamp}} {{isotime}}", "1700000000 2023-11-14T22:13:20Z"),
             ("{{isotime `20060102-150405 ü Jan 03`}}", "20231114-221320 ü Nov 10"),
+            ("{{isotime `Mon January 2 3:04:05.000PM`}}", "Tue November 14 10:13:20.000PM"),
             ("docker ps -f '{{`{{.ID}}`}}' }}", "docker ps -f '{{.ID}}' }}"),
         ] {
             assert_eq!(context.text(text).expect(text), expect);
