@@ -52,16 +52,22 @@ echo "--- encrypted files"
 printf age-plaintext | age -r "$recipient" >work/site/password.age
 echo PASSWORD=sops-plaintext >work/site/app.env
 sops --encrypt --age "$recipient" --in-place work/site/app.env
+sed 's/$/\r/' work/site/app.env >work/site/.env.production
 echo '    user: nobody' >>work/regrow.yaml
 deployed secrets
 site=/proc/$(pids web | jq '.[0]')/cwd
 is age-plaintextPASSWORD=sops-plaintext cat "$site/password" "$site/app.env"
+is PASSWORD=sops-plaintext cat "$site/.env.production"
 is '600 nobody' stat -c '%a %U' "$site/password"
 echo other | age -r "$(age-keygen 2>/dev/null | age-keygen -y)" >work/site/password.age
 fails 'refused: node/n1: cannot decrypt site/password: no identity'
 git -C work checkout -q HEAD~ .
 git -C work clone -q . library
 fails 'library is a submodule'
+
+echo "--- a branch goes before a tag of the same name"
+git -C work push -q origin HEAD~2:refs/heads/preview HEAD:refs/tags/preview
+has "$(id_of HEAD~2 | cut -c-8)" regrow deploy diff shop preview
 
 mv token right-token; echo wrong-token >token
 has 'Authentication failed.*check .token' regrow deploy sync --wait 1m

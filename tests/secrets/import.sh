@@ -17,6 +17,8 @@ for doubtful in "pa\$sword" '"pass"word"' ' # fill in'; do
     printf '%s\n' FIRST=1234 "SECOND=$doubtful" >.env
     has 'Line 2 .*nothing was changed' regrow secret import .env
 done
+echo 'PW=ENC[AES256_GCM,data:c2U=,iv:aXY=,tag:dGFn,type:str]' >.env
+has 'sops --decrypt' regrow secret import .env
 is 2 jq '.secrets | length' <(regrow secret ls --json)
 
 echo sesame >password

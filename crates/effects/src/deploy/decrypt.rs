@@ -15,22 +15,34 @@ pub async fn decrypt(name: &str, bytes: &[u8], encryption: Encryption, key: &Sec
     if identities.is_empty() {
         return Err(failed("`age_key` has no line AGE-SECRET-KEY-…; create one with `age-keygen`".to_owned()));
     }
-    // sops takes the format from the file's name.
     let folder = tempfile::tempdir().map_err(|error| failed(error.to_string()))?;
     let file = folder.path().join(Path::new(name).file_name().unwrap_or_default());
-    std::fs::write(&file, bytes).map_err(super::cannot("write", &file))?;
+    let write = |bytes: &[u8]| std::fs::write(&file, bytes).map_err(super::cannot("write", &file));
     let keys = identities.join("\n");
     let plain = match encryption {
         Encryption::Age => {
+            write(bytes)?;
             let mut age = program::command("age");
             program::output(age.args(["--decrypt", "--identity", "-"]).arg(file), keys.as_bytes(), LOCAL_TIMEOUT).await
         }
         Encryption::Sops => {
+            let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n");
+            write(text.as_bytes())?;
             let mut sops = program::command("sops");
             sops.env("HOME", folder.path()).env("SOPS_AGE_KEY", keys).env("AWS_EC2_METADATA_DISABLED", "true");
+            if let Some(format) = sops_format(&text) {
+                sops.args(["--input-type", format, "--output-type", format]);
+            }
             program::output(sops.arg("--decrypt").arg(file), &[], LOCAL_TIMEOUT).await
         }
     };
     let cause = |why: &str| why.split("; ").next().unwrap_or_default().trim_start_matches("age: error: ").to_owned();
     plain.map_err(|why| failed(identities.iter().fold(cause(&why), |why, key| why.replace(key, "***"))))
+}
+
+/// sops takes the format from the end of the name, and so cannot read `.env.production`. `None`: JSON, where only the name
+/// says whether it wraps a binary file.
+fn sops_format(text: &str) -> Option<&'static str> {
+    let marks = [("sops_mac=", "dotenv"), ("[sops]", "ini"), ("sops:", "yaml")];
+    marks.into_iter().find(|(mark, _)| text.lines().any(|line| line.starts_with(mark))).map(|(_, format)| format)
 }

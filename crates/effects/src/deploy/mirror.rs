@@ -129,6 +129,10 @@ impl Mirror {
         // Git waits minutes for an HTTP connection. This question has a short answer, and so a short timeout.
         let (mut git, url) = connected()?;
         let listed = program::output(git.args(["ls-remote", "--heads", "--", &url, from]), &[], ANSWER_TIMEOUT).await?;
+        // Git would prefer a tag of the same name.
+        let branch = format!("refs/heads/{from}");
+        let is_branch = String::from_utf8_lossy(&listed).split_whitespace().any(|name| name == branch);
+        let from = if is_branch { &branch } else { from };
         let is_listed = |id: &CommitId| listed == format!("{}\t{from}\n", id.as_str()).as_bytes();
         if let Some(unchanged) = self.commit_of(to).await.ok().filter(is_listed) {
             return Ok(unchanged);

@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 const VAULT: &str = "$ANSIBLE_VAULT;";
+const SOPS: &str = "ENC[AES256_GCM,data:";
 
 /// Set secrets from a .env file or a file of Ansible Vault
 ///
@@ -34,7 +35,13 @@ pub(super) struct Import {
 impl Import {
     pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
         let text = regrow_text::read(&self.file).map_err(Failure::usage)?;
-        let variables = if text.contains(VAULT) { self.vault(&text) } else { self.dotenv(&text) };
+        let variables = if text.contains(SOPS) {
+            Err("sops has encrypted it; import the result of `sops --decrypt`".to_owned())
+        } else if text.contains(VAULT) {
+            self.vault(&text)
+        } else {
+            self.dotenv(&text)
+        };
         let values = variables.and_then(|variables| self.named(variables));
         let values =
             values.map_err(|why| Failure::usage(format!("{}: {why}\n  nothing was changed", self.file.display())))?;
