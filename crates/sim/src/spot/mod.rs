@@ -12,7 +12,7 @@ pub use cloud::{Cloud, Vm};
 pub use trace::{Event, Scenario, Trace};
 
 use crate::Rng;
-use regrow_control::features::machines::{Call, Controller, Facts};
+use regrow_control::features::machines::{Call, Controller, GroupView};
 use regrow_model::event::Draft;
 use regrow_model::machines::{MachineGroupState, MachinePhase};
 use regrow_model::{CauseId, Entry, Name, Revision, Time, desired};
@@ -34,7 +34,7 @@ pub struct Simulation {
     /// EC2.
     pub cloud: Cloud,
     /// What the store has.
-    pub facts: Facts,
+    pub facts: GroupView,
     /// The events that were committed.
     pub events: Vec<Draft>,
     /// The time.
@@ -59,7 +59,7 @@ impl Simulation {
         let (cluster, group) = (name("shop"), name("workers"));
         let mut simulation = Simulation {
             cloud: Cloud::new(rng.fork()),
-            facts: Facts { cluster, group, wanted: None, state: None, nodes: BTreeMap::new(), is_paused: false },
+            facts: GroupView { cluster, group, wanted: None, state: None, nodes: BTreeMap::new(), is_paused: false },
             events: Vec::new(),
             now: START,
             fewest_serving: 0,

@@ -1,7 +1,7 @@
 //! Which calls a state needs, and when each may be made.
 
 use super::cloud::Call;
-use super::observe::Seen;
+use super::cloud_view::CloudView;
 use regrow_model::Time;
 use regrow_model::machines::{MachineGroupState, MachinePhase};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -36,7 +36,7 @@ struct Timer {
 }
 
 /// All calls that would bring a state forward, the most urgent first.
-pub(super) fn needed(state: &MachineGroupState, seen: &Seen) -> Vec<Call> {
+pub(super) fn needed(state: &MachineGroupState, seen: &CloudView) -> Vec<Call> {
     let (mut launches, mut others) = (Vec::new(), Vec::new());
     let mut add = BTreeMap::<&String, Vec<String>>::new();
     let (mut remove, mut watched) = (add.clone(), BTreeSet::new());

@@ -2,60 +2,25 @@
 
 use super::calls::{self, Pacer};
 use super::cloud::{Call, CloudError, Reply};
-use super::nodes::NodeFacts;
-use super::observe::{self, Seen};
+use super::cloud_view::CloudView;
+use super::group_view::GroupView;
 use super::request::Update;
 use super::round::Round;
-use super::{launch, lifecycle, retire, scaling};
+use super::{launch, lifecycle, observe, retire, scaling};
+use regrow_model::Time;
 use regrow_model::machines::MachineGroupState;
-use regrow_model::{Entry, Name, Time, View, desired};
-use std::collections::BTreeMap;
-
-/// What a round needs of the view.
-#[derive(Clone, Debug)]
-pub struct Facts {
-    /// The cluster's name.
-    pub cluster: Name,
-    /// The group's name.
-    pub group: Name,
-    /// `None`: it has left the spec.
-    pub wanted: Option<Entry<desired::MachineGroup>>,
-    /// `None`: it is new.
-    pub state: Option<Entry<MachineGroupState>>,
-    /// The nodes of its machines.
-    pub nodes: BTreeMap<Name, NodeFacts>,
-    /// Planned changes are paused. What is lost is still replaced.
-    pub is_paused: bool,
-}
 
 /// Decides for one group. All that it remembers can be asked again, so a new one continues where another stopped.
 #[derive(Debug, Default)]
 pub struct Controller {
     answers: Vec<observe::Answer>,
-    seen: Seen,
+    seen: CloudView,
     pacer: Pacer,
-}
-
-impl Facts {
-    /// `None`: there is no such group, or the cluster is being stopped.
-    pub fn of(view: &View, group: &Name, now: Time) -> Option<Facts> {
-        let (wanted, state) = (view.machine_groups.get(group).cloned(), view.machine_states.get(group).cloned());
-        let machines = state.iter().flat_map(|state| state.machines.keys());
-        let facts = Facts {
-            cluster: view.cluster.as_ref()?.name.clone(),
-            group: group.clone(),
-            nodes: NodeFacts::of(view, machines),
-            is_paused: view.pause.as_ref().is_some_and(|pause| pause.until.is_none_or(|until| until > now)),
-            wanted,
-            state,
-        };
-        (view.halt.is_none() && (facts.wanted.is_some() || facts.state.is_some())).then_some(facts)
-    }
 }
 
 impl Controller {
     /// One round. `None`: nothing changes. If the update cannot be committed, the answers that led to it are asked for again.
-    pub fn decide(&mut self, facts: &Facts, now: Time) -> Option<Update> {
+    pub fn decide(&mut self, facts: &GroupView, now: Time) -> Option<Update> {
         let mut round = Round::begin(facts, now)?;
         if round.is_new_spec() {
             self.pacer.ask_again();

@@ -1,6 +1,6 @@
 //! Which machines are launched: those that are missing, and those that replace others on purpose.
 
-use super::observe::Seen;
+use super::cloud_view::CloudView;
 use super::placement::{Pools, has_waited};
 use super::round::{BOOT, CAPACITY, Round};
 use regrow_model::machines::{Machine, MachineGroupState, MachinePhase, Market, Notice, PoolId};
@@ -55,7 +55,7 @@ pub(super) fn kept(state: &MachineGroupState, now: Time) -> BTreeMap<&Name, &Mac
     kept
 }
 
-pub(super) fn missing(round: &mut Round<'_>, seen: &Seen) {
+pub(super) fn missing(round: &mut Round<'_>, seen: &CloudView) {
     let state = &round.state;
     let has_prices = seen.has_asked_prices || state.pools.iter().any(|pool| pool.spot_price.is_some());
     if state.spec().capacity.spot.is_some() && !has_prices {

@@ -1,8 +1,8 @@
 //! Moves each machine from one phase to the next.
 
 use super::cloud::{CloudError, CloudErrorKind, TargetHealth};
+use super::cloud_view::CloudView;
 use super::nodes::NodeState;
-use super::observe::Seen;
 use super::placement;
 use super::round::Round;
 use crate::features::span;
@@ -26,7 +26,7 @@ enum Readiness {
     Unknown,
 }
 
-pub(super) fn advance(round: &mut Round<'_>, seen: &Seen) {
+pub(super) fn advance(round: &mut Round<'_>, seen: &CloudView) {
     let names: Vec<Name> = round.state.machines.keys().cloned().collect();
     for name in &names {
         take_notice(round, name);
@@ -143,7 +143,7 @@ fn take_notice(round: &mut Round<'_>, name: &Name) {
     }
 }
 
-fn boot(round: &mut Round<'_>, seen: &Seen, name: &Name, is_late: bool) {
+fn boot(round: &mut Round<'_>, seen: &CloudView, name: &Name, is_late: bool) {
     let machine = &round.state.machines[name];
     if own_fault(round, seen, name).is_none() && machine.registered.is_empty() {
         // The intent comes before the call here too.
@@ -173,7 +173,7 @@ fn serve(round: &mut Round<'_>, name: &Name) {
     }
 }
 
-fn watch(round: &mut Round<'_>, seen: &Seen, name: &Name) {
+fn watch(round: &mut Round<'_>, seen: &CloudView, name: &Name) {
     match (readiness(round, seen, name), round.machine(name).failing.is_some()) {
         (Readiness::Not(why), false) => {
             round.machine(name).cause = round.new_cause();
@@ -188,7 +188,7 @@ fn watch(round: &mut Round<'_>, seen: &Seen, name: &Name) {
     }
 }
 
-fn readiness(round: &Round<'_>, seen: &Seen, name: &Name) -> Readiness {
+fn readiness(round: &Round<'_>, seen: &CloudView, name: &Name) -> Readiness {
     if let Some(why) = own_fault(round, seen, name) {
         return Readiness::Not(why.to_owned());
     }
@@ -205,7 +205,7 @@ fn readiness(round: &Round<'_>, seen: &Seen, name: &Name) -> Readiness {
 }
 
 /// What keeps a machine from serving, apart from load balancers.
-fn own_fault(round: &Round<'_>, seen: &Seen, name: &Name) -> Option<&'static str> {
+fn own_fault(round: &Round<'_>, seen: &CloudView, name: &Name) -> Option<&'static str> {
     let machine = &round.state.machines[name];
     let (spec, is_new) = (round.state.spec_of(machine), machine.phase == MachinePhase::Booting);
     match round.node(name).state {

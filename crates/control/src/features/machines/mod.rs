@@ -1,9 +1,9 @@
 //! Groups of cloud machines: kept at a target, on spot where there is some, and replaced before they are taken away.
 //!
 //! ```text
-//!   Facts ──► Controller::decide ──► Update ──► the store
-//!                    ▲                             │ the committed state
-//!   Controller::answered ◄── the cloud ◄── Controller::calls
+//!   GroupView ──► Controller::decide ──► Update ──► the store
+//!                    ▲                                 │ the committed state
+//!       Controller::answered ◄── the cloud ◄── Controller::calls
 //! ```
 //!
 //! Flow of a round: take in the spec (`round`), the cloud's replies (`observe`) and the load (`scaling`); move each machine on
@@ -18,8 +18,10 @@
 
 mod calls;
 mod cloud;
+mod cloud_view;
 mod controller;
 mod cost;
+mod group_view;
 mod launch;
 mod lifecycle;
 mod nodes;
@@ -34,7 +36,8 @@ mod status;
 mod user_data;
 
 pub use cloud::{Call, CloudError, CloudErrorKind, Instance, InstanceState, Reply, TargetHealth, hook_parameters};
-pub use controller::{Controller, Facts};
+pub use controller::Controller;
+pub use group_view::GroupView;
 pub use nodes::{NodeFacts, NodeState, plan, watches_notices};
 pub use request::{MachineError, Request, Update};
 pub(crate) use request::{replace, scale};

@@ -1,16 +1,14 @@
 //! What the answers of the cloud change in a group's state.
 
 use super::cloud::{Call, CloudError, CloudErrorKind, Instance, InstanceState, Reply, TargetHealth};
+use super::cloud_view::CloudView;
 use super::round::{Round, UNKNOWN};
 use super::{lifecycle, placement};
+use regrow_model::Name;
 use regrow_model::event::EventKind;
 use regrow_model::machines::{Machine, MachinePhase, Market, Notice};
-use regrow_model::{Name, Time};
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeSet;
 
-/// EC2's lists lag behind its changes. An instance is not believed to be gone before it has been missing for so long.
-const CONSISTENT_WITHIN: Duration = Duration::from_secs(300);
 /// Transient failures in a row that make a problem.
 const FAILURES_REPORTED: u32 = 4;
 /// Unknown instances that a message names.
@@ -25,41 +23,7 @@ pub(super) struct Answer {
     pub(super) failures: u32,
 }
 
-/// What this leader has learned, and the next one can ask for again.
-#[derive(Debug, Default)]
-pub(super) struct Seen {
-    /// When the last listing was complete.
-    pub(super) listed_at: Option<Time>,
-    pub(super) next_page: Option<String>,
-    pages: Vec<Instance>,
-    /// Machines whose instances are stopped.
-    pub(super) stopped: BTreeSet<Name>,
-    missing_since: BTreeMap<Name, Time>,
-    /// Ids that the last listing had and the state did not.
-    unknown: BTreeSet<String>,
-    /// By target group and id.
-    pub(super) health: BTreeMap<String, BTreeMap<String, TargetHealth>>,
-    pub(super) zones: Option<BTreeMap<String, String>>,
-    /// Prices have come, or the attempt has failed.
-    pub(super) has_asked_prices: bool,
-    /// `None`: the last query failed, or there was none yet.
-    pub(super) load: Option<f64>,
-    /// What the schedule says, and the minute for which that was worked out.
-    pub(super) scheduled: Option<(u64, Option<u32>)>,
-}
-
-impl Seen {
-    /// Forgets what depends on the spec.
-    pub(super) fn forget_settings(&mut self) {
-        (self.zones, self.has_asked_prices, self.load, self.scheduled) = (None, false, None, None);
-    }
-
-    fn is_long_missing(&self, name: &Name, now: Time) -> bool {
-        self.missing_since.get(name).is_some_and(|since| now.since(*since) >= CONSISTENT_WITHIN)
-    }
-}
-
-pub(super) fn take(round: &mut Round<'_>, seen: &mut Seen, Answer { call, result, failures }: Answer) {
+pub(super) fn take(round: &mut Round<'_>, seen: &mut CloudView, Answer { call, result, failures }: Answer) {
     match result {
         Ok(reply) => {
             round.problem(call.purpose(), None);
@@ -69,7 +33,7 @@ pub(super) fn take(round: &mut Round<'_>, seen: &mut Seen, Answer { call, result
     }
 }
 
-fn replied(round: &mut Round<'_>, seen: &mut Seen, call: Call, reply: Reply) {
+fn replied(round: &mut Round<'_>, seen: &mut CloudView, call: Call, reply: Reply) {
     let phase = |round: &Round<'_>, name: &Name| round.state.machines.get(name).map(|machine| machine.phase);
     match (call, reply) {
         (Call::Launch(name), Reply::Launched(id)) if phase(round, &name) == Some(MachinePhase::Launching) => {
@@ -123,7 +87,7 @@ fn replied(round: &mut Round<'_>, seen: &mut Seen, call: Call, reply: Reply) {
     }
 }
 
-fn failed(round: &mut Round<'_>, seen: &mut Seen, call: &Call, error: CloudError, failures: u32) {
+fn failed(round: &mut Round<'_>, seen: &mut CloudView, call: &Call, error: CloudError, failures: u32) {
     let is_lasting = failures >= FAILURES_REPORTED;
     let (is_final, is_problem) = match error.kind {
         CloudErrorKind::Transient => (false, is_lasting),
@@ -153,7 +117,7 @@ fn launched(round: &mut Round<'_>, name: &Name, id: String) {
 }
 
 /// Compares a complete listing with the state.
-fn listed(round: &mut Round<'_>, seen: &mut Seen) {
+fn listed(round: &mut Round<'_>, seen: &mut CloudView) {
     let (mut found, mut unknown) = (BTreeSet::new(), BTreeSet::new());
     seen.stopped.clear();
     for instance in std::mem::take(&mut seen.pages) {

@@ -1,9 +1,9 @@
 //! One round's copy of a group's state, with the events that it adds.
 
-use super::controller::Facts;
+use super::cloud_view::CloudView;
 use super::cost;
+use super::group_view::GroupView;
 use super::nodes::NodeFacts;
-use super::observe::Seen;
 use super::request::Update;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::machines::{CapacityPool, Cost, Machine, MachineGroupState, MachinePhase, PoolId};
@@ -17,14 +17,14 @@ pub(super) const BOOT: &str = "boot machines";
 pub(super) const UNKNOWN: &str = "account for all instances";
 
 pub(super) struct Round<'a> {
-    pub(super) facts: &'a Facts,
+    pub(super) facts: &'a GroupView,
     pub(super) state: MachineGroupState,
     pub(super) now: Time,
     events: Vec<Draft>,
 }
 
 impl<'a> Round<'a> {
-    pub(super) fn begin(facts: &'a Facts, now: Time) -> Option<Round<'a>> {
+    pub(super) fn begin(facts: &'a GroupView, now: Time) -> Option<Round<'a>> {
         let state = match &facts.state {
             Some(state) => MachineGroupState::clone(state),
             None => first_state(facts, facts.wanted.as_ref()?, now),
@@ -41,7 +41,7 @@ impl<'a> Round<'a> {
     }
 
     /// The update, if anything has changed.
-    pub(super) fn end(mut self, seen: &Seen) -> Option<Update> {
+    pub(super) fn end(mut self, seen: &CloudView) -> Option<Update> {
         let (state, old) = (&mut self.state, self.facts.state.as_ref());
         let used: BTreeSet<Digest> = state.machines.values().map(|machine| machine.version).collect();
         let (newest, good) = (state.version, state.good);
@@ -161,7 +161,7 @@ impl<'a> Round<'a> {
     }
 }
 
-fn first_state(facts: &Facts, wanted: &desired::MachineGroup, now: Time) -> MachineGroupState {
+fn first_state(facts: &GroupView, wanted: &desired::MachineGroup, now: Time) -> MachineGroupState {
     MachineGroupState {
         cluster: facts.cluster.clone(),
         version: wanted.version(),

@@ -1,6 +1,6 @@
 //! A group's target: from the spec, the schedule and the load.
 
-use super::observe::Seen;
+use super::cloud_view::CloudView;
 use super::round::Round;
 use regrow_model::Time;
 use regrow_model::cron::{self, Cron};
@@ -10,7 +10,7 @@ use regrow_model::spec::ScheduledTarget;
 /// How far back the last time of a schedule is looked for, in steps: from a minute to four years.
 const LOOK_BACK_MINUTES: [u64; 6] = [1, 60, 24 * 60, 8 * 24 * 60, 32 * 24 * 60, 4 * 366 * 24 * 60];
 
-pub(super) fn follow(round: &mut Round<'_>, seen: &mut Seen) {
+pub(super) fn follow(round: &mut Round<'_>, seen: &mut CloudView) {
     let (now, spec, is_wanted) = (round.now, round.state.spec(), round.facts.wanted.is_some());
     let Some(scaling) = spec.scaling.as_ref().filter(|_| is_wanted) else {
         // A group that waits to change its region still follows the new target, so that it can be emptied.

@@ -2,7 +2,7 @@
 
 use super::calls::Caller;
 use crate::runtime::{Handle, now};
-use regrow_control::features::machines::{Controller, Facts, Request};
+use regrow_control::features::machines::{Controller, GroupView, Request};
 use regrow_control::reconcile::Command;
 use regrow_effects::ec2::Ec2;
 use regrow_model::Name;
@@ -58,7 +58,7 @@ pub(super) async fn run(agent: Handle, jobs: Arc<dyn Jobs>, group: Name) {
     }
 }
 
-async fn facts(agent: &Handle, group: &Name) -> Option<Facts> {
+async fn facts(agent: &Handle, group: &Name) -> Option<GroupView> {
     let group = group.clone();
-    agent.look(move |it| Facts::of(it.view(), &group, now()).filter(|_| it.leads())).await.ok()?
+    agent.look(move |it| GroupView::of(it.view(), &group, now()).filter(|_| it.leads())).await.ok()?
 }
