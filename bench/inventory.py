@@ -15,14 +15,15 @@ TITLE = "Inventories"
 HOSTS = 10_000
 
 
-def run_ms(folder, *command):
+def run(folder, *command):
+    """Its time in ms, and its output."""
     environment = os.environ | {"XDG_CACHE_HOME": folder, "LC_ALL": "C.UTF-8"}
     start = time.monotonic()
     done = subprocess.run(command, cwd=folder, env=environment, input=b"", capture_output=True, check=True)
     took = (time.monotonic() - start) * 1000
     if len(json.loads(done.stdout)["_meta"]["hostvars"]) != HOSTS:
         raise SystemExit(f"{command[0]} does not list all hosts")
-    return took
+    return took, done.stdout
 
 
 def section(quick):
@@ -33,8 +34,11 @@ def section(quick):
             "group,name,ip,user,port\n" + "".join(f"{group},{name},{ip},ops,22\n" for group, name, ip in hosts))
         Path(folder, "hosts.ini").write_text("".join(
             f"[{group}]\n{name} ansible_host={ip} ansible_user=ops ansible_port=22\n" for group, name, ip in hosts))
-        ours = [run_ms(folder, REGROW, "inventory", "--from", "hosts.csv", "--list") for _ in range(3 if quick else 15)]
-        theirs = run_ms(folder, "ansible-inventory", "-i", "hosts.ini", "--list")
+        runs = [run(folder, REGROW, "inventory", "--from", "hosts.csv", "--list") for _ in range(3 if quick else 15)]
+        theirs, _ = run(folder, "ansible-inventory", "-i", "hosts.ini", "--list")
+    ours, outputs = zip(*runs)
+    if len(set(outputs)) != 1:
+        raise SystemExit("regrow inventory does not print the same each time")
     table = Table("10,000 hosts in 100 groups, whole process, ms", "wanted", "measured", "met")
     table.row("`regrow inventory --list`, from CSV", "< 150", spread(ours, "{:.0f}"), statistics.median(ours) < 150)
     table.row("`ansible-inventory --list`, from INI", "", f"{theirs:.0f}", "")
