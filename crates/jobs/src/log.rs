@@ -74,7 +74,9 @@ impl Writer {
     }
 
     fn close(&mut self) {
-        self.bytes.extend(self.open.take().iter().flat_map(json));
+        if let Some(batch) = self.open.take() {
+            self.bytes.extend(json(&batch));
+        }
     }
 
     fn len(&self) -> usize {

@@ -6,6 +6,7 @@ use crate::supervisor;
 use regrow_control::features::job::policy::Halt;
 use regrow_model::run::{Line, Stream};
 use std::collections::BTreeMap;
+use std::io::BufRead;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -277,15 +278,13 @@ impl<R: AsyncRead + Unpin> Reader<R> {
                 }
                 () = silent => break,
             };
-            for piece in buffer[..count].split_inclusive(|byte| *byte == b'\n') {
-                let mut rest = piece;
-                while !rest.is_empty() {
-                    let (part, behind) = rest.split_at(rest.len().min(LINE_BYTES_MAX - self.line.len()));
-                    rest = behind;
-                    self.line.extend_from_slice(part);
-                    if part.ends_with(b"\n") || self.line.len() == LINE_BYTES_MAX {
-                        self.tell(sink, tell).await;
-                    }
+            let mut rest = &buffer[..count];
+            while !rest.is_empty() {
+                let room = LINE_BYTES_MAX - self.line.len();
+                // Reading from memory cannot fail.
+                let _ = std::io::Read::take(&mut rest, room as u64).read_until(b'\n', &mut self.line);
+                if self.line.ends_with(b"\n") || self.line.len() == LINE_BYTES_MAX {
+                    self.tell(sink, tell).await;
                 }
             }
             if self.lines.are_late() {
