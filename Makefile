@@ -38,8 +38,9 @@ lint:
 	scripts/check-links.sh
 	scripts/lint.sh
 
+# Tests often wait, so one more runs than there are cores.
 test: install-test lint
-	$(CARGO) nextest run --workspace --locked $(if $(CI),--profile ci)
+	$(CARGO) nextest run --workspace --locked --test-threads $$(($$(nproc) + 1)) $(if $(CI),--profile ci)
 
 # Ten thousand simulated machines: huge pages and small blocks kept at hand save a quarter of the time.
 BIG := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_max=4096:glibc.malloc.tcache_count=60000

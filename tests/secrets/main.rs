@@ -13,7 +13,7 @@ fn no_value_appears_anywhere() {
 }
 
 #[test]
-fn a_hundred_master_keys_with_kills() {
+fn many_master_keys_with_kills() {
     run("secrets/rotation.sh", 1, &[], &[]);
 }
 

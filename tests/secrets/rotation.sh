@@ -1,6 +1,6 @@
 #!/bin/bash
-# The master key of an encrypted store changes a hundred times while a client writes. The agent is killed in every
-# tenth change. All values open with the last key alone, and a change writes as little with much data as with none.
+# The master key of an encrypted store changes 25 times while a client writes, or 100 times with REGROW_FULL=1. The agent is
+# killed in every fifth change. All values open with the last key alone, and a change writes as little with much data as with none.
 # shellcheck source=tests/support/lib.sh
 . "$REPOSITORY/tests/support/lib.sh"
 
@@ -35,8 +35,11 @@ for ((number = 0; number < 700; number++)); do
     sleep 0.1
 done >/dev/null 2>&1 &
 load=$!
-for round in {1..100}; do
-    if ((round % 10)); then rotate; else
+rounds=${REGROW_FULL:+100}
+touch acknowledged
+for ((round = 1; round <= 100; round++)); do
+    [ $round -le "${rounds:-25}" ] || [ "$(wc -l <acknowledged)" -le 10 ] || break
+    if ((round % 5)); then rotate; else
         regrow secret new-key master.key 2>>rotate.log
         regrow secret rotate 2>>rotate.log &
         sleep "0.$(printf %03d $((RANDOM % 150)))"

@@ -45,11 +45,11 @@ has() { # PATTERN COMMAND…
     [[ $printed =~ $1 ]] || { echo "${*:2}: printed '$printed', without '$1'"; return 1; }
 }
 
-soon() { # COMMAND…: it succeeds within a minute
-    local end=$((SECONDS + 60))
+soon() { # COMMAND…: it succeeds within a minute. The tries get rarer, so that they do not starve what they wait for.
+    local end=$((SECONDS + 60)) tries=0
     until "$@" >/dev/null 2>&1; do
         [ $SECONDS -lt $end ] || { "$@"; return; }
-        sleep 0.05
+        if ((++tries < 15)); then sleep 0.05; else sleep 0.2; fi
     done
 }
 

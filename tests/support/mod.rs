@@ -388,15 +388,16 @@ pub fn kill_group(hosts: &hosts::Hosts, host: u8, program: &str) {
     }
 }
 
-/// Waits for a condition; the only place where a test sleeps, between two looks.
+/// Waits for a condition. Most looks start a process, so they get rarer: they must not starve what they wait for.
 pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let end = Instant::now() + LONG;
+    let start = Instant::now();
     loop {
         if let Some(found) = look() {
             return found;
         }
-        assert!(Instant::now() < end, "not so after {LONG:?}: {what}");
+        assert!(start.elapsed() < LONG, "not so after {LONG:?}: {what}");
         pause();
+        std::thread::sleep((start.elapsed() / 10).min(Duration::from_millis(200)));
     }
 }
 
