@@ -1,15 +1,15 @@
 //! Hosts from the cluster.
 
 use crate::host::ADDRESS;
-use crate::{Answer, Host};
+use crate::{Host, HostList};
 use regrow_control::status::hosts::ClusterHost;
 use serde_json::json;
 
 /// The groups are `regrow` or `failed`, each service by its name as in jobs, `group_NAME`, and `tag_KEY_VALUE`.
 ///
 /// A member of Serf can have any name. One that is not fit for a host is left out, so that it cannot break the list.
-pub fn hosts(all: impl IntoIterator<Item = (String, ClusterHost)>, with_failed: bool) -> Answer {
-    let mut answer = Answer::default();
+pub fn hosts(all: impl IntoIterator<Item = (String, ClusterHost)>, with_failed: bool) -> HostList {
+    let mut answer = HostList::default();
     for (name, member) in all.into_iter().filter(|(_, host)| with_failed || !host.failed) {
         match host(name.clone(), member).checked() {
             Ok(host) => answer.hosts.push(host),

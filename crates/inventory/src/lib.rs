@@ -21,16 +21,16 @@ use indexmap::{IndexMap, IndexSet};
 
 /// What a source has answered.
 #[derive(Debug, Default)]
-pub struct Answer {
+pub struct HostList {
     /// Its hosts.
     pub hosts: Vec<Host>,
     /// What it has that is no host, each as a sentence with the reason.
     pub left_out: Vec<String>,
 }
 
-impl From<Vec<Host>> for Answer {
-    fn from(hosts: Vec<Host>) -> Answer {
-        Answer { hosts, left_out: Vec::new() }
+impl From<Vec<Host>> for HostList {
+    fn from(hosts: Vec<Host>) -> HostList {
+        HostList { hosts, left_out: Vec::new() }
     }
 }
 

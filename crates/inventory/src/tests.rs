@@ -1,4 +1,4 @@
-use crate::{Answer, Host, Inventory, ansible, block, lines, table, terraform};
+use crate::{Host, HostList, Inventory, ansible, block, lines, table, terraform};
 use serde_json::json;
 
 fn merged(hosts: Result<Vec<Host>, String>) -> Inventory {
@@ -65,7 +65,7 @@ fn machines_of_a_state_keep_apart_and_show_no_other_attribute() {
 }
 
 /// Reads a state of these types of resources, each with the attributes of its one instance.
-fn state(resources: &[(&str, serde_json::Value)]) -> Answer {
+fn state(resources: &[(&str, serde_json::Value)]) -> HostList {
     let resource = |(kind, it): &(&str, _)| json!({"mode": "managed", "type": kind, "name": "vm", "instances": [{"attributes": it}]});
     let state = json!({"version": 4, "resources": Vec::from_iter(resources.iter().map(resource))});
     terraform::hosts(&state.to_string(), false).expect("it is a state")
@@ -73,7 +73,7 @@ fn state(resources: &[(&str, serde_json::Value)]) -> Answer {
 
 #[test]
 fn addresses_are_found_where_providers_put_them() {
-    let Answer { hosts, left_out } = state(&[
+    let HostList { hosts, left_out } = state(&[
         ("libvirt_domain", json!({"name": "off", "network_interface": [{"addresses": ["fe80::1"]}]})),
         ("libvirt_domain", json!({"name": "a", "network_interface": [{}, {"addresses": ["fd00::1", "10.0.0.1"]}]})),
         ("hcloud_server", json!({"name": "b", "ipv4_address": "", "ipv6_address": "2001:db8::2"})),
@@ -94,7 +94,7 @@ fn addresses_are_found_where_providers_put_them() {
 
 #[test]
 fn declared_groups_pass_their_hosts_up_and_their_variables_down() {
-    let Answer { hosts, .. } = state(&[
+    let HostList { hosts, .. } = state(&[
         ("ansible_group", json!({"name": "all", "variables": {"a": "all", "b": "all", "c": "all", "d": "all"}})),
         ("ansible_group", json!({"name": "prod", "children": ["web"], "variables": {"b": "prod", "c": "prod"}})),
         ("ansible_group", json!({"name": "web", "children": ["prod"], "variables": {"a": "web", "b": "web"}})),

@@ -1,6 +1,6 @@
 //! The Procfile: a line `TYPE: COMMAND` for each type of process.
 
-use super::shell::{Words, is_assignment};
+use super::shell::{ShellWords, is_assignment};
 use crate::error::{Error, Result};
 use serde::Serialize;
 use std::path::Path;
@@ -22,7 +22,7 @@ impl Process {
 
     /// The command without its comment, so that arguments can follow. A single one replaces its shell, and so gets the signals.
     pub(crate) fn shell_line(&self) -> String {
-        let Words { mut words, is_single } = Words::of(&self.command);
+        let ShellWords { mut words, is_single } = ShellWords::of(&self.command);
         let program = words.iter().position(|word| !is_assignment(word));
         if let Some(at) = program.filter(|at| is_single && words[*at] != "exec") {
             words.insert(at, "exec");

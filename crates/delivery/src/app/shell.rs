@@ -1,15 +1,15 @@
 //! Splits a line for the shell into words, without expanding them. Source: POSIX, "Shell Command Language", 2.3.
 
 /// The words of a line.
-pub(super) struct Words<'a> {
+pub(super) struct ShellWords<'a> {
     /// As they are written, up to a comment.
     pub(super) words: Vec<&'a str>,
     /// It is neither a list nor a pipeline nor a subshell.
     pub(super) is_single: bool,
 }
 
-impl Words<'_> {
-    pub(super) fn of(line: &str) -> Words<'_> {
+impl ShellWords<'_> {
+    pub(super) fn of(line: &str) -> ShellWords<'_> {
         let (mut words, mut is_single) = (Vec::new(), true);
         // The signs that will close what is open, the innermost last.
         let mut open = Vec::new();
@@ -40,7 +40,7 @@ impl Words<'_> {
         }
         words.push(&line[start..]);
         words.retain(|word| !word.is_empty());
-        Words { words, is_single }
+        ShellWords { words, is_single }
     }
 }
 

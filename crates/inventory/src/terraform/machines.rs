@@ -2,7 +2,7 @@
 
 use super::{host_name, instances, items};
 use crate::host::{ADDRESS, Field};
-use crate::{Answer, Host};
+use crate::{Host, HostList};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -47,7 +47,7 @@ enum Reach {
 type Attached<'a> = BTreeMap<(&'a str, String, Reach), String>;
 
 /// Machines that share a name are named after their places in the state instead.
-pub(super) fn of(state: &Value, prefers_private: bool) -> Answer {
+pub(super) fn of(state: &Value, prefers_private: bool) -> HostList {
     let attached = instances(state).filter_map(|(resource, instance)| {
         let (kind, id, address, reach) = ATTACHED.iter().find(|(kind, ..)| resource["type"] == *kind)?;
         let text = |path| texts(&instance["attributes"], path).pop();
@@ -62,7 +62,7 @@ pub(super) fn of(state: &Value, prefers_private: bool) -> Answer {
     all.iter().for_each(|(host, _)| *counts.entry(host.name.clone()).or_insert(0) += 1);
     let is_named = |host: &Host| !host.name.is_empty() && counts[&host.name] == 1;
     let named = |(host, place): (Host, String)| if is_named(&host) { host } else { Host { name: place, ..host } };
-    Answer {
+    HostList {
         hosts: all.into_iter().map(named).collect(),
         left_out: left_out.iter().map(|(_, place)| format!("{place} is left out: it has no address")).collect(),
     }

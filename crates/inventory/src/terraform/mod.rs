@@ -5,15 +5,15 @@
 mod machines;
 
 use crate::host::{ADDRESS, Field};
-use crate::{Answer, Host};
+use crate::{Host, HostList};
 use serde_json::{Map, Value};
 use std::net::IpAddr;
 
 /// The `ansible_host` resources of a state; without any, its machines; without any, the addresses in its outputs.
-pub fn hosts(text: &str, prefers_private: bool) -> Result<Answer, String> {
+pub fn hosts(text: &str, prefers_private: bool) -> Result<HostList, String> {
     let file: Value = serde_json::from_str(text).map_err(|error| format!("it is not JSON: {error}"))?;
     let is_outputs = file.as_object().is_some_and(|all| all.values().all(|output| output.get("value").is_some()));
-    let found: Vec<Answer> = match file["version"].as_u64() {
+    let found: Vec<HostList> = match file["version"].as_u64() {
         Some(4) => {
             vec![declared(&file).into(), machines::of(&file, prefers_private), of_outputs(&file["outputs"]).into()]
         }
@@ -32,10 +32,10 @@ pub fn hosts(text: &str, prefers_private: bool) -> Result<Answer, String> {
     for answer in found {
         left_out.extend(answer.left_out);
         if !answer.hosts.is_empty() {
-            return Ok(Answer { hosts: answer.hosts.into_iter().map(checked).collect::<Result<_, _>>()?, left_out });
+            return Ok(HostList { hosts: answer.hosts.into_iter().map(checked).collect::<Result<_, _>>()?, left_out });
         }
     }
-    Ok(Answer { hosts: Vec::new(), left_out })
+    Ok(HostList { hosts: Vec::new(), left_out })
 }
 
 fn items(list: &Value) -> &[Value] {

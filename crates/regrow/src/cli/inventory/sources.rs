@@ -7,7 +7,7 @@ use crate::exit::{Code, Failure, say};
 use clap::Args;
 use regrow_control::status::hosts::{ClusterHost, ClusterHosts};
 use regrow_effects::inventory::{Cache, query};
-use regrow_inventory::{Answer, Host, Inventory, Settings, Source, cluster, table, terraform};
+use regrow_inventory::{Host, HostList, Inventory, Settings, Source, cluster, table, terraform};
 use regrow_model::{Digest, Name};
 use regrow_serve::membership::wire::MemberLine;
 use std::collections::BTreeMap;
@@ -94,7 +94,7 @@ fn settings(named: &Path) -> Result<Settings, Failure> {
 }
 
 async fn read(source: &Source, target: &Target, with_failed: bool) -> Result<Vec<Host>, Failure> {
-    let Answer { hosts, left_out } = match source {
+    let HostList { hosts, left_out } = match source {
         Source::Cluster => cluster::hosts(members(&target.client()?).await?, with_failed),
         Source::Csv(path) => table::from_csv(&text(path)?).map_err(Failure::usage)?.into(),
         Source::Terraform(path, private) => terraform::hosts(&text(path)?, *private).map_err(Failure::usage)?,
