@@ -8,6 +8,7 @@ use crate::provider::docker::Containers;
 use crate::provider::{Providers, ShimCommand};
 use crate::secrets::SecretReader;
 use crate::{haproxy, probe, tell};
+use futures_util::future::BoxFuture;
 use regrow_control::status::usage::NodeUsage;
 use regrow_model::action::Tell;
 use regrow_model::observed::{Stage, WorldError, WorldErrorKind};
@@ -85,7 +86,14 @@ impl World {
     ///
     /// [`Action::Record`] is not of this world and fails. The password for an [`Action::Pull`] can be in the store, so
     /// the agent calls [`Containers::pull`] for one that has credentials.
-    pub async fn act(&self, action: &Action) -> Outcome {
+    ///
+    /// The future is boxed so that all actions are compiled once, here. An `async fn` is compiled in each crate that awaits it.
+    #[inline(never)]
+    pub fn act<'a>(&'a self, action: &'a Action) -> BoxFuture<'a, Outcome> {
+        Box::pin(self.dispatch(action))
+    }
+
+    async fn dispatch(&self, action: &Action) -> Outcome {
         let Inner { providers, files, .. } = &*self.inner;
         match action {
             Action::Record { .. } => {

@@ -30,6 +30,8 @@ mod table;
 mod tls;
 mod upgrade;
 
+use std::pin::Pin;
+
 use regrow_redis_client::address::Address;
 
 pub use create::Launch;
@@ -97,7 +99,14 @@ impl Command {
 }
 
 /// Runs a command until it finishes. A closed pipe counts as success.
-pub async fn run(command: Command, io: &mut Io) -> Result<Exit, Failure> {
+///
+/// The future is boxed so that the toolbox is compiled once, here. An `async fn` is compiled in each crate that awaits it.
+#[inline(never)]
+pub fn run(command: Command, io: &mut Io) -> Pin<Box<dyn Future<Output = Result<Exit, Failure>> + '_>> {
+    Box::pin(dispatch(command, io))
+}
+
+async fn dispatch(command: Command, io: &mut Io) -> Result<Exit, Failure> {
     let done = match command {
         Command::Create(args) => create::run(args, io).await,
         Command::Check(args) => check::run(args, io).await,

@@ -5,6 +5,7 @@ use super::jobs::Secrets;
 use super::record_store::{NODES, RecordStore};
 use super::registry::Publisher;
 use super::staged_commits::StagedCommits;
+use super::task::spawn;
 use super::{ClockSteps, Ending, now};
 use regrow_control::features::template;
 use regrow_control::reconcile::{Answer, Command, CommandError, Input, Output, Reconciler, StoreChange, Ticket};
@@ -137,9 +138,9 @@ impl Driver {
             node: self.reconciler.node().clone(),
             next: Revision(self.reconciler.view().revision.0 + 1),
         };
-        tokio::spawn(follower.run(watch));
+        spawn(follower.run(watch));
         let inbox = self.inbox.clone();
-        tokio::spawn(async move {
+        spawn(async move {
             while let Some(observation) = seen.recv().await {
                 if inbox.send(Message::Input(Input::Seen(observation))).await.is_err() {
                     return;
@@ -255,7 +256,7 @@ impl Driver {
         match output {
             Output::Commit { ticket, transaction } => {
                 let (record_store, inbox) = (self.record_store.clone(), self.inbox.clone());
-                tokio::spawn(async move {
+                spawn(async move {
                     let result = record_store.commit(transaction).await;
                     if let Err(regrow_control::reconcile::CommitError::Unavailable(error)) = &result {
                         tracing::warn!("the store cannot take writes: {error}");
@@ -265,7 +266,7 @@ impl Driver {
             }
             Output::Act { ticket, action, cause } => {
                 let (world, secrets, inbox) = (self.world.clone(), self.secrets.clone(), self.inbox.clone());
-                tokio::spawn(async move {
+                spawn(async move {
                     let outcome = match &action {
                         Action::Pull { image, name, registry: Some(registry), .. } => world
                             .containers()

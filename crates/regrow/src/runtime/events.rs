@@ -1,6 +1,7 @@
 //! Events, from the store.
 
 use super::record_store::RecordStore;
+use super::task::spawn;
 use regrow_model::key::{EVENTS, Key, Record};
 use regrow_model::{Event, EventId, Ref};
 use regrow_serve::wire::EventsQuery;
@@ -60,7 +61,7 @@ pub(super) async fn lines(record_store: RecordStore, query: EventsQuery) -> Resu
     let last = query.last.unwrap_or(100).min(LAST_MAX);
     events.drain(..events.len().saturating_sub(last));
     let (sender, lines) = mpsc::channel(LINES_WAITING);
-    tokio::spawn(async move {
+    spawn(async move {
         let newest = events.last().map(|(id, _)| id.clone());
         for (_, event) in &events {
             if sender.send(line(event)).await.is_err() {

@@ -1,11 +1,11 @@
 //! A task that runs with a part of the spec, usually only on the leader.
 
 use super::Handle;
+use super::task::TaskSet;
 use regrow_control::reconcile::Reconciler;
 use regrow_model::desired::Cluster;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::JoinSet;
 
 /// Time between two looks at the leadership and the spec.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -26,8 +26,8 @@ pub(super) async fn run_while<S: PartialEq, F: Future<Output = ()> + Send + 'sta
     condition: fn(&Reconciler) -> bool,
     section: fn(&Cluster) -> &S,
     task: impl Fn(Arc<Cluster>) -> F,
-) -> JoinSet<()> {
-    let (mut running, mut current) = (JoinSet::new(), None::<Arc<Cluster>>);
+) -> TaskSet {
+    let (mut running, mut current) = (TaskSet::new(), None::<Arc<Cluster>>);
     while let Ok(wanted) = agent.look(move |it| it.view().cluster.clone().filter(|_| condition(it))).await {
         let is_same = current
             .as_ref()

@@ -1,6 +1,7 @@
 //! The listeners of an agent: bound before anything starts, served when everything is ready.
 
 use super::registry::DNS_DEFAULT;
+use super::task::{TaskSet, spawn};
 use crate::config::{ListenAddress, Settings};
 use crate::exit::Failure;
 use regrow_model::Name;
@@ -19,7 +20,6 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, UnixListener, UnixStream};
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 /// Longest path of a Unix socket: `sun_path` has 108 bytes with its end (unix(7)).
 const SOCKET_PATH_BYTES_MAX: usize = 107;
@@ -42,7 +42,7 @@ pub(super) struct Listeners {
     rpc: Option<(TcpListener, Option<Arc<str>>)>,
     dns: Option<(DnsListener, DnsConfig)>,
     socket: PathBuf,
-    serving: JoinSet<()>,
+    serving: TaskSet,
     /// Where other nodes reach them.
     pub(super) urls: Urls,
 }
@@ -145,7 +145,7 @@ impl Listeners {
         let path = data.join("doors.json");
         std::fs::write(&path, format!("{addresses}\n"))
             .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
-        Ok(Listeners { unix: Some(unix), http, etcd, keys, identity, rpc, dns, socket, serving: JoinSet::new(), urls })
+        Ok(Listeners { unix: Some(unix), http, etcd, keys, identity, rpc, dns, socket, serving: TaskSet::new(), urls })
     }
 
     /// Tells clients of the etcd API the cluster's id and its members.
@@ -213,7 +213,7 @@ impl Listeners {
         loop {
             tokio::select! {
                 () = &mut end => return,
-                Ok((stream, _)) = listener.accept() => drop(tokio::spawn(refuse(stream, answer.clone()))),
+                Ok((stream, _)) = listener.accept() => drop(spawn(refuse(stream, answer.clone()))),
             }
         }
     }

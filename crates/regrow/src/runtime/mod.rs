@@ -45,6 +45,7 @@ mod staged_commits;
 mod store_contact;
 mod store_location;
 mod store_members;
+mod task;
 mod tidy;
 mod tls_reload;
 mod usage;
@@ -74,10 +75,11 @@ use staged_commits::StagedCommits;
 use std::sync::Arc;
 use std::time::Duration;
 use store_contact::StoreContact;
+use task::{TaskSet, spawn};
 use tls_reload::TlsReloader;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinHandle;
 
 /// Regrow's own program, also when its file was replaced by an upgrade meanwhile (proc(5)).
 const OWN_PROGRAM: &str = "/proc/self/exe";
@@ -106,7 +108,7 @@ pub(crate) struct Runtime {
     lease: Lease,
     gossip_handle: Option<gossip::GossipHandle>,
     /// What looks after the keys; ends with it.
-    keepers: JoinSet<()>,
+    keepers: TaskSet,
     workers: jobs::Workers,
     logs: log_archive::LogArchive,
     drain: Duration,
@@ -163,7 +165,7 @@ impl Runtime {
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
             .collect();
         let gossip_handle = prepared.map(|prepared| prepared.start(settings.node.as_str(), &data)).transpose()?;
-        let mut keepers = JoinSet::new();
+        let mut keepers = TaskSet::new();
         if let (Some(tls_reloader), Some(folder)) = (tls_reloader, settings.keys.clone()) {
             keepers.spawn(tls_reloader.run(gossip_handle.clone()));
             keepers.spawn(revocation::run(folder, store.clone()));
@@ -234,19 +236,19 @@ impl Runtime {
         let (published, files) = (driver.publisher.subscribe(), settings.registry.folder.clone());
         let services =
             RegistryApi::new(handle.clone(), published, store.clone(), files, (&node).into(), store_contact.clone());
-        tokio::spawn(leadership.keep(inbox.clone(), led, store_contact.clone()));
+        spawn(leadership.keep(inbox.clone(), led, store_contact.clone()));
         keepers.spawn(lookups::run(handle.clone(), inbox.clone()));
         keepers.spawn(secrets::follow_keyring(handle.clone(), hosted.clone()));
         hosted.open_socket(&settings.node, &mut keepers)?;
         if let Some(gossip_handle) = &gossip_handle {
-            tokio::spawn(peers::follow(gossip_handle.clone(), settings.member_prefix.clone(), inbox.clone()));
-            tokio::spawn(peers::meet(gossip_handle.clone(), handle.clone()));
+            spawn(peers::follow(gossip_handle.clone(), settings.member_prefix.clone(), inbox.clone()));
+            spawn(peers::meet(gossip_handle.clone(), handle.clone()));
             keepers.spawn(other_store::run(handle.clone()));
             if let Some(under) = settings.member_prefix.clone() {
                 keepers.spawn(listing::run(gossip_handle.clone(), handle.clone(), store.clone(), under));
             }
         }
-        let driver = tokio::spawn(async move {
+        let driver = spawn(async move {
             let _folder = folder;
             driver.run().await
         });
@@ -255,7 +257,7 @@ impl Runtime {
         let consul = registry::start(&services, world, membership.as_deref(), datacenter, &mut keepers);
         let journal = Journal::new(&data);
         let access = Access::open(&data, &settings, store.clone(), &journal, handle.clone(), secrets.clone()).await?;
-        tokio::spawn(journal.clone().run());
+        spawn(journal.clone().run());
         let queue = jobs::open(&settings.jobs.place, store.clone(), switch.changes());
         let queue = queue.await.map_err(|error| Failure::failed(format!("cannot open the queue of runs: {error}")))?;
         handle.knows_runs(queue.clone());
@@ -266,7 +268,7 @@ impl Runtime {
         let drain = settings.jobs.drain;
         let logs = log_archive::LogArchive::start(&handle, &node, &store, &data, &mut keepers)?;
         let worker = work(&data, &node, settings.jobs, secrets.clone(), logs.clone()).await?;
-        tokio::spawn(jobs::follow_hooks(handle.clone(), queue.clone(), inbox.clone()));
+        spawn(jobs::follow_hooks(handle.clone(), queue.clone(), inbox.clone()));
         let workers = jobs::Workers::start(&queue, Arc::new(handle.clone()), worker);
         let exporter = metrics::Exporter::new(
             handle.clone(),

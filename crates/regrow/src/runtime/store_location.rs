@@ -5,6 +5,7 @@
 //! comes by it.
 
 use super::secrets::Keychain;
+use super::task::TaskSet;
 use super::{TXN_OPS_MAX, unavailable};
 use crate::config::{Access, Endpoints};
 use crate::exit::{Code, Failure};
@@ -26,7 +27,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::net::UnixListener;
-use tokio::task::JoinSet;
 
 /// Where the store was moved to.
 const STANDING: &str = "store.json";
@@ -79,7 +79,7 @@ impl Hosted {
     }
 
     /// Serves the hosted store by its socket, to the owner of the data folder alone. It is opened when somebody comes.
-    pub(super) fn open_socket(self, node: &Name, keepers: &mut JoinSet<()>) -> Result<(), Failure> {
+    pub(super) fn open_socket(self, node: &Name, keepers: &mut TaskSet) -> Result<(), Failure> {
         let path = self.data.join(SOCKET);
         let refuse =
             |error: std::io::Error| Failure::failed(format!("cannot bind the socket {}: {error}", path.display()));

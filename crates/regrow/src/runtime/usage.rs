@@ -2,6 +2,7 @@
 
 use super::Handle;
 use super::other_agents::{self, OtherAgents};
+use super::task::TaskSet;
 use regrow_control::status::usage::{MissingUsage, NodeUsage, Usage};
 use regrow_effects::World;
 use regrow_model::Name;
@@ -11,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
-use tokio::task::JoinSet;
 
 /// A node that takes longer counts as missing. Measuring alone takes a second.
 const DEADLINE: Duration = Duration::from_secs(4);
@@ -49,7 +49,7 @@ impl UsageGatherer {
             return Ok(Usage { nodes: vec![self.measure(&own).await?], missing: Vec::new() });
         }
         urls.retain(|node, _| only.as_ref().is_none_or(|only| only == node));
-        let mut answers = JoinSet::new();
+        let mut answers = TaskSet::new();
         if only.as_ref().is_none_or(|only| *only == own) {
             let gatherer = self.clone();
             answers.spawn(async move { (own.clone(), gatherer.measure(&own).await) });

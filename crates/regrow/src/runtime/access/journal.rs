@@ -10,6 +10,7 @@
 //! **Caveats.** The last entries before a `kill -9` or a power failure may be missing: entries are written up to
 //! [`GATHER`] late, and the file is synced when it is closed.
 
+use crate::runtime::task::spawn;
 use regrow_serve::access::audit::{self, Queue};
 use regrow_serve::wire::AuditQuery;
 use regrow_serve::{AgentError, Lines};
@@ -103,7 +104,7 @@ impl Journal {
         };
         let who = query.who.map(|who| format!("\"who\":{}", serde_json::Value::from(who)));
         let wanted = move |line: &str| who.as_ref().is_none_or(|who| line.contains(who.as_str()));
-        tokio::spawn(async move {
+        spawn(async move {
             let reading = tokio::task::spawn_blocking(move || {
                 let newest = read(parts, last, &wanted);
                 (newest, wanted)

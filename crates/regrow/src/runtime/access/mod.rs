@@ -10,6 +10,7 @@ mod tokens;
 pub(super) use journal::Journal;
 
 use super::now;
+use super::task::spawn;
 use crate::config::Settings;
 use crate::exit::Failure;
 use crate::keys::ADMIN_TOKEN;
@@ -51,12 +52,12 @@ impl Access {
             let unavailable = |error: Error| Failure::failed(format!("cannot read the tokens in the store: {error}"));
             record_first_token(data, &*store).await.map_err(unavailable)?;
             let follower = follow::Follower::begin(store.clone(), guard.clone()).await.map_err(unavailable)?;
-            tokio::spawn(follower.run());
+            spawn(follower.run());
         }
         let registry = Arc::new(tokens::Tokens::new(store, guard.clone(), journal.clone()));
         let logins = Arc::new(logins::LoginsApi { agent, tokens: registry.clone(), secrets });
         if keyed {
-            tokio::spawn(recheck::run(logins.clone()));
+            spawn(recheck::run(logins.clone()));
         }
         Ok(Access { guard, registry, logins })
     }

@@ -23,6 +23,7 @@ mod socket;
 mod worker;
 
 use super::jobs::JobsApi;
+use super::task::TaskSet;
 use super::{Handle, leader_task};
 use regrow_control::features::notify::SendError;
 use regrow_effects::notify::{Credentials, Pacer};
@@ -32,7 +33,6 @@ use regrow_serve::access::Audit;
 use regrow_store::Store;
 use std::sync::Arc;
 use tokio::sync::Mutex;
-use tokio::task::JoinSet;
 
 /// What chat needs of an agent.
 pub(super) struct ChatApi {
@@ -60,7 +60,7 @@ pub(super) fn start(
     jobs: &Arc<JobsApi>,
     audit: &Audit,
     pacer: &Pacer,
-    tasks: &mut JoinSet<()>,
+    tasks: &mut TaskSet,
 ) -> Arc<ChatApi> {
     let api = Arc::new(ChatApi {
         agent: agent.clone(),

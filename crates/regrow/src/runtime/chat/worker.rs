@@ -3,12 +3,12 @@
 use super::Bot;
 use super::inbox::{Pending, REQUESTS};
 use crate::runtime::json_key::{self, JsonKey};
+use crate::runtime::task::TaskSet;
 use regrow_effects::notify::Attempt;
 use regrow_store::{Error, WatchRequest};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 /// Most requests that are answered at a time. One that follows a run counts until the run ends.
@@ -19,7 +19,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// A task for each request, which returns the request's id.
 #[derive(Default)]
 struct Tasks {
-    running: JoinSet<String>,
+    running: TaskSet<String>,
     ids: BTreeSet<String>,
 }
 

@@ -4,6 +4,7 @@
 use super::STORE_WAIT_MAX;
 use crate::runtime::events;
 use crate::runtime::record_store::RecordStore;
+use crate::runtime::task::spawn;
 use regrow_model::key::EVENTS;
 use regrow_model::limits::EVENTS_KEPT;
 use regrow_model::{Event, EventId};
@@ -30,7 +31,7 @@ impl EventCache {
     pub(super) async fn all(&self) -> Events {
         let begin = async || {
             let ((sender, mut events), record_store) = (watch::channel(Events::default()), self.record_store.clone());
-            tokio::spawn(async move {
+            spawn(async move {
                 while !sender.is_closed() && !matches!(follow(&record_store, &sender).await, Err(Error::Closed)) {
                     tokio::time::sleep(RETRY_AFTER).await;
                 }

@@ -7,6 +7,7 @@ mod output;
 pub(super) use history::History;
 
 use super::record_store::RecordStore;
+use super::task::spawn;
 use super::{Handle, now};
 use events::EventCache;
 use regrow_control::explain::{Explanation, explain};
@@ -88,9 +89,9 @@ impl DashboardApi {
     /// The answer comes with a later snapshot.
     fn ask_for_usage(&self) -> Instant {
         let (agent, usage) = (self.agent.clone(), self.usage.clone());
-        tokio::spawn(async move {
-            usage.send_replace(Arc::new(agent.usage(UsageQuery::default()).await.unwrap_or_default()))
-        });
+        spawn(
+            async move { usage.send_replace(Arc::new(agent.usage(UsageQuery::default()).await.unwrap_or_default())) },
+        );
         Instant::now()
     }
 }

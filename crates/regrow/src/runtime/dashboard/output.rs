@@ -3,6 +3,7 @@
 use crate::exit::plain;
 use crate::run_log;
 use crate::runtime::Handle;
+use crate::runtime::task::spawn;
 use regrow_model::RunId;
 use regrow_model::run::Line;
 use regrow_serve::jobs::Jobs;
@@ -25,7 +26,7 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 /// Follows it until the receiver is dropped.
 pub(super) fn follow(agent: Handle, jobs: Arc<dyn Jobs>, of: LogSource) -> Lines {
     let (sender, lines) = mpsc::channel(LINES_WAITING);
-    tokio::spawn(async move {
+    spawn(async move {
         let copy = async {
             match of {
                 LogSource::Instances(of) => of_instances(&agent, of, &sender).await,

@@ -13,6 +13,7 @@ mod file_store;
 mod reporter;
 
 use super::Handle;
+use super::task::TaskSet;
 use context::{Context, Snapshot, Task};
 use regrow_model::{CauseId, Name};
 use regrow_store::Store;
@@ -21,7 +22,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 /// Time between two snapshots, and the same in a cluster without deploys.
 const TICK: Duration = Duration::from_millis(200);
@@ -31,7 +31,7 @@ const IDLE_TICK: Duration = Duration::from_secs(1);
 struct Running {
     settings: CauseId,
     leads: bool,
-    _tasks: JoinSet<Option<()>>,
+    _tasks: TaskSet<Option<()>>,
 }
 
 /// Starts the tasks, and returns the backend of the API.
@@ -39,7 +39,7 @@ pub(super) fn start(
     agent: Handle,
     store: Arc<dyn Store>,
     data: &Path,
-    tasks: &mut JoinSet<()>,
+    tasks: &mut TaskSet,
 ) -> Arc<dyn regrow_serve::deploy::Deploys> {
     let context = Arc::new(Context::new(agent, store, data.join("git")));
     tasks.spawn(supervise(context.clone()));
@@ -64,7 +64,7 @@ async fn supervise(context: Arc<Context>) {
             if running.get(name).is_some_and(|known| known.settings == wanted.cause && known.leads == *leads) {
                 continue;
             }
-            let (task, mut tasks) = (Task::new(context.clone(), name.clone(), snapshots.subscribe()), JoinSet::new());
+            let (task, mut tasks) = (Task::new(context.clone(), name.clone(), snapshots.subscribe()), TaskSet::new());
             if *leads {
                 tasks.spawn(fetcher::run(task.clone()));
                 tasks.spawn(builder::run(task.clone()));

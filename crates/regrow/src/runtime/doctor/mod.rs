@@ -15,6 +15,7 @@ use super::docker::DockerApi;
 use super::gossip::GossipHandle;
 use super::other_agents::{self, refused};
 use super::registry::{DNS_DEFAULT, wrong_files};
+use super::task::TaskSet;
 use crate::config::Settings;
 use futures_util::future::join_all;
 use names::Names;
@@ -27,7 +28,6 @@ use regrow_serve::docker::{Addressee, Docker};
 use regrow_serve::{AgentError, Answer, Doctor};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// Time limit for Docker, the slowest of a node's checks.
@@ -70,7 +70,7 @@ impl DoctorApi {
     }
 
     /// Starts to measure this node's clock periodically.
-    pub(super) fn monitor_clock(&self, tasks: &mut JoinSet<()>) -> ClockOffset {
+    pub(super) fn monitor_clock(&self, tasks: &mut TaskSet) -> ClockOffset {
         skew::monitor(self.prober.clone(), self.node.clone(), self.docker.world.clone(), tasks)
     }
 

@@ -3,6 +3,7 @@
 use super::prober::Prober;
 use crate::runtime::ClockSteps;
 use crate::runtime::gossip::GossipHandle;
+use crate::runtime::task::TaskSet;
 use regrow_control::doctor::clock::{FIX, Offset};
 use regrow_control::doctor::peers::{self, SAMPLE_SIZE};
 use regrow_control::metrics::{MetricKind, Page};
@@ -10,7 +11,6 @@ use regrow_effects::World;
 use regrow_model::Name;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 /// Time between two measurements.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -33,7 +33,7 @@ impl ClockOffset {
     }
 }
 
-pub(super) fn monitor(prober: Prober, node: Name, world: World, tasks: &mut JoinSet<()>) -> ClockOffset {
+pub(super) fn monitor(prober: Prober, node: Name, world: World, tasks: &mut TaskSet) -> ClockOffset {
     let (latest, offset) = watch::channel(None);
     tasks.spawn(run(prober, node, world, latest));
     ClockOffset(offset)

@@ -8,6 +8,7 @@ use super::ping::Pinger;
 use super::settings::GossipSettings;
 use crate::exit::Failure;
 use crate::runtime::handlers;
+use crate::runtime::task::spawn;
 use regrow_gossip::{Config, Coordinate, Event, Gossip, Input, KeyOp, KeyReport, QueryRequest};
 use regrow_serve::BoxFuture;
 use regrow_serve::membership::{
@@ -58,9 +59,9 @@ pub(super) fn start(name: &str, data: &Path, bound: Bound, settings: GossipSetti
     let parts = Parts { bound, config, snapshot, asks: asked, events: events.clone(), disk };
     let (ready, started) = std::sync::mpsc::sync_channel(1);
     // Subscribed before the thread begins, so that nothing is missed.
-    tokio::spawn(log(events.subscribe()));
+    spawn(log(events.subscribe()));
     let history = MemberHistory::default();
-    tokio::spawn(history.clone().follow(events.subscribe()));
+    spawn(history.clone().follow(events.subscribe()));
     let thread = std::thread::Builder::new().name("gossip".to_owned()).spawn(move || node::run(parts, ready));
     let thread = thread.map_err(|error| refuse(error.to_string()))?;
     match started.recv() {
@@ -72,7 +73,7 @@ pub(super) fn start(name: &str, data: &Path, bound: Bound, settings: GossipSetti
         GossipHandle { asks, events, thread: Arc::new(Mutex::new(Some(thread))), history, key_file: keys_from, source };
     inbox.run(gossip_handle.clone());
     if !settings.join.is_empty() {
-        tokio::spawn(keep_joining(gossip_handle.clone(), settings.join));
+        spawn(keep_joining(gossip_handle.clone(), settings.join));
     }
     Ok(gossip_handle)
 }

@@ -1,5 +1,6 @@
 //! One TCP connection of gossip: a task that reads and writes, and tells the node.
 
+use crate::runtime::task::spawn;
 use regrow_gossip::{StreamEnd, StreamId};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -28,7 +29,7 @@ pub(super) type Writes = mpsc::Sender<Vec<u8>>;
 /// Takes care of a connection that was accepted.
 pub(super) fn accepted(stream: StreamId, tcp: TcpStream, notes: mpsc::Sender<Note>) -> Writes {
     let (writes, waiting) = mpsc::channel(WRITES_WAITING);
-    tokio::spawn(carry(stream, tcp, waiting, notes));
+    spawn(carry(stream, tcp, waiting, notes));
     writes
 }
 
@@ -44,7 +45,7 @@ pub(super) fn open(
     let (writes, waiting) = mpsc::channel(WRITES_WAITING);
     let queued = writes.try_send(first).is_ok();
     debug_assert!(queued, "a new queue has room");
-    tokio::spawn(async move {
+    spawn(async move {
         let connected = tokio::time::timeout(within, connect(from, to)).await;
         let end = match connected {
             Ok(Ok(tcp)) => return carry(stream, tcp, waiting, notes).await,

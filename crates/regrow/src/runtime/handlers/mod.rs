@@ -17,6 +17,7 @@ mod script;
 pub(crate) use script::Handler;
 
 use super::gossip::GossipHandle;
+use super::task::spawn;
 use case::Case;
 use journal::Journal;
 use pool::{Job, Line};
@@ -79,7 +80,7 @@ impl Inbox {
 
     /// Runs handlers for a membership from now on.
     pub(super) fn run(&self, gossip_handle: GossipHandle) {
-        tokio::spawn(pool::run(self.0.clone(), gossip_handle));
+        spawn(pool::run(self.0.clone(), gossip_handle));
     }
 }
 

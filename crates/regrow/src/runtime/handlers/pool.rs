@@ -4,6 +4,7 @@ use super::case::Case;
 use super::{Shared, WAITING_MAX};
 use crate::runtime::NOTIFY_SOCKET;
 use crate::runtime::gossip::GossipHandle;
+use crate::runtime::task::TaskSet;
 use regrow_effects::{Script, handle};
 use regrow_gossip::Input;
 use regrow_serve::membership::Membership;
@@ -11,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
-use tokio::task::JoinSet;
 
 /// Handlers of members and user events that run at a time, and the same of queries.
 const RUNNING_MAX: usize = 4;
@@ -87,7 +87,7 @@ impl Line {
 }
 
 pub(super) async fn run(shared: Arc<Shared>, gossip_handle: GossipHandle) {
-    let mut running: JoinSet<Job> = JoinSet::new();
+    let mut running: TaskSet<Job> = TaskSet::new();
     let mut busy: BTreeSet<String> = BTreeSet::new();
     let (mut members, mut queries) = (0, 0);
     loop {

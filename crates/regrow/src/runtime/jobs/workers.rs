@@ -2,6 +2,7 @@
 
 use super::JobRunner;
 use super::clock;
+use crate::runtime::task::spawn;
 use regrow_jobs::tend::{self, Cluster};
 use regrow_jobs::worker::{self, Call};
 use regrow_jobs::{Queue, Runner};
@@ -30,10 +31,10 @@ impl Workers {
     ) -> Workers {
         let (call, called) = watch::channel(Call::Work);
         let (end, ended) = watch::channel(false);
-        let tending = tokio::spawn(tend::tend(queue.clone(), cluster, clock(), ended));
+        let tending = spawn(tend::tend(queue.clone(), cluster, clock(), ended));
         let working = worker.map(|(settings, runner)| {
             let of_worker: Arc<dyn Runner> = runner.clone();
-            (tokio::spawn(worker::work(queue.clone(), of_worker, settings, clock(), called)), runner)
+            (spawn(worker::work(queue.clone(), of_worker, settings, clock(), called)), runner)
         });
         Workers { call, end, tending, working }
     }

@@ -11,6 +11,7 @@ mod ship;
 mod status;
 
 use super::other_agents::OtherAgents;
+use super::task::TaskSet;
 use super::{Handle, leader_task};
 use crate::exit::{Failure, plain};
 use regrow_effects::log_server::LogServer;
@@ -25,7 +26,6 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::{Mutex, watch};
-use tokio::task::JoinSet;
 
 /// The archive and its tasks. Cheap to clone.
 #[derive(Clone)]
@@ -51,7 +51,7 @@ impl LogArchive {
         node: &Name,
         store: &Arc<dyn Store>,
         data: &Path,
-        tasks: &mut JoinSet<()>,
+        tasks: &mut TaskSet,
     ) -> Result<LogArchive, Failure> {
         let cannot = |error| Failure::failed(format!("cannot open {}/logs: {error}", data.display()));
         let archive = Arc::new(Archive::open(data.join("logs")).map_err(cannot)?);

@@ -18,6 +18,7 @@ pub(super) use filter::time as parse_time;
 
 use super::other_agents::{self, OtherAgents};
 use super::record_store::RecordStore;
+use super::task::spawn;
 use super::{Handle, events, now};
 use files::Files;
 use filter::Filter;
@@ -96,7 +97,7 @@ impl Logs {
         if query.forwarded {
             other_agents::check_addressee(query.node.as_ref(), &own)?;
             let files = Files::open(self.agent, self.world, own, of, query).await?;
-            tokio::spawn(files.send(sender));
+            spawn(files.send(sender));
             return Ok(lines);
         }
         let mut merge = Merge { logs: self, own, of, query, streams: BTreeMap::new(), past: BTreeMap::new(), lines: 0 };
@@ -113,7 +114,7 @@ impl Logs {
                 Some(Ok(())) | None => {}
             }
         }
-        tokio::spawn(merge.run(sender));
+        spawn(merge.run(sender));
         Ok(lines)
     }
 
@@ -221,11 +222,11 @@ impl Merge {
         let Logs { agent, world, others, .. } = self.logs.clone();
         let (of, own) = (self.of.clone(), self.own.clone());
         let ended = match place.url {
-            None => tokio::spawn(async move {
+            None => spawn(async move {
                 Files::open(agent, world, own, of, query).await?.send(sender).await;
                 Ok(())
             }),
-            Some(url) => tokio::spawn(async move {
+            Some(url) => spawn(async move {
                 let url = url.map_err(AgentError::Unavailable)?;
                 forward(&others, &url, &query.path(&of), sender).await
             }),

@@ -1,6 +1,7 @@
 //! Drives the controller of one group: decide, commit, call.
 
 use super::calls::Caller;
+use crate::runtime::task::TaskSet;
 use crate::runtime::{Handle, now};
 use regrow_control::features::machines::{Controller, GroupView, Request};
 use regrow_control::reconcile::Command;
@@ -11,7 +12,6 @@ use regrow_serve::jobs::Jobs;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::JoinSet;
 
 /// Time between two rounds.
 const TICK: Duration = Duration::from_millis(500);
@@ -20,7 +20,7 @@ const VIEW_WAIT: Duration = Duration::from_millis(50);
 
 /// Runs while this agent leads and the group exists.
 pub(super) async fn run(agent: Handle, jobs: Arc<dyn Jobs>, group: Name) {
-    let (mut controller, mut calls, mut regions) = (Controller::default(), JoinSet::new(), BTreeMap::new());
+    let (mut controller, mut calls, mut regions) = (Controller::default(), TaskSet::new(), BTreeMap::new());
     while let Some(facts) = facts(&agent, &group).await {
         while let Some(Ok((call, result))) = calls.try_join_next() {
             controller.answered(call, result, now());

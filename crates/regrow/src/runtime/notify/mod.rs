@@ -4,6 +4,7 @@ mod api;
 mod readings;
 mod target;
 
+use super::task::TaskSet;
 use super::{Handle, json_key, leader_task};
 use regrow_control::features::notify::{Delivery, MessageId, Readings, SendError};
 use regrow_effects::notify::{self, Attempt, Credentials, Pacer};
@@ -15,7 +16,6 @@ use regrow_text::Secret;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 /// The prefix of the targets' ledgers.
 const LEDGERS: &str = "/regrow/notify/";
@@ -36,7 +36,7 @@ pub(super) fn start(
     store: &Arc<dyn Store>,
     queue: &Arc<dyn Queue>,
     data: &Path,
-    tasks: &mut JoinSet<()>,
+    tasks: &mut TaskSet,
 ) -> Arc<Notifier> {
     let notifier = Arc::new(Notifier {
         agent: agent.clone(),
@@ -52,7 +52,7 @@ pub(super) fn start(
 
 impl Notifier {
     async fn lead(self: Arc<Self>, cluster: Arc<Cluster>) {
-        let (mut tasks, readings) = (JoinSet::new(), watch::Sender::new(Readings::default()));
+        let (mut tasks, readings) = (TaskSet::new(), watch::Sender::new(Readings::default()));
         let is_wanted = |topic| cluster.notify.values().any(|target| target.wants(topic));
         if is_wanted(Topic::JobFailed) {
             tasks.spawn(readings::poll_runs(self.queue.clone(), readings.clone()));

@@ -1,6 +1,7 @@
 //! Runs the registered checks that fall to this node, each in a task.
 
 use super::RegistryApi;
+use crate::runtime::task::TaskSet;
 use regrow_control::features::registry::{Catalog, CheckRef, Operation, Request, Streak, targets};
 use regrow_effects::Prober;
 use regrow_model::Digest;
@@ -9,7 +10,7 @@ use regrow_serve::registry::ServiceRegistry;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// Least time between two looks at the list of checks.
@@ -19,7 +20,7 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// Starts and stops checks as the catalog changes, until the agent ends.
 pub(super) async fn run(registry: Arc<RegistryApi>, prober: Prober) {
-    let (prober, mut catalogs, mut tasks) = (Arc::new(prober), registry.catalogs(), JoinSet::new());
+    let (prober, mut catalogs, mut tasks) = (Arc::new(prober), registry.catalogs(), TaskSet::new());
     let mut running: BTreeMap<CheckRef, (Definition, AbortHandle)> = BTreeMap::new();
     while let Ok(wanted) = registry.agent.look(|it| targets(it.view(), it.node())).await {
         let outdated = running.extract_if(.., |check, (definition, _)| wanted.get(check) != Some(definition));

@@ -11,11 +11,11 @@ pub(super) use files::wrong_files;
 pub(super) use publisher::Publisher;
 pub(crate) use settings::{DNS_DEFAULT, RegistryFlags, RegistrySettings};
 
+use super::task::TaskSet;
 use regrow_effects::{Prober, World};
 use regrow_serve::consul::{self, ConsulBackend};
 use regrow_serve::membership::Membership;
 use std::sync::Arc;
-use tokio::task::JoinSet;
 
 /// Starts the tasks of a registry.
 pub(super) fn start(
@@ -23,7 +23,7 @@ pub(super) fn start(
     world: World,
     membership: Option<&dyn Membership>,
     datacenter: String,
-    tasks: &mut JoinSet<()>,
+    tasks: &mut TaskSet,
 ) -> ConsulBackend {
     tasks.spawn(checks::run(registry.clone(), Prober::new(world)));
     tasks.spawn(files::follow(registry.clone()));
