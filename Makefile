@@ -3,15 +3,17 @@
 CARGO ?= cargo
 EXAMPLE ?= examples/web/regrow.yaml
 
-.PHONY: help run test lint bench build package install-run install-test install-bench install-package sim soak fuzz
+.PHONY: help run check test t lint bench build package install-run install-check install-test install-bench install-package sim soak fuzz
 
 help:
 	@echo "make run     build Regrow, run examples/web: three web servers behind HAProxy (Ctrl-C stops it)"
 	@echo "make package build a .deb, an .rpm and a .tar.gz in target/package; PROFILE=dev: of the debug build, quickly"
-	@echo "make test    lint and all tests, with the real components"
+	@echo "make check   linters, unit tests and the simulator; needs no root and installs no system package"
+	@echo "make test    linters and all tests, with the real components; ONLY='web::' for some"
+	@echo "make t       builds and runs one test: make t T=NAME; all of a crate: make t CRATE=control"
 	@echo "make bench   measure against peers; the table goes to bench/RESULTS.md"
 	@echo "make lint    formatting, clippy, shellcheck, ruff, mypy, links of the docs"
-	@echo "make soak    the heavy tests at full size, hours of them; ONLY='-p regrow-store' for some"
+	@echo "make soak    the heavy tests at full size, hours of them; ONLY='crash::' for some"
 	@echo "make sim     the simulator at length: SEEDS=100000 make sim"
 	@echo "make fuzz    ten million executions of each decoder; fuzz/run.sh RUNS TARGET for some"
 
@@ -33,24 +35,27 @@ package: install-package
 	packaging/build.sh target/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))/regrow
 
 lint:
-	$(CARGO) fmt --all --check
-	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
-	scripts/check-links.sh
-	scripts/lint.sh
+	@scripts/lint.sh
 
-# Tests often wait, so one more runs than there are cores.
-test: install-test lint
-	$(CARGO) nextest run --workspace --locked --test-threads $$(($$(nproc) + 1)) $(if $(CI),--profile ci)
+check:
+	@scripts/test.sh check
+
+test:
+	@scripts/test.sh test $(ONLY)
+
+t: install-check
+	@scripts/one_test.py '$(T)' $(FLAGS)
 
 # Ten thousand simulated machines: huge pages and small blocks kept at hand save a quarter of the time.
 BIG := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_max=4096:glibc.malloc.tcache_count=60000
 
 # Tests that are heavy have two sizes: a bounded one in `make test`, and this one.
+# The simulators need an optimised build for it.
+SIMULATORS := package(regrow-gossip) | package(regrow-sim)
+
 soak:
-	@REGROW_FULL=1 scripts/install.sh test
-	$(CARGO) build --locked -p regrow
-	REGROW_FULL=1 $(CARGO) nextest run --locked --profile soak $(or $(ONLY),--workspace --exclude regrow-gossip)
-	$(if $(ONLY),,REGROW_FULL=1 $(BIG) $(CARGO) nextest run --release --locked --profile soak -j1 -p regrow-gossip)
+	@scripts/test.sh soak $(or $(ONLY),-E 'not ($(SIMULATORS))')
+	$(if $(ONLY),,REGROW_FULL=1 $(BIG) $(CARGO) nextest run --release --locked --profile soak -j1 -p regrow-gossip -p regrow-sim)
 
 sim:
 	SEEDS=$${SEEDS:-100000} $(CARGO) nextest run --release --locked -p regrow-sim
@@ -63,6 +68,9 @@ bench: install-bench build
 
 install-run:
 	@scripts/install.sh run
+
+install-check:
+	@scripts/install.sh check
 
 install-test:
 	@scripts/install.sh test

@@ -1,15 +1,13 @@
 //! Who may do what, at the doors of a running agent: tokens made and taken back, real clients that show them, the audit
-//! log, and that no credential is seen anywhere. The whole matrix is in `crates/serve/tests/access.rs`.
+//! log, and that no credential is seen anywhere. The whole matrix is in `crates/serve/tests/access`.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::needs::PYTHON_LEGACY;
+use crate::support::{Cluster, guide, python, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use support::{Cluster, guide, python, until};
 
 /// An agent whose doors ask for credentials.
 struct Keyed {
@@ -73,21 +71,11 @@ fn all(output: &Output) -> String {
     String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
 }
 
-fn is_installed(program: &str) -> bool {
-    let found = Command::new(program).arg("--help").output().is_ok();
-    if !found {
-        eprintln!("skipped: {program} is not installed");
-    }
-    found
-}
-
 /// Real clients show a token each in its way; it opens what it was made for and nothing else; once revoked it opens
 /// nothing, and what is open under it ends. The audit log tells all of it.
 #[test]
 fn tokens_with_real_clients() {
-    if !is_installed("etcdctl") || !is_installed("curl") {
-        return;
-    }
+    needs!("curl", "etcdctl");
     let agent = Keyed::start();
     let ci = agent.token("ci", &["--role", "operator", "--prefix", "/app/"]);
     let run = |token: &str, words: &[&str]| all(&agent.etcdctl(token, words).output().expect("etcdctl runs"));
@@ -150,11 +138,10 @@ fn tokens_with_real_clients() {
 /// their watches end and they are refused.
 #[test]
 fn tokens_with_python() {
+    needs!(PYTHON_LEGACY);
     let agent = Keyed::start();
-    for (name, packages, script) in
-        [("three", python::ETCD3, "etcd3_token.py"), ("two", python::ETCD2, "etcd2_token.py")]
-    {
-        let Some(mut command) = python::script(packages, script) else { continue };
+    for (name, script) in [("three", "etcd3_token.py"), ("two", "etcd2_token.py")] {
+        let mut command = python::script(python::LEGACY, script);
         let token = agent.token(name, &["--role", "operator", "--prefix", "app/", "--prefix", "/app/"]);
         let (etcd, ca) = (agent.door("etcd"), agent.ca());
         let (host, port) = etcd.rsplit_once(':').expect("an address");
@@ -198,9 +185,7 @@ fn causes_are_those_of_the_events() {
 /// at its loudest, the audit log, events, records, the data folder, or what the system shows of the agent.
 #[test]
 fn no_credential_is_seen() {
-    if !is_installed("etcdctl") || !is_installed("curl") {
-        return;
-    }
+    needs!("curl", "etcdctl");
     let agent = Keyed::start();
     let admin = agent.cluster.read("data/keys/admin.token").trim().to_owned();
     let (ci, gone) = (agent.token("ci", &["--role", "operator"]), agent.token("gone", &["--role", "reader"]));

@@ -1,15 +1,13 @@
 //! The example `ansible`: a job server in front of real `sshd`s, driven by plain `curl`, by the command line and by the
-//! API. Skipped, and said, where `sshd` or `ansible-playbook` is missing or this is not root.
+//! API.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::needs::SSHD;
+use crate::support::sshd::Hosts;
+use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::path::Path;
 use std::process::Command;
-use support::sshd::Hosts;
-use support::{Cluster, until};
 
 /// Hosts of each of the two environments.
 const HOSTS_EACH: usize = 4;
@@ -23,16 +21,12 @@ struct Site {
 
 impl Site {
     /// `net` is the third number of the hosts' addresses.
-    fn start(net: u8) -> Option<Site> {
-        if !Path::new("/usr/bin/ansible-playbook").exists() {
-            eprintln!("skipped: ansible-playbook is not installed: install ansible-core");
-            return None;
-        }
+    fn start(net: u8) -> Site {
         let mut cluster = Cluster::empty();
         let addresses: Vec<String> = (1..=2 * HOSTS_EACH).map(|host| format!("127.0.{net}.{host}")).collect();
         let port = cluster.ports.one();
-        let hosts = Hosts::start(&addresses, port)?;
-        let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/ansible");
+        let hosts = Hosts::start(&addresses, port);
+        let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/ansible");
         let copied =
             Command::new("cp").arg("-r").arg(format!("{}/.", example.display())).arg(cluster.folder.path()).status();
         assert!(copied.expect("cp runs").success());
@@ -60,7 +54,7 @@ impl Site {
             ],
         );
         cluster.until_healthy();
-        Some(Site { hosts, cluster, http })
+        Site { hosts, cluster, http }
     }
 
     /// What `curl` prints, and the status that it was given.
@@ -107,7 +101,8 @@ impl Site {
 /// Shows every endpoint of the interface that scripts know, with the recap host by host.
 #[test]
 fn every_endpoint_by_curl() {
-    let Some(site) = Site::start(45) else { return };
+    needs!(SSHD, "ansible-playbook", "curl", "python3");
+    let site = Site::start(45);
     let role = site.id(&["-d", "host=dev1&role=motd,web&env=dev"], "/ansible/role/");
     let code = site.id(&["-d", "tags=api,site&env=prod"], "/ansible/update-code/");
     let adhoc = site.id(
@@ -140,7 +135,8 @@ fn every_endpoint_by_curl() {
 /// Shows each state of the results: in line behind the host's other run, under way, failed, recap of a failure, and unknown.
 #[test]
 fn every_state_by_curl() {
-    let Some(site) = Site::start(46) else { return };
+    needs!(SSHD, "ansible-playbook", "curl", "python3");
+    let site = Site::start(46);
     site.cluster.write("roles/motd/tasks/main.yml", "- wait_for: {path: '{{ place }}/go', timeout: 60}\n");
     let first = site.id(&["-d", "host=dev0&role=motd&env=dev"], "/ansible/role/");
     let second = site.id(&["-d", "host=dev0&role=web&env=dev"], "/ansible/role");
@@ -174,7 +170,8 @@ fn every_state_by_curl() {
 /// Shows the same by the command line and by the API: submit, follow, list, rerun on the hosts that failed.
 #[test]
 fn by_the_command_line_and_the_api() {
-    let Some(site) = Site::start(47) else { return };
+    needs!(SSHD, "ansible-playbook", "curl", "python3");
+    let site = Site::start(47);
     let out = site.cluster.ok(&["job", "run", "ansible-role", "host=dev3", "role=motd,web", "env=dev"]);
     assert!(out.contains("the page") && out.contains("dev3"), "{out}");
     let run = r#"{"job": "ansible-update-code", "parameters": {"tags": ["api"], "env": "dev"}, "key": "once"}"#;
@@ -234,7 +231,8 @@ const HOSTILE: [&str; 14] = [
 /// Shows that hostile values in every field of every endpoint are refused, or are data to what they are given to.
 #[test]
 fn hostile_values_by_every_endpoint() {
-    let Some(site) = Site::start(49) else { return };
+    needs!(SSHD, "ansible-playbook", "curl", "python3");
+    let site = Site::start(49);
     let made = site.cluster.path("made");
     let fields: [(&str, &str, &[&str]); 4] = [
         ("-d", "/ansible/role/", &["host=dev0", "role=motd", "env=dev"]),
@@ -277,7 +275,8 @@ fn hostile_values_by_every_endpoint() {
 /// Shows a webhook: what is signed starts its job once, whoever sends it again; what is not signed starts nothing.
 #[test]
 fn webhooks() {
-    let Some(site) = Site::start(50) else { return };
+    needs!(SSHD, "ansible-playbook", "curl", "python3");
+    let site = Site::start(50);
     let body = r#"{"tags": "api", "env": "dev", "ref": "refs/heads/main"}"#;
     site.cluster.write("body", body);
     let signed = Command::new("openssl")

@@ -1,13 +1,10 @@
 //! Regular backups of the store by the real binary: written, kept, restored; and what people see when they fail.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
-use support::{Cluster, until};
 
 const SPEC: &str = "cluster: shop\nstore: {backup: {every: 1s, keep: 3, to: backups}}\n";
 
@@ -78,15 +75,13 @@ fn backups_are_written_and_kept() {
 /// The disk is full, and then larger.
 #[test]
 fn a_full_disk_is_told() {
-    if !rustix::process::geteuid().is_root() {
-        return eprintln!("skipped: a_full_disk_is_told: only root can mount a small disk");
-    }
+    needs!(Root);
     let mut cluster = Cluster::with_spec(SPEC);
     std::fs::create_dir(cluster.path("backups")).expect("a folder");
     // What is mounted there, nobody else sees, and it goes with the agent.
     let mut command = Command::new("unshare");
     let mount = "mount -t tmpfs -o size=8k none backups && exec \"$0\" \"$@\"";
-    command.args(["--mount", "sh", "-c", mount, env!("CARGO_BIN_EXE_regrow")]);
+    command.args(["--mount", "sh", "-c", mount, crate::support::program()]);
     cluster.start_by(command, &AGENT);
     until("the agent answers", || cluster.try_status());
     cluster.ok(&["apply"]);

@@ -1,11 +1,9 @@
 //! What a person gets wrong is refused whole, named with its place, and changes nothing; what they ask is answered.
 
-mod support;
-
+use crate::support::{Cluster, instances, signal, until};
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
-use support::{Cluster, instances, signal, until};
 
 /// Two programs that stay.
 const GOOD: &str = "cluster: shop

@@ -1,18 +1,17 @@
 //! The page `cluster.md` of the guide, from three bare machines to their end, on hosts that are network namespaces. Each has
 //! folders of its own, an sshd, and a shell that runs the page's commands as they stand.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support;
+use crate::support::hosts::Hosts;
+use crate::support::needs::{NAMESPACES, SSHD, WEB};
+use crate::support::{guide, until};
+use regrow_testing::needs;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Instant;
-use support::hosts::Hosts;
-use support::{guide, until};
 
 const PAGE: &str = "cluster.md";
 
@@ -40,11 +39,8 @@ struct Shell {
 }
 
 impl Machines {
-    /// `None`, said on standard error, where it cannot be.
-    fn make() -> Option<Machines> {
-        let programs =
-            [("/usr/sbin/sshd", "-V"), ("haproxy", "-v"), ("/usr/bin/python3", "--version"), ("etcd", "--version")];
-        let hosts = Hosts::or_skip(HOSTS, &programs)?;
+    fn make() -> Machines {
+        let hosts = Hosts::make(HOSTS);
         // What sshd drops its rights in; Debian's service makes it.
         std::fs::create_dir_all("/run/sshd").expect("/run/sshd");
         let folder = tempfile::Builder::new().prefix("regrow-guide-").tempdir().expect("a folder");
@@ -56,7 +52,7 @@ impl Machines {
         }
         (1..=HOSTS).for_each(|host| machines.install(host));
         (1..=HOSTS).for_each(|host| machines.boot(host));
-        Some(machines)
+        machines
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -81,7 +77,7 @@ impl Machines {
         std::fs::write(ssh.join("known_hosts"), format!("10.77.0.* {public}")).expect("written");
         let program = self.path("regrow");
         if !program.exists() {
-            std::fs::copy(env!("CARGO_BIN_EXE_regrow"), &program).expect("a copy");
+            std::fs::copy(crate::support::program(), &program).expect("a copy");
         }
         for to in ["bin/regrow", "root/regrow"] {
             std::fs::hard_link(&program, own(to)).expect("a link");
@@ -177,7 +173,8 @@ impl Drop for Machines {
 
 #[test]
 fn three_machines_become_a_cluster() {
-    let Some(mut machines) = Machines::make() else { return };
+    needs!(SSHD, NAMESPACES, WEB, "curl", "etcd");
+    let mut machines = Machines::make();
     let examples = guide::examples(PAGE);
     for example in &examples {
         let host = example.host.strip_prefix('n').and_then(|number| number.parse().ok());

@@ -1,10 +1,10 @@
 //! An instance with data on a node that fails: it waits for its node, and has its data when that returns. A real Redis.
 
-mod support;
-
+use crate::support;
+use crate::support::{Cluster, signal, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::process::{Command, Stdio};
-use support::{Cluster, signal, until};
 
 const SPEC: &str = r#"cluster: test
 groups:
@@ -28,6 +28,7 @@ fn db(cluster: &Cluster) -> Option<Value> {
 
 #[test]
 fn data_is_not_left_behind() {
+    needs!("redis-cli", "redis-server");
     let (mut one, mut two) = (Cluster::with_spec(SPEC), Cluster::empty());
     let any = "127.0.0.1:0";
     one.start(&["agent", "--node", "one", "--etcd", any, "--gossip", any]);

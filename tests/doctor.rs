@@ -1,12 +1,12 @@
 //! `regrow doctor` on three hosts (network namespaces): a healthy cluster passes; a wrong clock, ports that are blocked
 //! one way and an MTU black hole are each reported for the right node; the commands that it prints fix them.
 
-mod support;
-
+use crate::support::hosts::Hosts;
+use crate::support::needs::NAMESPACES;
+use crate::support::{Cluster, healthy, instances, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::process::Command;
-use support::hosts::Hosts;
-use support::{Cluster, healthy, instances, until};
 
 const SPEC: &str = "cluster: shop
 services:
@@ -38,7 +38,7 @@ fn start(hosts: &Hosts, host: u8) -> Cluster {
         mount --bind hosts /etc/hosts && mount --bind nsswitch.conf /etc/nsswitch.conf &&
         LD_PRELOAD=$(ls /usr/lib/*/faketime/libfaketimeMT.so.1) exec "$0" "$@""#;
     let mut command = hosts.command(host, "sh");
-    command.args(["-c", script, env!("CARGO_BIN_EXE_regrow")]).env("FAKETIME_TIMESTAMP_FILE", agent.path("clock"));
+    command.args(["-c", script, crate::support::program()]).env("FAKETIME_TIMESTAMP_FILE", agent.path("clock"));
     command.env("FAKETIME_NO_CACHE", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
     let ip = Hosts::address(host);
     let store = if host == 1 { "--etcd 10.77.0.1:2379" } else { "--store http://10.77.0.1:2379 --join n1" };
@@ -81,9 +81,8 @@ fn expect_problems(mut doctor: Command, expected: &[&str]) -> Vec<Problem> {
 
 #[test]
 fn finds_faults_and_their_fixes() {
-    let Some(hosts) = Hosts::or_skip(3, &[("faketime", "--version"), ("iptables", "-V"), ("curl", "-V")]) else {
-        return;
-    };
+    needs!(NAMESPACES, "curl", "faketime", "iptables");
+    let hosts = Hosts::make(3);
     let [n1, n2, n3] = [1, 2, 3].map(|host| start(&hosts, host));
     n1.ok(&["apply"]);
     n1.until_status("all checks pass", |status| healthy(status, "db") == 3);

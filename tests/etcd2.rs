@@ -1,14 +1,10 @@
-//! etcd 2's interface: Regrow beside a real etcd, and etcd's own clients as they come. Skipped where etcd is not
-//! installed (`etcd-server`, `etcd-client` on Debian).
+//! etcd 2's interface: Regrow beside a real etcd, and etcd's own clients as they come.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::http::{ask, try_ask};
+use crate::support::{Cluster, Ports, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::process::{Child, Command, Stdio};
-use support::http::{ask, try_ask};
-use support::{Cluster, Ports, until};
 
 /// An agent with etcd doors on any free ports.
 fn agent() -> (Cluster, String) {
@@ -36,8 +32,7 @@ struct Etcd {
 }
 
 impl Etcd {
-    /// `None` if etcd is not installed.
-    fn start() -> Option<Etcd> {
+    fn start() -> Etcd {
         let (folder, mut ports) = (tempfile::tempdir().expect("a folder"), Ports::take());
         let (client, peer) = (ports.one(), ports.one());
         let url = |port: u16| format!("http://127.0.0.1:{port}");
@@ -46,16 +41,13 @@ impl Etcd {
         command.args(["--name", "one", "--listen-client-urls", &url(client), "--advertise-client-urls", &url(client)]);
         command.args(["--listen-peer-urls", &url(peer), "--initial-advertise-peer-urls", &url(peer)]);
         command.args(["--initial-cluster", &format!("one={}", url(peer))]);
-        let Ok(child) = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn() else {
-            eprintln!("skipped: etcd is not installed");
-            return None;
-        };
+        let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("etcd runs");
         let endpoint = format!("127.0.0.1:{client}");
         until("etcd serves", || {
             let answer = try_ask(&endpoint, "GET", "/health", "").ok()?;
             (answer.status == 200).then_some(())
         });
-        Some(Etcd { child, endpoint, _folder: folder, _ports: ports })
+        Etcd { child, endpoint, _folder: folder, _ports: ports }
     }
 }
 
@@ -156,7 +148,8 @@ impl Side {
 /// Each request of the script is answered by Regrow as by a real etcd: status, headers, and every field.
 #[test]
 fn answers_are_those_of_etcd() {
-    let Some(etcd) = Etcd::start() else { return };
+    needs!("etcd");
+    let etcd = Etcd::start();
     let (_cluster, endpoint) = agent();
     let (mut theirs, mut ours) = (Side::new(&etcd.endpoint), Side::new(&endpoint));
     let mut differ = Vec::new();

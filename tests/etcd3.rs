@@ -1,17 +1,17 @@
-//! `etcdctl` as it comes, with API 3, against the etcd door of a running agent. Skipped where it is not installed
-//! (`etcd-client` on Debian).
+//! `etcdctl` as it comes, with API 3, against the etcd door of a running agent.
 
-mod support;
-
+use crate::support;
+use crate::support::etcd3::Agent;
+use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use std::io::{Read, Write};
 use std::process::Stdio;
-use support::etcd3::Agent;
-use support::{Cluster, until};
 
 /// put, get with its options, del; binary and large values, and what is too large.
 #[test]
 fn keys() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     for (key, value) in [("k/a", "3"), ("k/b", "1"), ("k/c", "2")] {
         assert_eq!(agent.ok(&["put", key, value]), "OK\n");
     }
@@ -45,7 +45,8 @@ fn keys() {
 /// Transactions with each kind of comparison, and the two branches.
 #[test]
 fn transactions() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     agent.ok(&["put", "a", "1"]);
     let revision = agent.revision();
     let both = "\n\nput a yes\nget a\n\nput a no\n\n";
@@ -72,7 +73,8 @@ fn transactions() {
 /// Watches: now, from the past, a prefix, with the values before, and from what is compacted.
 #[test]
 fn watches() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     agent.ok(&["put", "w/a", "1"]);
     let start = agent.revision();
     let mut past = agent.follow(&["watch", "w/", "--prefix", "--rev", &start.to_string(), "--prev-kv"]);
@@ -94,7 +96,8 @@ fn watches() {
 /// Leases: granted, listed, kept alive, with their keys, revoked; and a key that goes with its lease.
 #[test]
 fn leases() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     let grant = |seconds: &str| {
         let said = agent.ok(&["lease", "grant", seconds]);
         said.split(' ').nth(1).expect("an id").to_owned()
@@ -120,7 +123,8 @@ fn leases() {
 /// A lock passes from its holder to the next, and an election from leader to leader, when the first is gone.
 #[test]
 fn locks_and_elections() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     assert_eq!(agent.ok(&["lock", "l", "echo", "held"]), "held\n");
     let mut first = agent.follow(&["lock", "l", "--ttl=2"]);
     let key = first.line();
@@ -144,7 +148,8 @@ fn locks_and_elections() {
 /// Members, status, health, checksums, defragmentation, alarms; and a sentence for what is not offered.
 #[test]
 fn upkeep() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     agent.ok(&["put", "a", "1"]);
     let members = agent.json(&["member", "list"]);
     assert_eq!(members["members"].as_array().map(Vec::len), Some(1));
@@ -177,7 +182,8 @@ fn upkeep() {
 /// A mirror has what was there and what comes, and is there again after the agent was killed.
 #[test]
 fn mirrors() {
-    let (Some(from), Some(mut to)) = (Agent::start(), Agent::start()) else { return };
+    needs!("etcdctl");
+    let (from, mut to) = (Agent::start(), Agent::start());
     from.ok(&["put", "m/a", "1"]);
     let mirror = from.follow(&["make-mirror", "--prefix=m/", &to.endpoint]);
     let arrives = |to: &Agent, expect: &str| {
@@ -205,7 +211,8 @@ fn the_door_is_shut_unless_it_is_safe() {
 /// What is not gRPC ends its own connection and nothing else.
 #[test]
 fn garbage_is_refused() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     for garbage in
         [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 4096], b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\xff\xff\xff\xff\xff"]
     {

@@ -1,14 +1,13 @@
 //! `etcdctl snapshot` on an agent: what is saved is a database that the real tool reads, and restores into a folder that
-//! a real etcd starts on. Skipped where etcd is not installed (`etcd-server`, `etcd-client` on Debian).
+//! a real etcd starts on.
 
-mod support;
-
+use crate::support::etcd3::{Agent, Ctl, Etcd, MEMBER};
+use regrow_testing::needs;
 use std::io::Write;
 use std::process::{Command, Stdio};
-use support::etcd3::{Agent, Ctl, Etcd, MEMBER};
 
 /// Saves a snapshot of the agent and starts a real etcd on what `etcdctl` restores from it.
-fn restore(agent: &Agent) -> Option<Etcd> {
+fn restore(agent: &Agent) -> Etcd {
     agent.ok(&["snapshot", "save", "copy.db"]);
     let file = agent.folder.join("copy.db");
     Etcd::start_on(|folder| {
@@ -32,7 +31,8 @@ fn put(ctl: &Ctl, key: &str, value: &[u8]) {
 /// same in a real etcd as in the agent; and etcd goes on from there: it puts, deletes, and ends a lease with its keys.
 #[test]
 fn a_real_etcd_starts_from_a_snapshot() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcd", "etcdctl");
+    let agent = Agent::start();
     for key in 0..40 {
         agent.ok(&["put", &format!("k/{key:02}"), "first"]);
     }
@@ -59,7 +59,7 @@ fn a_real_etcd_starts_from_a_snapshot() {
     agent.txn("\nput t/a 1\nput t/b 2\ndel k/30\n\n\n");
     let revision = agent.revision();
 
-    let Some(etcd) = restore(&agent) else { return };
+    let etcd = restore(&agent);
     assert_eq!(etcd.revision(), revision);
     let same = |words: &[&str]| {
         let [ours, real] = [agent.json(words), etcd.json(words)].map(|mut answer| {
@@ -108,8 +108,9 @@ fn a_real_etcd_starts_from_a_snapshot() {
 /// An agent whose store has next to nothing in it can be copied too; and a copy that lost a byte is refused.
 #[test]
 fn a_fresh_store_is_copied_and_a_damaged_copy_refused() {
-    let Some(agent) = Agent::start() else { return };
-    let Some(etcd) = restore(&agent) else { return };
+    needs!("etcd", "etcdctl");
+    let agent = Agent::start();
+    let etcd = restore(&agent);
     assert_eq!(etcd.revision(), agent.revision());
     etcd.ok(&["put", "a", "1"]);
     let status = |file: &str| {

@@ -1,13 +1,12 @@
-//! `regrow exec` against real `sshd`s. Skipped, and said, where there is no `sshd` or this is not root.
+//! `regrow exec` against real `sshd`s.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support;
+use crate::support::needs::SSHD;
+use crate::support::sshd::Hosts;
+use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::process::Output;
-use support::sshd::Hosts;
-use support::{Cluster, until};
 
 /// Hosts on addresses that no other test has, and a folder to run from.
 struct Fleet {
@@ -17,11 +16,11 @@ struct Fleet {
 
 impl Fleet {
     /// `net` is the third number of the addresses `127.0.NET.1` and up.
-    fn start(net: u8, count: usize) -> Option<Fleet> {
+    fn start(net: u8, count: usize) -> Fleet {
         let mut cluster = Cluster::empty();
         let addresses: Vec<String> = (1..=count).map(|host| format!("127.0.{net}.{host}")).collect();
         let port = cluster.ports.one();
-        Some(Fleet { hosts: Hosts::start(&addresses, port)?, cluster })
+        Fleet { hosts: Hosts::start(&addresses, port), cluster }
     }
 
     fn exec(&self, words: &[&str]) -> Output {
@@ -56,7 +55,8 @@ impl Fleet {
 /// Shows that the command's words arrive as they are, whatever is in them, and that equal results are one block.
 #[test]
 fn words_arrive_as_they_are_and_equal_results_are_together() {
-    let Some(fleet) = Fleet::start(41, 8) else { return };
+    needs!(SSHD);
+    let fleet = Fleet::start(41, 8);
     let words = ["printf", "<%s>", "a  b", "$HOME", "it's", ";reboot", "`id`", "$(id)", "-n", "", "*", "\\"];
     let (out, err) = fleet.ends(0, &[&["127.0.41.[1-8]", "--"], &words[..]].concat());
     assert_eq!(
@@ -74,7 +74,8 @@ fn words_arrive_as_they_are_and_equal_results_are_together() {
 /// hangs holds up no other.
 #[test]
 fn each_ending_is_told() {
-    let Some(fleet) = Fleet::start(42, 2) else { return };
+    needs!(SSHD);
+    let fleet = Fleet::start(42, 2);
     let script = "echo out; echo err >&2; exit 7";
     let results = fleet.results(1, &["127.0.42.1", "--", "sh", "-c", script]);
     let result = &results[0];
@@ -96,7 +97,8 @@ fn each_ending_is_told() {
 /// signal, whether connections are kept or not.
 #[test]
 fn a_lost_connection_is_not_the_command_s_end() {
-    let Some(fleet) = Fleet::start(49, 1) else { return };
+    needs!(SSHD);
+    let fleet = Fleet::start(49, 1);
     for keep in ["20s", "0s"] {
         let run = |code: i32, script: &str| {
             let results = fleet.results(code, &["127.0.49.1", "--keep", keep, "--shell", "--", script]);
@@ -115,8 +117,9 @@ fn a_lost_connection_is_not_the_command_s_end() {
 /// configuration names it; and that what it says of a host that it cannot reach is told.
 #[test]
 fn a_jump_host_with_few_places_loses_no_host() {
+    needs!(SSHD);
     const HOSTS: usize = 20;
-    let Some(mut fleet) = Fleet::start(50, 1) else { return };
+    let mut fleet = Fleet::start(50, 1);
     // What OpenSSH has by default.
     fleet.hosts.add("127.0.50.99", &["MaxStartups=10:30:100"]);
     fleet.hosts.write("hosts", &format!("h[1:{HOSTS}] ansible_host=127.0.50.1\ndead ansible_host=127.0.50.98\n"));
@@ -135,7 +138,8 @@ fn a_jump_host_with_few_places_loses_no_host() {
 /// Shows that a host that is too busy to take the connection is tried again.
 #[test]
 fn a_dropped_connection_is_tried_again() {
-    let Some(mut fleet) = Fleet::start(51, 0) else { return };
+    needs!(SSHD);
+    let mut fleet = Fleet::start(51, 0);
     fleet.hosts.add("127.0.51.1", &["MaxStartups=1:100:1"]);
     // Somebody who does not log in takes the only place.
     let other = std::net::TcpStream::connect(("127.0.51.1", fleet.hosts.port)).expect("sshd listens");
@@ -150,7 +154,8 @@ fn a_dropped_connection_is_tried_again() {
 /// Shows that batches wait for each other and that too many failures stop the rest, which are listed.
 #[test]
 fn a_rolling_run_stops_after_failures() {
-    let Some(fleet) = Fleet::start(43, 6) else { return };
+    needs!(SSHD);
+    let fleet = Fleet::start(43, 6);
     let script = r#"case "$SSH_CONNECTION" in *127.0.43.3\ *) exit 1;; esac"#;
     let results = fleet.results(1, &["127.0.43.[1-6]", "--batch", "2", "--shell", "--", script]);
     let told: Vec<&str> = results.iter().filter_map(|result| result["status"].as_str()).collect();
@@ -176,7 +181,8 @@ fn a_rolling_run_stops_after_failures() {
 /// Shows that the second command needs no login, and that without --keep each does.
 #[test]
 fn connections_are_kept_for_the_next_command() {
-    let Some(fleet) = Fleet::start(44, 4) else { return };
+    needs!(SSHD);
+    let fleet = Fleet::start(44, 4);
     fleet.ends(0, &["127.0.44.[1-4]", "--keep", "20s", "--", "true"]);
     assert_eq!(fleet.logins(), 4);
     fleet.ends(0, &["127.0.44.[1-4]", "--keep", "20s", "--", "true"]);
@@ -189,7 +195,8 @@ fn connections_are_kept_for_the_next_command() {
 /// changed one never is.
 #[test]
 fn host_keys_are_checked() {
-    let Some(fleet) = Fleet::start(45, 1) else { return };
+    needs!(SSHD);
+    let fleet = Fleet::start(45, 1);
     let known = fleet.cluster.read(fleet.hosts.path("known_hosts").to_str().expect("UTF-8"));
     fleet.hosts.write("known_hosts", "");
     let host = ["127.0.45.1", "--keep", "0s"];
@@ -211,7 +218,8 @@ fn host_keys_are_checked() {
 /// Shows that output beyond the bound is left out in its middle, and that input is handed to every host.
 #[test]
 fn output_is_bounded_and_input_is_shared() {
-    let Some(fleet) = Fleet::start(46, 2) else { return };
+    needs!(SSHD);
+    let fleet = Fleet::start(46, 2);
     let script = "echo first; head -c 50000000 /dev/zero | tr '\\0' x; echo; echo last";
     let results = fleet.results(0, &["127.0.46.[1-2]", "--output-limit", "1000", "--shell", "--", script]);
     for result in &results {
@@ -227,7 +235,8 @@ fn output_is_bounded_and_input_is_shared() {
 /// Shows that hosts come from an Ansible inventory, from a file and from the agent, and who is left out.
 #[test]
 fn hosts_come_from_where_they_are_known() {
-    let Some(mut fleet) = Fleet::start(47, 3) else { return };
+    needs!(SSHD);
+    let mut fleet = Fleet::start(47, 3);
     let inventory = "[web]\na ansible_host=127.0.47.1\nb ansible_host=127.0.47.2\n[db]\nc ansible_host=127.0.47.3\n";
     fleet.hosts.write("hosts.ini", inventory);
     let ini = fleet.hosts.path("hosts.ini").display().to_string();
@@ -275,7 +284,8 @@ fn hosts_come_from_where_they_are_known() {
 /// Shows that an interrupt begins with no further host, and a second one ends the connections of those that run.
 #[test]
 fn an_interrupt_stops_it() {
-    let Some(fleet) = Fleet::start(48, 3) else { return };
+    needs!(SSHD);
+    let fleet = Fleet::start(48, 3);
     let mut command = fleet.cluster.command(&["exec", "--json", "--fanout", "1", "--ssh-config"]);
     command.arg(fleet.hosts.path("ssh_config")).args(["127.0.48.[1-3]", "--", "sleep", "1000"]);
     command.env("XDG_RUNTIME_DIR", fleet.hosts.path("run")).stdout(std::process::Stdio::piped());

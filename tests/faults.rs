@@ -1,15 +1,15 @@
 //! What breaks is named, alone and repaired: crash loops, refused starts, full disks, bad versions, and Regrow's own
 //! death at any moment.
 
-mod support;
-
+use crate::support;
+use crate::support::small::Small;
+use crate::support::{Cluster, instances, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
-use support::small::Small;
-use support::{Cluster, instances, until};
 
 /// A group of programs that stay; `MORE` is put before its end.
 fn group(name: &str, size: u32, command: &str, more: &str) -> String {
@@ -94,7 +94,7 @@ fn open_files_do_not_run_out() {
     let told = group("told", 1, "[sh, -c, 'ulimit -Sn > limit; exec sleep 601']", "");
     let mut cluster = Cluster::with_spec(&spec(&[group("app", 30, STAY, ""), told]));
     let mut shell = Command::new("sh");
-    shell.args(["-c", "ulimit -Sn 64; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_regrow")]);
+    shell.args(["-c", "ulimit -Sn 64; exec \"$0\" \"$@\"", crate::support::program()]);
     cluster.start_by(shell, &["up"]);
     cluster.until_healthy();
     assert_eq!(cluster.read("limit"), "64\n");
@@ -169,16 +169,13 @@ fn a_drawn_port_in_use_is_passed_over() {
 
 /// A full disk: orders are refused with the reason, what runs goes on, and with space it goes on by itself.
 #[test]
-#[expect(clippy::print_stdout, reason = "the count of skipped tests is read there")]
 fn a_full_disk_is_named_and_survived() {
+    needs!(Root);
     let template = "templates:\n  big: {source: big.j2, destination: big.txt}\n";
     let mut cluster = Cluster::with_spec(&(spec(&[group("app", 2, STAY, PORTS)]) + template));
     cluster.write("big.j2", "small\n");
     let data = cluster.path("data");
-    let Some(small) = Small::mount(&data) else {
-        println!("SKIPPED: a_full_disk_is_named_and_survived: needs root, to mount a small file system");
-        return;
-    };
+    let small = Small::mount(&data);
     cluster.up_healthy();
     let before = cluster.pids("app");
     small.fill();
@@ -308,6 +305,7 @@ fn a_written_file_is_loaded_after_a_death() {
 /// A version that never gets healthy is rolled back, with the reason, and not tried again.
 #[test]
 fn a_version_that_fails_is_rolled_back() {
+    needs!("python3");
     const SERVE: &str = "[python3, -m, http.server, '${PORT}', --bind, '${ADDRESS}']";
     let more = format!("{PORTS}    service: app\n    update: {{health_within: 8s}}\n");
     let checks = "services:\n  app:\n    checks: [{tcp: true, interval: 100ms, rise: 1}]\n";

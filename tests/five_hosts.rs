@@ -3,10 +3,10 @@
 //! healthy side throughout, nothing is doubled, each host has its HAProxy, and all is whole afterwards without a hand.
 //! `REGROW_FULL=1` runs all of it, else hosts are drained, one is removed and added, one is cut off and one is killed.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::hosts::{Hosts, write_shop};
+use crate::support::needs::{NAMESPACES, WEB};
+use crate::support::{Cluster, LONG, instances, pause, signal, until};
+use regrow_testing::{full, needs, size};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -14,8 +14,6 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use support::hosts::{Hosts, write_shop};
-use support::{Cluster, LONG, full, instances, pause, signal, until};
 
 const HOSTS: u8 = 5;
 
@@ -29,9 +27,8 @@ struct Fleet {
     folder: tempfile::TempDir,
 }
 
-/// `None`, said on standard error, where it cannot be.
-fn fleet() -> Option<Fleet> {
-    let hosts = Hosts::or_skip(HOSTS, &[("etcd", "--version"), ("haproxy", "-v"), ("python3", "--version")])?;
+fn fleet() -> Fleet {
+    let hosts = Hosts::make(HOSTS);
     let folder = tempfile::tempdir().expect("a folder");
     let site = folder.path().join("site");
     let agents: Vec<Cluster> = (1..=HOSTS).map(|_| Cluster::empty()).collect();
@@ -44,7 +41,7 @@ fn fleet() -> Option<Fleet> {
     for host in 1..=HOSTS {
         fleet.start(host);
     }
-    Some(fleet)
+    fleet
 }
 
 impl Fleet {
@@ -81,7 +78,7 @@ impl Fleet {
             while !end.load(Ordering::Relaxed) {
                 let found = doubled_or_missing(&hosts);
                 wrong.lock().expect("whole").extend(found);
-                std::thread::sleep(Duration::from_millis(100));
+                std::thread::sleep(Duration::from_millis(size(250, 100)));
             }
         });
         Watch { ended, told, thread: Some(thread) }
@@ -197,7 +194,7 @@ struct Steady {
 impl Steady {
     fn start(fleet: &Fleet) -> Steady {
         let stop = fleet.folder.path().join("stop");
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/python/steady.py");
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("python/steady.py");
         let mut command = fleet.hosts.command(1, "python3");
         command.arg(script).arg("http://127.0.0.1:8080/").arg(&stop).stdout(Stdio::piped());
         Steady { process: command.spawn().expect("python runs"), stop }
@@ -216,7 +213,8 @@ impl Steady {
 
 #[test]
 fn traffic_flows_and_all_is_whole_afterwards() {
-    let Some(mut fleet) = fleet() else { return };
+    needs!(NAMESPACES, WEB, "etcd");
+    let mut fleet = fleet();
     for host in 1..=HOSTS {
         until("its agent answers", || fleet.agent(host).try_status());
     }

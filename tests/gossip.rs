@@ -1,15 +1,14 @@
 //! Members that find one another: the real binary, with real `serf` agents, the `serf` command and Python's
-//! `serfclient`. Tests whose component is not there say so by name and are skipped.
+//! `serfclient`.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support;
+use crate::support::hosts::Hosts;
+use crate::support::needs::{NAMESPACES, PYTHON_LEGACY};
+use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::path::PathBuf;
-use std::process::{Command, Output, Stdio};
-use support::hosts::Hosts;
-use support::{Cluster, until};
+use std::process::{Command, Output};
 
 /// 32 bytes in base64, three times.
 const KEYS: [&str; 3] = [
@@ -47,14 +46,6 @@ fn handler(cluster: &Cluster) -> PathBuf {
 
 fn told(cluster: &Cluster) -> String {
     std::fs::read_to_string(cluster.path("told")).unwrap_or_default()
-}
-
-fn has(program: &str) -> bool {
-    let found = Command::new(program).arg("version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok();
-    if !found {
-        eprintln!("skipped: {program} is not installed");
-    }
-    found
 }
 
 /// Without gossip there is nothing that Serf's RPC could tell: the log says that it is not served.
@@ -176,9 +167,7 @@ fn refusals() {
 /// The real `serf` command, against our agent: every one of its commands that speaks the RPC.
 #[test]
 fn the_serf_command() {
-    if !has("serf") {
-        return;
-    }
+    needs!("serf");
     let mut agent = Cluster::empty();
     let script = handler(&agent);
     agent.write("gossip.key", &format!("{}\n", KEYS[0]));
@@ -293,7 +282,8 @@ fn large_events_and_ctrl_c() {
 /// Python's `serfclient`, as it comes from PyPI, against our agent.
 #[test]
 fn python_serfclient() {
-    let Some(mut client) = support::python::script("serfclient==1.2.0", "serf_rpc.py") else { return };
+    needs!(PYTHON_LEGACY);
+    let mut client = support::python::script(support::python::LEGACY, "serf_rpc.py");
     let agent = start("a", &["--rpc-auth", "secret", "--tag", "role=web"]);
     let rpc = door(&agent, "rpc");
     let (host, port) = rpc.rsplit_once(':').expect("an address");
@@ -301,18 +291,13 @@ fn python_serfclient() {
     assert!(output.status.success(), "{}{}", both(&output), agent.log());
 }
 
-/// Line 1 of the issue, whole: three real `serf` agents and three of ours, in one encrypted cluster on six hosts. All
+/// Three real `serf` agents and three of ours, in one encrypted cluster on six hosts. All
 /// see all with their tags; each kind of event and query goes both ways; a leave, a SIGKILL and a return of either kind
 /// are seen alike; keys are rotated by `serf keys`.
 #[test]
 fn six_hosts_with_serf() {
-    if !has("serf") {
-        return;
-    }
-    let hosts = match Hosts::make(6) {
-        Ok(hosts) => hosts,
-        Err(why) => return eprintln!("skipped: six_hosts_with_serf: no network namespaces: {why}"),
-    };
+    needs!(NAMESPACES, "serf");
+    let hosts = Hosts::make(6);
     let mut ours: Vec<Cluster> = (1..=3).map(|_| Cluster::empty()).collect();
     let theirs = tempfile::tempdir().expect("a folder");
     let mut scripts: Vec<PathBuf> = ours.iter().map(handler).collect();

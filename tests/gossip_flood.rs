@@ -2,17 +2,15 @@
 //! streams that announce much and hold on to it, streams that send a byte now and then. It costs the agent neither its
 //! membership, as another agent and a real `serf` see it, nor memory beyond a limit, and it takes joins and events after it.
 
-#![allow(clippy::print_stderr, reason = "a witness that is missing is said")]
-
-mod support;
-
+use crate::support;
+use crate::support::{Cluster, until};
 use regrow_gossip::Rng;
+use regrow_testing::needs;
 use serde_json::Value;
 use std::io::Write;
 use std::net::{SocketAddr, TcpStream, UdpSocket};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 use std::time::{Duration, Instant};
-use support::{Cluster, until};
 
 /// How long it goes on: longer than the death of a member of so small a cluster takes to be declared.
 const FLOOD: Duration = Duration::from_secs(8);
@@ -39,22 +37,20 @@ const CAPTURED: &str = include_str!("../fuzz/corpus/serf.txt");
 
 #[test]
 fn a_flood_costs_neither_membership_nor_memory() {
+    needs!("serf");
     let a = start("a", &[]);
     let b = start("b", &["--join", &door(&a)]);
     let serf = Serf::start(&door(&a));
-    let mut names = vec!["a", "b"];
-    names.extend(serf.iter().map(|_| "witness"));
+    let names = ["a", "b", "witness"];
     for cluster in [&a, &b] {
         until("all see all alive", || names.iter().all(|name| status(cluster, name) == "alive").then_some(()));
     }
-    if let Some(serf) = &serf {
-        until("serf sees both alive", || ["a", "b"].iter().all(|name| serf.status(name) == "alive").then_some(()));
-    }
+    until("serf sees both alive", || ["a", "b"].iter().all(|name| serf.status(name) == "alive").then_some(()));
 
     let before = memory_kib(&a, "VmRSS");
     flood(door(&a).parse().expect("an address"), || {
         assert_eq!(status(&b, "a"), "alive", "{}", a.log());
-        assert!(serf.iter().all(|serf| serf.status("a") == "alive"), "{}", a.log());
+        assert_eq!(serf.status("a"), "alive", "{}", a.log());
     });
     let most = memory_kib(&a, "VmHWM");
     eprintln!("resident: {before} KiB before, {most} KiB at most");
@@ -62,7 +58,7 @@ fn a_flood_costs_neither_membership_nor_memory() {
 
     // Not even between two looks.
     assert!(!b.read("told").contains("member-failed|a\t"), "{}", b.read("told"));
-    assert!(serf.iter().all(|serf| !serf.saw_failed("a")));
+    assert!(!serf.saw_failed("a"));
     let c = start("c", &[]);
     c.ok(&["join", &door(&a)]);
     until("the new one is seen by all", || [&a, &b].iter().all(|at| status(at, "c") == "alive").then_some(()));
@@ -70,19 +66,15 @@ fn a_flood_costs_neither_membership_nor_memory() {
     until("its event is handled", || [&a, &b].iter().all(|at| at.read("told").contains("from-c")).then_some(()));
     a.ok(&["event", "after", "from-a"]);
     until("as is the flooded one's", || [&b, &c].iter().all(|at| at.read("told").contains("from-a")).then_some(()));
-    if let Some(serf) = &serf {
-        until("serf sees the new one", || (serf.status("c") == "alive").then_some(()));
-        serf.run(&["event", "after", "from-serf"]);
-        until("serf's event is handled", || a.read("told").contains("from-serf").then_some(()));
-    }
+    until("serf sees the new one", || (serf.status("c") == "alive").then_some(()));
+    serf.run(&["event", "after", "from-serf"]);
+    until("serf's event is handled", || a.read("told").contains("from-serf").then_some(()));
 
     // The same looks do see a failure.
     let mut a = a;
     a.kill_agent();
     until("it is told as failed", || b.read("told").contains("member-failed|a\t").then_some(()));
-    if let Some(serf) = &serf {
-        until("serf tells it as failed", || serf.saw_failed("a").then_some(()));
-    }
+    until("serf tells it as failed", || serf.saw_failed("a").then_some(()));
 }
 
 /// Sends rounds of everything, with a look after each tenth.
@@ -209,12 +201,7 @@ struct Serf {
 }
 
 impl Serf {
-    fn start(join: &str) -> Option<Serf> {
-        let version = Command::new("serf").arg("version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-        if version.is_err() {
-            eprintln!("skipped: the witness of another make: serf is not installed");
-            return None;
-        }
+    fn start(join: &str) -> Serf {
         let mut ports = support::Ports::take();
         let rpc = format!("127.0.0.1:{}", ports.one());
         let folder = tempfile::tempdir().expect("a folder");
@@ -223,7 +210,7 @@ impl Serf {
         command.args(["agent", "-node=witness", "-profile=lan", "-log-level=debug", &format!("-rpc-addr={rpc}")]);
         command.args([&format!("-bind=127.0.0.1:{}", ports.one()), &format!("-join={join}")]);
         let child = command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("serf starts");
-        Some(Serf { child, rpc, folder, _ports: ports })
+        Serf { child, rpc, folder, _ports: ports }
     }
 
     fn run(&self, words: &[&str]) -> String {

@@ -1,15 +1,12 @@
 //! The job server with real processes: what is submitted by HTTP is carried out by an agent, or by a worker elsewhere, as
 //! its job says.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::jobs::{Api, Redis, Worker};
+use crate::support::{Cluster, signal, until};
+use regrow_testing::needs;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read};
 use std::process::Stdio;
-use support::jobs::{Api, Redis, Worker};
-use support::{Cluster, signal, until};
 
 /// Programs of the tests. `hold` waits until the file that it is given is there; `stubborn` ends by SIGKILL alone; `third`
 /// succeeds the third time.
@@ -356,7 +353,8 @@ fn workers_on_a_hosted_store() {
 /// Shows the same with a queue on Redis.
 #[test]
 fn workers_on_redis() {
-    let Some(redis) = Redis::start() else { return };
+    needs!("redis-server");
+    let redis = Redis::start();
     let (cluster, api) = up(&["--jobs", "0", "--queue", &redis.url()]);
     works_elsewhere(&cluster, &api, &["--queue", &redis.url()]);
 }
@@ -378,6 +376,7 @@ fn a_password_is_not_shown() {
 /// wait.
 #[test]
 fn a_parked_run_starts_when_its_host_is_back() {
+    needs!("ssh");
     let mut first = Cluster::with_spec(
         r#"
 cluster: test

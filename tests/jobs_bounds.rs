@@ -1,14 +1,12 @@
 //! What a run may not do to the rest: fill memory or disk with its output, or hold up others by a host that hangs.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::jobs::Api;
+use crate::support::needs::SSHD;
+use crate::support::sshd::Hosts;
+use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use serde_json::{Value, json};
 use std::path::Path;
-use support::jobs::Api;
-use support::sshd::Hosts;
-use support::{Cluster, until};
 
 /// Lines of 1,000 bytes that the loud job prints: 200 MB.
 const LINES: u64 = 200_000;
@@ -66,10 +64,11 @@ fn hosts_told(log: &[Value]) -> Vec<String> {
 /// Shows that a host that hangs holds up no other, by SSH: what became of them is told while it hangs.
 #[test]
 fn a_host_that_hangs_holds_up_no_other() {
+    needs!(SSHD);
     let mut cluster = Cluster::empty();
     let addresses: Vec<String> = (1..=3).map(|host| format!("127.0.48.{host}")).collect();
     let port = cluster.ports.one();
-    let Some(hosts) = Hosts::start(&addresses, port) else { return };
+    let hosts = Hosts::start(&addresses, port);
     // The host that hangs does so until the test is over: what `ssh` starts lives on when the connection is cut.
     let script = format!(
         r#"case "$SSH_CONNECTION" in *127.0.48.2\ *) while test -d {}; do sleep 0.2; done;; esac; echo here"#,

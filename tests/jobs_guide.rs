@@ -1,16 +1,14 @@
 //! The page `jobs` of the guide: its example is true.
 
-#![allow(clippy::print_stderr, reason = "support prints an agent's log when a test fails")]
-
-mod support;
-
+use crate::support::{Cluster, guide};
+use regrow_testing::needs;
 use std::path::Path;
-use support::{Cluster, guide};
 
 /// Shows that what the page says of jobs is what happens.
 #[test]
 fn the_page_is_true() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guide/jobs.md");
+    needs!("python3");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/guide/jobs.md");
     let page = std::fs::read_to_string(page).expect("the page");
     let first = |of: &str| page.split(of).nth(1).and_then(|rest| rest.split("```").next()).expect("an example");
     let cluster = Cluster::empty();

@@ -4,19 +4,16 @@
 //! Each run's program makes a link that must not be there (`$n` to its own process), so that two of one run at a time are
 //! seen, and writes when it begins and when it ends to a ledger. The seed of the kills is printed; `REGROW_SEED` takes it.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so, and the seed is to be seen")]
-
-mod support;
-
+use crate::support::etcd::Etcd;
+use crate::support::jobs::{Api, Redis, Worker};
+use crate::support::{Cluster, pause};
 use regrow_store::{RangeRequest, Remote, Store};
+use regrow_testing::{full, needs};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
-use support::etcd::Etcd;
-use support::jobs::{Api, Redis, Worker};
-use support::{Cluster, full, pause};
 
 const SPEC: &str = r#"
 cluster: test
@@ -308,7 +305,8 @@ fn on_the_embedded_store() {
 
 #[test]
 fn on_etcd() {
-    let Some(mut etcd) = Etcd::start(1) else { return };
+    needs!("etcd");
+    let mut etcd = Etcd::start(1);
     let urls = etcd.urls();
     let mut cluster = Cluster::with_spec(SPEC);
     let restart = || {
@@ -324,7 +322,8 @@ fn on_etcd() {
 
 #[test]
 fn on_redis() {
-    let Some(redis) = Redis::start() else { return };
+    needs!("redis-cli", "redis-server");
+    let redis = Redis::start();
     let url = redis.url();
     let redis = std::cell::RefCell::new(redis);
     let mut cluster = Cluster::with_spec(SPEC);

@@ -1,14 +1,12 @@
 //! The queue of runs when its store goes to another place.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support;
+use crate::support::Cluster;
+use crate::support::etcd::Etcd;
+use crate::support::jobs::{Api, Worker};
+use regrow_testing::needs;
 use serde_json::json;
 use std::process::Stdio;
-use support::Cluster;
-use support::etcd::Etcd;
-use support::jobs::{Api, Worker};
 
 const SPEC: &str = r#"
 cluster: test
@@ -23,7 +21,8 @@ jobs:
 /// store; that those which wait and those which are submitted meanwhile are run; each exactly once, without the old store.
 #[test]
 fn runs_outlive_a_move() {
-    let Some(mut etcd) = Etcd::start(3) else { return };
+    needs!("etcd");
+    let mut etcd = Etcd::start(3);
     let mut cluster = Cluster::with_spec(SPEC);
     let door = format!("127.0.0.1:{}", cluster.ports.one());
     cluster.start(&["up", "--http", "127.0.0.1:0", "--store", &etcd.urls(), "--etcd", &door, "--jobs", "0"]);

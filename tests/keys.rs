@@ -1,9 +1,8 @@
 //! Keys on the doors: what `regrow init` and `regrow key` make, as etcdctl, curl and openssl find it.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support;
+use crate::support::{Cluster, guide, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -12,19 +11,6 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
-use support::{Cluster, guide, until};
-
-/// Whether all of these are installed; says which is not.
-fn installed(programs: &[&str]) -> bool {
-    let missing = programs.iter().find(|program| {
-        let found = Command::new(program).arg("version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-        found.is_err()
-    });
-    if let Some(missing) = missing {
-        eprintln!("skipped: {missing} is not installed");
-    }
-    missing.is_none()
-}
 
 /// A folder with keys, and no agent yet.
 fn keyed() -> Cluster {
@@ -148,9 +134,7 @@ impl Waiting {
 /// and no token is printed; `key ls` lists what there is.
 #[test]
 fn init_makes_keys_once() {
-    if !installed(&["openssl"]) {
-        return;
-    }
+    needs!("openssl");
     let cluster = Cluster::empty();
     let output = cluster.run(&["init", "--node", "one", "--address", "10.1.2.3", "--address", "one.example"]);
     assert!(output.status.success(), "{}", text(&output.stderr));
@@ -206,9 +190,7 @@ fn init_makes_keys_once() {
 /// authority, expired ones and revoked ones are refused in the handshake, garbage ends its own connection only.
 #[test]
 fn doors_speak_tls() {
-    if !installed(&["etcdctl", "openssl", "curl"]) {
-        return;
-    }
+    needs!("curl", "etcdctl", "openssl");
     let mut cluster = keyed();
     let (etcd, http) = start(&mut cluster, &[]);
     client(&cluster, "boss", "admin");
@@ -355,9 +337,7 @@ fn doors_speak_tls() {
 /// certificate is cut off at once, and so is one of an authority that is believed no more.
 #[test]
 fn keys_rotate_without_a_restart() {
-    if !installed(&["etcdctl", "openssl", "curl"]) {
-        return;
-    }
+    needs!("curl", "etcdctl", "openssl");
     let mut cluster = keyed();
     let (etcd, http) = start(&mut cluster, &[]);
     client(&cluster, "boss", "admin");
@@ -481,6 +461,7 @@ fn doors_beyond_loopback_need_keys() {
 /// makes none where another process does.
 #[test]
 fn nothing_shows_the_keys() {
+    needs!(CoreDumps);
     let mut cluster = keyed();
     start(&mut cluster, &["--gossip", "127.0.0.1:0"]);
     let pid = cluster.agent_pid();
@@ -495,10 +476,7 @@ fn nothing_shows_the_keys() {
     let mut plain = Command::new("sleep").arg("600").current_dir(cluster.folder.path()).spawn().expect("sleep runs");
     let _ = (limit(plain.id()), limit(pid));
     support::signal(plain.id(), "ABRT");
-    if !plain.wait().expect("it ends").core_dumped() {
-        eprintln!("skipped: this machine makes no cores (prlimit, core_pattern)");
-        return;
-    }
+    assert!(plain.wait().expect("it ends").core_dumped(), "another process leaves a core");
     cluster.signal_agent("ABRT");
     assert!(!cluster.agent_status().core_dumped(), "an agent with keys leaves no core");
 }

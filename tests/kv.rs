@@ -1,14 +1,11 @@
 //! `regrow kv`, on an agent's own store and on a real etcd, and the examples of the guide.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::etcd::Etcd;
+use crate::support::{Cluster, guide, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::io::Write;
 use std::process::{Output, Stdio};
-use support::etcd::Etcd;
-use support::{Cluster, guide, until};
 
 /// A folder whose `kv` commands are about some store.
 struct Keys {
@@ -27,10 +24,10 @@ impl Keys {
         Keys { cluster, store: None, _etcd: None }
     }
 
-    /// A real etcd, named with `--store`; `None` where it is not installed.
-    fn of_etcd() -> Option<Keys> {
-        let etcd = Etcd::start(1)?;
-        Some(Keys { cluster: Cluster::empty(), store: Some(etcd.urls()), _etcd: Some(etcd) })
+    /// A real etcd, named with `--store`.
+    fn of_etcd() -> Keys {
+        let etcd = Etcd::start(1);
+        Keys { cluster: Cluster::empty(), store: Some(etcd.urls()), _etcd: Some(etcd) }
     }
 
     fn run(&self, words: &[&str], input: &[u8]) -> Output {
@@ -151,14 +148,16 @@ fn every_command_on_an_agents_store() {
 
 #[test]
 fn every_command_on_a_real_etcd() {
-    let Some(keys) = Keys::of_etcd() else { return };
+    needs!("etcd");
+    let keys = Keys::of_etcd();
     every_command(&keys);
 }
 
 /// What is compacted is told as such, and a history then begins with the value of that time.
 #[test]
 fn a_history_begins_where_the_store_was_compacted() {
-    let Some(keys) = Keys::of_etcd() else { return };
+    needs!("etcd");
+    let keys = Keys::of_etcd();
     let first = keys.put("k", "1");
     keys.put("k", "2");
     let kept = keys.put("other", "x");

@@ -1,14 +1,11 @@
 //! Who may do what at an agent without keys: root and the user who runs it everything, without a token; another user of the
 //! machine, on every listener and every route, a look at the status and the use of keys that are not Regrow's own.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
-use support::{Cluster, until};
 
 /// Debian's user `nobody`.
 const NOBODY: u32 = 65534;
@@ -19,12 +16,7 @@ struct Agent {
 }
 
 impl Agent {
-    /// `None`, said, where this is not root, who alone can become somebody else.
-    fn start(more: &[&str]) -> Option<Agent> {
-        if !rustix::process::geteuid().is_root() {
-            eprintln!("skipped: needs root, to ask as another user");
-            return None;
-        }
+    fn start(more: &[&str]) -> Agent {
         let mut cluster = Cluster::with_spec(
             "cluster: test\ngroups:\n  a: {size: 1, provider: process, command: [sleep, \"600\"], environment: {PASSWORD: hunter3}}\njobs:\n  j: {exec: {command: [\"true\"]}}\n",
         );
@@ -34,7 +26,7 @@ impl Agent {
         until("the agent answers", || cluster.try_status());
         cluster.ok(&["apply", "--wait", "60s"]);
         let doors = serde_json::from_str(&cluster.read("data/doors.json")).expect("JSON");
-        Some(Agent { cluster, doors })
+        Agent { cluster, doors }
     }
 
     fn at(&self, listener: &str) -> &str {
@@ -68,7 +60,8 @@ const JSON: [&str; 4] = ["-H", "content-type: application/json", "-d", "{}"];
 /// Every route over HTTP: what another user gets is refused as that user's, and root gets past the guard without a token.
 #[test]
 fn http_routes() {
-    let Some(agent) = Agent::start(&[]) else { return };
+    needs!(Root, "curl");
+    let agent = Agent::start(&[]);
     for path in ["/api/health", "/api/status", "/api/members", "/metrics"] {
         assert_eq!(agent.curl(NOBODY, "http", path, &[]).0, "200", "{path}");
     }
@@ -136,6 +129,7 @@ fn http_routes() {
 /// Nobody is asked for a token where there are no keys: who makes one is told.
 #[test]
 fn tokens_count_once_there_are_keys() {
+    needs!(Root);
     let mut cluster = Cluster::empty();
     cluster.start(&["agent", "--node", "n1"]);
     until("the agent answers", || cluster.try_status());
@@ -147,7 +141,8 @@ fn tokens_count_once_there_are_keys() {
 /// etcd 3 by gRPC and by JSON, etcd 2 on both ports: keys of their own, and nothing of Regrow's own, also not among others.
 #[test]
 fn etcd() {
-    let Some(agent) = Agent::start(&[]) else { return };
+    needs!(Root, "curl", "etcdctl");
+    let agent = Agent::start(&[]);
     assert_eq!(agent.etcdctl(NOBODY, &["put", "/app/a", "1"]), "OK\n");
     let all = agent.etcdctl(NOBODY, &["get", "", "--prefix"]);
     assert!(all.contains("/app/a\n1\n") && !all.contains("/regrow/") && !all.contains("hunter3"), "{all}");
@@ -181,7 +176,8 @@ fn etcd() {
 /// Serf's RPC: the members may be seen, nothing else.
 #[test]
 fn serf_rpc() {
-    let Some(agent) = Agent::start(&[]) else { return };
+    needs!(Root, "serf");
+    let agent = Agent::start(&[]);
     let rpc = format!("-rpc-addr={}", agent.at("rpc"));
     assert!(run(NOBODY, "serf", &["members", &rpc]).contains("n1"));
     for words in [
@@ -200,11 +196,12 @@ fn serf_rpc() {
 /// `--local-users` gives more, or nothing.
 #[test]
 fn the_setting() {
-    let Some(agent) = Agent::start(&["--local-users", "operator"]) else { return };
+    needs!(Root, "curl", "etcdctl");
+    let agent = Agent::start(&["--local-users", "operator"]);
     assert_eq!(agent.curl(NOBODY, "http", "/api/groups/a/scale", &[&JSON[..3], &["{\"size\": 2}"]].concat()).0, "200");
     assert_eq!(agent.curl(NOBODY, "http", "/api/tokens", &[]).0, "403");
     drop(agent);
-    let Some(agent) = Agent::start(&["--local-users", "none"]) else { return };
+    let agent = Agent::start(&["--local-users", "none"]);
     assert_eq!(agent.curl(NOBODY, "http", "/api/status", &[]).0, "403");
     assert!(agent.etcdctl(NOBODY, &["get", "/app/a"]).contains("permission denied"));
 }

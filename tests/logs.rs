@@ -1,11 +1,9 @@
 //! Output and resource use of instances on several nodes, asked at any of their agents.
 
-mod support;
-
+use crate::support::{Cluster, until};
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
-use support::{Cluster, until};
 
 /// Two agents on one store. `web` has two instances on each node. Each prints ten lines, and a line more for each file
 /// `go` that it finds in the spec's folder.

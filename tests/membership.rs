@@ -1,14 +1,12 @@
 //! Members become keys in the store, a death is one removal, whoever is given only the store finds the others,
 //! and what a dead node ran is made whole elsewhere without twins. With real etcd and with a store that an agent hosts.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support;
+use crate::support::etcd::Etcd;
+use crate::support::{Cluster, guide, until};
 use regrow_store::{EventKind, PutRequest, Remote, Revision, Store, WatchItem, WatchRequest};
+use regrow_testing::needs;
 use serde_json::Value;
-use support::etcd::Etcd;
-use support::{Cluster, guide, until};
 
 /// A store that is looked into by another client than the agents'.
 struct Look {
@@ -144,7 +142,8 @@ fn story(store: &str) {
 
 #[test]
 fn story_a1_on_real_etcd() {
-    let Some(etcd) = Etcd::start(1) else { return };
+    needs!("etcd");
+    let etcd = Etcd::start(1);
     story(&etcd.urls());
 }
 
@@ -208,7 +207,8 @@ fn the_keys_of_members_are_put_right() {
 /// nothing is doubled. The chain says who suspected it, the verdict, the second source, and what followed.
 #[test]
 fn what_was_replaced_meanwhile_is_stopped_by_the_node_that_returns() {
-    let Some(etcd) = Etcd::start(1) else { return };
+    needs!("etcd");
+    let etcd = Etcd::start(1);
     let mut a = Cluster::with_spec(
         "cluster: shop\nservices:\n  idle: {}\ngroups:\n  idle:\n    service: idle\n    size: 3\n    provider: process\n    \
          command: [sleep, \"86399\"]\n    port: PORTS\ntemplates:\n  list:\n    source: list.j2\n    destination: ROOT/list\n",
@@ -272,7 +272,8 @@ fn alive(pid: u64) -> bool {
 /// An agent that ends in order and starts again costs nothing: its instances stay in the catalog all the while.
 #[test]
 fn a_restart_of_an_agent_costs_no_endpoint() {
-    let Some(etcd) = Etcd::start(1) else { return };
+    needs!("etcd");
+    let etcd = Etcd::start(1);
     let mut a = Cluster::with_spec(
         "cluster: shop\nservices:\n  idle: {}\ngroups:\n  idle:\n    service: idle\n    size: 2\n    provider: process\n    \
          command: [sleep, \"86398\"]\n    port: PORTS\n",
@@ -299,6 +300,7 @@ fn a_restart_of_an_agent_costs_no_endpoint() {
 /// The page of the guide shows what happens.
 #[test]
 fn the_guide_is_true() {
+    needs!("python3");
     let mut cluster = Cluster::empty();
     let door = cluster.ports.one().to_string();
     guide::run("gossip.md", |shell| {

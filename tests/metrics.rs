@@ -1,13 +1,13 @@
 //! Metrics as Prometheus reads them: with the settings of the guide, the alert rules and the dashboard that Regrow ships.
 
-mod support;
-
+use crate::support;
+use crate::support::{Cluster, guide, signal, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use support::{Cluster, guide, signal, until};
 
 /// One instance that ends at once, and fails its check, while there is a file `broken`.
 const SPEC: &str = r#"
@@ -27,7 +27,7 @@ templates:
 "#;
 
 fn file(path: &str) -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path);
     std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
@@ -223,6 +223,7 @@ fn ask_dashboard(prometheus: &Prometheus) {
 /// say what to type, and resolve.
 #[test]
 fn alerts_fire_and_resolve() {
+    needs!("curl", "prometheus");
     let mut pair = Pair::start();
     let prometheus = Prometheus::start(&mut pair);
     compare_names(&pair);

@@ -1,17 +1,14 @@
 //! The packages have everything in its place, systemd accepts the unit and learns how the agent is, and `regrow example`
 //! writes what it promises. `packaging/try.sh` installs the packages for real.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::{Cluster, LONG, until};
+use regrow_testing::needs;
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use support::{Cluster, LONG, full, until};
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
 /// Runs a program that must succeed; both its outputs.
@@ -46,10 +43,11 @@ const FILES: [(&str, &str); 9] = [
 
 #[test]
 fn packages_have_everything_in_its_place() {
+    needs!("dpkg-deb", "dpkg-shlibdeps", "git", "rpm", "systemd-analyze");
     let folder = tempfile::tempdir().expect("a folder");
     let out = folder.path().to_str().expect("UTF-8");
     let mut build = Command::new(root().join("packaging/build.sh"));
-    build.arg(env!("CARGO_BIN_EXE_regrow")).arg(out).env("VERSION", "9.8.7").env("COMPRESSION", "fast");
+    build.arg(crate::support::program()).arg(out).env("VERSION", "9.8.7").env("COMPRESSION", "fast");
     let output = build.output().expect("packaging/build.sh");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let made = |ending: &str| {
@@ -73,7 +71,7 @@ fn packages_have_everything_in_its_place() {
     assert!(before_removal.contains("regrow down"), "{before_removal}");
     assert_eq!(
         run(&format!("{out}/deb/usr/bin/regrow"), &["--version"]),
-        run(env!("CARGO_BIN_EXE_regrow"), &["--version"])
+        run(crate::support::program(), &["--version"])
     );
     accepted_by_systemd(&Path::new(out).join("deb/usr/lib/systemd/system/regrow.service"));
 
@@ -95,7 +93,7 @@ fn accepted_by_systemd(unit: &Path) {
     assert!(text.contains("\nKillMode=process\n"), "the default ends every instance");
     let folder = tempfile::tempdir().expect("a folder");
     let copy = folder.path().join("regrow.service");
-    std::fs::write(&copy, text.replace("/usr/bin/regrow", env!("CARGO_BIN_EXE_regrow"))).expect("written");
+    std::fs::write(&copy, text.replace("/usr/bin/regrow", crate::support::program())).expect("written");
     let said = run("systemd-analyze", &["verify", "--man=no", copy.to_str().expect("UTF-8")]);
     // About this unit; the machine's own may have faults. The key is new in systemd 254.
     let about = said.lines().filter(|line| line.contains("regrow") && !line.contains("'DelegateSubgroup'"));
@@ -144,15 +142,12 @@ fn systemd_learns_how_the_agent_is() {
     assert_eq!(cluster.agent_ends(), 7, "the unit's RestartPreventExitStatus");
 }
 
-/// `make soak` only: it makes a whole Debian, as root.
 #[test]
+#[ignore = "make soak: it installs a whole Debian"]
 fn packages_install_upgrade_and_go() {
-    if !full() || !rustix::process::geteuid().is_root() {
-        eprintln!("skipped: needs REGROW_FULL=1 and root");
-        return;
-    }
+    needs!(Root, "debootstrap", "dpkg-deb", "rpm", "systemd-nspawn");
     let mut script = Command::new(root().join("packaging/try.sh"));
-    let status = script.arg(env!("CARGO_BIN_EXE_regrow")).stdin(Stdio::null()).status().expect("packaging/try.sh");
+    let status = script.arg(crate::support::program()).stdin(Stdio::null()).status().expect("packaging/try.sh");
     assert!(status.success(), "{status}");
 }
 

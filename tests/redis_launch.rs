@@ -1,11 +1,10 @@
 //! `regrow redis create --launch`: the servers of a Redis cluster as a group that the agent keeps (`redis-server` and `redis-cli` on
 //! Debian).
 
-mod support;
-
+use crate::support::{Cluster, signal, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::process::Command;
-use support::{Cluster, signal, until};
 
 fn cli(port: &str, words: &[&str]) -> String {
     let done = Command::new("redis-cli").args(["-c", "-p", port]).args(words).output().expect("redis-cli");
@@ -25,6 +24,7 @@ fn ports(cluster: &Cluster) -> Vec<String> {
 /// change anything else is refused, and `--dry-run` writes nothing.
 #[test]
 fn servers_become_a_cluster() {
+    needs!("redis-cli", "redis-server");
     let mut cluster = Cluster::with_spec("cluster: shop\n");
     cluster.start(&["up"]);
     until("the agent answers", || cluster.try_status());

@@ -2,14 +2,12 @@
 //! what its command line (`--json`), its HTTP API and its records said, and each answer of today must have all of it.
 //!
 //! New fields may come. Texts for people may change; everything else that was the same in two recordings must be the same
-//! now. To record: `REGROW_PROGRAM=/path/of/that/regrow REGROW_UPDATE=1 cargo nextest run --workspace -E 'binary(released)'`.
+//! now. To record: `REGROW_PROGRAM=/path/of/that/regrow REGROW_UPDATE=1 make t T=released::`.
 
-mod support;
-
+use crate::support::http::{ask, post};
+use crate::support::{Cluster, until};
 use serde_json::{Map, Value, json};
 use std::path::Path;
-use support::http::{ask, post};
-use support::{Cluster, until};
 
 const SPEC: &str = r#"
 cluster: shop
@@ -280,7 +278,7 @@ fn lacks(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
 
 #[test]
 fn programs_of_the_first_release_go_on_working() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released/answers.json");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/answers.json");
     let session = ask_all();
     let now = Value::Object(session.answers.clone());
     if std::env::var_os("REGROW_UPDATE").is_some() && std::env::var_os("REGROW_PROGRAM").is_some() {

@@ -2,15 +2,13 @@
 //! and requests go through HAProxy. Then each host with a member is killed in turn (only one without `REGROW_FULL=1`), and one
 //! is replaced for good. No acknowledged write is lost, no request fails, and the status is right throughout.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::hosts::{Hosts, write_shop};
+use crate::support::needs::{NAMESPACES, WEB};
+use crate::support::{Cluster, instances, signal, until};
+use regrow_testing::{full, needs};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use support::hosts::{Hosts, write_shop};
-use support::{Cluster, full, instances, signal, until};
 
 const HOSTS: u8 = 4;
 
@@ -21,9 +19,8 @@ struct Fleet {
     folder: tempfile::TempDir,
 }
 
-/// `None`, said on standard error, where it cannot be.
-fn fleet() -> Option<Fleet> {
-    let hosts = Hosts::or_skip(HOSTS, &[("etcd", "--version"), ("haproxy", "-v"), ("python3", "--version")])?;
+fn fleet() -> Fleet {
+    let hosts = Hosts::make(HOSTS);
     let folder = tempfile::tempdir().expect("a folder");
     let site = folder.path().join("site");
     let agents: Vec<Cluster> = (1..=HOSTS).map(|_| Cluster::empty()).collect();
@@ -40,7 +37,7 @@ fn fleet() -> Option<Fleet> {
     }
     let mut fleet = Fleet { hosts, site, agents, folder };
     (1..=HOSTS).for_each(|host| fleet.start(host));
-    Some(fleet)
+    fleet
 }
 
 impl Fleet {
@@ -74,7 +71,7 @@ impl Fleet {
     }
 
     fn output(&self, words: &[&str]) -> (String, String) {
-        let mut command = self.hosts.command(4, env!("CARGO_BIN_EXE_regrow"));
+        let mut command = self.hosts.command(4, crate::support::program());
         let output = command.args(words).env("REGROW_DATA", self.agent(4).path("data")).output().expect("it runs");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let (out, error) = (text(&output.stdout), text(&output.stderr));
@@ -103,7 +100,7 @@ impl Fleet {
 
     /// A program of `tests/python` on host 4 that runs until [`end`].
     fn spawn(&self, script: &str, words: &[&str]) -> Child {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/python").join(script);
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("python").join(script);
         let mut command = self.hosts.command(4, "python3");
         command.arg(script).args(words).stdout(Stdio::piped()).spawn().expect("python runs")
     }
@@ -111,7 +108,8 @@ impl Fleet {
 
 #[test]
 fn each_node_with_a_member_may_fail() {
-    let Some(mut fleet) = fleet() else { return };
+    needs!(NAMESPACES, WEB, "etcd");
+    let mut fleet = fleet();
     for host in 1..=HOSTS {
         until("its agent answers", || fleet.agent(host).try_status());
     }

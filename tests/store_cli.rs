@@ -1,16 +1,13 @@
-//! `regrow store status|snapshot|restore|compact` on an agent's own store and on a real etcd (`etcd-server`, `etcd-client`
-//! on Debian; what needs them is skipped where they are not installed).
+//! `regrow store status|snapshot|restore|compact` on an agent's own store and on a real etcd.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support;
+use crate::support::etcd::Etcd;
+use crate::support::etcd3::Agent;
+use crate::support::http::ask;
+use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::process::Command;
-use support::etcd::Etcd;
-use support::etcd3::Agent;
-use support::http::ask;
-use support::{Cluster, until};
 
 fn json(cluster: &Cluster, words: &[&str]) -> Value {
     serde_json::from_str(&cluster.ok(&[&["store"], words, &["--json"]].concat())).expect("JSON")
@@ -27,8 +24,9 @@ fn agent() -> Cluster {
 /// own eyes; and so are those of a real etcd's snapshot, compacted in the middle of its history.
 #[test]
 fn a_restored_store_is_the_same() {
-    let Some(agent) = Agent::start() else { return };
-    let Some(etcd) = support::etcd3::Etcd::start() else { return };
+    needs!("etcd", "etcdctl");
+    let agent = Agent::start();
+    let etcd = support::etcd3::Etcd::start();
     for (number, store) in [&*agent, &*etcd].into_iter().enumerate() {
         for key in 0..60 {
             store.ok(&["put", &format!("k/{key:02}"), "first"]);
@@ -148,7 +146,8 @@ fn damaged_copies_are_refused() {
 /// Compaction keeps what was asked for.
 #[test]
 fn status_and_compaction_of_three_members() {
-    let Some(mut etcd) = Etcd::start(3) else { return };
+    needs!("etcd", "etcdctl");
+    let mut etcd = Etcd::start(3);
     let cluster = Cluster::empty();
     let urls = etcd.urls();
     let first = urls.split(',').next().expect("a URL").to_owned();

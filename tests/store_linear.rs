@@ -5,12 +5,7 @@
 //! the issue (60,000 operations and 20 kills; 500 kills more). `REGROW_LINEAR_SEED` chooses another run; the interleaving
 //! of a run is the machine's.
 
-#![allow(clippy::print_stdout, reason = "how much was checked is told")]
-
-mod check;
-mod support;
-
-use check::{
+use crate::check::{
     Wrong,
     drive::{self, Record, Size},
     history::Operation,
@@ -18,9 +13,10 @@ use check::{
     planted::{Bug, Planted},
     watches::{self, How, Watched, follow},
 };
+use crate::support::{Cluster, until};
 use regrow_store::{Engine, Options, RangeRequest, Remote, Revision, Store, WatchRequest};
+use regrow_testing::full;
 use std::sync::Arc;
-use support::{Cluster, full, until};
 use tokio::{runtime::Runtime, sync::watch, task::JoinHandle};
 
 fn runtime() -> Runtime {

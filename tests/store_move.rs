@@ -1,23 +1,20 @@
 //! `regrow store move`: from an agent's own store to a real etcd of three members and back, under load, with agents, doors and
-//! watches going on; and with `kill -9` of the mover and of the agent on the way. Skipped where etcd is not installed
-//! (`etcd-server` on Debian). A second or so of load by default, longer with `REGROW_FULL=1`.
+//! watches going on; and with `kill -9` of the mover and of the agent on the way.
+//! A second or so of load by default, longer with `REGROW_FULL=1`.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support::etcd::Etcd;
+use crate::support::{Cluster, until};
 use regrow_store::relocate::{COPY, MOVED, MOVER, PLACE, RESERVED};
 use regrow_store::{
     KeyValue, LeaseGrantRequest, LeaseId, PutRequest, RangeRequest, Remote, Revision, Store, WatchItem, WatchRequest,
 };
+use regrow_testing::{needs, size};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use support::etcd::Etcd;
-use support::{Cluster, full, until};
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
@@ -195,11 +192,12 @@ fn contents(site: &Site, store: &Remote) -> Vec<(Vec<u8>, Vec<u8>, i64)> {
     keys.map(|kv| (kv.key.to_vec(), kv.value.to_vec(), kv.lease.0)).collect()
 }
 
-/// Under 1,000 writes a second from the agent's store to three etcd members, and back again: every acknowledged write is
+/// Under 200 writes a second, or 1,000 at full size, from the agent's store to three etcd members, and back again: every acknowledged write is
 /// there, watches and agents go on, a lease and its keys come along, and the place that was left is not needed any more.
 #[test]
 fn there_and_back_under_load() {
-    let Some(mut etcd) = Etcd::start(3) else { return };
+    needs!("etcd");
+    let mut etcd = Etcd::start(3);
     let mut site = Site::start();
     let client = site.client();
     let mut other = Cluster::empty();
@@ -207,15 +205,15 @@ fn there_and_back_under_load() {
     until("the other agent answers", || other.try_status());
     let lease = LeaseId(0x5107);
     site.runtime.block_on(async {
-        for key in 0..if full() { 20_000 } else { 300 } {
+        for key in 0..size(300, 20_000) {
             client.put(PutRequest::new(format!("k/{key:05}"), format!("value {key}"))).await.expect("put");
         }
         client.lease_grant(LeaseGrantRequest { id: lease, ttl: 600 }).await.expect("a lease");
         client.put(PutRequest { lease, ..PutRequest::new("leased", "1") }).await.expect("put");
     });
-    let load = Load::start(&site, PAUSE);
+    let load = Load::start(&site, size(5 * PAUSE, PAUSE));
     let watcher = Watcher::start(&site);
-    let some = if full() { 20_000 } else { 500 };
+    let some = size(300, 20_000);
     load.more(some);
 
     let urls = etcd.urls();
@@ -243,10 +241,7 @@ fn there_and_back_under_load() {
     site.restart();
     load.more(some);
     let direct = etcd.with(|store| async move { store });
-    assert_eq!(
-        contents(&site, &direct).iter().filter(|(key, ..)| key.starts_with(b"k/")).count(),
-        if full() { 20_000 } else { 300 }
-    );
+    assert_eq!(contents(&site, &direct).iter().filter(|(key, ..)| key.starts_with(b"k/")).count(), size(300, 20_000));
     let leased = site.keys(&direct, "leased");
     assert_eq!((leased.len(), leased[0].lease), (1, lease));
 
@@ -275,7 +270,8 @@ fn there_and_back_under_load() {
 /// and the folder's old store is kept aside.
 #[test]
 fn a_restore_counts_after_a_move() {
-    let Some(mut etcd) = Etcd::start(1) else { return };
+    needs!("etcd");
+    let mut etcd = Etcd::start(1);
     let mut site = Site::start();
     assert!(site.moves(&etcd.urls())["copied"].is_i64());
     site.cluster.ok(&["kv", "put", "color", "green"]);
@@ -304,7 +300,8 @@ fn a_restore_counts_after_a_move() {
 /// one counts at the next start. Another store is never taken for it.
 #[test]
 fn a_new_address_is_not_a_move() {
-    let Some(mut etcd) = Etcd::start(3) else { return };
+    needs!("etcd");
+    let mut etcd = Etcd::start(3);
     let mut site = Site::start();
     let urls: Vec<String> = etcd.urls().split(',').map(str::to_owned).collect();
     let uses = |site: &Site, url: &str| {
@@ -353,7 +350,8 @@ fn a_new_address_is_not_a_move() {
 /// and the next mover goes on; after it, all go over without the mover. Nothing acknowledged is lost.
 #[test]
 fn killed_on_the_way() {
-    let Some(etcd) = Etcd::start(3) else { return };
+    needs!("etcd");
+    let etcd = Etcd::start(3);
     let mut site = Site::start();
     let client = site.client();
     site.runtime.block_on(async {
@@ -361,7 +359,7 @@ fn killed_on_the_way() {
             client.put(PutRequest::new(format!("k/{key:03}"), "value")).await.expect("put");
         }
     });
-    let load = Load::start(&site, 10 * PAUSE);
+    let load = Load::start(&site, size(25, 10) * PAUSE);
     load.more(100);
     let urls = etcd.urls();
     let direct = etcd.with(|store| async move { store });

@@ -1,16 +1,14 @@
-//! Agents on a store elsewhere: another agent's etcd door, one real etcd, three of them. Those with a real etcd are
-//! skipped where it is not installed (`etcd-server` on Debian).
+//! Agents on a store elsewhere: another agent's etcd door, one real etcd, three of them.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod support;
-
+use crate::support;
+use crate::support::etcd::Etcd;
+use crate::support::http::ask;
+use crate::support::needs::WEB;
+use crate::support::{Cluster, get, healthy, pause, signal, until};
 use regrow_store::{CompactRequest, EventKind, PutRequest, Store, WatchItem, WatchRequest};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use support::etcd::Etcd;
-use support::http::ask;
-use support::{Cluster, get, healthy, pause, signal, until};
 
 /// A group that needs nothing but a shell.
 const SLEEPERS: &str = "cluster: shop\ngroups:\n  idle:\n    size: 4\n    provider: process\n    command: [sleep, \"600\"]\n    port: PORTS\n";
@@ -45,6 +43,7 @@ fn restarted(status: &Value) -> bool {
 /// the agent heals again, with nothing restarted in between.
 #[test]
 fn on_another_agents_etcd_door() {
+    needs!(WEB);
     let mut server = Cluster::empty();
     let door = format!("127.0.0.1:{}", server.ports.one());
     server.start(&["agent", "--node", "server", "--etcd", &door]);
@@ -115,7 +114,8 @@ fn agents_on_one_store_are_one_etcd_cluster() {
 /// The web example on one real etcd, which is killed and started again.
 #[test]
 fn on_one_etcd() {
-    let Some(mut etcd) = Etcd::start(1) else { return };
+    needs!(WEB, "etcd");
+    let mut etcd = Etcd::start(1);
     let (cluster, front) = web_on(&etcd.urls());
     heals(&cluster, front);
     let before = cluster.pids("web");
@@ -133,7 +133,8 @@ fn on_one_etcd() {
 /// The web example on three etcd members, of which the leading one is killed while it runs.
 #[test]
 fn on_three_etcd_members_with_one_killed() {
-    let Some(mut etcd) = Etcd::start(3) else { return };
+    needs!(WEB, "etcd", "etcdctl");
+    let mut etcd = Etcd::start(3);
     let (cluster, front) = web_on(&etcd.urls());
     heals(&cluster, front);
     let leader = etcd.leader();
@@ -145,7 +146,8 @@ fn on_three_etcd_members_with_one_killed() {
 /// and keys that are gone.
 #[test]
 fn a_compacted_absence_is_read_anew() {
-    let Some(mut etcd) = Etcd::start(1) else { return };
+    needs!("etcd");
+    let mut etcd = Etcd::start(1);
     let mut cluster = Cluster::with_spec(
         "cluster: shop\ntemplates:\n  list:\n    source: list.tmpl\n    destination: ROOT/list\n    keys: [/app/]\n",
     );
@@ -177,7 +179,8 @@ fn a_compacted_absence_is_read_anew() {
 /// plans for the cluster, and the dead agent's node is gone from the store.
 #[test]
 fn another_agent_takes_over_from_a_dead_leader() {
-    let Some(etcd) = Etcd::start(1) else { return };
+    needs!("etcd");
+    let etcd = Etcd::start(1);
     let mut one = Cluster::with_spec(SLEEPERS);
     let mut two = Cluster::empty();
     one.start(&["agent", "--node", "one", "--store", &etcd.urls()]);
@@ -224,7 +227,8 @@ fn an_agent_that_waits_for_its_store_says_so() {
 /// A second agent of a name that is alive is refused, and told what to do.
 #[test]
 fn a_name_has_one_agent() {
-    let Some(etcd) = Etcd::start(1) else { return };
+    needs!("etcd");
+    let etcd = Etcd::start(1);
     let mut one = Cluster::empty();
     one.start(&["agent", "--node", "same", "--store", &etcd.urls()]);
     until("the first agent answers", || one.try_status());
@@ -256,7 +260,8 @@ fn in_force(cluster: &Cluster) -> BTreeSet<String> {
 /// the old one stays; after the decision, the new one is there, whole.
 #[test]
 fn a_large_spec_is_in_force_whole_or_not_at_all() {
-    let Some(etcd) = Etcd::start(1) else { return };
+    needs!("etcd");
+    let etcd = Etcd::start(1);
     let mut cluster = Cluster::empty();
     cluster.write("regrow.yaml", &large("old"));
     let start = ["agent", "--store", &etcd.urls()].map(str::to_owned);

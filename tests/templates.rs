@@ -1,10 +1,10 @@
 //! A template that fails at any stage: the good files stay or return, `explain` names the input, and nothing is loaded
 //! twice. The next good input goes through by itself.
 
-mod support;
-
+use crate::support::needs::WEB;
+use crate::support::{Cluster, get, healthy, until};
+use regrow_testing::needs;
 use serde_json::Value;
-use support::{Cluster, get, healthy, until};
 
 /// One program that stays, whose health is the absence of a file with its name.
 const APP: &str = "cluster: shop
@@ -149,6 +149,7 @@ fn a_set_returns_as_a_set() {
 /// HAProxy's own check refuses a file: it is not swapped, HAProxy is not told, and it serves on.
 #[test]
 fn haproxy_is_not_told_of_a_file_that_it_refuses() {
+    needs!(WEB);
     let (mut cluster, front) = Cluster::web();
     cluster.up_healthy();
     let (good, proxy) = (cluster.read("run/haproxy.cfg"), cluster.pids("proxy"));
@@ -168,6 +169,7 @@ fn haproxy_is_not_told_of_a_file_that_it_refuses() {
 /// HAProxy takes a file with which it does not serve where it should: the probe finds out, and the good one returns.
 #[test]
 fn a_failed_probe_returns_to_the_good_file() {
+    needs!(WEB);
     let (mut cluster, front) = Cluster::web();
     let elsewhere = cluster.ports.one();
     cluster.edit("regrow.yaml", "within: 5s", "within: 1s");

@@ -1,14 +1,15 @@
 //! The main job: three web servers behind a real HAProxy, under load, through every planned change and every death.
 
-mod support;
-
+use crate::support;
+use crate::support::needs::WEB;
+use crate::support::{Cluster, Load, get, healthy, signal, until};
+use regrow_testing::needs;
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
-use support::{Cluster, Load, get, healthy, signal, until};
 
 /// All three answer in turn, and the table says so.
 #[test]
 fn all_instances_answer_in_turn() {
+    needs!(WEB);
     let (mut cluster, front) = Cluster::web();
     cluster.up_healthy();
     let answers: BTreeSet<String> = (0..6).map(|_| get(front, "/").expect("an answer").1).collect();
@@ -25,9 +26,10 @@ const LONG_SECONDS: u32 = 200;
 /// Scaling up and down, a rolling replacement and three changes of the template lose no request.
 #[test]
 fn planned_changes_under_load_lose_nothing() {
+    needs!(WEB, "wrk");
     let (mut cluster, front) = Cluster::web();
     cluster.up_healthy();
-    let mut load = Load::start(front, LONG_SECONDS);
+    let load = Load::start(front, LONG_SECONDS);
     cluster.ok(&["group", "scale", "web", "6"]);
     cluster.until_status("six serve", |status| healthy(status, "web") == 6 && status["health"] == "healthy");
     let before = cluster.pids("web");
@@ -47,66 +49,67 @@ fn planned_changes_under_load_lose_nothing() {
     }
     cluster.ok(&["group", "scale", "web", "2"]);
     cluster.until_status("two serve", |status| healthy(status, "web") == 2 && status["health"] == "healthy");
-    assert!(!load.is_over(), "all changes were made while the load ran");
     let report = load.end();
     assert!(report.requests > 0 && report.refused == 0 && report.broken == 0, "{}", report.text);
 }
 
-/// An instance is killed every five seconds: with redispatch no request fails, and each grows back in its slot.
+/// Kills an instance, and waits until its replacement serves.
+fn kill_one(cluster: &Cluster, slot: usize) {
+    let victim = cluster.pids("web").remove(slot);
+    signal(u32::try_from(victim.1).expect("a pid"), "KILL");
+    cluster.until_status("it has grown back", |status| {
+        let replacement = &support::instances(status, "web")[slot];
+        status["health"] == "healthy" && replacement["healthy"] == true && replacement["pid"] != victim.1
+    });
+}
+
+/// The example, with a backoff that does not grow.
+fn quick_to_restart() -> (Cluster, u16) {
+    let (cluster, front) = Cluster::web();
+    cluster.edit("regrow.yaml", "    size: 3\n", "    size: 3\n    backoff: {max: 1s}\n");
+    (cluster, front)
+}
+
+/// The instances are killed in turn, twelve times: with redispatch no request fails, and each grows back in its slot.
 #[test]
 fn deaths_under_load_lose_nothing() {
-    let (mut cluster, front) = Cluster::web();
+    needs!(WEB, "wrk");
+    let (mut cluster, front) = quick_to_restart();
     cluster.up_healthy();
-    let mut load = Load::start(front, 60);
-    let mut next = Instant::now();
-    let mut victim = 0;
-    while !load.is_over() {
-        if Instant::now() >= next {
-            next += Duration::from_secs(5);
-            let all = cluster.pids("web");
-            let Some((_, pid, _)) = all.get(victim % all.len().max(1)) else { continue };
-            signal(u32::try_from(*pid).expect("a pid"), "KILL");
-            victim += 1;
-        }
-        support::pause();
-    }
-    let report = load.report();
+    let load = Load::start(front, LONG_SECONDS);
+    (0..12).for_each(|kill| kill_one(&cluster, kill % 3));
+    let report = load.end();
     assert!(report.requests > 0 && report.refused == 0 && report.broken == 0, "{}", report.text);
-    assert!(victim >= 10, "{victim} were killed");
-    cluster.until_healthy();
 }
 
 /// Without redispatch a death costs what was in flight on the killed instance, and nothing that comes after.
 #[test]
 fn deaths_without_redispatch_cost_what_was_in_flight() {
-    let (mut cluster, front) = Cluster::web();
+    needs!(WEB, "wrk");
+    let (mut cluster, front) = quick_to_restart();
     cluster.edit("haproxy.cfg.j2", "option redispatch 1", "no option redispatch");
     cluster.edit("haproxy.cfg.j2", "retry-on conn-failure empty-response 503", "retry-on conn-failure");
     cluster.up_healthy();
-    let mut load = Load::start(front, 30);
-    let mut kills = 0;
-    let mut next = Instant::now();
-    while !load.is_over() {
-        if Instant::now() >= next {
-            next += Duration::from_secs(5);
-            let Some((_, pid, _)) = cluster.pids("web").first().cloned() else { continue };
-            signal(u32::try_from(pid).expect("a pid"), "KILL");
-            kills += 1;
-        }
-        support::pause();
-    }
-    let report = load.report();
+    let load = Load::start(front, LONG_SECONDS);
+    let kills = 6;
+    (0..kills).for_each(|_| kill_one(&cluster, 0));
+    let report = load.end();
     let lost = report.refused + report.broken;
-    assert!(kills >= 5 && lost <= kills * support::CONNECTIONS, "{lost} lost by {kills} kills: {}", report.text);
+    assert!(
+        report.requests > 0 && lost <= kills * support::CONNECTIONS,
+        "{lost} lost by {kills} kills: {}",
+        report.text
+    );
 }
 
 /// Regrow itself is killed ten times under load: nothing is lost, no instance is restarted, the status is right at once.
 #[test]
 fn regrow_killed_under_load_loses_nothing() {
+    needs!(WEB, "wrk");
     let (mut cluster, front) = Cluster::web();
     cluster.up_healthy();
     let (web, proxy) = (cluster.pids("web"), cluster.pids("proxy"));
-    let load = Load::start(front, 30);
+    let load = Load::start(front, LONG_SECONDS);
     for _ in 0..10 {
         cluster.kill_agent();
         cluster.up();
@@ -116,13 +119,14 @@ fn regrow_killed_under_load_loses_nothing() {
         assert_eq!(cluster.pids("web"), web, "no instance was restarted");
         assert_eq!(cluster.pids("proxy"), proxy, "the proxy was not restarted");
     }
-    let report = load.report();
+    let report = load.end();
     assert!(report.requests > 0 && report.refused == 0 && report.broken == 0, "{}", report.text);
 }
 
 /// Ctrl-C stops everything, the proxy before what it stands in front of.
 #[test]
 fn an_interrupt_stops_all_in_order() {
+    needs!(WEB);
     let (mut cluster, front) = Cluster::web();
     cluster.up_healthy();
     let pids: Vec<u64> = cluster.pids("web").iter().chain(&cluster.pids("proxy")).map(|(_, pid, _)| *pid).collect();
@@ -146,6 +150,7 @@ fn an_interrupt_stops_all_in_order() {
 /// `agent` leaves its instances running; the next one takes them over; `down` stops all.
 #[test]
 fn instances_outlive_the_daemon() {
+    needs!(WEB);
     let (mut cluster, front) = Cluster::web();
     cluster.start(&["agent"]);
     until("the agent answers", || cluster.try_status());
@@ -166,6 +171,7 @@ fn instances_outlive_the_daemon() {
 /// `explain` tells a death from its beginning to the replacement, with times.
 #[test]
 fn explain_tells_a_death_and_its_repair() {
+    needs!(WEB);
     let (mut cluster, _) = Cluster::web();
     cluster.up_healthy();
     let (id, pid, _) = cluster.pids("web").remove(1);

@@ -1,7 +1,9 @@
 //! Commands in Slack, with `examples/chat`: Alice is an operator, Bob a reader, and Carol has no role.
 
-use crate::servers::{Slack, has, list};
+use super::servers::{Slack, has, list};
+use crate::support::needs::PYTHON;
 use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use serde_json::json;
 use std::path::Path;
 
@@ -14,7 +16,7 @@ groups:
 ";
 
 fn example(slack: &Slack) -> Cluster {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/chat");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/chat");
     let read = |file| std::fs::read_to_string(folder.join(file)).expect("the example");
     let cluster = slack.cluster(&(read("regrow.yaml").replace("  slack:\n", "  slack:\n    url: BASE/api\n") + MORE));
     for file in ["codeupdate.yaml", "dev.ini", "prod.ini"] {
@@ -23,11 +25,11 @@ fn example(slack: &Slack) -> Cluster {
     cluster
 }
 
-fn started() -> Option<(Slack, Cluster)> {
-    let slack = Slack::start()?;
+fn started() -> (Slack, Cluster) {
+    let slack = Slack::start();
     let mut cluster = example(&slack);
     cluster.up_healthy();
-    Some((slack, cluster))
+    (slack, cluster)
 }
 
 /// Waits until the audit log has a line with all of these.
@@ -39,7 +41,8 @@ fn audited(cluster: &Cluster, parts: &[&str]) {
 
 #[test]
 fn the_jobs_of_the_example_work_as_people_type_them() {
-    let Some((slack, _cluster)) = started() else { return };
+    needs!(PYTHON, "ansible-playbook", "python3", "ssh");
+    let (slack, _cluster) = started();
     slack.control("say", json!({"channel": "D0ALICE", "text": "codeupdate\u{a0}api dev"}));
     slack.say("adhoc prod web2.example shell true && echo “$((6*7))  <ok>”");
     slack.click("U0ALICE", "Approve", &slack.until_posted("host: web2.example"));
@@ -50,7 +53,8 @@ fn the_jobs_of_the_example_work_as_people_type_them() {
 
 #[test]
 fn an_approval_needs_the_role_and_is_valid_once_for_its_plan() {
-    let Some((slack, mut cluster)) = started() else { return };
+    needs!(PYTHON);
+    let (slack, mut cluster) = started();
     slack.say("scale web 2");
     slack.say("scale web 3");
     let (two, three) = (slack.until_posted("Scale web from 1 to 2?"), slack.until_posted("Scale web from 1 to 3?"));
@@ -80,7 +84,8 @@ fn an_approval_needs_the_role_and_is_valid_once_for_its_plan() {
 
 #[test]
 fn answers_refusals_and_progress() {
-    let Some((slack, cluster)) = started() else { return };
+    needs!(PYTHON);
+    let (slack, cluster) = started();
     slack.say("slow");
     for (how, user, channel, text, expected) in [
         ("say", "U0BOB", "D0BOB", "help", "codeupdate &lt;tag&gt; &lt;env&gt;"),
@@ -100,7 +105,8 @@ fn answers_refusals_and_progress() {
 
 #[test]
 fn nothing_runs_twice_after_duplicates_reconnects_and_a_kill() {
-    let Some((slack, mut cluster)) = started() else { return };
+    needs!(PYTHON);
+    let (slack, mut cluster) = started();
     slack.control("withhold", json!({}));
     let said = slack.control("say", json!({"text": "<@U0BOT> count", "duplicates": 2}));
     slack.until_withheld(1);
@@ -124,7 +130,8 @@ fn nothing_runs_twice_after_duplicates_reconnects_and_a_kill() {
 
 #[test]
 fn a_silent_connection_is_replaced() {
-    let Some((slack, cluster)) = started() else { return };
+    needs!(PYTHON);
+    let (slack, cluster) = started();
     until("it is connected", || cluster.log().find("connected to Slack"));
     slack.signal("STOP");
     until("it notices", || cluster.log().find("did not respond to a ping"));
@@ -134,7 +141,8 @@ fn a_silent_connection_is_replaced() {
 
 #[test]
 fn the_events_api_takes_only_signed_and_recent_requests() {
-    let Some(slack) = Slack::start() else { return };
+    needs!(PYTHON);
+    let slack = Slack::start();
     let mut cluster = example(&slack);
     cluster.edit("regrow.yaml", "app_token: {file: slack-app.token}", "signing_secret: {file: signing.secret}");
     let http = format!("127.0.0.1:{}", cluster.ports.one());

@@ -1,9 +1,11 @@
 //! Incidents in Slack.
 
-use crate::servers::{Slack, has, list};
+use super::servers::{Slack, has, list};
 use crate::support::etcd::Etcd;
+use crate::support::needs::PYTHON;
 use crate::support::small::Small;
 use crate::support::{Cluster, signal, until};
+use regrow_testing::needs;
 use serde_json::{Value, json};
 
 const SPEC: &str = r##"
@@ -24,7 +26,8 @@ fn target(cluster: &Cluster) -> Value {
 
 #[test]
 fn forty_events_are_one_message() {
-    let Some(slack) = Slack::start() else { return };
+    needs!(PYTHON);
+    let slack = Slack::start();
     slack.control("settings", json!({"burst": 1}));
     let web = "{size: 4, command: [sh, -c, 'test ! -e broken && exec sleep 600'], backoff: {max: 1s}}";
     let mut cluster = slack.cluster(&format!("{SPEC}groups:\n  web: {web}\n"));
@@ -46,7 +49,8 @@ fn forty_events_are_one_message() {
 
 #[test]
 fn nothing_is_posted_twice_after_a_kill_between_post_and_record() {
-    let Some(slack) = Slack::start() else { return };
+    needs!(PYTHON);
+    let slack = Slack::start();
     slack.control("settings", json!({"page_size": 2}));
     (0..3).for_each(|_| drop(slack.say("is not listening")));
     let mut cluster = slack.cluster(SPEC);
@@ -69,8 +73,9 @@ fn nothing_is_posted_twice_after_a_kill_between_post_and_record() {
 
 #[test]
 fn a_new_leader_edits_the_message_of_the_old_one_and_reports_a_lost_node() {
-    let Some(slack) = Slack::start() else { return };
-    let Some(etcd) = Etcd::start(1) else { return };
+    needs!(PYTHON, "etcd");
+    let slack = Slack::start();
+    let etcd = Etcd::start(1);
     let (mut first, mut second) = (slack.cluster(SPEC), Cluster::empty());
     let (store, gossip) = (etcd.urls(), format!("127.0.0.1:{}", first.ports.one()));
     first.start(&["up", "--node", "n1", "--store", &store, "--gossip", &gossip]);
@@ -101,7 +106,8 @@ fn a_new_leader_edits_the_message_of_the_old_one_and_reports_a_lost_node() {
 
 #[test]
 fn a_target_that_is_added_gets_no_history() {
-    let Some(slack) = Slack::start() else { return };
+    needs!(PYTHON);
+    let slack = Slack::start();
     let mut cluster = slack.cluster(SPEC);
     let spec = cluster.read("regrow.yaml");
     cluster.write("regrow.yaml", &format!("cluster: shop\n{}", &spec[spec.find("jobs:").expect("jobs")..]));
@@ -116,7 +122,8 @@ fn a_target_that_is_added_gets_no_history() {
 
 #[test]
 fn retry_after_is_kept_and_text_stays_text() {
-    let Some(slack) = Slack::start() else { return };
+    needs!(PYTHON);
+    let slack = Slack::start();
     slack.control("fault", json!({"method": "chat.postMessage", "status": 429, "retry_after": 3}));
     let mut cluster = slack.cluster(SPEC);
     cluster.up_healthy();
@@ -129,10 +136,11 @@ fn retry_after_is_kept_and_text_stays_text() {
 
 #[test]
 fn a_full_disk_is_reported_although_the_store_takes_no_writes() {
-    let Some(slack) = Slack::start() else { return };
+    needs!(Root, PYTHON);
+    let slack = Slack::start();
     let mut cluster = slack.cluster(&SPEC.replace("node-lost", "disk-full"));
     let data = cluster.path("data");
-    let Some(disk) = Small::mount(&data) else { return };
+    let disk = Small::mount(&data);
     // No message gets out before the store has used up the room that it keeps in advance.
     std::fs::remove_file(cluster.path("slack.token")).expect("it is there");
     cluster.up_healthy();

@@ -5,8 +5,6 @@ use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
-const PACKAGES: &str = "aiohttp==3.14.5 slack_sdk==3.53.0 slack_bolt==1.31.2 aiosmtpd==1.4.6 standardwebhooks==1.0.0";
-
 /// A process that prints its address, and ends with its standard input.
 pub(crate) struct Server {
     process: Child,
@@ -17,8 +15,8 @@ pub(crate) struct Server {
 pub(crate) struct Slack(Server);
 
 /// A script in this folder.
-pub(crate) fn script(name: &str) -> Option<Command> {
-    python::script(PACKAGES, &format!("../chat/{name}"))
+pub(crate) fn script(name: &str) -> Command {
+    python::script(python::CURRENT, &format!("../chat/{name}"))
 }
 
 pub(crate) fn list(value: &Value) -> &[Value] {
@@ -45,8 +43,8 @@ impl Drop for Server {
 }
 
 impl Slack {
-    pub(crate) fn start() -> Option<Slack> {
-        Some(Slack(Server::start(&mut script("slack_server.py")?)))
+    pub(crate) fn start() -> Slack {
+        Slack(Server::start(&mut script("slack_server.py")))
     }
 
     /// A folder with the credentials, and a spec in which `BASE` is this server.

@@ -1,7 +1,9 @@
 //! Mattermost, Teams, webhooks and e-mail.
 
-use crate::servers::{Server, Slack, has, list, script};
+use super::servers::{Server, Slack, has, list, script};
+use crate::support::needs::PYTHON;
 use crate::support::{Cluster, until};
+use regrow_testing::needs;
 use serde_json::{Value, json};
 
 const MATTERMOST: &str =
@@ -23,7 +25,8 @@ fn repair(cluster: &Cluster) {
 
 #[test]
 fn after_a_kill_mattermost_has_one_post_and_a_webhook_the_same_id() {
-    let Some(slack) = Slack::start() else { return };
+    needs!(PYTHON);
+    let slack = Slack::start();
     let mut cluster = slack.cluster(&spec(&[MATTERMOST, WEBHOOK]));
     slack.control("withhold", json!({"method": "mattermost.post"}));
     slack.control("withhold", json!({"method": "webhook"}));
@@ -44,7 +47,7 @@ fn after_a_kill_mattermost_has_one_post_and_a_webhook_the_same_id() {
     assert_eq!((id(opened), &opened["body"]), (id(again), &again["body"]));
     assert_ne!(id(opened), id(resolved));
     assert!(has(&opened["body"], "incident.opened") && has(&resolved["body"], "incident.resolved"));
-    let mut verify = script("verify_webhooks.py").expect("the packages are installed");
+    let mut verify = script("verify_webhooks.py");
     assert!(
         verify
             .args([cluster.read("webhook.secret"), state["webhooks"].to_string()])
@@ -56,7 +59,8 @@ fn after_a_kill_mattermost_has_one_post_and_a_webhook_the_same_id() {
 
 #[test]
 fn teams_gets_two_cards_and_its_url_stays_secret() {
-    let Some(slack) = Slack::start() else { return };
+    needs!(PYTHON);
+    let slack = Slack::start();
     let mut cluster = slack.cluster(&spec(&[TEAMS]));
     slack.control("fault", json!({"method": "teams", "count": 1000}));
     cluster.up_healthy();
@@ -75,7 +79,8 @@ fn teams_gets_two_cards_and_its_url_stays_secret() {
 
 #[test]
 fn mail_is_threaded_and_never_falls_back_to_clear_text() {
-    let Some(mut smtp) = script("smtp_server.py") else { return };
+    needs!(PYTHON);
+    let mut smtp = script("smtp_server.py");
     let mut cluster = Cluster::empty();
     let keys = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
     cluster.write("smtp.pem", &keys.cert.pem());

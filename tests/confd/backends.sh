@@ -25,12 +25,12 @@ rm confd.toml
 
 start 1 etcd etcd --enable-v2
 soon etcdctl put /app/web/a v3
-has 'use --backend etcdv3' once --node 127.0.0.1:2379
+has 'use --backend etcdv3' exits 1 once --node 127.0.0.1:2379
 ETCDCTL_API=2 etcdctl set /app/web/a v2
 gives v2 --node 127.0.0.1:2379
 gives v3 --backend etcdv3
 stop KILL etcd
-has 'no file was changed' once --node 127.0.0.1:2379
+has 'no file was changed' exits 1 once --node 127.0.0.1:2379
 is '[v3] false' cat out
 
 agent 1

@@ -32,4 +32,4 @@ soon is '[10.0.0.1 10.0.0.2]:81 [] true 2' cat out
 soon grep 'keep the last answer' run.log
 dns --host-record=a.test,10.0.0.3
 soon is '[10.0.0.3]:81 [] true 2' sort -u agent out
-is '' grep -v '^\[10' reloads
+is '' exits 1 grep -v '^\[10' reloads

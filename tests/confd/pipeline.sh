@@ -18,9 +18,9 @@ V=one has '\+one' once --noop
 V=one regrow template run -confdir=. -onetime=true -backend env
 V=one once
 is '640 4321 4322' stat -c '%a %u %g' out
-V=invalid has 'stays as it is: check_cmd exited with code 1: invalid' once
-V=crash has 'is rolled back' once
-has 'out.tpl:1:.*/v.* does not exist.*reads the keys below /v' once
+V=invalid has 'stays as it is: check_cmd exited with code 1: invalid' exits 1 once
+V=crash has 'is rolled back' exits 1 once
+has 'out.tpl:1:.*/v.* does not exist.*reads the keys below /v' exits 1 once
 is 'one crash one' xargs <reloads
 is '640 4321 4322' stat -c '%a %u %g' out
 
@@ -38,7 +38,7 @@ done
 echo "--- a broken resource holds up no other, and an edit is undone"
 echo '[template' >conf.d/broken.toml
 echo edited >out
-V=two has 'broken.toml: line 1' once --sync-only
+V=two has 'broken.toml: line 1' exits 1 once --sync-only
 is two cat out
 is 'crash two' xargs <reloads
 rm conf.d/*
@@ -59,5 +59,5 @@ resource out '{{cgetv "/s/a"}} {{cgetvs "/s/*"}} {{(cget "/s/a").Value}} {{range
     'keys = ["/s"]' 'check_cmd = "sh check {{.src}}"'
 S_A=$(encrypted word) once --secret-keyring secring.gpg
 is 'word [word] word /s/a=word' cat out
-S_A=$(encrypted invalid) has '/s/a=\*\*\*' once --secret-keyring secring.gpg
+S_A=$(encrypted invalid) has '/s/a=\*\*\*' exits 1 once --secret-keyring secring.gpg
 S_A=$(encrypted other) is "$PWD/out would change; it has decrypted values" once --secret-keyring secring.gpg --noop

@@ -33,7 +33,7 @@ is "join=would-run count=would-run" states --dry-run
 is "join=built count=built" states
 is $'one\nlibrary\nplain 7' cat src/gen/all
 is $'join: cached\ncount: cached' regrow build
-is "" grep -rl hunter2 "$REGROW_CACHE"
+is "" exits 1 grep -rl hunter2 "$REGROW_CACHE"
 
 # Times, the folder, excluded files and secrets are no inputs. Outputs come back, and the download is kept.
 stop TERM www

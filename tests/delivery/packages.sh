@@ -31,7 +31,7 @@ builds:
 regrow build
 diff -r first third
 is 'python3, passwd' dpkg-deb --field first/py-shop_1.0.0~rc1_all.deb Depends
-is "" grep -E '\.env|npmrc|debug.log' <(dpkg-deb --contents first/*.deb)
+is "" exits 1 grep -E '\.env|npmrc|debug.log' <(dpkg-deb --contents first/*.deb)
 printf 'web: echo two\n' >other/Procfile && regrow package other --name py-shop --version 1.0.0 --out second
 
 mkdir -p /run/systemd/system
@@ -53,12 +53,12 @@ life() { # The commands that install the first version, upgrade to the second, a
     printf "it's \$(secret)\r\n" | py-shop config:set TOKEN
     is $'PORT=7000\nTOKEN=it\'s $(secret)' py-shop config
     fails 'cannot read its settings' setpriv --reuid 65534 --regid 65534 --clear-groups py-shop config
-    is "" setpriv --reuid 65534 --regid 65534 --clear-groups grep -rs . /etc/default/py-shop /etc/py-shop
+    is "" exits 2 setpriv --reuid 65534 --regid 65534 --clear-groups grep -rs . /etc/default/py-shop /etc/py-shop
     : >calls && $2
     is two py-shop run web
     is 7000 py-shop config:get PORT
     has '^try-restart py-shop.service' tail -n 1 calls
-    is "" grep -E 'stop|disable' calls
+    is "" exits 1 grep -E 'stop|disable' calls
     $3
     has 'disable --now py-shop.service py-shop-web.service' cat calls
     [ ! -e /opt/py-shop ]

@@ -30,7 +30,7 @@ deployed() { # MESSAGE FLAG…: commits and pushes, and the commit becomes healt
 fails() { # PATTERN FLAG…: commits and pushes, and the commit fails for this reason
     commit "fails" "${@:2}"
     push
-    has "regrow: .*$1" regrow deploy sync --wait 1m
+    has "regrow: .*$1" exits 1 regrow deploy sync --wait 1m
 }
 
 follow() { # SETTINGS

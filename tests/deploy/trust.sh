@@ -70,7 +70,7 @@ git -C work push -q origin HEAD~2:refs/heads/preview HEAD:refs/tags/preview
 has "$(id_of HEAD~2 | cut -c-8)" regrow deploy diff shop preview
 
 mv token right-token; echo wrong-token >token
-has 'Authentication failed.*check .token' regrow deploy sync --wait 1m
+has 'Authentication failed.*check .token' exits 1 regrow deploy sync --wait 1m
 { regrow events --json; regrow deploy ls --json; } >answers
-is '' grep -rlF -e -plaintext -e "$(<right-token)" -e wrong-token -e hook-secret -e AGE-SECRET n1 n1.log answers statuses
+is '' exits 1 grep -rlF -e -plaintext -e "$(<right-token)" -e wrong-token -e hook-secret -e AGE-SECRET n1 n1.log answers statuses
 [ ! -e filtered ]

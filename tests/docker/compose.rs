@@ -1,6 +1,8 @@
 //! A Compose file runs after `regrow import compose`.
 
-use crate::{Node, assert_has};
+use super::{Node, assert_has};
+use crate::support::needs::DOCKER;
+use regrow_testing::needs;
 
 const COMPOSE: &str = r#"name: shop
 services:
@@ -43,7 +45,8 @@ while True:
 /// empty one unasked.
 #[test]
 fn web_database_volume_and_network() {
-    let Some(node) = Node::start() else { return };
+    needs!(DOCKER, "curl");
+    let node = Node::start();
     let Node { cluster, engine, .. } = &node;
     std::fs::create_dir(cluster.path("app")).expect("a folder");
     cluster.write("app/count.py", COUNT);

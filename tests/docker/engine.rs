@@ -17,13 +17,8 @@ pub(crate) struct Engine {
     daemon: Option<Child>,
 }
 
-/// Hosts for engines; `None`, said on standard error, where there can be none.
-pub(crate) fn hosts(count: u8) -> Option<Hosts> {
-    Hosts::or_skip(count, &[("dockerd", "--version")])
-}
-
 pub(crate) fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
 impl Engine {
@@ -82,7 +77,7 @@ impl Engine {
 
     /// Starts an agent on its host.
     pub(crate) fn start_agent(&self, cluster: &mut Cluster, flags: &[&str]) {
-        let command = self.command(cluster.folder.path(), env!("CARGO_BIN_EXE_regrow"));
+        let command = self.command(cluster.folder.path(), crate::support::program());
         cluster.start_by(command, &[&["agent"], flags].concat());
         until("the agent answers", || cluster.try_status());
     }

@@ -1,8 +1,10 @@
 //! What Docker or a registry refuses is named, and tried again with backoff.
 
-use crate::engine::BASE;
+use super::engine::BASE;
+use super::{Node, assert_has};
+use crate::support::needs::DOCKER;
 use crate::support::until;
-use crate::{Node, assert_has};
+use regrow_testing::needs;
 use std::time::Instant;
 
 /// With characters that the two alphabets of base64 write differently.
@@ -42,7 +44,8 @@ fn version(node: &Node) -> String {
 /// A refused login, a missing image, a moved tag, a full disk, a deleted image.
 #[test]
 fn images_of_a_registry() {
-    let Some(node) = Node::start() else { return };
+    needs!(DOCKER, "docker-registry");
+    let node = Node::start();
     let Node { cluster, engine, .. } = &node;
     start_registry(&node);
     publish(&node, 1);
@@ -87,7 +90,8 @@ fn images_of_a_registry() {
 /// A port in use, and a stopped Docker. A first start that fails does not make the data count as lost.
 #[test]
 fn a_port_in_use_and_a_stopped_docker() {
-    let Some(mut node) = Node::start() else { return };
+    needs!(DOCKER);
+    let mut node = Node::start();
     let Node { cluster, engine, .. } = &mut node;
     engine.sh(&format!("docker run -d --name other -p 8080:80 -p 20000:80 {BASE} sleep 999"));
     cluster.write("regrow.yaml", &spec(BASE, "port: 80, host_port: 8080, volumes: ['data:/data']"));
@@ -105,7 +109,7 @@ fn a_port_in_use_and_a_stopped_docker() {
     engine.sh("docker rm -f other");
     engine.stop();
     cluster.until_status("it waits", |status| {
-        let web = &crate::instances(status, "web")[0];
+        let web = &super::instances(status, "web")[0];
         web["state"] == "waiting" && web["reason"].to_string().contains("Docker does not answer")
     });
     let waiting = incarnation();

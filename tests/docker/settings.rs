@@ -1,12 +1,15 @@
 //! What a container gets from its spec and its image, its output, and whose it is.
 
+use super::{Node, assert_has};
+use crate::support::needs::DOCKER;
 use crate::support::until;
-use crate::{Node, assert_has};
+use regrow_testing::needs;
 
 /// Long lines are whole, with and without a terminal, and no line is lost or repeated when the agent is killed.
 #[test]
 fn output_is_whole() {
-    let Some(mut node) = Node::start() else { return };
+    needs!(DOCKER);
+    let mut node = Node::start();
     let script = r#"'head -c 40000 /dev/zero | tr "\0" x; echo; seq 3; until test -e /go; do sleep 0.1; done; seq 4 6; touch /done; sleep 999'"#;
     let group = format!("provider: docker, image: 'python:3-slim', command: [sh, -c, {script}]");
     node.apply(&format!("cluster: shop\ngroups:\n  plain: {{{group}}}\n  terminal: {{{group}, tty: true}}\n"));
@@ -34,7 +37,8 @@ fn output_is_whole() {
 /// people is touched.
 #[test]
 fn spec_image_and_ownership() {
-    let Some(mut node) = Node::start() else { return };
+    needs!(DOCKER);
+    let mut node = Node::start();
     node.engine.build(
         "app:1",
         "VOLUME /state\nENV GROUP=staff\nSTOPSIGNAL SIGUSR1\nHEALTHCHECK --interval=1s CMD test -e /state",
@@ -107,7 +111,8 @@ groups:
 /// A container gets a secret as a variable and as a file, and its output is masked.
 #[test]
 fn secrets_arrive_and_are_masked() {
-    let Some(mut node) = Node::start() else { return };
+    needs!(DOCKER);
+    let mut node = Node::start();
     node.cluster.kill_agent();
     node.cluster.ok(&["secret", "new-key", "master.key"]);
     node.engine.start_agent(&mut node.cluster, &["--node", "n1", "--master-key", "master.key"]);

@@ -1,8 +1,11 @@
 //! Two hosts, each with its own Docker, and no registry.
 
-use crate::engine::{Engine, hosts};
-use crate::support::{Cluster, full, until};
-use crate::{assert_has, containers};
+use super::engine::Engine;
+use super::{assert_has, containers};
+use crate::support::hosts::Hosts;
+use crate::support::needs::DOCKER;
+use crate::support::{Cluster, until};
+use regrow_testing::{full, needs};
 
 const SPEC: &str = "cluster: shop
 services:
@@ -21,14 +24,15 @@ fn start_agent(engine: &Engine, agent: &mut Cluster, host: u8) {
 /// Images are pushed by layer, an update waits for them, and a host that fails is replaced and leaves nothing behind.
 #[test]
 fn a_host_fails_and_returns() {
-    let Some(hosts) = hosts(2) else { return };
+    needs!(DOCKER, "curl");
+    let hosts = Hosts::make(2);
     let (first, mut second) = (Engine::new(&hosts, 1).with_base_image(), Engine::new(&hosts, 2));
     let (mut n1, mut n2) = (Cluster::empty(), Cluster::empty());
     start_agent(&first, &mut n1, 1);
     start_agent(&second, &mut n2, 2);
     n1.until_status("both are there", |status| status["nodes"].as_array().is_some_and(|nodes| nodes.len() == 2));
     let push = |image: &str| {
-        first.sh(&format!("'{}' --data {} image push {image}", env!("CARGO_BIN_EXE_regrow"), n1.path("data").display()))
+        first.sh(&format!("'{}' --data {} image push {image}", crate::support::program(), n1.path("data").display()))
     };
     let until_spread = |on_first: usize, on_second: usize| {
         n1.until_status("the instances are where they should be", |status| {

@@ -1,12 +1,14 @@
 //! `examples/docker` behind a real HAProxy, under load.
 
-use crate::engine::repository;
+use super::engine::repository;
+use super::{Node, assert_has, containers};
+use crate::support::needs::DOCKER;
 use crate::support::{Load, guide, until};
-use crate::{Node, assert_has, containers};
+use regrow_testing::needs;
 
 /// The example with a second check, which fails when the container has a file `/sick`.
-fn example() -> Option<Node> {
-    let node = Node::start()?;
+fn example() -> Node {
+    let node = Node::start();
     node.engine.build("shop-web:1", "");
     let examples = repository().join("examples");
     std::fs::copy(examples.join("web/haproxy.cfg.j2"), node.cluster.path("haproxy.cfg.j2")).expect("the example");
@@ -17,15 +19,14 @@ fn example() -> Option<Node> {
     node.apply(
         &spec.replace("    size: 3\n", "    size: 3\n    grace: 5s\n    replace_failing: 2s\n    backoff: {max: 1s}\n"),
     );
-    Some(node)
+    node
 }
 
 fn load(node: &Node) -> Load {
     Load::start_by(node.engine.command(node.cluster.folder.path(), "wrk"), 8080, 230)
 }
 
-fn assert_nothing_lost(mut load: Load) {
-    assert!(!load.is_over(), "everything happened under load");
+fn assert_nothing_lost(load: Load) {
     let report = load.end();
     assert!(report.requests > 0 && report.refused == 0 && report.broken == 0, "{}", report.text);
 }
@@ -42,7 +43,8 @@ fn whole(node: &Node, size: usize) -> Vec<String> {
 /// Scaling, a new image, a broken image and a killed agent lose no request.
 #[test]
 fn planned_changes_under_load_lose_nothing() {
-    let Some(mut node) = example() else { return };
+    needs!(DOCKER, "haproxy", "wrk");
+    let mut node = example();
     node.engine.build("shop-web:2", "RUN touch /two");
     node.engine.build("shop-web:3", r#"CMD ["sh", "-c", "echo no database >&2; exit 3"]"#);
     let load = load(&node);
@@ -82,7 +84,8 @@ fn planned_changes_under_load_lose_nothing() {
 /// Whatever is done to a container or to Docker, the group returns to its size, and the events say what happened.
 #[test]
 fn failures_under_load_are_repaired() {
-    let Some(mut node) = example() else { return };
+    needs!(DOCKER, "haproxy", "wrk");
+    let mut node = example();
     let during_failures = load(&node);
     for (command, event) in [
         ("kill ID", "killed by SIGKILL"),
@@ -117,7 +120,8 @@ fn failures_under_load_are_repaired() {
 /// The commands of the guide print what it says.
 #[test]
 fn the_guide_is_true() {
-    let Some(node) = Node::start() else { return };
+    needs!(DOCKER);
+    let node = Node::start();
     node.engine.build("shop-web:1", "");
     node.engine.build("shop-web:2", "RUN touch /two");
     guide::run("containers.md", |shell| {

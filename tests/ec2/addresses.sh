@@ -49,7 +49,7 @@ mapfile -t winners < <(find . -name '*.run' -size +0 -printf '%f\n' | cut -d. -f
 is 3 echo ${#winners[@]}
 for instance in "${winners[@]}"; do soon has "\"$instance\":\{\"ok\":1" result "$(<"$instance.run")"; done
 is "$(printf '%s\n' "${winners[@]}" "${instances[6]}" | sort)" holders
-has 'holder of an elastic IP is the id of an instance' regrow pool claim web-prod "printer"
+has 'holder of an elastic IP is the id of an instance' exits 3 regrow pool claim web-prod "printer"
 
 echo "--- a stopped instance keeps its address, a terminated one loses it"
 aws ec2 StopInstances "InstanceId.1=${winners[0]}" >/dev/null

@@ -82,4 +82,4 @@ regrow apply --wait 2m
 is "$stranger" running tag:regrow:group=workers
 associated() { aws ec2 DescribeAddresses | values instanceId; }
 eventually is '' associated
-is 0 grep -rc role-secret n1.log
+is 0 exits 1 grep -rc role-secret n1.log

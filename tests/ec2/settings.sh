@@ -37,7 +37,7 @@ printf '\xef\xbb\xbf[default]\r\naws_access_key_id = testing\r\naws_secret_acces
 eventually agrees 0 2
 is "$(running "tag:team=a & b")" sort set-up
 is "$(running "image-id=$image")" sort set-up
-has 'follows its .scaling.' regrow group scale workers 1
+has 'follows its .scaling.' exits 3 regrow group scale workers 1
 
 echo "--- the load rises and falls"
 echo 'load 9000' >metrics
@@ -49,7 +49,7 @@ has 'scaled from 2 to 3 for a load of 9000' regrow events
 echo "--- a version that fails"
 good=$(running tag:regrow:group=workers)
 touch broken
-has 'failed: its on_boot job failed' regrow group replace workers --wait 2m
+has 'failed: its on_boot job failed' exits 1 regrow group replace workers --wait 2m
 eventually is "$good" running tag:regrow:group=workers
 rm broken
 regrow group replace workers --wait 2m

@@ -3,6 +3,7 @@
 use crate::support::etcd3::{Agent, Ctl};
 use crate::support::http::ask;
 use crate::support::{LONG, Ports, until};
+use regrow_testing::needs;
 use std::path::Path;
 use std::process::{Child, Command};
 use tempfile::TempDir;
@@ -44,10 +45,8 @@ impl Drop for Member {
 /// Three members come to be one cluster by the discovery URL, and take a put; the fourth is told that it is full.
 #[test]
 fn three_members_find_each_other_and_a_fourth_is_one_too_many() {
-    let Some(agent) = Agent::start() else { return };
-    if Command::new("etcd").arg("--version").output().is_err() {
-        return eprintln!("skipped: etcd is not installed");
-    }
+    needs!("etcd", "etcdctl");
+    let agent = Agent::start();
     let (folder, mut ports): (TempDir, Ports) = (tempfile::tempdir().expect("a folder"), Ports::take());
     let token = "/v2/keys/discovery/6c007a14875d53d9bf0ef5a6fc0257c8";
     assert_eq!(ask(&agent.endpoint, "PUT", &format!("{token}/_config/size"), "value=3").status, 201);

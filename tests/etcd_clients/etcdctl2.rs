@@ -1,6 +1,7 @@
 //! `etcdctl` with API 2 as it comes: every command on keys, watches, and what it asks about members.
 
 use crate::support::etcd3::{Agent, Follower};
+use regrow_testing::needs;
 use std::process::{Command, Output};
 
 /// `etcdctl` with API 2 at an agent.
@@ -43,7 +44,8 @@ impl Ctl<'_> {
 /// set, get, mk, mkdir, setdir, updatedir, ls, update, rm, rmdir, with their flags and their refusals.
 #[test]
 fn keys_and_directories() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     let ctl = Ctl(&agent);
     assert_eq!(ctl.ok(&["set", "k/a", "1"]), "1\n");
     assert_eq!(ctl.ok(&["set", "k/a", "2", "--swap-with-value", "1"]), "2\n");
@@ -95,7 +97,8 @@ fn keys_and_directories() {
 /// watch from the past, following, and exec-watch, which runs a command for each change.
 #[test]
 fn watches() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     let ctl = Ctl(&agent);
     ctl.ok(&["set", "w/a", "1"]);
     let start = agent.revision().to_string();

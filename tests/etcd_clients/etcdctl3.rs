@@ -1,15 +1,14 @@
 //! What `etcdctl` with API 3 does at length. The rest of its commands are in `etcd3.rs` and `etcd3_snapshot.rs`.
 
-use crate::support::{self, etcd3::Agent};
+use crate::support::etcd3::Agent;
+use regrow_testing::needs;
 
-/// `check perf` does its work through the door and cleans up behind it. It takes a minute, whatever the server does, so it
-/// runs at full size only; whether it finds the machine fast enough is not asked.
+/// `check perf` does its work through the door and cleans up behind it. Whether it finds the machine fast enough is not asked.
 #[test]
+#[ignore = "make soak: it takes a minute"]
 fn check_perf() {
-    if !support::full() {
-        return eprintln!("skipped: check_perf: it takes a minute; REGROW_FULL=1 runs it");
-    }
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     let output = agent.run(&["check", "perf", "--load=s"]);
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(said.contains("Throughput") && said.contains("Slowest request"), "{said}");

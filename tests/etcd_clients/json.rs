@@ -3,6 +3,7 @@
 use crate::support::etcd3::{Agent, Etcd};
 use crate::support::http::{ask, post, post_lines};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use regrow_testing::needs;
 use serde_json::{Value, json};
 
 /// One of the two servers that are asked the same.
@@ -74,7 +75,8 @@ fn number(value: &Value) -> i64 {
 /// Each request of the script has the same status, kind and body as from a real etcd, whatever the path begins with.
 #[test]
 fn answers_are_those_of_etcd() {
-    let (Some(etcd), Some(agent)) = (Etcd::start(), Agent::start()) else { return };
+    needs!("etcd", "etcdctl");
+    let (etcd, agent) = (Etcd::start(), Agent::start());
     let (theirs, ours) = (Side::new(&etcd.endpoint), Side::new(&agent.endpoint));
     let mut differ = Vec::new();
     for line in include_str!("compare.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
@@ -95,7 +97,8 @@ fn answers_are_those_of_etcd() {
 /// is asked; all as a real etcd tells it.
 #[test]
 fn streams_are_those_of_etcd() {
-    let (Some(etcd), Some(agent)) = (Etcd::start(), Agent::start()) else { return };
+    needs!("etcd", "etcdctl");
+    let (etcd, agent) = (Etcd::start(), Agent::start());
     let sides = [Side::new(&etcd.endpoint), Side::new(&agent.endpoint)];
     let told = sides.map(|side| {
         let mut told = Vec::new();
@@ -138,7 +141,8 @@ fn streams_are_those_of_etcd() {
 /// what is not offered.
 #[test]
 fn upkeep_and_what_is_not_offered() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     let at = &agent.endpoint[..];
     let ok = |path: &str, text: &str| {
         let answer = post(at, path, text);
@@ -190,7 +194,8 @@ fn upkeep_and_what_is_not_offered() {
 /// A value of 2 MiB is refused by each interface with its own words, one of 1 MiB is taken.
 #[test]
 fn two_mebibytes_are_too_large() {
-    let Some(agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let agent = Agent::start();
     let at = &agent.endpoint[..];
     let put = |bytes: usize| {
         let value = STANDARD.encode(vec![0xfe; bytes]);

@@ -4,15 +4,17 @@
 use crate::support::etcd3::{Agent, endpoint};
 use crate::support::http::{ask, open, post};
 use crate::support::http2::Http2;
+use crate::support::needs::PYTHON;
 use crate::support::small::Small;
 use crate::support::{Cluster, python, until};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use regrow_testing::needs;
 use serde_json::Value;
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 /// Memory that an agent holds, in KiB.
 fn memory(agent: &Agent) -> u64 {
@@ -39,12 +41,11 @@ fn put(endpoint: &str, key: &str, value: &[u8]) -> u16 {
 /// are taken, by themselves, and nothing acknowledged is missing, then or after a restart.
 #[test]
 fn a_full_disk_refuses_writes_and_recovers() {
+    needs!(Root, "etcdctl");
     let cluster = Cluster::empty();
     let data = cluster.path("data");
-    let Some(small) = Small::mount(&data) else {
-        return eprintln!("skipped: it takes root to mount a small file system");
-    };
-    let Some(mut agent) = Agent::start_in(cluster) else { return };
+    let small = Small::mount(&data);
+    let mut agent = Agent::start_in(cluster);
     agent.ok(&["put", "first", "1"]);
     small.fill();
     // The store writes into space that it took before.
@@ -108,7 +109,8 @@ fn find(file: &Path, text: &[u8]) -> Option<u64> {
 /// nothing. With the bit as it was, everything is there.
 #[test]
 fn a_flipped_bit_is_named_and_never_served() {
-    let Some(mut agent) = Agent::start() else { return };
+    needs!("etcdctl");
+    let mut agent = Agent::start();
     let store = agent.cluster.path("data/store");
     let kept = format!("kept-{}", "value-".repeat(20_000));
     assert_eq!(put(&agent.endpoint, "kept", kept.as_bytes()), 200);
@@ -205,20 +207,20 @@ impl Drop for Shifted {
 }
 
 /// The library that shifts a program's clock.
-fn faketime() -> Option<PathBuf> {
-    let found = Command::new("sh").args(["-c", "ls /usr/lib/*/faketime/libfaketimeMT.so.1"]).output().ok()?;
-    let path = String::from_utf8(found.stdout).ok()?.lines().next().map(PathBuf::from);
-    if path.is_none() {
-        eprintln!("skipped: faketime is not installed");
-    }
-    path
+fn faketime() -> PathBuf {
+    let folders = std::fs::read_dir("/usr/lib").expect("a folder").flatten();
+    folders
+        .map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"))
+        .find(|path| path.exists())
+        .expect("faketime")
 }
 
 /// The clock is set back an hour, and an hour forward: a lease of seconds still ends, with its key; one of ten minutes does
 /// not end early, and is not longer. So it is after a restart too.
 #[test]
 fn leases_do_not_go_by_the_time_of_day() {
-    let Some(library) = faketime() else { return };
+    needs!(Package("faketime"));
+    let library = faketime();
     let cluster = Cluster::empty();
     let agent = Shifted::start(&cluster, &library);
     let at = endpoint(&cluster);
@@ -262,8 +264,9 @@ const WATCHER_KIB_MAX: u64 = 24;
 /// 10,000 watchers: all are told of every change, and each costs little.
 #[test]
 fn ten_thousand_watchers_are_told() {
+    needs!("etcdctl");
     const PUTS: usize = 3;
-    let Some(agent) = Agent::start() else { return };
+    let agent = Agent::start();
     put(&agent.endpoint, "seen", b"0");
     let before = memory(&agent);
     let create =
@@ -306,8 +309,9 @@ fn ten_thousand_watchers_are_told() {
 /// and others are served.
 #[test]
 fn clients_that_never_read_cost_little() {
+    needs!("etcdctl");
     const KIB_MAX: u64 = 128 * 1024;
-    let Some(agent) = Agent::start() else { return };
+    let agent = Agent::start();
     let value = vec![b'v'; 1 << 20];
     put(&agent.endpoint, "v", &value);
     let before = memory(&agent);
@@ -327,8 +331,9 @@ fn clients_that_never_read_cost_little() {
 /// are served, and when it reads on, so are the others of its calls.
 #[test]
 fn answers_that_are_not_read_cost_little() {
+    needs!("etcdctl");
     const KIB_MAX: u64 = 300 * 1024;
-    let Some(agent) = Agent::start() else { return };
+    let agent = Agent::start();
     let value = vec![b'v'; 1 << 20];
     for n in 0..20 {
         assert_eq!(put(&agent.endpoint, &format!("large/{n:02}"), &value), 200);
@@ -353,8 +358,9 @@ fn answers_that_are_not_read_cost_little() {
 /// A transaction of more than a million empty operations is refused without being read.
 #[test]
 fn millions_of_operations_cost_little() {
+    needs!("etcdctl");
     const KIB_MAX: u64 = 64 * 1024;
-    let Some(agent) = Agent::start() else { return };
+    let agent = Agent::start();
     let before = memory(&agent);
     let text = format!(r#"{{"success":[{}{{}}]}}"#, "{},".repeat(1_390_000));
     for _ in 0..3 {
@@ -371,8 +377,9 @@ fn millions_of_operations_cost_little() {
 /// an error, nothing grows, and the agent serves on.
 #[test]
 fn noise_is_refused() {
+    needs!(PYTHON, "etcdctl");
     const KIB_MAX: u64 = 64 * 1024;
-    let Some(agent) = Agent::start() else { return };
+    let agent = Agent::start();
     agent.ok(&["put", "a", "1"]);
     let before = memory(&agent);
     let mut random = Random(7);
@@ -418,7 +425,7 @@ fn noise_is_refused() {
     assert!(!agent.cluster.log().contains("panicked"), "{}", agent.cluster.log());
     drop(half);
     // Messages of gRPC that are none, for every call, by a client that cannot be told from a good one.
-    let Some(mut client) = python::script("grpcio", "noise.py") else { return };
+    let mut client = python::script(python::CURRENT, "noise.py");
     let (host, port) = agent.endpoint.rsplit_once(':').expect("an address");
     let output = client.args([host, port]).output().expect("python runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -28,7 +28,7 @@ ln -s ../dotfile .ssh/config
 has '\+Host n2' regrow ssh-config --dry-run
 cmp mine dotfile
 regrow ssh-config --from inventory
-has 'Host key verification failed' ssh -F dotfile n2 true
+has 'Host key verification failed' exits 255 ssh -F dotfile n2 true
 regrow ssh-config --from inventory --known-hosts
 has '10.77.0.2 22' ssh -F dotfile n2 printenv SSH_CONNECTION
 regrow ssh-config --remove
@@ -65,7 +65,7 @@ mkdir small
 mount -t tmpfs -o size=4k none small
 cp mine small/config
 (echo name; seq -f h%g 1000) >many.csv
-has 'No space left' regrow ssh-config --from many.csv --file small/config
+has 'No space left' exits 1 regrow ssh-config --from many.csv --file small/config
 ln small/config small/link
-has 'No space left' regrow ssh-config --from many.csv --file small/config
+has 'No space left' exits 1 regrow ssh-config --from many.csv --file small/config
 cmp mine small/config

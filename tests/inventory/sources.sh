@@ -38,7 +38,7 @@ is '[{"ansible_host":"10.0.0.99","ansible_port":2222,"note":"Köln, \"2\""},{"no
 echo "--- a query can only read"
 for source in 'sqlite: cmdb.db' 'postgres: "postgres://postgres@127.0.0.1"' 'mariadb: maria.cnf'; do
     echo "sources: [{$source, query: DELETE FROM h}]" >writes
-    has 'read-?only|READ ONLY' regrow inventory --from writes
+    has 'read-?only|READ ONLY' exits 1 regrow inventory --from writes
 done
 
 echo "--- every source breaks"
@@ -46,7 +46,7 @@ echo "--- every source breaks"
 stop QUIT pg; stop KILL maria; rm cmdb.db; : >hosts.csv; echo '{' >outputs.json
 ./inventory --list 2>warnings | cmp - good
 has 'hosts.csv.*cmdb.db.*postgres.*maria.cnf.*outputs.json' cat warnings
-has '^regrow: .*hosts.csv: it is empty' ./inventory --list --strict
+has '^regrow: .*hosts.csv: it is empty' exits 2 ./inventory --list --strict
 
 seq 10000 | awk 'BEGIN {print "name,group"} {print "h" $1 ",g" $1 % 97}' >many.csv
 regrow inventory --from many.csv --list >many

@@ -19,7 +19,6 @@ numbered() { seq -f '{"n":%.0f,"status":200}' "$1" "$2"; }
 texts() { regrow logs --json --limit 100000 "$@" | jq -r .line; }
 count() { regrow logs --json --histogram "$@" | jq -s 'map(.count) | add'; }
 state() { regrow logs --status --json | jq -cr ".nodes.n1 | $1"; }
-code() { "$@" 2>&1 || echo "code $?"; }
 elastic() { curl -sf -u ops:correct-horse -H content-type:application/json "127.0.0.1:9200/$1" "${@:2}"; }
 
 stored() { # INDEX: its documents

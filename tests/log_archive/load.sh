@@ -17,25 +17,25 @@ logs:
   old: {protocol: elasticsearch, url: "http://127.0.0.1:9200/old", user: ops, password: {secret: elastic}, only: []}
 END
 { numbered 1 5000; printf '%s\n' text text '' '{"status":"teapot"}'; } >old.jsonl
-has 'teapot.*Lines loaded: 5002.*refused by the server: 1.*code 1' code regrow logs load --into old old.jsonl
+has 'teapot.*Lines loaded: 5002.*refused by the server: 1' exits 1 regrow logs load --into old old.jsonl
 is '[null,"1",null]' settings
 elastic old/_settings -X PUT -d '{"index.refresh_interval": "7s", "index.number_of_replicas": "2"}'
 numbered 5001 5010 >>old.jsonl
-has 'Lines loaded: 5012' regrow logs load --into old old.jsonl
+has 'Lines loaded: 5012' exits 1 regrow logs load --into old old.jsonl
 is 5012 wc -l < <(stored old)
 
 gzip -nk old.jsonl
-has 'zcat.*code 2' code regrow logs load --into old old.jsonl.gz
-has 'cannot read nix.*code 2' code regrow logs load --into old nix
-has 'no target .nix.*code 4' code regrow logs load --into nix old.jsonl
-has 'load --into TARGET' regrow logs load old.jsonl
+has 'zcat' exits 2 regrow logs load --into old old.jsonl.gz
+has 'cannot read nix' exits 2 regrow logs load --into old nix
+has 'no target .nix' exits 4 regrow logs load --into nix old.jsonl
+has 'load --into TARGET' exits 4 regrow logs load old.jsonl
 is '["7s","2",null]' settings
 
 echo "--- the command and the agent are killed, and the target is removed"
 mkfifo slow
 start 1 load regrow logs load --into old slow
 soon is '["-1","0","async"]' settings
-has 'another load' regrow logs load --into old old.jsonl
+has 'another load' exits 3 regrow logs load --into old old.jsonl
 stop KILL load
 spec 'size: 0' </dev/null
 stop KILL n1

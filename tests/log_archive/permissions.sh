@@ -15,13 +15,13 @@ as() { "${@:2}" --agent https://127.0.0.1:8500 --token-file "$1.token"; }
 is 2 as all count shop rows
 is rows as group texts shop rows
 is '{"rows":7}' as job texts shop rows
-has 'may not search logs' as node regrow logs shop rows
-has 'may not' as job regrow logs --status
-has 'may not' as all regrow logs load --into any input
+has 'may not search logs' exits 3 as node regrow logs shop rows
+has 'may not' exits 3 as job regrow logs --status
+has 'may not' exits 3 as all regrow logs load --into any input
 is 401 curl -sk -o /dev/null -w '%{http_code}' --json '{}' https://127.0.0.1:8500/api/logs/search
 
 chmod 755 n1
 for file in n1/logs/instance.web-0/head n1/instances/web-0/logs/output; do
     grep -q rows $file
-    has 'Permission denied' setpriv --reuid nobody --regid nogroup --clear-groups cat $file
+    has 'Permission denied' exits 1 setpriv --reuid nobody --regid nogroup --clear-groups cat $file
 done

@@ -24,11 +24,11 @@ has '2 lines.*odd &lt;img src=x&gt; red' curl -s '10.77.0.1:8500/ui/logs?q=odd'
 has 'value="n&gt;x".*is not a number' curl -s '10.77.0.1:8500/ui/logs?q=n%3Ex'
 
 echo "--- bad input"
-has 'is incomplete.*code 2' code regrow logs web 'status >= 500'
-has 'not before.*code 2' code regrow logs web --since 1m --until 1h
-has 'at most 100000.*code 2' code regrow logs web --limit 100001
-has 'no group, instance or job .nix.*code 4' code regrow logs nix x
-has 'no node .n9.*code 4' code regrow logs web x --node n9
+has 'is incomplete' exits 2 regrow logs web 'status >= 500'
+has 'not before' exits 2 regrow logs web --since 1m --until 1h
+has 'at most 100000' exits 2 regrow logs web --limit 100001
+has 'no group, instance or job .nix' exits 4 regrow logs nix x
+has 'no node .n9' exits 4 regrow logs web x --node n9
 is 2 count web odd --since 100y
 
 echo "--- a follower gets each line once, also those written while an agent was down"
@@ -36,7 +36,7 @@ start 1 follow regrow logs web 'n>=300' --follow
 soon is 2 grep -c '"n"' follow.log
 stop TERM n2
 numbered 301 500 >>input
-has 'odd.*logs of node n2 are missing.*code 5' code regrow logs web odd
+has 'odd.*logs of node n2 are missing' exits 5 regrow logs web odd
 node 2
 soon is 402 grep -c '"n"' follow.log
 is "$(numbered 300 500)" sed -n 's/.* web-1 | //p' follow.log

@@ -88,4 +88,4 @@ numbered 7001 7001 >>input
 soon grep -q ':7001,' n1/instances/web-0/logs/output
 regrow down --cluster shop
 soon all_have 7001
-is '' grep -rlE 'correct-horse|expired-token|battery-staple' n1 n1.log
+is '' exits 1 grep -rlE 'correct-horse|expired-token|battery-staple' n1 n1.log

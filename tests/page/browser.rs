@@ -1,7 +1,8 @@
 //! The scenes of `browser.py`, in Chromium.
 
+use super::{Site, repository};
 use crate::support::{get, until};
-use crate::{Site, repository};
+use regrow_testing::needs;
 
 const SPEC: &str = r#"cluster: shop
 services:
@@ -24,9 +25,6 @@ jobs:
     exec: {command: [sh, -c, 'echo "$0"; until test -e go; do sleep 0.1; done; for n in 1 2 3 4 5 6; do seq 900; sleep 1; done; echo the end', "${word}"]}
 "#;
 
-/// Where `scripts/install.sh` puts the provider.
-const NODE_MODULES: &str = "/usr/local/lib/regrow-tests/oidc/node_modules";
-
 fn play(site: &Site, scene: &str) {
     site.sh(&format!("/usr/bin/python3 -B '{}/tests/page/browser.py' {scene}", repository().display()));
 }
@@ -34,6 +32,7 @@ fn play(site: &Site, scene: &str) {
 /// A roll-out, a failure and its reason, a job's output, a plan before a change, a reader, logging in and out.
 #[test]
 fn an_operator_uses_the_page() {
+    needs!(Package("python3-selenium"), "chromedriver", "chromium", "python3");
     let mut site = Site::start(&["--gossip", "127.0.0.1:0", "--tag", "rack=<script id=injected></script>"]);
     site.apply(SPEC);
     play(&site, "operator");
@@ -42,10 +41,12 @@ fn an_operator_uses_the_page() {
 /// The authorization code in the browser, and the device code on the command line.
 #[test]
 fn single_sign_on() {
+    needs!(Package("python3-selenium"), Installed("oidc"), "chromedriver", "chromium", "curl", "node", "python3");
     let mut site = Site::start(&[]);
     let port = site.cluster.ports.one();
     site.sh(&format!(
-        "ln -s {NODE_MODULES} .; cp '{}/tests/page/provider.mjs' .; node provider.mjs {port} >provider.log 2>&1 &",
+        "ln -s {}/node_modules .; cp '{}/tests/page/provider.mjs' .; node provider.mjs {port} >provider.log 2>&1 &",
+        regrow_testing::installed("oidc").display(),
         repository().display()
     ));
     site.cluster.write("secret", "s3cret+of:the/client\n");

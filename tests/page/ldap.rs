@@ -1,7 +1,8 @@
 //! Logins at a real OpenLDAP with 10,000 accounts, which answers with at most 1,000 entries at a time.
 
-use crate::Site;
+use super::Site;
 use crate::support::until;
+use regrow_testing::needs;
 use serde_json::Value;
 use std::fmt::Write;
 
@@ -68,6 +69,7 @@ fn role(account: usize) -> Option<&'static str> {
 /// without the directory.
 #[test]
 fn roles_follow_the_directory() {
+    needs!("curl", "etcdctl", "ldapmodify", "openssl", "slapd");
     let mut site = Site::start(&[]);
     let [plain, secure] = ["ldap", "ldaps"].map(|scheme| format!("{scheme}://127.0.0.1:{}", site.cluster.ports.one()));
     site.cluster.write("slapd.conf", CONFIG);

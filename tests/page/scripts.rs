@@ -1,11 +1,13 @@
 //! Scripts below `/cgi-bin`.
 
+use super::{Site, repository};
 use crate::support::{Cluster, guide, until};
-use crate::{Site, repository};
+use regrow_testing::needs;
 
 /// `examples/scripts` answers as the guide says: HTML, JSON and metrics.
 #[test]
 fn the_guide_is_true() {
+    needs!("curl", "prometheus");
     let mut cluster = Cluster::empty();
     let address = format!("127.0.0.1:{}", cluster.ports.one());
     cluster.start(&["agent", "--http", &address]);
@@ -21,6 +23,7 @@ fn the_guide_is_true() {
 /// A script gets the request and no credentials, needs its role, and stays within its limits.
 #[test]
 fn requests_roles_and_limits() {
+    needs!("curl", "python3");
     let mut site = Site::start(&[]);
     site.sh("mkdir -m 755 bin");
     for (name, text) in [

@@ -1,7 +1,8 @@
 //! What a cookie allows, limits on requests, and the page without its store.
 
+use super::{Site, between};
 use crate::support::{Cluster, until};
-use crate::{Site, between};
+use regrow_testing::needs;
 
 const SPEC: &str = "cluster: shop\ngroups:\n  web: {size: 0, command: [sleep, 999]}\n";
 const SCALE: &str = "/ui/change?do=scale&name=web&size=1";
@@ -13,6 +14,7 @@ fn form(site: &Site, cookie: &str) -> String {
 /// A change needs the cookie, its own token, our origin and the role. A logout ends the session, and not its token.
 #[test]
 fn no_other_site_changes_anything() {
+    needs!("curl");
     let mut site = Site::start(&[]);
     site.apply(SPEC);
     site.curl("/ui/nodes", &["-H", "accept: text/html"]).is(303, "location: /ui/login?next=%2Fui%2Fnodes");
@@ -47,12 +49,13 @@ fn no_other_site_changes_anything() {
 /// Each address and each login has its own limit, on both listeners. The Unix socket has none.
 #[test]
 fn too_many_requests_get_429() {
+    needs!("curl");
     let site = Site::start(&["--etcd", "127.0.0.1:0", "--http-rate", "1", "--etcd-rate", "1"]);
     let token = format!("token: {}", site.token("reader"));
     for path in ["/api/health".to_owned(), format!("{}/version", site.etcd_url())] {
         let from =
             |host: u8, header: &str| site.curl(&path, &["--interface", &format!("127.0.0.{host}"), "-H", header]);
-        let first_refusal = |ask: &dyn Fn(u8) -> crate::Reply| {
+        let first_refusal = |ask: &dyn Fn(u8) -> super::Reply| {
             let (host, reply) =
                 (10..200).map(|host| (host, ask(host))).find(|(_, reply)| reply.status != 200).expect("a limit");
             assert!(host >= 20, "a burst of ten passes");
@@ -70,6 +73,7 @@ fn too_many_requests_get_429() {
 /// A session counts on every node. Without the store's node, another one shows what it knew, and lets people log in.
 #[test]
 fn the_page_works_while_the_store_is_down() {
+    needs!("curl");
     let mut first = Site::start(&["--etcd", "127.0.0.1:0"]);
     first.apply(SPEC);
     let cluster = Cluster::empty();

@@ -18,7 +18,7 @@ while not os.path.exists(stop):
             good += 1
     except Exception as error:  # any failure counts
         bad.append(f"{began:.3f} +{time.time() - began:.3f}s: {error}")
-    time.sleep(0.02)
+    time.sleep(0.02 if os.environ.get("REGROW_FULL") else 0.04)
 print(good)
 for line in bad:
     print(line)

@@ -47,4 +47,4 @@ session=$(as "$admin" session/create | cut -d '"' -f 4)
 is true as "$admin" "kv/other?acquire=$session"
 has denied as "$app" "session/destroy/$session"
 soon has 'token/app.*/app/a' regrow audit
-is '' grep -rF "$app" n1 n1.log
+is '' exits 1 grep -rF "$app" n1 n1.log

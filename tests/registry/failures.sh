@@ -12,8 +12,8 @@ soon is 10.77.0.3 lookup app.service.consul
 has 'node n3 has one' put agent/service/deregister/app
 echo '{"service": {"name": "db", "check": {"tcp": "10.77.0.1:80", "interval": "1s"}}}' >db.json
 for n in {1..9}; do regrow service register db.json --node "db$n" --address "10.0.0.$n"; done
-has 'has an agent' regrow service register db.json --node n2 --address 10.0.0.1
-has 'localhost' regrow service register "$REPOSITORY/examples/galera/galera.json" --node db1 --address 10.0.0.1
+has 'has an agent' exits 2 regrow service register db.json --node n2 --address 10.0.0.1
+has 'localhost' exits 2 regrow service register "$REPOSITORY/examples/galera/galera.json" --node db1 --address 10.0.0.1
 has 'app on n3' regrow node drain n3 --dry-run
 held=$(session '{"Node": "n3", "LockDelay": "60s"}')
 expiring=$(session '{"TTL": "2s", "Behavior": "delete", "LockDelay": "0s"}')
@@ -26,7 +26,7 @@ watcher=$!
 stop KILL n3
 soon is '' lookup app.service.consul
 wait $watcher
-is 0 grep -c Session woken
+is 0 exits 1 grep -c Session woken
 is n3 get 'kv/leader?raw'
 is false put "kv/leader?acquire=$(session '')"
 soon is '' get kv/ephemeral
@@ -41,7 +41,7 @@ stop KILL n1
 soon has 'x-consul-knownleader: false.*10.0.0.9' on 2 curl -si 'localhost:8500/v1/health/service/db?passing&stale'
 has 'ANSWER: 9' on 2 dig @127.0.0.1 -p 8600 db.service.consul
 has 'HTTP/1.1 500' on 2 curl -si 'localhost:8500/v1/health/service/db?consistent'
-has 'nothing was changed' regrow service deregister db --node db1 --data n2
+has 'nothing was changed' exits 5 regrow service deregister db --node db1 --data n2
 stop KILL n2
 start 2 n2 regrow agent --node n2 --data n2 --store http://10.77.0.1:2379
 soon has SERVFAIL on 2 dig @127.0.0.1 -p 8600 db.service.consul

@@ -15,7 +15,7 @@ for wrong in '{"service": ' '' '{"service": {"name": "a", "prot": 1}}' '{"servce
     is 10.0.0.1 lookup a.service.consul
 done
 soon has 'a.JSON is not used' cat n1.log
-has 'PROBLEM.*a.JSON' regrow doctor
+has 'PROBLEM.*a.JSON' exits 1 regrow doctor
 
 start 1 redis redis-server --save ''
 echo 1 >code
@@ -42,7 +42,7 @@ echo 2 >code
 soon is critical health alias
 soon has 'TTL expired' regrow explain service/brief
 soon has 'slow is critical: ' regrow service ls
-is '' grep hunter2 n1.log <(regrow service ls) <(get agent/checks)
+is '' exits 1 grep hunter2 n1.log <(regrow service ls) <(get agent/checks)
 
 is '' put agent/check/pass/service:ttl
 regrow service disable redis --why 'new disk'

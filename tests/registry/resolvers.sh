@@ -24,7 +24,7 @@ printf '%s\n' server: 'port: 54' 'username: ""' 'chroot: ""' 'pidfile: ""' >>unb
 start 1 unbound unbound -dd -c "$PWD/unbound.conf"
 regrow dns setup dnsmasq --write=dnsmasq.conf
 start 1 dnsmasq dnsmasq -d -C dnsmasq.conf --port 55 --no-resolv --stop-dns-rebind
-has 'has other content' regrow dns setup bind --write=named.conf
+has 'has other content' exits 3 regrow dns setup bind --write=named.conf
 cat >haproxy.cfg <<END
 resolvers regrow
     nameserver agent 127.0.0.1:8600

@@ -46,9 +46,9 @@ mount --make-rprivate /
 echo "password=\"$mark-1\"" >own/app.conf
 member 2 --master-key 'command:cat n2.key'
 umount own
-has 'regrow secret new-key' put password 1
+has 'regrow secret new-key' exits 3 put password 1
 regrow secret new-key n1.key
-has 'regrow secret set' regrow apply
+has 'regrow secret set' exits 3 regrow apply
 put password 1; put key k
 soon has 'node/n2.*cannot read the master key' regrow status
 cp n1.key n2.key
@@ -57,9 +57,9 @@ is "$(hashed 1)" sort -u app-{0,1}.password
 is "$(hashed k)" sort -u app-{0,1}.key
 is tmpfs stat -f -c %T "$(<app-0.path)"
 is "password=\"$mark-1\"" cat own/app.conf
-for file in own/app.conf "$(<app-0.path)"; do has 'Permission denied' setpriv --reuid nobody cat "$file"; done
+for file in own/app.conf "$(<app-0.path)"; do has 'Permission denied' exits 1 setpriv --reuid nobody cat "$file"; done
 has unchanged put password 1
-has 'used by group/app' regrow secret rm password
+has 'used by group/app' exits 3 regrow secret rm password
 
 echo "--- a new value is rolled out, and a wrong one is rolled back"
 put password 2
@@ -75,7 +75,7 @@ has 'password=\*\*\*' regrow job run leak
 
 echo "--- a new master key must be on all nodes"
 regrow secret new-key n1.key
-has 'not the first one on n2' regrow secret rotate
+has 'not the first one on n2' exits 3 regrow secret rotate
 cp n1.key n2.key
 regrow secret rotate --data-key
 stop KILL n1

@@ -15,10 +15,10 @@ value_is shop-db 'a b#c'
 value_is shop-pin 0123
 for doubtful in "pa\$sword" '"pass"word"' ' # fill in'; do
     printf '%s\n' FIRST=1234 "SECOND=$doubtful" >.env
-    has 'Line 2 .*nothing was changed' regrow secret import .env
+    has 'Line 2 .*nothing was changed' exits 2 regrow secret import .env
 done
 echo 'PW=ENC[AES256_GCM,data:c2U=,iv:aXY=,tag:dGFn,type:str]' >.env
-has 'sops --decrypt' regrow secret import .env
+has 'sops --decrypt' exits 2 regrow secret import .env
 is 2 jq '.secrets | length' <(regrow secret ls --json)
 
 echo sesame >password
@@ -35,12 +35,12 @@ regrow token create ci --role operator --secret 'shop-*' >ci.token
 as_ci() { regrow --data none --tls-ca n1/keys/ca.pem --token-file ci.token --agent https://127.0.0.1:8500 "$@"; }
 spec() { echo "{cluster: prod, groups: {app: {size: 0, command: [$1], environment: {P: {secret: $2}}}}}" >regrow.yaml; }
 as_ci secret set shop-new --random
-has '--secret pin' as_ci secret set pin --random
-has '--secret pin' as_ci secret rm pin
-has admin as_ci secret rotate
+has '--secret pin' exits 3 as_ci secret set pin --random
+has '--secret pin' exits 3 as_ci secret rm pin
+has admin exits 3 as_ci secret rotate
 spec app shop-db; as_ci apply
-spec app pin; has '--secret pin' as_ci apply
+spec app pin; has '--secret pin' exits 3 as_ci apply
 regrow apply
 as_ci apply
-spec env pin; has '--secret pin' as_ci apply
-spec "app, '\${P}'" pin; has 'command line' regrow apply
+spec env pin; has '--secret pin' exits 3 as_ci apply
+spec "app, '\${P}'" pin; has 'command line' exits 2 regrow apply

@@ -56,7 +56,7 @@ stop KILL n1
 up
 all_open
 [ "$(wc -l <acknowledged)" -gt 10 ]
-is '' grep -vxFf <(etcdctl get --prefix --keys-only /app/load/) acknowledged
+is '' exits 1 grep -vxFf <(etcdctl get --prefix --keys-only /app/load/) acknowledged
 
 echo "--- files, snapshots and backups are encrypted, and open only with the key"
 echo '{cluster: prod, store: {encrypt: all, backup: {to: backups}}}' >regrow.yaml
@@ -64,13 +64,13 @@ regrow apply
 soon compgen -G 'backups/*.db'
 regrow store snapshot snapshot.db
 stop TERM n1
-is '' grep -rl -e plain- -e /app/ n1/store backups snapshot.db
+is '' exits 1 grep -rl -e plain- -e /app/ n1/store backups snapshot.db
 regrow secret new-key other.key
-has 'is not in other.key' regrow agent --node n1 --data n1 --master-key other.key
+has 'is not in other.key' exits 1 regrow agent --node n1 --data n1 --master-key other.key
 mv n1 lost
-has 'is not in other.key' regrow store restore snapshot.db --master-key other.key
+has 'is not in other.key' exits 1 regrow store restore snapshot.db --master-key other.key
 regrow store restore snapshot.db --master-key master.key
-is '' grep -rl plain- n1/store
+is '' exits 1 grep -rl plain- n1/store
 up
 all_open
 

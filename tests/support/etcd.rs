@@ -25,16 +25,13 @@ struct Member {
 }
 
 impl Etcd {
-    /// `None`, said on standard error, where etcd is not installed.
-    pub fn start(size: usize) -> Option<Etcd> {
-        if Command::new("etcd").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_err() {
-            eprintln!("skipped: etcd is not installed");
-            return None;
-        }
-        (0..STARTS_MAX).find_map(|_| {
-            let mut etcd = Etcd::launch(size);
-            etcd.is_up().then_some(etcd)
-        })
+    pub fn start(size: usize) -> Etcd {
+        (0..STARTS_MAX)
+            .find_map(|_| {
+                let mut etcd = Etcd::launch(size);
+                etcd.is_up().then_some(etcd)
+            })
+            .expect("etcd starts")
     }
 
     fn launch(size: usize) -> Etcd {

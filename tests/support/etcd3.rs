@@ -40,16 +40,12 @@ impl Deref for Agent {
 }
 
 impl Agent {
-    /// `None` if `etcdctl` is not installed.
-    pub fn start() -> Option<Agent> {
+    pub fn start() -> Agent {
         Self::start_in(Cluster::empty())
     }
 
     /// The same in a folder that something was done with before.
-    pub fn start_in(mut cluster: Cluster) -> Option<Agent> {
-        if !is_installed("etcdctl", "version") {
-            return None;
-        }
+    pub fn start_in(mut cluster: Cluster) -> Agent {
         cluster.start(&["agent", "--etcd", "127.0.0.1:0"]);
         let ctl = Ctl { endpoint: endpoint(&cluster), folder: cluster.folder.path().to_owned() };
         // What an agent writes when it starts must not come between what a test counts.
@@ -57,7 +53,7 @@ impl Agent {
             let keys = ctl.ok(&["get", "--prefix", "--keys-only", "/regrow/observed/node/"]);
             (!keys.trim().is_empty()).then_some(())
         });
-        Some(Agent { cluster, ctl })
+        Agent { cluster, ctl }
     }
 
     /// Kills the agent with SIGKILL and starts it again.
@@ -85,18 +81,14 @@ impl Deref for Etcd {
 }
 
 impl Etcd {
-    /// `None` if etcd or `etcdctl` is not installed.
-    pub fn start() -> Option<Etcd> {
+    pub fn start() -> Etcd {
         Self::start_on(|_| {})
     }
 
     /// The same on the folder `data` that is made by `fill` in the folder that it is given.
-    pub fn start_on(fill: impl Fn(&Path)) -> Option<Etcd> {
-        if !is_installed("etcd", "--version") || !is_installed("etcdctl", "version") {
-            return None;
-        }
+    pub fn start_on(fill: impl Fn(&Path)) -> Etcd {
         // The ports are free when they are looked for, but may be taken a moment later.
-        (0..STARTS_MAX).find_map(|_| Self::launch(&fill)).or_else(|| panic!("etcd does not start"))
+        (0..STARTS_MAX).find_map(|_| Self::launch(&fill)).expect("etcd starts")
     }
 
     fn launch(fill: &impl Fn(&Path)) -> Option<Etcd> {
@@ -132,14 +124,6 @@ impl Drop for Etcd {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
-}
-
-fn is_installed(program: &str, version: &str) -> bool {
-    let found = Command::new(program).arg(version).stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok();
-    if !found {
-        eprintln!("skipped: {program} is not installed");
-    }
-    found
 }
 
 impl Ctl {

@@ -15,7 +15,7 @@ pub struct Example {
 /// The commands of a page's blocks that begin with a fence of `console run`, in order. A command with `<<'END'` goes on to
 /// the line `END`.
 pub fn examples(page: &str) -> Vec<Example> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guide").join(page);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/guide").join(page);
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let mut examples: Vec<Example> = Vec::new();
     let mut inside = false;
@@ -83,7 +83,7 @@ pub fn run(page: &str, prepare: impl Fn(&mut Command)) {
     let mark = "----- the next one -----";
     let script: String = examples.iter().map(|example| format!("{}\necho '{mark}'\n", example.command)).collect();
     let mut shell = Command::new("sh");
-    let folder = Path::new(env!("CARGO_BIN_EXE_regrow")).parent().expect("a folder");
+    let folder = Path::new(super::program()).parent().expect("a folder");
     let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap_or_default());
     shell.arg("-c").arg(format!("exec 2>&1\n{script}")).env("PATH", path);
     prepare(&mut shell);

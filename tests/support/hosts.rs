@@ -57,7 +57,7 @@ backend web
 
 /// Writes the shop into a new folder `site`, and its server into that of each agent, which is mounted in its place.
 pub fn write_shop(site: &Path, size: u8, agents: &[super::Cluster]) {
-    let server = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/web/server.py");
+    let server = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/web/server.py");
     for agent in agents {
         std::fs::create_dir(agent.path("site")).expect("a folder");
         std::fs::copy(&server, agent.path("site").join("server.py")).expect("the example's server");
@@ -84,24 +84,12 @@ fn ip(words: &[&str]) -> Result<(), String> {
 }
 
 impl Hosts {
-    /// Makes them, or says why that is not possible here.
-    pub fn make(count: u8) -> Result<Hosts, String> {
+    /// A test that calls this needs [`NAMESPACES`](super::needs::NAMESPACES).
+    pub fn make(count: u8) -> Hosts {
         let number = MADE.fetch_add(1, Ordering::Relaxed);
         let hosts = Hosts { prefix: format!("rg{}n{number}", std::process::id()), count };
-        hosts.build()?;
-        Ok(hosts)
-    }
-
-    /// Makes them for a test that also needs these programs, each with a word that ends it at once. `None`, said on standard
-    /// error, where that is not possible.
-    pub fn or_skip(count: u8, programs: &[(&str, &str)]) -> Option<Hosts> {
-        for (program, word) in programs {
-            if Command::new(program).arg(word).stdout(Stdio::null()).stderr(Stdio::null()).status().is_err() {
-                eprintln!("skipped: {program} is not installed");
-                return None;
-            }
-        }
-        Hosts::make(count).map_err(|why| eprintln!("skipped: no network namespaces: {why}")).ok()
+        hosts.build().expect("the namespaces are made");
+        hosts
     }
 
     fn build(&self) -> Result<(), String> {

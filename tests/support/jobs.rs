@@ -1,7 +1,7 @@
 //! Runs of jobs, by the HTTP door.
 
 use super::http::{Answer, try_ask};
-use super::{Cluster, LONG, pause, until};
+use super::{Cluster, LONG, back_off, pause, until};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -83,14 +83,14 @@ impl Api {
 
     /// Waits until a run is as described.
     pub fn until(&self, id: &str, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
-        let end = Instant::now() + LONG;
+        let start = Instant::now();
         loop {
             let run = self.run(id);
             if holds(&run) {
                 return run;
             }
-            assert!(Instant::now() < end, "not so after {LONG:?}: {what}; the run is {run:#}");
-            pause();
+            assert!(start.elapsed() < LONG, "not so after {LONG:?}: {what}; the run is {run:#}");
+            back_off(start);
         }
     }
 
@@ -125,24 +125,18 @@ pub struct Redis {
 }
 
 impl Redis {
-    /// `None`, said on standard error, where Redis is not installed.
-    pub fn start() -> Option<Redis> {
-        (0..STARTS_MAX).find_map(|_| {
-            let folder = tempfile::tempdir().expect("a folder");
-            let port = TcpListener::bind("127.0.0.1:0").expect("a port");
-            let address = port.local_addr().expect("an address").to_string();
-            drop(port);
-            match launch(folder.path(), &address) {
-                Ok(process) => {
-                    let mut redis = Redis { process, folder, address };
-                    redis.is_up().then_some(redis)
-                }
-                Err(_) => {
-                    eprintln!("skipped: redis-server is not installed");
-                    None
-                }
-            }
-        })
+    pub fn start() -> Redis {
+        (0..STARTS_MAX)
+            .find_map(|_| {
+                let folder = tempfile::tempdir().expect("a folder");
+                let port = TcpListener::bind("127.0.0.1:0").expect("a port");
+                let address = port.local_addr().expect("an address").to_string();
+                drop(port);
+                let process = launch(folder.path(), &address).expect("redis-server runs");
+                let mut redis = Redis { process, folder, address };
+                redis.is_up().then_some(redis)
+            })
+            .expect("Redis starts")
     }
 
     fn is_up(&mut self) -> bool {

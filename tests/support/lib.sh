@@ -33,23 +33,29 @@ member() { # HOST FLAG…: an agent of a cluster whose store is on host 1
     agent "$1" --insecure --gossip "10.77.0.$1:7946" "${store[@]}" "${@:2}"
 }
 
-is() { # TEXT COMMAND…: it prints exactly this
+is() { # TEXT COMMAND…: it succeeds, and prints exactly this
     local printed
-    printed=$("${@:2}" 2>&1) || true
+    printed=$("${@:2}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }
     [ "$printed" = "$1" ] || { echo "${*:2}: printed '$printed', not '$1'"; return 1; }
 }
 
-has() { # PATTERN COMMAND…
+has() { # PATTERN COMMAND…: it succeeds, and prints this
     local printed
-    printed=$("${@:2}" 2>&1) || true
+    printed=$("${@:2}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }
     [[ $printed =~ $1 ]] || { echo "${*:2}: printed '$printed', without '$1'"; return 1; }
+}
+
+exits() { # CODE COMMAND…: succeeds if it has this exit code, as in `has 'no group' exits 4 regrow …`. '0|1' allows both.
+    local code=0
+    "${@:2}" || code=$?
+    [[ $code =~ ^($1)$ ]] || { echo "${*:2}: exited with $code, not $1" >&2; return 1; }
 }
 
 soon() { # COMMAND…: it succeeds within a minute. The tries get rarer, so that they do not starve what they wait for.
     local end=$((SECONDS + 60)) tries=0
     until "$@" >/dev/null 2>&1; do
         [ $SECONDS -lt $end ] || { "$@"; return; }
-        if ((++tries < 15)); then sleep 0.05; else sleep 0.2; fi
+        if ((++tries < 5)); then sleep 0.05; elif ((tries < 15)); then sleep 0.2; else sleep 0.4; fi
     done
 }
 

@@ -1,6 +1,6 @@
 //! A cluster of one machine under test: the real binary in a folder of its own, with ports that are its own.
 
-#![allow(dead_code, unreachable_pub, clippy::print_stderr, reason = "support: each test file uses a part of it")]
+#![allow(unreachable_pub, reason = "everything here is for the whole crate")]
 
 pub mod etcd;
 pub mod etcd3;
@@ -9,6 +9,7 @@ pub mod hosts;
 pub mod http;
 pub mod http2;
 pub mod jobs;
+pub mod needs;
 pub mod python;
 pub mod script;
 pub mod small;
@@ -19,11 +20,19 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// How long a condition may take to come true. Far beyond what it takes: reaching it is a failure, not a measurement.
 pub const LONG: Duration = Duration::from_secs(60);
+
+/// The path of the binary under test.
+pub fn program() -> &'static str {
+    static BUILT: LazyLock<String> =
+        LazyLock::new(|| std::env::var("REGROW_BUILT").expect("`make t` or `cargo nextest run` builds the binary"));
+    &BUILT
+}
 
 /// Ports of one test: the first is held as a lock, so that no other test has the same ones.
 pub struct Ports {
@@ -93,7 +102,7 @@ impl Cluster {
         let mut cluster = Cluster::empty();
         let front = cluster.ports.one();
         let range = cluster.ports.range(20);
-        let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/web");
+        let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/web");
         for file in ["regrow.yaml", "haproxy.cfg.j2", "server.py"] {
             let text = std::fs::read_to_string(example.join(file)).expect("the example");
             let text = text.replace("8080", &front.to_string());
@@ -133,7 +142,7 @@ impl Cluster {
 
     /// A command of the binary in the test's folder; `REGROW_PROGRAM` names another one than today's.
     pub fn command(&self, words: &[&str]) -> Command {
-        let program = std::env::var_os("REGROW_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_regrow").into());
+        let program = std::env::var_os("REGROW_PROGRAM").unwrap_or_else(|| program().into());
         let mut command = Command::new(program);
         command
             .args(words)
@@ -189,7 +198,7 @@ impl Cluster {
 
     /// The same on a host of its own.
     pub fn start_on(&mut self, hosts: &hosts::Hosts, host: u8, words: &[&str]) {
-        let program = env!("CARGO_BIN_EXE_regrow");
+        let program = program();
         let command = hosts.command(host, program);
         self.start_by(command, words);
     }
@@ -199,7 +208,7 @@ impl Cluster {
         let mut command = hosts.command(host, "sh");
         // What is mounted there, nobody else sees (ip-netns(8)).
         command.args(["-c", "mount --bind \"$0\" \"$1\" && shift && exec \"$@\""]).arg(self.path("site")).arg(site);
-        command.arg(env!("CARGO_BIN_EXE_regrow"));
+        command.arg(program());
         self.start_by(command, words);
     }
 
@@ -282,23 +291,23 @@ impl Cluster {
 
     /// Waits until the status is as described.
     pub fn until_status(&self, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
-        let end = Instant::now() + LONG;
+        let start = Instant::now();
         let mut last = Value::Null;
-        while Instant::now() < end {
+        while start.elapsed() < LONG {
             if let Some(status) = self.try_status() {
                 if holds(&status) {
                     return status;
                 }
                 last = status;
             }
-            pause();
+            back_off(start);
         }
         panic!("not so after {LONG:?}: {what}; the status is {last:#}\n{}", self.log());
     }
 
     /// Waits until a command's output has a text.
     pub fn until_shown(&self, words: &[&str], text: &str) -> String {
-        let end = Instant::now() + LONG;
+        let start = Instant::now();
         loop {
             let output = self.run(words);
             let out = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -306,8 +315,8 @@ impl Cluster {
                 return out;
             }
             let err = String::from_utf8_lossy(&output.stderr);
-            assert!(Instant::now() < end, "regrow {words:?} never shows {text:?}:\n{out}{err}\n{}", self.log());
-            pause();
+            assert!(start.elapsed() < LONG, "regrow {words:?} never shows {text:?}:\n{out}{err}\n{}", self.log());
+            back_off(start);
         }
     }
 
@@ -388,7 +397,7 @@ pub fn kill_group(hosts: &hosts::Hosts, host: u8, program: &str) {
     }
 }
 
-/// Waits for a condition. Most looks start a process, so they get rarer: they must not starve what they wait for.
+/// Waits for a condition.
 pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
@@ -396,9 +405,13 @@ pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
             return found;
         }
         assert!(start.elapsed() < LONG, "not so after {LONG:?}: {what}");
-        pause();
-        std::thread::sleep((start.elapsed() / 10).min(Duration::from_millis(200)));
+        back_off(start);
     }
+}
+
+/// Pauses between two polls. Most polls start a process, so they get rarer: they must not starve what they wait for.
+pub fn back_off(start: Instant) {
+    std::thread::sleep((start.elapsed() / 5).clamp(Duration::from_millis(40), Duration::from_millis(400)));
 }
 
 /// Between two looks at a condition.
@@ -422,7 +435,7 @@ pub fn get(port: u16, path: &str) -> Result<(u16, String), String> {
 /// Connections of a load: at most so many requests are in flight.
 pub const CONNECTIONS: u64 = 8;
 
-/// A load of `wrk` in the background, for so many seconds.
+/// A load of `wrk` in the background, for at most so many seconds. Only `make soak` sends as fast as it can.
 pub struct Load {
     wrk: Child,
 }
@@ -447,21 +460,17 @@ impl Load {
     pub fn start_by(mut wrk: Command, port: u16, seconds: u32) -> Load {
         let url = format!("http://127.0.0.1:{port}/");
         let duration = format!("{seconds}s");
+        if !regrow_testing::full() {
+            wrk.arg("-s").arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("support/paced.lua"));
+        }
         wrk.args(["-t", "1", "-c", &CONNECTIONS.to_string(), "-d", &duration, "--timeout", "10s", &url]);
         Load { wrk: wrk.stdout(Stdio::piped()).spawn().expect("wrk is installed: make test installs it") }
     }
 
-    pub fn is_over(&mut self) -> bool {
-        self.wrk.try_wait().expect("it is a child").is_some()
-    }
-
-    /// Ends it before its time.
-    pub fn end(self) -> LoadReport {
+    /// Ends it. It must have run until now.
+    pub fn end(mut self) -> LoadReport {
+        assert!(self.wrk.try_wait().expect("it is a child").is_none(), "the load ended before the test did");
         signal(self.wrk.id(), "INT");
-        self.report()
-    }
-
-    pub fn report(self) -> LoadReport {
         let output = self.wrk.wait_with_output().expect("wrk ends");
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         let numbers = |line: &str| -> Vec<u64> {
@@ -476,9 +485,4 @@ impl Load {
             text,
         }
     }
-}
-
-/// Whether the full size of a test is wanted (`make soak`).
-pub fn full() -> bool {
-    std::env::var_os("REGROW_FULL").is_some_and(|value| value == "1")
 }

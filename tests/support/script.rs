@@ -7,24 +7,17 @@ use std::fs::File;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-/// Where `scripts/install.sh` puts programs that Debian does not have, each in a folder of its own.
-const INSTALLED: &str = "/usr/local/lib/regrow-tests";
-
-/// Runs `tests/SCRIPT` in an empty folder. It is skipped without namespaces, or if one of `programs` is not installed.
-pub fn run(script: &str, host_count: u8, programs: &[&str], variables: &[(&str, &OsStr)]) {
-    let mut path = Path::new(env!("CARGO_BIN_EXE_regrow")).with_file_name("").display().to_string();
-    for program in programs {
-        let folder = format!("{INSTALLED}/{program}/bin");
-        if let Err(error) = std::fs::metadata(&folder) {
-            return eprintln!("skipped: {folder}: {error}");
-        }
-        path = format!("{path}:{folder}");
+/// Runs `tests/SCRIPT` in an empty folder. `installed` names folders of `scripts/install.sh` whose programs it calls.
+pub fn run(script: &str, host_count: u8, installed: &[&str], variables: &[(&str, &OsStr)]) {
+    let mut path = Path::new(super::program()).with_file_name("").display().to_string();
+    for name in installed {
+        path = format!("{path}:{}/bin", regrow_testing::installed(name).display());
     }
     let folder = Cluster::empty();
-    let Some(hosts) = Hosts::or_skip(host_count, &[]) else { return };
+    let hosts = Hosts::make(host_count);
     // Servers and clients run as other users.
     std::fs::set_permissions(folder.path(""), PermissionsExt::from_mode(0o755)).expect("the folder is ours");
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let output = File::create(folder.path("output")).expect("a file");
     let mut shell = hosts.command(1, "bash");
     shell.arg(repository.join("tests").join(script)).current_dir(folder.path(""));

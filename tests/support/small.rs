@@ -8,12 +8,12 @@ use std::process::Command;
 pub struct Small<'a>(&'a Path);
 
 impl<'a> Small<'a> {
-    /// `None`: it takes root.
-    pub fn mount(on: &'a Path) -> Option<Small<'a>> {
+    pub fn mount(on: &'a Path) -> Small<'a> {
         std::fs::create_dir_all(on).expect("a folder");
         let mut mount = Command::new("mount");
         mount.args(["-t", "tmpfs", "-o", "size=64m,mode=0700", "regrow-test"]).arg(on);
-        mount.output().ok().filter(|output| output.status.success()).map(|_| Small(on))
+        assert!(mount.status().expect("mount runs").success());
+        Small(on)
     }
 
     /// Fills it to the last byte.

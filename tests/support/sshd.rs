@@ -2,7 +2,7 @@
 
 use super::until;
 use std::net::TcpStream;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
@@ -14,12 +14,8 @@ pub struct Hosts {
 }
 
 impl Hosts {
-    /// `sshd` on these addresses. `None`, said, where it is not installed or this is not root, whom it wants.
-    pub fn start(addresses: &[String], port: u16) -> Option<Hosts> {
-        if !Path::new("/usr/sbin/sshd").exists() || !rustix::process::geteuid().is_root() {
-            eprintln!("skipped: needs root and sshd: install openssh-server");
-            return None;
-        }
+    /// `sshd` on these addresses.
+    pub fn start(addresses: &[String], port: u16) -> Hosts {
         // What sshd drops its rights in; Debian's service makes it.
         std::fs::create_dir_all("/run/sshd").expect("/run/sshd");
         let folder = tempfile::Builder::new().prefix("regrow-ssh-").tempdir().expect("a folder");
@@ -44,11 +40,10 @@ impl Hosts {
         );
         hosts.write("ssh_config", &client);
         addresses.iter().for_each(|address| hosts.begin(address, &[]));
-        Some(hosts)
+        hosts
     }
 
     /// One more host, whose `sshd` has these options.
-    #[allow(dead_code, reason = "only some tests need it")]
     pub fn add(&mut self, address: &str, options: &[&str]) {
         let known = std::fs::read_to_string(self.path("known_hosts")).expect("known hosts");
         let key = std::fs::read_to_string(self.path("host.pub")).expect("a key");

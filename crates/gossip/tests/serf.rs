@@ -1,11 +1,9 @@
 //! The machine and a real `serf agent` in one cluster, on loopback: each sees, hears and answers the other.
-//! Without `serf` on the path each test says that it is skipped.
 
-mod driver;
-
-use driver::{Node, Serf, during_all, until_all};
+use crate::driver::{Node, Serf, during_all, until_all};
 use regrow_gossip::wire::{EncryptionVersion, Envelope, Filter, Key, Keyring, Tags};
 use regrow_gossip::{Change, Event, Input, KeyOp, QueryRequest};
+use regrow_testing::needs;
 
 fn tags(pairs: &[(&str, &str)]) -> Tags {
     pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
@@ -31,7 +29,8 @@ fn query(name: &str, filters: Vec<Filter>) -> Input {
 /// Shows that we join Serf, tags and their changes pass both ways, and that Serf sees our leave as one.
 #[test]
 fn join_tags_and_leave() {
-    let Some(serf) = Serf::start("join_tags_and_leave", "serf", 2, &["-tag", "role=db"]) else { return };
+    needs!("serf");
+    let serf = Serf::start("serf", 2, &["-tag", "role=db"]);
     let mut node = Node::new("ours", 1, |config| config.tags = tags(&[("role", "web"), ("zone", "a")]));
     join(&mut node, &serf);
     assert!(serf.sees("ours", "alive", &["role=web", "zone=a", &node.address.to_string()]));
@@ -57,7 +56,8 @@ fn join_tags_and_leave() {
 /// Shows that Serf joins us, and user events and queries with answers and acks pass both ways, filtered.
 #[test]
 fn events_and_queries() {
-    let Some(serf) = Serf::start("events_and_queries", "serf", 2, &["-tag", "role=db"]) else { return };
+    needs!("serf");
+    let serf = Serf::start("serf", 2, &["-tag", "role=db"]);
     let mut node = Node::new("ours", 1, |config| config.tags = tags(&[("role", "web")]));
     let target = node.address.to_string();
     let printed = node.during(serf.command(&["join", &target]));
@@ -99,7 +99,8 @@ fn events_and_queries() {
 /// Shows that Serf's leave, its death by SIGKILL and its return are seen as such.
 #[test]
 fn serf_leaves_dies_and_returns() {
-    let Some(mut serf) = Serf::start("serf_leaves_dies_and_returns", "serf", 2, &[]) else { return };
+    needs!("serf");
+    let mut serf = Serf::start("serf", 2, &[]);
     let mut node = Node::new("ours", 1, |_| {});
     join(&mut node, &serf);
     serf.kill();
@@ -123,7 +124,8 @@ fn serf_leaves_dies_and_returns() {
 /// Shows that our death without a word is seen as failure by Serf.
 #[test]
 fn our_death_is_seen() {
-    let Some(serf) = Serf::start("our_death_is_seen", "serf", 2, &[]) else { return };
+    needs!("serf");
+    let serf = Serf::start("serf", 2, &[]);
     let mut node = Node::new("ours", 1, |_| {});
     join(&mut node, &serf);
     drop(node);
@@ -135,7 +137,8 @@ fn our_death_is_seen() {
 /// that we live at the old one, soon knows us at the new one.
 #[test]
 fn we_return_with_another_address() {
-    let Some(serf) = Serf::start("we_return_with_another_address", "serf", 2, &[]) else { return };
+    needs!("serf");
+    let serf = Serf::start("serf", 2, &[]);
     let mut node = Node::new("ours", 1, |_| {});
     join(&mut node, &serf);
     let old = node.address.to_string();
@@ -152,10 +155,11 @@ fn we_return_with_another_address() {
 /// kept out.
 #[test]
 fn keys_are_rotated() {
+    needs!("serf");
     let keys = [1u8, 2, 3].map(|n| Key::new(&[n; 32]).expect("length"));
     let [first, second, third] = &keys;
     let encrypt = format!("-encrypt={}", first.to_base64());
-    let Some(serf) = Serf::start("keys_are_rotated", "serf", 2, &[&encrypt]) else { return };
+    let serf = Serf::start("serf", 2, &[&encrypt]);
     let ring = |key: &Key| Envelope { keyring: Some(Keyring::new(key.clone())), ..Envelope::default() };
     let mut stranger = Node::new("stranger", 4, |config| config.envelope = ring(third));
     stranger.feed(Input::Join { addresses: vec![serf.address], ignore_old_events: false });
@@ -203,10 +207,11 @@ fn keys_are_rotated() {
 /// understood both ways.
 #[test]
 fn uncompressed_and_padded() {
+    needs!("serf");
     let key = Key::new(&[5; 24]).expect("length");
     let encrypt = format!("-encrypt={}", key.to_base64());
     let arguments = ["-disable-compression", encrypt.as_str()];
-    let Some(serf) = Serf::start("uncompressed_and_padded", "serf", 2, &arguments) else { return };
+    let serf = Serf::start("serf", 2, &arguments);
     let mut node = Node::new("ours", 1, |config| {
         config.envelope.keyring = Some(Keyring::new(key));
         config.envelope.encryption = EncryptionVersion::Padded;
@@ -225,10 +230,9 @@ fn uncompressed_and_padded() {
 /// come, and that all see the SIGKILL of one alike.
 #[test]
 fn three_of_two_kinds() {
-    let Some(mut first) = Serf::start("three_of_two_kinds", "serf", 2, &[]) else { return };
-    let Some(second) = Serf::start("three_of_two_kinds", "serf2", 3, &["-join", &first.address.to_string()]) else {
-        return;
-    };
+    needs!("serf");
+    let mut first = Serf::start("serf", 2, &[]);
+    let second = Serf::start("serf2", 3, &["-join", &first.address.to_string()]);
     let mut node = Node::new("ours", 1, |_| {});
     join(&mut node, &first);
     node.until("all see all", |node| node.status("serf2") == Some("alive") && second.sees("ours", "alive", &[]));
@@ -258,11 +262,11 @@ fn three_of_two_kinds() {
 /// and that we stay with the first.
 #[test]
 fn of_two_serfs_with_one_name_the_second_gives_up() {
-    let test = "of_two_serfs_with_one_name_the_second_gives_up";
-    let Some(first) = Serf::start(test, "serf", 2, &[]) else { return };
+    needs!("serf");
+    let first = Serf::start("serf", 2, &[]);
     let mut node = Node::new("ours", 1, |_| {});
     join(&mut node, &first);
-    let Some(mut second) = Serf::start(test, "serf", 3, &[]) else { return };
+    let mut second = Serf::start("serf", 3, &[]);
     let target = node.address.to_string();
     node.during(second.command(&["join", &target]));
     node.until("the second gives up", |_| second.has_ended() || second.log().contains("minority in name conflict"));
@@ -275,6 +279,7 @@ fn of_two_serfs_with_one_name_the_second_gives_up() {
 /// event and a rotation of keys reach all, and SIGKILL, silence and leave of either kind are seen alike by all.
 #[test]
 fn three_and_three() {
+    needs!("serf");
     let key = Key::new(&[9; 32]).expect("length");
     let encrypt = format!("-encrypt={}", key.to_base64());
     let mut serfs: Vec<Serf> = Vec::new();
@@ -283,7 +288,7 @@ fn three_and_three() {
         let join = serfs.first().map(|first| format!("-join={}", first.address));
         let mut arguments = vec![encrypt.as_str(), "-tag", &tag];
         arguments.extend(join.as_deref());
-        let Some(serf) = Serf::start("three_and_three", &name, 10 + n, &arguments) else { return };
+        let serf = Serf::start(&name, 10 + n, &arguments);
         serfs.push(serf);
     }
     let mut nodes: Vec<Node> = (1..=3u8)

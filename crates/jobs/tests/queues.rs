@@ -1,12 +1,10 @@
-//! Every queue passes the one suite: on the embedded store, on a real etcd, on a real Redis. Skipped by name where etcd
-//! or Redis is not installed (`etcd-server`, `redis-server` on Debian).
-
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
+//! Every queue passes the one suite: on the embedded store, on a real etcd, on a real Redis.
 
 use regrow_jobs::suite::{self, ManualClock};
 use regrow_jobs::{Queue, RedisQueue, StoreQueue, Submission};
 use regrow_model::{RunId, Time};
 use regrow_store::{Engine, Options, Remote, Store};
+use regrow_testing::needs;
 use serde_json::json;
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
@@ -34,20 +32,17 @@ fn addresses<const N: usize>() -> [String; N] {
 }
 
 /// Starts a server on addresses of its own, again when another took one of them.
-fn start<const N: usize>(program: &str, arguments: impl Fn(&[String; N]) -> Vec<String>) -> Option<(Server, String)> {
+fn start<const N: usize>(program: &str, arguments: impl Fn(&[String; N]) -> Vec<String>) -> (Server, String) {
     for _ in 0..5 {
         let addresses = addresses::<N>();
         let mut command = Command::new(program);
         command.args(arguments(&addresses)).stdout(Stdio::null()).stderr(Stdio::null());
-        let Ok(child) = command.spawn() else {
-            eprintln!("skipped: {program} is not installed");
-            return None;
-        };
+        let child = command.spawn().expect("the server runs");
         let mut server = Server(child);
         let end = Instant::now() + LONG;
         while Instant::now() < end && server.0.try_wait().expect("a child").is_none() {
             if TcpStream::connect(&addresses[0]).is_ok() {
-                return Some((server, addresses[0].clone()));
+                return (server, addresses[0].clone());
             }
             std::thread::sleep(Duration::from_millis(20));
         }
@@ -55,7 +50,7 @@ fn start<const N: usize>(program: &str, arguments: impl Fn(&[String; N]) -> Vec<
     panic!("{program} does not start");
 }
 
-fn redis(folder: &Path) -> Option<(Server, String)> {
+fn redis(folder: &Path) -> (Server, String) {
     start::<1>("redis-server", |[address]| {
         let port = address.rsplit(':').next().expect("a port");
         let folder = folder.to_str().expect("UTF-8");
@@ -107,17 +102,16 @@ async fn the_history_is_bounded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_queue_on_etcd_passes() {
+    needs!("etcd");
     let folder = tempfile::tempdir().expect("a folder");
     let data = folder.path().to_str().expect("UTF-8").to_owned();
-    let Some((_server, address)) = start::<2>("etcd", |[client, peer]| {
+    let (_server, address) = start::<2>("etcd", |[client, peer]| {
         let (client, peer) = (format!("http://{client}"), format!("http://{peer}"));
         let words = ["--name", "m", "--log-level", "error", "--data-dir", &data, "--listen-client-urls", &client];
         let more = ["--advertise-client-urls", &client, "--listen-peer-urls", &peer];
         let last = ["--initial-advertise-peer-urls", &peer, "--initial-cluster", &format!("m={peer}")];
         words.iter().chain(&more).chain(&last).map(ToString::to_string).collect()
-    }) else {
-        return;
-    };
+    });
     let remote = Remote::new([format!("http://{address}")]).expect("an endpoint");
     let end = Instant::now() + LONG;
     while remote.status().await.is_err() {
@@ -128,8 +122,9 @@ async fn the_queue_on_etcd_passes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_queue_on_redis_passes() {
+    needs!("redis-server");
     let folder = tempfile::tempdir().expect("a folder");
-    let Some((_server, address)) = redis(folder.path()) else { return };
+    let (_server, address) = redis(folder.path());
     let clock = ManualClock::default();
     let queue = RedisQueue::new(&format!("redis://{address}"), clock.clock()).expect("a place");
     suite::run(Arc::new(queue), clock).await;

@@ -1,23 +1,22 @@
 //! Backups of real servers and clusters, and back: what is restored is what was there, by the commands of each type. What is
 //! damaged, missing or unfinished is named, and nothing is changed.
 
-mod world;
-
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command as Process, Stdio};
 
+use crate::world::content::{contents, differences};
+use crate::world::data::{every_kind, noise};
+use crate::world::writers::Writers;
+use crate::world::{PROGRAM, Patience, REDIS, Ran, Server, open, regrow, regrow_ok, send};
 use anyhow::{Context, Result};
 use regrow_redis::router::Router;
 use regrow_redis::slot::Slot;
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::{Command, Value};
+use regrow_testing::needs;
 use tempfile::TempDir;
-use world::content::{contents, differences};
-use world::data::{every_kind, noise};
-use world::writers::Writers;
-use world::{Patience, Ran, Server, need_redis, open, program, regrow, regrow_ok, send};
 
 const HOST: &str = "127.0.0.1";
 
@@ -86,7 +85,7 @@ fn manifest(folder: &Path) -> Result<serde_json::Value> {
 /// restore makes the same on another server, expiries and functions, too. What has expired meanwhile is left out.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_type_there_and_back() -> Result<()> {
-    need_redis!("every_type_there_and_back");
+    needs!(REDIS);
     let source = server()?;
     let mut link = open(&source).await?;
     send(&mut link, &every_kind()).await?;
@@ -154,7 +153,7 @@ async fn every_type_there_and_back() -> Result<()> {
 /// A cluster under writers goes to one server, and that to a cluster: each side has the same keys at the end.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn other_shapes() -> Result<()> {
-    need_redis!("other_shapes");
+    needs!(REDIS);
     let source = cluster()?;
     let mut router = Router::new(Dialer::default(), addresses(&source));
     for number in 0..600u32 {
@@ -246,7 +245,7 @@ fn wire(command: &Command) -> String {
 /// nothing is changed.
 #[tokio::test]
 async fn refusals() -> Result<()> {
-    need_redis!("refusals");
+    needs!(REDIS);
     let source = server()?;
     let mut link = open(&source).await?;
     send(&mut link, &every_kind()).await?;
@@ -315,7 +314,7 @@ async fn refusals() -> Result<()> {
     let (full, to_full) = folder(&temp, "full");
     let limited = Process::new("sh")
         .args(["-c", "trap '' XFSZ; ulimit -f 2048; exec \"$0\" \"$@\""])
-        .arg(program()?)
+        .arg(PROGRAM)
         .args(["backup", &entry, "--to", &to_full])
         .stdin(Stdio::null())
         .output()?;

@@ -1,16 +1,15 @@
 //! The whole life of a cluster of real servers on three hosts. After every step our check and that of `redis-cli` must
 //! both find it whole, and every key must still be there.
 
-mod world;
-
+use crate::world::client::Client;
+use crate::world::{Patience, REDIS, Server, regrow, regrow_ok, whole};
 use anyhow::{Context, Result};
 use regrow_redis::slot::Slot;
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::{Command, Value};
+use regrow_testing::needs;
 use tokio::sync::watch;
-use world::client::Client;
-use world::{Patience, Server, need_redis, regrow, regrow_ok, whole};
 
 const HOSTS: [&str; 3] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 const KEYS: usize = 2000;
@@ -59,7 +58,7 @@ fn text(value: &serde_json::Value) -> Result<String> {
 /// another host.
 #[test]
 fn create_keeps_replicas_off_their_masters_host() -> Result<()> {
-    need_redis!("create_keeps_replicas_off_their_masters_host");
+    needs!(REDIS);
     let servers = six()?;
     let addresses: Vec<String> = servers.iter().map(|server| server.address.to_string()).collect();
     let with = |words: &[&str]| {
@@ -114,7 +113,7 @@ fn create_keeps_replicas_off_their_masters_host() -> Result<()> {
 /// Slots move while clients write: what was acknowledged is there, once.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reshard_under_load_loses_nothing() -> Result<()> {
-    need_redis!("reshard_under_load_loses_nothing");
+    needs!(REDIS);
     let servers = six()?;
     create(&servers)?;
     let seed = servers[0].address.clone();
@@ -157,7 +156,7 @@ async fn reshard_under_load_loses_nothing() -> Result<()> {
 /// A master and a replica come in, get slots and keys, and go again.
 #[tokio::test]
 async fn nodes_come_and_go() -> Result<()> {
-    need_redis!("nodes_come_and_go");
+    needs!(REDIS);
     let servers = six()?;
     create(&servers)?;
     let seed = &servers[0].address;
@@ -208,7 +207,7 @@ async fn nodes_come_and_go() -> Result<()> {
 /// Everything that a broken move or a hand-made mistake leaves behind is found and mended without losing a key.
 #[tokio::test]
 async fn fix_mends_what_is_broken() -> Result<()> {
-    need_redis!("fix_mends_what_is_broken");
+    needs!(REDIS);
     let servers = six()?;
     create(&servers)?;
     let seed = &servers[0].address;
@@ -283,7 +282,7 @@ async fn fix_mends_what_is_broken() -> Result<()> {
 /// A replica takes over on demand; a killed master is replaced, seen by the check, and rejoins as a replica or is removed.
 #[tokio::test]
 async fn masters_change() -> Result<()> {
-    need_redis!("masters_change");
+    needs!(REDIS);
     let mut servers = six()?;
     create(&servers)?;
     let seed = servers[0].address.clone();
@@ -342,7 +341,7 @@ async fn masters_change() -> Result<()> {
 /// A cluster with passwords is reached, and keys move between its servers.
 #[tokio::test]
 async fn passwords() -> Result<()> {
-    need_redis!("passwords");
+    needs!(REDIS);
     let node = |host: &str| {
         Server::start(
             host,

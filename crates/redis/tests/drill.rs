@@ -1,11 +1,10 @@
 //! Drills on real clusters: what they report is what happened.
 
-mod world;
-
 use std::process::Command as Process;
 
+use crate::world::{REDIS, Server, regrow, regrow_ok, whole};
 use anyhow::{Context, Result};
-use world::{Server, need_redis, regrow, regrow_ok, whole};
+use regrow_testing::needs;
 
 const HOSTS: [&str; 3] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 
@@ -78,13 +77,13 @@ fn break_a_master(fault: &str) -> Result<()> {
 
 #[test]
 fn kill_a_master() -> Result<()> {
-    need_redis!("kill_a_master");
+    needs!(REDIS);
     break_a_master("kill")
 }
 
 #[test]
 fn stop_a_master() -> Result<()> {
-    need_redis!("stop_a_master");
+    needs!(REDIS);
     break_a_master("stop")
 }
 
@@ -92,7 +91,7 @@ fn stop_a_master() -> Result<()> {
 /// anything is broken.
 #[test]
 fn pause_and_limits() -> Result<()> {
-    need_redis!("pause_and_limits");
+    needs!(REDIS);
     let servers = cluster()?;
     let entry = servers[0].address.to_string();
     let status = regrow_ok(&["status", "--json", &entry])?.json();

@@ -1,11 +1,10 @@
 //! The table of where a command's keys are says the same as a real server, for every command that the server has.
 
-mod world;
-
+use crate::world::{REDIS, Server, open};
 use anyhow::{Context, Result};
 use regrow_redis::keys::Keys;
 use regrow_redis_client::resp::{Command, Value};
-use world::{Server, need_redis, open};
+use regrow_testing::needs;
 
 /// Words that a command is tried with beyond those that it must have.
 const MORE: usize = 7;
@@ -66,7 +65,7 @@ fn names_channels(entry: &[Value]) -> bool {
 
 #[tokio::test]
 async fn as_the_server_says() -> Result<()> {
-    need_redis!("as_the_server_says");
+    needs!(REDIS);
     let server = Server::start("127.0.0.1", &[])?;
     let mut link = open(&server).await?;
     let commands = link.call(&Command::new("COMMAND")).await?;

@@ -1,27 +1,26 @@
 //! Migrations between real servers under live writes, with things killed and cut in the middle. Whether both sides are equal is
 //! judged by reading all keys with the commands of their types, not by our own comparison.
 
-mod world;
-
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Child, Command as Program, Stdio};
 use std::time::Duration;
 
+use crate::world::content::contents;
+use crate::world::data::every_kind;
+use crate::world::migrator::{Migrator, alone, cluster, equal, fail_over, fill, masters, server, url};
+use crate::world::writers::{Dice, Writers};
+use crate::world::{Patience, REDIS, open, regrow, regrow_ok, send};
 use anyhow::{Context, Result};
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::{Command, Value};
-use world::content::contents;
-use world::data::every_kind;
-use world::migrator::{Migrator, alone, cluster, equal, fail_over, fill, masters, server, size, url};
-use world::writers::{Dice, Writers};
-use world::{Patience, need_redis, open, regrow, regrow_ok, send};
+use regrow_testing::{needs, size};
 
 /// Once, without live writes: every type and encoding, also values in pieces, arrives as it is, with functions and expiries.
 #[tokio::test]
 async fn once() -> Result<()> {
-    need_redis!("once");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, size(2000, 1_000_000)).await?;
     let target = cluster(3, 0)?;
@@ -53,7 +52,7 @@ async fn once() -> Result<()> {
 /// A source that cannot write its snapshot is told after some tries, and not asked for ever; nothing of a part is kept.
 #[tokio::test]
 async fn a_source_that_cannot_save() -> Result<()> {
-    need_redis!("a_source_that_cannot_save");
+    needs!(REDIS);
     let source = server(&["--repl-diskless-sync", "no"])?;
     send(&mut open(&source).await?, &[Command::new("SET").arg("k").arg("v")]).await?;
     // A folder stands where the file is to be.
@@ -73,7 +72,7 @@ async fn a_source_that_cannot_save() -> Result<()> {
 /// renewed expiries; nothing is lost or done twice.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_again_and_again() -> Result<()> {
-    need_redis!("killed_again_and_again");
+    needs!(REDIS);
     let source = server(&["--repl-backlog-size", "64mb"])?;
     fill(&source, size(5000, 3_000_000)).await?;
     let target = cluster(3, 0)?;
@@ -98,7 +97,7 @@ async fn killed_again_and_again() -> Result<()> {
 /// The cut-over happens while clients write: they are paused, and all that was acknowledged is on the target.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cut_over_under_load() -> Result<()> {
-    need_redis!("cut_over_under_load");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, 1000).await?;
     let target = server(&[])?;
@@ -129,7 +128,7 @@ async fn cut_over_under_load() -> Result<()> {
 /// A cut-over whose switch fails is given up: the source serves on, the migration goes on, and the next try succeeds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_switch_that_fails() -> Result<()> {
-    need_redis!("a_switch_that_fails");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, 100).await?;
     let target = server(&[])?;
@@ -155,7 +154,7 @@ async fn a_switch_that_fails() -> Result<()> {
 /// anew.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_master_of_the_target_dies() -> Result<()> {
-    need_redis!("a_master_of_the_target_dies");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, size(3000, 500_000)).await?;
     let mut target = cluster(3, 1)?;
@@ -175,7 +174,7 @@ async fn a_master_of_the_target_dies() -> Result<()> {
 /// what it does not hold is gone from the target, too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cut_links_and_a_lost_backlog() -> Result<()> {
-    need_redis!("cut_links_and_a_lost_backlog");
+    needs!(REDIS);
     let source = server(&["--repl-backlog-size", "16kb"])?;
     fill(&source, 2000).await?;
     let target = cluster(3, 0)?;
@@ -203,7 +202,7 @@ async fn cut_links_and_a_lost_backlog() -> Result<()> {
 /// again that was not confirmed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn everything_is_flushed_once() -> Result<()> {
-    need_redis!("everything_is_flushed_once");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, 500).await?;
     let target = cluster(3, 0)?;
@@ -230,7 +229,7 @@ async fn everything_is_flushed_once() -> Result<()> {
 /// without even that, as when it is killed between the transaction and the note.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_refusal_is_not_forgotten() -> Result<()> {
-    need_redis!("a_refusal_is_not_forgotten");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, 100).await?;
     let target = server(&[])?;
@@ -276,7 +275,7 @@ async fn a_refusal_is_not_forgotten() -> Result<()> {
 /// A target that does not let expiries be released is told, and not left as if all were done; the same command ends it later.
 #[tokio::test]
 async fn expiries_that_cannot_be_released() -> Result<()> {
-    need_redis!("expiries_that_cannot_be_released");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, 100).await?;
     let target = server(&[])?;
@@ -295,7 +294,7 @@ async fn expiries_that_cannot_be_released() -> Result<()> {
 /// A full target stops nothing for good: it is told, waited for, and all arrives.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_target() -> Result<()> {
-    need_redis!("a_full_target");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, 5000).await?;
     let target = server(&["--maxmemory", "3mb"])?;
@@ -319,7 +318,7 @@ async fn a_full_target() -> Result<()> {
 /// the way.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn renewed_expiries() -> Result<()> {
-    need_redis!("renewed_expiries");
+    needs!(REDIS);
     let source = server(&[])?;
     let mut link = open(&source).await?;
     let target = cluster(3, 0)?;
@@ -355,7 +354,7 @@ async fn renewed_expiries() -> Result<()> {
 /// Several databases: refused for a cluster unless each has a place; carried over between servers.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn databases() -> Result<()> {
-    need_redis!("databases");
+    needs!(REDIS);
     let source = server(&[])?;
     let mut link = open(&source).await?;
     send(&mut link, &every_kind()).await?;
@@ -407,7 +406,7 @@ async fn databases() -> Result<()> {
 /// carried over is there, what goes to another is gone.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn between_databases() -> Result<()> {
-    need_redis!("between_databases");
+    needs!(REDIS);
     let (source, target) = (server(&[])?, server(&[])?);
     let mut link = open(&source).await?;
     let set = |key: &str| Command::new("SET").arg(key).arg(format!("value of {key}"));
@@ -451,12 +450,12 @@ async fn between_databases() -> Result<()> {
 /// From a cluster to a cluster of another shape, and to one server; a master of the source fails over meanwhile.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn from_a_cluster() -> Result<()> {
-    need_redis!("from_a_cluster");
+    needs!(REDIS);
     let source = cluster(3, 1)?;
     let target = cluster(4, 0)?;
     let addresses = masters(&source).await?;
     let from = format!("redis-cluster://{}", addresses[0]);
-    let mut client = world::client::Client::new(&source[0].address);
+    let mut client = crate::world::client::Client::new(&source[0].address);
     for index in 0..size(500, 100_000) {
         let key = format!("k{index}");
         client.call(&key, Command::new("SET").arg(&key).arg("1")).await?;
@@ -486,7 +485,7 @@ async fn from_a_cluster() -> Result<()> {
 /// Our own comparison finds each planted difference and names its key; without one it finds none.
 #[tokio::test]
 async fn planted_differences() -> Result<()> {
-    need_redis!("planted_differences");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, 500).await?;
     let mut link = open(&source).await?;
@@ -504,7 +503,7 @@ async fn planted_differences() -> Result<()> {
     regrow_ok(&["migrate", "--from", &from, "--to", &to, "--once", "--yes", "--state", &state])?;
     regrow_ok(&["migrate", "--from", &from, "--to", &to, "--compare"])?;
 
-    let mut client = world::client::Client::new(&target[0].address);
+    let mut client = crate::world::client::Client::new(&target[0].address);
     let planted: Vec<(&str, Command, &str)> = vec![
         ("word", Command::new("SETRANGE").arg("word").args(["0", "+"]), "another value of the same size"),
         ("set", Command::new("SREM").arg("set").arg("member number 7"), "set of 1000 elements on the source, 999"),
@@ -558,7 +557,7 @@ fn list_dump() -> Vec<u8> {
 /// Nothing of a migration is left on the target, and a source is found by its sentinel, which has a password of its own.
 #[tokio::test]
 async fn found_by_a_sentinel() -> Result<()> {
-    need_redis!("found_by_a_sentinel");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, 100).await?;
     let conf = tempfile::tempdir()?;

@@ -3,8 +3,6 @@
 
 #![allow(clippy::print_stdout, reason = "what a full run has done is told")]
 
-mod world;
-
 use std::io::Write;
 use std::process::{Child, Command as Program, Stdio};
 use std::sync::Arc;
@@ -12,14 +10,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use crate::world::data::{every_kind, largest, numbered};
+use crate::world::digest::same;
+use crate::world::migrator::{Migrator, alone, cluster, fail_over, masters, server};
+use crate::world::relay::Relay;
+use crate::world::writers::{Dice, Writers};
+use crate::world::{REDIS, Server, open, send};
 use anyhow::{Context, Result};
 use regrow_redis_client::resp::Command;
-use world::data::{every_kind, largest, numbered};
-use world::digest::same;
-use world::migrator::{Migrator, alone, cluster, fail_over, masters, server, size};
-use world::relay::Relay;
-use world::writers::{Dice, Writers};
-use world::{Server, need_redis, open, send};
+use regrow_testing::{needs, size};
 
 /// `redis-cli` as a client that writes all over the data set, one command after another.
 struct Cli {
@@ -91,7 +90,7 @@ const WAYS: [&str; 4] = ["PEXPIRE", "GETEX", "SET", "PERSIST"];
 /// source is cut, expiries are renewed in every way while their keys are on the way: at the end both sides are the same, key by key.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn through_everything() -> Result<()> {
-    need_redis!("through_everything");
+    needs!(REDIS);
     let source = server(&["--repl-backlog-size", "256mb"])?;
     let keys = size(10_000, 5_000_000);
     let mut link = open(&source).await?;

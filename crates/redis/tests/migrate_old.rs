@@ -1,25 +1,18 @@
 //! A migration from a real Redis 6.2, which tells replicas how long a key has left to live, not when it ends.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod world;
-
-use std::path::Path;
 use std::time::Duration;
 
+use crate::world::content::{differences, values};
+use crate::world::data::every_kind_of_six;
+use crate::world::migrator::{Migrator, alone, cluster, masters, server};
+use crate::world::relay::Relay;
+use crate::world::writers::Writers;
+use crate::world::{Patience, REDIS, Server, open, redis_six, regrow, send};
 use anyhow::{Context, Result, ensure};
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::{Command, Value};
-use world::content::{differences, values};
-use world::data::every_kind_of_six;
-use world::migrator::{Migrator, alone, cluster, masters, server, size};
-use world::relay::Relay;
-use world::writers::Writers;
-use world::{Patience, Server, need_redis, open, regrow, send};
-
-/// Where `make test` puts it.
-const OLD: &str = "/usr/local/lib/regrow-tests/redis-6.2/redis-server";
+use regrow_testing::{needs, size};
 
 /// Milliseconds by which two expiries may differ.
 const TOLERANCE_MS: i64 = 5;
@@ -42,13 +35,9 @@ async fn expiry(at: &[Address], key: &[u8]) -> Result<Option<i64>> {
 /// was cut, so that what was left of them came seconds late.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn from_six() -> Result<()> {
-    need_redis!("from_six");
-    if !Path::new(OLD).exists() {
-        eprintln!("SKIPPED: from_six: no Redis 6.2 at {OLD}");
-        return Ok(());
-    }
+    needs!(REDIS, Installed("redis-6.2"));
     let settings = ["--repl-diskless-sync-delay", "0", "--repl-backlog-size", "64mb"];
-    let source = Server::start_as(Path::new(OLD), "127.0.0.1", &settings)?;
+    let source = Server::start_as(&redis_six(), "127.0.0.1", &settings)?;
     let mut link = open(&source).await?;
     send(&mut link, &every_kind_of_six()).await?;
     let with = |n: u64| Command::new("SET").arg(format!("early:{n}")).arg("v").arg("PX").number(3_600_000 + n);
@@ -104,12 +93,8 @@ async fn from_six() -> Result<()> {
 /// What cannot be carried is refused before anything is changed: such a server as the target, and a way back to it.
 #[tokio::test]
 async fn not_to_six() -> Result<()> {
-    need_redis!("not_to_six");
-    if !Path::new(OLD).exists() {
-        eprintln!("SKIPPED: not_to_six: no Redis 6.2 at {OLD}");
-        return Ok(());
-    }
-    let (old, new) = (Server::start_as(Path::new(OLD), "127.0.0.1", &[])?, server(&[])?);
+    needs!(REDIS, Installed("redis-6.2"));
+    let (old, new) = (Server::start_as(&redis_six(), "127.0.0.1", &[])?, server(&[])?);
     let urls = [&old, &new].map(|server| format!("redis://{}", server.address));
     let state = tempfile::tempdir()?;
     let state = state.path().join("s").display().to_string();

@@ -1,7 +1,5 @@
 //! Where a migration goes on after it was killed, and what it believes of a target that came back with less than it had.
 
-mod world;
-
 use std::fs::File;
 use std::io::BufReader;
 
@@ -9,18 +7,19 @@ use std::path::Path;
 use std::process::Command as Program;
 use std::time::Duration;
 
+use crate::world::migrator::{Migrator, alone, cluster, equal, masters, server, url};
+use crate::world::writers::Dice;
+use crate::world::{Patience, REDIS, Server, open, send};
 use anyhow::{Context, Result, ensure};
 use regrow_redis::rdb::{Reader, Record, Value};
 use regrow_redis_client::connection::{Connection, Dialer};
 use regrow_redis_client::resp::Command;
-use world::migrator::{Migrator, alone, cluster, equal, masters, server, url};
-use world::writers::Dice;
-use world::{Patience, Server, need_redis, open, send};
+use regrow_testing::needs;
 
 /// Killed right after a long value: the key after it is not taken for one that is there already.
 #[tokio::test]
 async fn right_after_a_long_value() -> Result<()> {
-    need_redis!("right_after_a_long_value");
+    needs!(REDIS);
     let source = server(&[])?;
     let mut link = open(&source).await?;
     let mut dice = Dice::new(1);
@@ -159,7 +158,7 @@ fn base(state: &Path) -> Result<i64> {
 /// from what it has, but again when it has what it should.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copies_are_not_made_from_a_stale_replica() -> Result<()> {
-    need_redis!("copies_are_not_made_from_a_stale_replica");
+    needs!(REDIS);
     let (source, mut migrator, mut stale) = in_step().await?;
     let (here, elsewhere) = (stale.here.clone(), stale.elsewhere.clone());
     // More than the system's buffers hold on the way to it: the rest dies with the master.
@@ -194,7 +193,7 @@ async fn copies_are_not_made_from_a_stale_replica() -> Result<()> {
 /// what is missing is noticed, though the writes were given up.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_a_master_confirmed_alone_is_missed() -> Result<()> {
-    need_redis!("what_a_master_confirmed_alone_is_missed");
+    needs!(REDIS);
     let (source, mut migrator, mut stale) = in_step().await?;
     stale.target[stale.master].cli(&["CLIENT", "KILL", "TYPE", "replica"])?;
     let mut link = open(&source).await?;

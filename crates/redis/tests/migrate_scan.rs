@@ -1,27 +1,20 @@
 //! Migrations from servers that refuse replication, as hosted ones do: by `SCAN`, `DUMP` and keyspace events, under live writes, with
 //! things killed and cut in the middle.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod world;
-
-use std::path::Path;
 use std::time::Duration;
 
+use crate::world::client::Client;
+use crate::world::content::{contents, differences, values};
+use crate::world::data::{every_kind, every_kind_of_six, largest};
+use crate::world::digest::same;
+use crate::world::migrator::{Migrator, alone, cluster, equal, fail_over, fill, masters, server, url};
+use crate::world::relay::Relay;
+use crate::world::writers::Writers;
+use crate::world::{Patience, REDIS, Server, open, redis_six, regrow, send};
 use anyhow::{Context, Result, ensure};
 use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::{Command, Value};
-use world::client::Client;
-use world::content::{contents, differences, values};
-use world::data::{every_kind, every_kind_of_six, largest};
-use world::digest::same;
-use world::migrator::{Migrator, alone, cluster, equal, fail_over, fill, masters, server, size, url};
-use world::relay::Relay;
-use world::writers::Writers;
-use world::{Patience, Server, need_redis, open, regrow, send};
-
-/// Where `make test` puts Redis 6.2.
-const OLD: &str = "/usr/local/lib/regrow-tests/redis-6.2/redis-server";
+use regrow_testing::{needs, size};
 
 /// What a provider takes away.
 const HOSTED: [&str; 9] =
@@ -38,7 +31,7 @@ fn hosted(more: &[&str]) -> Result<Server> {
 /// What is not possible is refused before anything is changed, and the way that is possible is named.
 #[tokio::test]
 async fn refusals() -> Result<()> {
-    need_redis!("refusals");
+    needs!(REDIS);
     let (source, target) = (server(&HOSTED)?, server(&[])?);
     fill(&source, 10).await?;
     let state = tempfile::tempdir()?;
@@ -74,7 +67,7 @@ async fn refusals() -> Result<()> {
 /// Once, without live writes: every type and encoding, values in pieces and several databases arrive, with functions and expiries.
 #[tokio::test]
 async fn once() -> Result<()> {
-    need_redis!("once");
+    needs!(REDIS);
     let (source, target) = (hosted(&[])?, server(&[])?);
     let mut link = open(&source).await?;
     send(&mut link, &every_kind()).await?;
@@ -110,7 +103,7 @@ async fn once() -> Result<()> {
 /// emptied: at the end both sides are the same.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn through_trouble() -> Result<()> {
-    need_redis!("through_trouble");
+    needs!(REDIS);
     let source = hosted(&[])?;
     fill(&source, size(5000, 500_000)).await?;
     let mut target = cluster(3, 1)?;
@@ -148,7 +141,7 @@ async fn through_trouble() -> Result<()> {
 /// exchanged.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_events() -> Result<()> {
-    need_redis!("without_events");
+    needs!(REDIS);
     let (source, target) = (hosted(&[])?, server(&[])?);
     let mut link = open(&source).await?;
     let on = |name: &'static str| Command::new(name).arg("stream");
@@ -190,7 +183,7 @@ async fn without_events() -> Result<()> {
 /// A key whose expiry is renewed in each way while it is on its way is not lost.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn renewed_expiries() -> Result<()> {
-    need_redis!("renewed_expiries");
+    needs!(REDIS);
     let source = hosted(&[])?;
     let target = cluster(3, 0)?;
     let mut link = open(&source).await?;
@@ -216,7 +209,7 @@ async fn renewed_expiries() -> Result<()> {
 /// From a cluster, whose master fails over meanwhile.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn from_a_cluster() -> Result<()> {
-    need_redis!("from_a_cluster");
+    needs!(REDIS);
     // Its own nodes replicate; that we could is not used.
     let mut source = cluster(3, 1)?;
     for node in &source {
@@ -256,13 +249,9 @@ async fn from_a_cluster() -> Result<()> {
 /// From Redis 6.2, which tells what is left of a life only.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn from_six() -> Result<()> {
-    need_redis!("from_six");
-    if !Path::new(OLD).exists() {
-        eprintln!("SKIPPED: from_six: no Redis 6.2 at {OLD}");
-        return Ok(());
-    }
+    needs!(REDIS, Installed("redis-6.2"));
     let settings = [&HOSTED[..], &["--notify-keyspace-events", "AE"]].concat();
-    let source = Server::start_as(Path::new(OLD), "127.0.0.1", &settings)?;
+    let source = Server::start_as(&redis_six(), "127.0.0.1", &settings)?;
     let target = server(&[])?;
     let mut link = open(&source).await?;
     send(&mut link, &every_kind_of_six()).await?;

@@ -1,31 +1,16 @@
 //! Servers that are newer than Debian's: clusters of Valkey 9 with several databases, and hashes whose fields expire.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-mod world;
-
-use std::path::{Path, PathBuf};
-
+use crate::world::{REDIS, Server, open, regrow, regrow_ok, send};
 use anyhow::{Context, Result, ensure};
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::{Command, Value};
-use world::{Server, need_redis, open, regrow, regrow_ok, send};
+use regrow_testing::needs;
 
 const HOST: &str = "127.0.0.1";
 /// Databases of a cluster in which keys lie.
 const DATABASES: [u32; 3] = [0, 3, 15];
 const KEYS: usize = 300;
-
-/// Where `make test` puts a server. `None`, said by the test's name: it could not be had.
-fn program(test: &str, name: &str) -> Option<PathBuf> {
-    let path = Path::new("/usr/local/lib/regrow-tests").join(name);
-    if !path.exists() {
-        eprintln!("SKIPPED: {test}: no {}", path.display());
-        return None;
-    }
-    Some(path)
-}
 
 /// How many keys each database of a node has; each has the name of its database as its value.
 async fn keys(node: &Address) -> Result<Vec<usize>> {
@@ -47,8 +32,8 @@ async fn keys(node: &Address) -> Result<Vec<usize>> {
 /// Slots take the keys of all databases along.
 #[tokio::test]
 async fn every_database_moves() -> Result<()> {
-    need_redis!("every_database_moves");
-    let Some(program) = program("every_database_moves", "valkey-9/bin/valkey-server") else { return Ok(()) };
+    needs!(REDIS, Installed("valkey-9"));
+    let program = regrow_testing::installed("valkey-9").join("bin/valkey-server");
     let settings = ["--cluster-enabled", "yes", "--cluster-node-timeout", "2000", "--cluster-databases", "16"];
     let nodes: Vec<Server> = (0..3).map(|_| Server::start_as(&program, HOST, &settings)).collect::<Result<_>>()?;
     let [one, two, three] = [0, 1, 2].map(|index: usize| nodes[index].address.to_string());
@@ -80,10 +65,10 @@ async fn every_database_moves() -> Result<()> {
 /// Fields of hashes expire at the target when they do at the source, from Redis 8 and Valkey 9, and from their backups.
 #[tokio::test]
 async fn fields_that_expire() -> Result<()> {
-    need_redis!("fields_that_expire");
+    needs!(REDIS, Installed("valkey-9"), Installed("redis-8"));
     const WHEN: i64 = 4_102_444_800_789;
     for name in ["valkey-9/bin/valkey-server", "redis-8/bin/redis-server"] {
-        let Some(program) = program("fields_that_expire", name) else { continue };
+        let program = regrow_testing::installed(name);
         let settings = ["--repl-diskless-sync-delay", "0"];
         let start = || Server::start_as(&program, HOST, &settings);
         let (source, migrated, restored) = (start()?, start()?, start()?);
@@ -115,8 +100,8 @@ async fn fields_that_expire() -> Result<()> {
 /// be restored, and a restore leaves them out only when it is told to; also those that are too long to be kept whole.
 #[tokio::test]
 async fn vector_sets() -> Result<()> {
-    need_redis!("vector_sets");
-    let Some(program) = program("vector_sets", "redis-8/bin/redis-server") else { return Ok(()) };
+    needs!(REDIS, Installed("redis-8"));
+    let program = regrow_testing::installed("redis-8").join("bin/redis-server");
     let settings = ["--repl-diskless-sync-delay", "0", "--notify-keyspace-events", "AE"];
     let start = || Server::start_as(&program, HOST, &settings);
     let (source, migrated, restored) = (start()?, start()?, start()?);

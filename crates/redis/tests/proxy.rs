@@ -1,26 +1,20 @@
 //! The proxy before real servers: what clients of one server may expect, they get from a cluster.
 
-mod world;
-
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::world::{Patience, REDIS, Server, regrow_ok};
 use anyhow::{Context, Result, ensure};
 use regrow_redis::proxy::{AdminClient, Config, Limits, Password, Proxy, StartError};
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::{Connection, Dialer};
 use regrow_redis_client::resp::{Command, Value};
 use regrow_redis_client::url::Url;
+use regrow_testing::{needs, size};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
-use world::{Patience, Server, need_redis, regrow_ok};
-
-/// How much of something: `small`, or `full` when the long run is asked for.
-fn size(small: usize, full: usize) -> usize {
-    if std::env::var("REGROW_FULL").is_ok_and(|full| full == "1") { full } else { small }
-}
 
 const HOSTS: [&str; 3] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 
@@ -94,7 +88,7 @@ fn shown(value: &Value) -> String {
 /// Everything that needs no broken servers, on one cluster.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_address_for_a_cluster() -> Result<()> {
-    need_redis!("one_address_for_a_cluster");
+    needs!(REDIS);
     let servers = cluster(0)?;
     let proxy = before(&servers).await?;
     order(&proxy).await.context("order")?;
@@ -414,7 +408,7 @@ async fn count_up(
 /// Slots move while clients write through the proxy: no command fails, and each is carried out once.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slots_move_under_load() -> Result<()> {
-    need_redis!("slots_move_under_load");
+    needs!(REDIS);
     let servers = cluster(0)?;
     let proxy = before(&servers).await?;
     let (stop, stopped) = watch::channel(false);
@@ -441,7 +435,7 @@ async fn slots_move_under_load() -> Result<()> {
 /// A master is killed: what was in flight to it is refused as unknown, everything else waits for the new master.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn fail_over_with_only_in_flight_errors() -> Result<()> {
-    need_redis!("fail_over_with_only_in_flight_errors");
+    needs!(REDIS);
     let mut servers = cluster(1)?;
     let proxy = before(&servers).await?;
     let (stop, stopped) = watch::channel(false);
@@ -489,7 +483,7 @@ async fn fail_over_with_only_in_flight_errors() -> Result<()> {
 /// carried out by exactly one of the two.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn switch_under_load() -> Result<()> {
-    need_redis!("switch_under_load");
+    needs!(REDIS);
     let (old, new) = (Server::start("127.0.0.1", &[])?, Server::start("127.0.0.1", &["--requirepass", "sesame"])?);
     let folder = tempfile::tempdir()?;
     let admin = folder.path().join("admin.sock");
@@ -569,7 +563,7 @@ async fn switch_under_load() -> Result<()> {
 /// Nobody gets in without the password, the proxy opens itself to nobody by mistake, and limits hold.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn doors() -> Result<()> {
-    need_redis!("doors");
+    needs!(REDIS);
     let server = Server::start("127.0.0.1", &["--requirepass", "inner"])?;
     let url = format!("redis://:inner@{}", server.address);
     let open = Config { listen: SocketAddr::from(([0, 0, 0, 0], 0)), ..config(&url)? };

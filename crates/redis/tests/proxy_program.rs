@@ -1,13 +1,12 @@
 //! The proxy, the switch and the monitor as people start them: TLS on both sides, passwords by environment and file, and
 //! what each prints.
 
-mod world;
-
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
+use crate::world::{PROGRAM, REDIS, Server, certificates, regrow, regrow_ok};
 use anyhow::{Context, Result, ensure};
-use world::{Server, certificates, need_redis, program, regrow, regrow_ok};
+use regrow_testing::needs;
 
 /// A proxy that ends with the test.
 struct Running {
@@ -23,7 +22,7 @@ impl Drop for Running {
 }
 
 fn start(words: &[&str], passwords: &[(&str, &str)]) -> Result<Running> {
-    let mut child = Command::new(program()?)
+    let mut child = Command::new(PROGRAM)
         .args(["proxy", "--json", "--listen", "127.0.0.1:0"])
         .args(words)
         .env_remove("REGROW_REDIS_PASSWORD")
@@ -46,7 +45,7 @@ fn cli(port: &str, words: &[&str]) -> Result<String> {
 /// Clients come by TLS and a password, and go on by TLS and another password.
 #[test]
 fn tls_and_passwords() -> Result<()> {
-    need_redis!("tls_and_passwords");
+    needs!(REDIS, "openssl");
     let folder = tempfile::tempdir()?;
     ensure!(certificates(folder.path(), "IP:127.0.0.1")?, "openssl makes no certificates");
     let file = |name: &str| folder.path().join(name).display().to_string();
@@ -95,7 +94,7 @@ fn tls_and_passwords() -> Result<()> {
 /// The switch says for how long it held commands, and gives the proxy a new password; the monitor's exit is its verdict.
 #[test]
 fn switch_and_monitor() -> Result<()> {
-    need_redis!("switch_and_monitor");
+    needs!(REDIS);
     let (old, new) = (Server::start("127.0.0.1", &[])?, Server::start("127.0.0.1", &[])?);
     let folder = tempfile::tempdir()?;
     let socket = folder.path().join("admin.sock").display().to_string();

@@ -1,17 +1,16 @@
 //! The test suite of a client library for one Redis server (redis-py 5.0.8), run against the proxy, before a cluster and
 //! before one server, in both versions of the protocol. What does not apply is listed in `redis_py.txt`, each with its
-//! reason; a failure that is not listed fails this test. Only with `REGROW_FULL=1`: it takes minutes, Python and PyPI.
-
-mod world;
+//! reason; a failure that is not listed fails this test.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::world::{REDIS, Server, regrow_ok};
 use anyhow::{Context, Result, ensure};
 use regrow_redis::proxy::{Config, Limits, Proxy};
-use world::{Server, need_redis, regrow_ok};
+use regrow_testing::needs;
 
 const VERSION: &str = "5.0.8";
 const LIST: &str = include_str!("redis_py.txt");
@@ -64,23 +63,12 @@ fn done(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// The suite with a Python that can run it, kept in the target folder from one run to the next.
-fn suite() -> Result<(PathBuf, PathBuf)> {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("redis-py-{VERSION}"));
-    let (python, tests) = (folder.join("venv/bin/python"), folder.join(format!("redis-{VERSION}")));
-    if !tests.join("tests/conftest.py").exists() {
-        std::fs::create_dir_all(&folder)?;
-        done(Command::new("python3").args(["-m", "venv"]).arg(folder.join("venv")))?;
-        let library = format!("redis=={VERSION}");
-        let packages = ["pytest==8.3.4", "pytest-asyncio==0.24.0", "pytest-timeout==2.3.1", "numpy", "cryptography"];
-        done(Command::new(&python).args(["-m", "pip", "-q", "install", &library]).args(packages))?;
-        let download = ["-m", "pip", "-q", "download", "--no-deps", "--no-binary", ":all:", &library, "-d"];
-        done(Command::new(&python).args(download).arg(&folder))?;
-        done(
-            Command::new("tar").arg("xzf").arg(folder.join(format!("redis-{VERSION}.tar.gz"))).arg("-C").arg(&folder),
-        )?;
-    }
-    Ok((python, tests))
+/// A Python that can run the suite, and the suite, unpacked into `folder`.
+fn suite(folder: &Path) -> Result<(PathBuf, PathBuf)> {
+    let environment = regrow_testing::installed("python-redis");
+    let archive = environment.join(format!("source/redis-{VERSION}.tar.gz"));
+    done(Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(folder))?;
+    Ok((environment.join("bin/python"), folder.join(format!("redis-{VERSION}"))))
 }
 
 /// The tests that fail, by their names.
@@ -112,49 +100,49 @@ fn run(python: &Path, tests: &Path, address: SocketAddr, protocol: &str) -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "make soak: it takes minutes"]
 async fn redis_py_finds_one_server() -> Result<()> {
-    need_redis!("redis_py_finds_one_server");
-    if std::env::var("REGROW_FULL").is_ok_and(|full| full == "1") {
-        let (python, tests) = tokio::task::spawn_blocking(suite).await??;
-        let sections = listed()?;
-        let section = |name: &str| sections.get(name).cloned().unwrap_or_default();
-        let single = Server::start("127.0.0.1", &["--enable-debug-command", "yes"])?;
-        let nodes: Vec<Server> = (0..3).map(|_| Server::node("127.0.0.1")).collect::<Result<_>>()?;
-        let addresses: Vec<String> = nodes.iter().map(|node| node.address.to_string()).collect();
-        let mut words = vec!["create", "--replicas", "0", "--yes"];
-        words.extend(addresses.iter().map(String::as_str));
-        regrow_ok(&words)?;
-        let backends = [
-            (format!("redis://{}", single.address), section("both")),
-            (format!("redis-cluster://{}", addresses[0]), &section("both") | &section("cluster")),
-        ];
-        let mut surprises = Vec::new();
-        for (to, known) in backends {
-            for protocol in ["2", "3"] {
-                let proxy = Proxy::start(Config {
-                    listen: SocketAddr::from(([127, 0, 0, 1], 0)),
-                    to: to.parse()?,
-                    backend_tls: None,
-                    password: None,
-                    tls: None,
-                    admin: None,
-                    metrics: None,
-                    threads: 2,
-                    limits: Limits::default(),
-                })
-                .await?;
-                let (python, tests) = (python.clone(), tests.clone());
-                let address = proxy.address();
-                let failed = tokio::task::spawn_blocking(move || run(&python, &tests, address, protocol)).await??;
-                surprises.extend(
-                    failed
-                        .into_iter()
-                        .filter(|test| !known.contains(&**test))
-                        .map(|test| format!("{to} {protocol}: {test}")),
-                );
-            }
+    needs!(REDIS, Installed("python-redis"));
+    let folder = tempfile::tempdir()?;
+    let (python, tests) = suite(folder.path())?;
+    let sections = listed()?;
+    let section = |name: &str| sections.get(name).cloned().unwrap_or_default();
+    let single = Server::start("127.0.0.1", &["--enable-debug-command", "yes"])?;
+    let nodes: Vec<Server> = (0..3).map(|_| Server::node("127.0.0.1")).collect::<Result<_>>()?;
+    let addresses: Vec<String> = nodes.iter().map(|node| node.address.to_string()).collect();
+    let mut words = vec!["create", "--replicas", "0", "--yes"];
+    words.extend(addresses.iter().map(String::as_str));
+    regrow_ok(&words)?;
+    let backends = [
+        (format!("redis://{}", single.address), section("both")),
+        (format!("redis-cluster://{}", addresses[0]), &section("both") | &section("cluster")),
+    ];
+    let mut surprises = Vec::new();
+    for (to, known) in backends {
+        for protocol in ["2", "3"] {
+            let proxy = Proxy::start(Config {
+                listen: SocketAddr::from(([127, 0, 0, 1], 0)),
+                to: to.parse()?,
+                backend_tls: None,
+                password: None,
+                tls: None,
+                admin: None,
+                metrics: None,
+                threads: 2,
+                limits: Limits::default(),
+            })
+            .await?;
+            let (python, tests) = (python.clone(), tests.clone());
+            let address = proxy.address();
+            let failed = tokio::task::spawn_blocking(move || run(&python, &tests, address, protocol)).await??;
+            surprises.extend(
+                failed
+                    .into_iter()
+                    .filter(|test| !known.contains(&**test))
+                    .map(|test| format!("{to} {protocol}: {test}")),
+            );
         }
-        ensure!(surprises.is_empty(), "not listed:\n{}", surprises.join("\n"));
     }
+    ensure!(surprises.is_empty(), "not listed:\n{}", surprises.join("\n"));
     Ok(())
 }

@@ -1,17 +1,16 @@
 //! We are a replica of a real server: snapshot, live writes, and going on after a cut.
 
-mod world;
-
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::world::{REDIS, Server};
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use regrow_redis::rdb::{Key, Reader, Record};
 use regrow_redis::replication::{Begin, Entry, Feed, Position, attach, pipe};
 use regrow_redis_client::connection::{Connection, Dialer};
 use regrow_redis_client::resp::Command;
-use world::{Server, need_redis};
+use regrow_testing::needs;
 
 /// The keys of a snapshot, by database.
 async fn keys(feed: &mut Feed) -> Result<BTreeMap<u32, Vec<Bytes>>> {
@@ -104,12 +103,12 @@ async fn follow(settings: &[&str]) -> Result<()> {
 
 #[tokio::test]
 async fn follows_a_master_that_sends_from_memory() -> Result<()> {
-    need_redis!("follows_a_master_that_sends_from_memory");
+    needs!(REDIS);
     follow(&["--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"]).await
 }
 
 #[tokio::test]
 async fn follows_a_master_that_sends_a_file() -> Result<()> {
-    need_redis!("follows_a_master_that_sends_a_file");
+    needs!(REDIS);
     follow(&["--repl-diskless-sync", "no"]).await
 }

@@ -1,18 +1,17 @@
 //! Snapshots of a real server, with every type and encoding: what we read, given to another server, makes the same data
 //! (by `DEBUG DIGEST`, the server's own word). Damaged ones are refused.
 
-mod world;
-
 use std::fs::File;
 use std::io::BufReader;
 
+use crate::world::data::every_kind;
+use crate::world::{REDIS, Server, open, send};
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use regrow_redis::rdb::{Fault, Key, Kind, Piece, Reader, Record, Value, dump, pieces_of};
 use regrow_redis::rebuild::{Dialect, Rebuild};
 use regrow_redis_client::resp::{self, Command};
-use world::data::every_kind;
-use world::{Server, need_redis, open, send};
+use regrow_testing::needs;
 
 fn server() -> Result<Server> {
     Server::start("127.0.0.1", &["--enable-debug-command", "yes"])
@@ -91,7 +90,7 @@ async fn give(path: &std::path::Path, whole: usize, server: &Server) -> Result<(
 /// Whole, in pieces, or the one for short and the other for long values: the data is the same each time.
 #[tokio::test]
 async fn what_is_read_is_what_was_written() -> Result<()> {
-    need_redis!("what_is_read_is_what_was_written");
+    needs!(REDIS);
     let source = server()?;
     send(&mut open(&source).await?, &every_kind()).await?;
     let wanted = digest(&source).await?;
@@ -126,7 +125,7 @@ fn read_all(bytes: &[u8], whole: usize) -> Result<(), regrow_redis::rdb::RdbErro
 /// A snapshot that is cut off anywhere is said to be so; one with a wrong byte anywhere is never taken for good.
 #[tokio::test]
 async fn damage_is_named() -> Result<()> {
-    need_redis!("damage_is_named");
+    needs!(REDIS);
     let source = server()?;
     let add = |name, key, words: &[&str]| Command::new(name).arg(key).args(words);
     let few = [
@@ -169,7 +168,7 @@ async fn damage_is_named() -> Result<()> {
 /// Encodings that only older servers write: the server itself reads them as we do.
 #[tokio::test]
 async fn old_encodings() -> Result<()> {
-    need_redis!("old_encodings");
+    needs!(REDIS);
     let server = server()?;
     let mut link = open(&server).await?;
     // Length before a string of up to 63 bytes.

@@ -1,11 +1,10 @@
 //! The toolbox by TLS, with servers that have no other door and want a certificate in turn.
 
-mod world;
-
 use std::process::Command;
 
+use crate::world::{REDIS, Server, certificates, regrow, regrow_ok};
 use anyhow::{Context, Result, ensure};
-use world::{Server, certificates, need_redis, regrow, regrow_ok};
+use regrow_testing::needs;
 
 /// A server that is reached by TLS only.
 struct Secure {
@@ -25,7 +24,7 @@ fn secure(files: &[String; 3], more: &[&str]) -> Result<Secure> {
 /// Certificates for a name, and nodes that are known by IPs: the name that each announces is the one that counts.
 #[test]
 fn certificates_for_announced_names() -> Result<()> {
-    need_redis!("certificates_for_announced_names");
+    needs!(REDIS, "openssl");
     let folder = tempfile::tempdir()?;
     ensure!(certificates(folder.path(), "DNS:localhost")?, "openssl makes no certificates");
     let file = |name: &str| folder.path().join(name).display().to_string();
@@ -46,7 +45,7 @@ fn certificates_for_announced_names() -> Result<()> {
 /// not trust the servers, is told what to do.
 #[test]
 fn everything_by_tls() -> Result<()> {
-    need_redis!("everything_by_tls");
+    needs!(REDIS, "openssl");
     let folder = tempfile::tempdir()?;
     ensure!(certificates(folder.path(), "IP:127.0.0.1")?, "openssl makes no certificates");
     let file = |name: &str| folder.path().join(name).display().to_string();

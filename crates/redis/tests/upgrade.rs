@@ -1,30 +1,41 @@
 //! Rolling upgrades of real clusters, from Debian's server to one that calls itself another version, while clients write:
 //! what was acknowledged is there, whatever breaks off, and the roles are as they were.
 
-mod world;
-
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command as Process, Stdio};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 
+use crate::world::{PROGRAM, Patience, REDIS, Ran, Server, regrow, regrow_ok, whole};
 use anyhow::{Context, Result};
 use regrow_redis::router::Router;
 use regrow_redis::slot::Slot;
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::{Command, Value};
+use regrow_testing::needs;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
-use world::{Patience, Ran, Server, need_redis, program, regrow, regrow_ok, whole};
 
 const HOSTS: [&str; 3] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
-/// The version of the patched server; as long as Debian's, which it takes the place of.
-const OLD: &str = "7.0.15";
-const NEW: &str = "7.0.99";
+
+/// The version of the installed server.
+static OLD: LazyLock<String> = LazyLock::new(|| {
+    let output = Process::new("redis-server").arg("--version").output().expect("redis-server runs");
+    let text = String::from_utf8_lossy(&output.stdout);
+    text.split(' ').find_map(|word| word.strip_prefix("v=")).expect("a version").to_owned()
+});
+
+/// The version of the patched server: a later one of the same length, such as 7.0.99 for 7.0.15.
+static NEW: LazyLock<String> = LazyLock::new(|| {
+    let (series, patch) = OLD.rsplit_once('.').expect("three numbers");
+    let new = format!("{series}.{}", "9".repeat(patch.len()));
+    assert_ne!(new, *OLD, "there is no later version of this length");
+    new
+});
 
 /// Masters with their replicas, and all versions.
 type Roles = (Vec<(String, Vec<String>)>, Vec<String>);
@@ -149,25 +160,9 @@ fn patched(path: &Path) -> Result<()> {
             found = true;
         }
     }
-    anyhow::ensure!(found, "redis-server is not of version {OLD}");
+    anyhow::ensure!(found, "redis-server is not of version {}", *OLD);
     std::fs::write(path, program)?;
     Ok(std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755))?)
-}
-
-/// Says that a test is skipped, and returns from it, when the server here cannot be patched.
-macro_rules! need_patchable {
-    ($name:literal) => {
-        if !patchable() {
-            eprintln!("SKIPPED: {}: redis-server is not {OLD}", $name);
-            return Ok(());
-        }
-    };
-}
-
-/// Whether the server here can be patched.
-fn patchable() -> bool {
-    let output = Process::new("redis-server").arg("--version").output();
-    output.is_ok_and(|output| String::from_utf8_lossy(&output.stdout).contains(&format!("v={OLD} ")))
 }
 
 /// Clients that write numbered keys and note which were acknowledged.
@@ -227,11 +222,10 @@ impl WriteLog {
 /// are as before.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_and_gone_on_with_under_load() -> Result<()> {
-    need_redis!("killed_and_gone_on_with_under_load");
-    need_patchable!("killed_and_gone_on_with_under_load");
+    needs!(REDIS);
     let stage = Stage::new(1)?;
     let (before, versions) = stage.roles()?;
-    assert!(versions.iter().all(|version| version == OLD), "{versions:?}");
+    assert!(versions.iter().all(|version| *version == *OLD), "{versions:?}");
     let ledger = WriteLog::start(&stage.servers);
 
     // The program is the parent of its command: the second call kills it with the node down, the fourth with the node up.
@@ -247,12 +241,12 @@ async fn killed_and_gone_on_with_under_load() -> Result<()> {
     assert_eq!((unasked.code, stage.calls()?.len()), (3, 0), "{unasked:?}");
 
     let words = stage.words(&["--yes", "--json", "--", &script]);
-    let run = || Process::new(program()?).args(&words).stdin(Stdio::null()).output().map_err(anyhow::Error::from);
+    let run = || Process::new(PROGRAM).args(&words).stdin(Stdio::null()).output().map_err(anyhow::Error::from);
     for killed in 1..=2 {
         let output = tokio::task::block_in_place(run)?;
         assert_eq!(output.status.code(), None, "kill {killed}: {output:?}");
     }
-    let mut third = Process::new(program()?).args(&words).stdin(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+    let mut third = Process::new(PROGRAM).args(&words).stdin(Stdio::null()).stderr(Stdio::piped()).spawn()?;
     let lines = BufReader::new(third.stderr.take().context("talk")?).lines();
     let mut talk = Vec::new();
     for line in lines {
@@ -270,7 +264,7 @@ async fn killed_and_gone_on_with_under_load() -> Result<()> {
     assert!(written > 500 && failed <= 20, "{written} written, {failed} failed");
     let (after, versions) = stage.roles()?;
     assert_eq!(after, before, "the roles are as before");
-    assert!(versions.iter().all(|version| version == NEW), "{versions:?}");
+    assert!(versions.iter().all(|version| *version == *NEW), "{versions:?}");
     whole(&stage.servers[0].address)?;
 
     // Each node once; that of the first kill twice, because its command was cut short.
@@ -289,7 +283,7 @@ async fn killed_and_gone_on_with_under_load() -> Result<()> {
     );
 
     // What has the version is passed over.
-    let again = stage.upgrade(&["--yes", "--expect", NEW, "--", &script])?;
+    let again = stage.upgrade(&["--yes", "--expect", &NEW, "--", &script])?;
     assert!(again.code == 0 && again.out.contains("nothing to do"), "{again:?}");
     assert_eq!(stage.calls()?.values().map(Vec::len).sum::<usize>(), 7);
     Ok(())
@@ -299,14 +293,13 @@ async fn killed_and_gone_on_with_under_load() -> Result<()> {
 /// the same command goes on; another command or another cluster is refused.
 #[tokio::test]
 async fn stops_at_trouble() -> Result<()> {
-    need_redis!("stops_at_trouble");
-    need_patchable!("stops_at_trouble");
+    needs!(REDIS);
     let stage = Stage::new(1)?;
     let entry = &stage.servers[0].address;
     // Fails on the second node, before it is touched and then with the node down; the third does nothing.
     let before = "n=$(wc -l < calls); [ $n = 2 ] && echo 'no such package' >&2 && exit 7; [ $n = 5 ] && exit 0";
     let script = stage.script(before, "[ $n = 3 ] && exit 8", "")?;
-    let with = ["--with", &script, "--yes", "--settle", "3", "--expect", NEW];
+    let with = ["--with", &script, "--yes", "--settle", "3", "--expect", &NEW];
     let failed = stage.upgrade(&with)?;
     assert_eq!(failed.code, 1, "{failed:?}");
     for text in [
@@ -340,12 +333,12 @@ async fn stops_at_trouble() -> Result<()> {
 
     let wrong = stage.upgrade(&["--with", &script, "--yes", "--expect", "7.0.16"])?;
     assert_eq!(wrong.code, 1, "{wrong:?}");
-    assert!(wrong.err.contains(&format!("is back with version {NEW}, not 7.0.16")), "{wrong:?}");
-    let good = stage.upgrade(&["--with", &script, "--yes", "--expect", NEW, "--keep-masters", "no", "--json"])?;
+    assert!(wrong.err.contains(&format!("is back with version {}, not 7.0.16", *NEW)), "{wrong:?}");
+    let good = stage.upgrade(&["--with", &script, "--yes", "--expect", &NEW, "--keep-masters", "no", "--json"])?;
     assert_eq!(good.code, 0, "{good:?}");
     let steps = good.json()["steps"].as_array().context("steps")?.clone();
     assert!(steps.iter().all(|step| step["step"] != "give-back"), "{steps:?}");
-    assert!(stage.roles()?.1.iter().all(|version| version == NEW));
+    assert!(stage.roles()?.1.iter().all(|version| *version == *NEW));
     assert!(!stage.path("state/journal.json").exists(), "it is over");
     whole(entry)
 }
@@ -353,8 +346,7 @@ async fn stops_at_trouble() -> Result<()> {
 /// Masters without replica are refused, unless that is allowed and they save what they hold; then we end them, and nothing is lost.
 #[tokio::test]
 async fn without_replicas() -> Result<()> {
-    need_redis!("without_replicas");
-    need_patchable!("without_replicas");
+    needs!(REDIS);
     let stage = Stage::new(0)?;
     let seeds: Vec<Address> = stage.servers.iter().map(|server| server.address.clone()).collect();
     let mut router = Router::new(Dialer::default(), seeds);
@@ -376,7 +368,11 @@ async fn without_replicas() -> Result<()> {
     assert_eq!(done.code, 0, "{done:?}");
     let steps = done.json()["steps"].clone();
     assert_eq!(steps.as_array().map(Vec::len), Some(3), "{steps}");
-    assert_eq!((&steps[0]["version_before"], &steps[0]["version"]), (&OLD.into(), &NEW.into()), "{steps}");
+    assert_eq!(
+        (&steps[0]["version_before"], &steps[0]["version"]),
+        (&OLD.as_str().into(), &NEW.as_str().into()),
+        "{steps}"
+    );
     assert!(stage.calls()?.values().flatten().all(|role| role == "master"));
     for key in &keys {
         let tries = Patience::new("a key is read");

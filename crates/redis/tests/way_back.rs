@@ -1,24 +1,23 @@
 //! The cut-over through the proxy under load, and the way back: no command of a client fails, nothing acknowledged is lost or
 //! done twice, whichever side is in charge.
 
-mod world;
-
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Program, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use crate::world::migrator::{Migrator, alone, cluster, equal, fill, masters, server, url};
+use crate::world::writers::Writers;
+use crate::world::{PROGRAM, Patience, REDIS, Server};
 use anyhow::{Context, Result, ensure};
 use regrow_redis::proxy::AdminClient;
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::Command;
+use regrow_testing::{needs, size};
 use tempfile::TempDir;
 use tokio::task::JoinSet;
-use world::migrator::{Migrator, alone, cluster, equal, fill, masters, server, size, url};
-use world::writers::Writers;
-use world::{Patience, Server, need_redis, program};
 
 /// A proxy as a process of its own.
 struct Proxy {
@@ -34,7 +33,7 @@ impl Proxy {
         let admin = folder.path().join("proxy.sock");
         let port = std::net::TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port();
         let address = Address::new("127.0.0.1", port);
-        let child = Program::new(program()?)
+        let child = Program::new(PROGRAM)
             .args(["proxy", "--threads", "1", "--listen", &address.to_string(), "--to", &url(server), "--admin"])
             .arg(&admin)
             .env_remove("REGROW_REDIS_PASSWORD")
@@ -138,7 +137,7 @@ fn signal(migrator: &Migrator, name: &str) -> Result<()> {
 /// of the target are on the source when clients are back, also those of keys that the source would have expired meanwhile.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn there_and_back() -> Result<()> {
-    need_redis!("there_and_back");
+    needs!(REDIS);
     let source = server(&[])?;
     fill(&source, size(1000, 500_000)).await?;
     let target = cluster(3, 0)?;
@@ -186,7 +185,7 @@ async fn there_and_back() -> Result<()> {
 /// equal key by key when it is given up.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_on_the_way_back() -> Result<()> {
-    need_redis!("killed_on_the_way_back");
+    needs!(REDIS);
     let source = server(&["--repl-backlog-size", "64mb"])?;
     fill(&source, size(1000, 100_000)).await?;
     let target = cluster(3, 0)?;
@@ -228,7 +227,7 @@ async fn killed_on_the_way_back() -> Result<()> {
 /// Killed around the switch, the next process asks the proxy which side clients are at, and refuses to go on where nobody can say.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_at_the_switch() -> Result<()> {
-    need_redis!("killed_at_the_switch");
+    needs!(REDIS);
     let (source, target) = (server(&[])?, server(&[])?);
     fill(&source, 100).await?;
     let proxy = Proxy::before(&source).await?;

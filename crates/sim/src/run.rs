@@ -54,11 +54,7 @@ impl fmt::Display for Failure {
         }
         let at = self.violation.at.since(BEGIN);
         writeln!(f, "property `{}` does not hold after {at:?}: {}", self.violation.property, self.violation.what)?;
-        write!(
-            f,
-            "replay: SEED={} WEATHER={:?} cargo nextest run -p regrow-sim --test seeds one_seed --no-capture",
-            self.seed, self.weather
-        )
+        write!(f, "replay: SEED={} WEATHER={:?} make t T=seeds::one_seed", self.seed, self.weather)
     }
 }
 

@@ -1,14 +1,12 @@
 //! Whatever goes wrong, every property holds: one test for each sort of weather, many seeds each.
 //!
-//! `SEEDS=5000 cargo nextest run -p regrow-sim` runs more; a failure prints the command that runs its seed again.
+//! `make sim` runs more; a failure prints the command that runs its seed again.
 
 use regrow_sim::{Faithful, Weather, run};
 
 /// Seeds of all weathers together.
-const SEEDS: u64 = 1_000;
-
 fn seeds() -> u64 {
-    std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS)
+    std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(regrow_testing::size(150, 5_000))
 }
 
 fn weather(weather: Weather) {

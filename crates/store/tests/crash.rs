@@ -5,7 +5,7 @@
 use std::{
     collections::BTreeMap,
     io::{Read, Write},
-    path::{Path, PathBuf},
+    path::Path,
     process::{Command, Stdio},
     time::{SystemTime, UNIX_EPOCH},
 };
@@ -19,7 +19,7 @@ const KILLS: usize = 200;
 /// The same at full size.
 const KILLS_FULL: usize = 500;
 const WRITERS: usize = 4;
-/// Tells the child where to write.
+/// Makes the test act as the child, and tells it where to write.
 const FOLDER: &str = "REGROW_STORE_CRASH_FOLDER";
 /// Repeats a run.
 const SEED: &str = "REGROW_STORE_SEED";
@@ -36,11 +36,9 @@ fn open(folder: &Path) -> Engine {
     Engine::open(folder, options).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// The process that is killed: does nothing unless it was started for that.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn child() {
-    let Some(folder) = std::env::var_os(FOLDER).map(PathBuf::from) else { return };
-    let engine = open(&folder);
+/// The process that is killed.
+async fn child(folder: &Path) {
+    let engine = open(folder);
     let start = engine.status().await.expect("status").revision.0;
     let writers: Vec<_> = (0..WRITERS).map(|writer| tokio::spawn(write(engine.clone(), writer, start))).collect();
     for writer in writers {
@@ -69,7 +67,7 @@ async fn write(engine: Engine, writer: usize, start: i64) {
 /// Lets a child write until it has acknowledged `acks` writes, kills it, and returns all it acknowledged.
 fn run_child(folder: &Path, acks: usize) -> Vec<(Revision, usize, i64)> {
     let mut child = Command::new(std::env::current_exe().expect("this program"))
-        .args(["child", "--exact", "--nocapture", "--test-threads=1"])
+        .args(["crash::killed_again_and_again", "--exact", "--nocapture", "--test-threads=1"])
         .env(FOLDER, folder)
         .stdout(Stdio::piped())
         .stderr(Stdio::inherit())
@@ -101,7 +99,10 @@ fn run_child(folder: &Path, acks: usize) -> Vec<(Revision, usize, i64)> {
 /// See the top of the file.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_again_and_again() {
-    let kills = if std::env::var_os("REGROW_FULL").is_some_and(|full| full == "1") { KILLS_FULL } else { KILLS };
+    if let Some(folder) = std::env::var_os(FOLDER) {
+        return child(folder.as_ref()).await;
+    }
+    let kills = regrow_testing::size(KILLS, KILLS_FULL);
     let seed = std::env::var(SEED)
         .ok()
         .and_then(|seed| seed.parse().ok())

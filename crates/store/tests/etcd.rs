@@ -1,6 +1,4 @@
-//! The remote store passes the suite on real etcd. Skipped where etcd is not installed (`etcd-server` on Debian).
-
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
+//! The remote store passes the suite on real etcd.
 
 use std::{
     net::TcpListener,
@@ -13,6 +11,7 @@ use regrow_store::{
     BoxFuture, EventKind, PutRequest, RangeRequest, Remote, Store, Watch, WatchItem, WatchRequest,
     suite::{self, Harness},
 };
+use regrow_testing::needs;
 use tempfile::TempDir;
 
 /// How long a cluster may take to come up, or back. Far beyond what it takes.
@@ -34,16 +33,11 @@ struct Member {
 }
 
 impl Cluster {
-    /// `None` if etcd is not installed.
-    async fn start(size: usize) -> Option<Self> {
-        if Command::new("etcd").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_err() {
-            eprintln!("skipped: etcd is not installed");
-            return None;
-        }
+    async fn start(size: usize) -> Self {
         for _ in 0..STARTS_MAX {
             let mut cluster = Self::launch(size);
             if cluster.is_up().await {
-                return Some(cluster);
+                return cluster;
             }
         }
         panic!("etcd does not start");
@@ -119,14 +113,16 @@ impl Harness for Cluster {
 /// One member.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_passes() {
-    let Some(cluster) = Cluster::start(1).await else { return };
+    needs!("etcd");
+    let cluster = Cluster::start(1).await;
     suite::run(&cluster).await;
 }
 
 /// Three members. After a third of the cases the one that is asked first is killed; the rest passes without it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_passes_with_one_member_of_three_killed() {
-    let Some(mut cluster) = Cluster::start(3).await else { return };
+    needs!("etcd");
+    let mut cluster = Cluster::start(3).await;
     let cases = suite::cases();
     for (n, case) in cases.iter().enumerate() {
         if n == cases.len() / 3 {
@@ -154,8 +150,9 @@ async fn events(watch: &mut Watch, from: i64, count: usize) -> Vec<i64> {
 /// was without a server too. A write that fails is one whose fate is not known, which a read then tells.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_watch_outlives_its_member() {
+    needs!("etcd");
     const PUTS: usize = 300;
-    let Some(mut cluster) = Cluster::start(3).await else { return };
+    let mut cluster = Cluster::start(3).await;
     let watcher = cluster.remote();
     let writer = Remote::new(cluster.members[1..].iter().map(|member| &member.url)).expect("endpoints");
     let mut watch = watcher.watch(WatchRequest::key("k")).await.expect("watches");

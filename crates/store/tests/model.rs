@@ -1,12 +1,10 @@
 //! The engine against a model that keeps a whole copy of the store for each revision: random operations, each answer
 //! compared, with compaction, leases, watches and restarts in between.
 
-mod reference;
-
 use std::{sync::Arc, time::Duration};
 
+use crate::reference::Model;
 use bytes::Bytes;
-use reference::Model;
 use regrow_store::{
     AutoCompaction, CompactRequest, Compare, CompareOp, CompareTarget, DeleteRangeRequest, Engine, Error, Event,
     HashRequest, LeaseGrantRequest, LeaseId, LeaseTimeToLiveRequest, Op, Options, PutRequest, RangeRequest, Revision,

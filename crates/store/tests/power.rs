@@ -274,7 +274,7 @@ fn runtime() -> tokio::runtime::Runtime {
 /// See the top of the file.
 #[test]
 fn watchers_outlive_a_loss_of_power() {
-    let disks = if std::env::var_os("REGROW_FULL").is_some_and(|full| full == "1") { 1500 } else { 60 };
+    let disks = regrow_testing::size(60, 1500);
     let first: u64 = std::env::var("REGROW_STORE_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0);
     let runtime = runtime();
     for seed in first..first + disks {

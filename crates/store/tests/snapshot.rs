@@ -1,7 +1,4 @@
-//! The copy of an embedded store, read by the tool it is made for. Skipped where `etcdctl` is not installed
-//! (`etcd-client` on Debian).
-
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
+//! The copy of an embedded store, read by the tool it is made for.
 
 use std::{io::Write, path::Path, process::Command};
 
@@ -10,6 +7,7 @@ use regrow_store::{
     Store, TxnRequest,
     limits::{SNAPSHOT_PART_BYTES, SNAPSHOT_WINDOW, SNAPSHOTS_MAX},
 };
+use regrow_testing::needs;
 
 /// More versions than are put into order at once, twice over, and more leaves than one branch of branches has.
 const KEYS: usize = 2 * SNAPSHOT_WINDOW + 1000;
@@ -50,6 +48,7 @@ async fn read(snapshot: &mut Snapshot, file: &mut std::fs::File, parts: usize) -
 /// it and finds the checksum right.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_copy_is_of_one_revision() {
+    needs!("etcdctl");
     let folder = tempfile::tempdir().expect("a folder");
     let engine = open(&folder.path().join("store"));
     fill(&engine, 0, KEYS, 40).await;
@@ -79,10 +78,7 @@ async fn a_copy_is_of_one_revision() {
 
     let command =
         Command::new("etcdctl").env("ETCDCTL_API", "3").args(["snapshot", "status", "-w", "json"]).arg(&path).output();
-    let Ok(output) = command else {
-        eprintln!("skipped: etcdctl is not installed");
-        return;
-    };
+    let output = command.expect("etcdctl runs");
     let said = String::from_utf8_lossy(&output.stdout);
     // Besides versions and deletions the tool counts what etcd knows of itself: its index, and twice what is compacted.
     let total = KEYS + 100 + 3;

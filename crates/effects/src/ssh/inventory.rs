@@ -248,10 +248,11 @@ mod tests {
         }
     }
 
-    /// Shows that the record is what the Ansible that is installed here says; without one there is nothing to show.
+    /// Shows that the record is what the Ansible that is installed here says.
     #[test]
     fn the_record_is_true() {
-        let Ok(program) = std::fs::read_to_string("/usr/bin/ansible-inventory") else { return };
+        regrow_testing::needs!(Package("ansible-core"));
+        let program = std::fs::read_to_string("/usr/bin/ansible-inventory").unwrap();
         let python = program.lines().next().and_then(|line| line.strip_prefix("#!")).unwrap_or("/usr/bin/python3");
         let mut words = python.split_whitespace();
         let output = Command::new(words.next().unwrap())

@@ -151,12 +151,6 @@ fn open(data: &Path) -> (World, mpsc::Receiver<Observation>) {
     }
 }
 
-/// Says that a test, or a part of it, could not be run here.
-#[expect(clippy::print_stdout, reason = "the test harness reads this line")]
-pub(crate) fn skipped(test: &str, why: &str) {
-    println!("SKIPPED: {test}: {why}");
-}
-
 pub(crate) fn shim() -> ShimCommand {
     ShimCommand { program: program(), arguments: vec!["shim".to_owned()] }
 }

@@ -13,20 +13,14 @@ pub(crate) struct SmallDisk {
 }
 
 impl SmallDisk {
-    /// `None`, and a line that says so, where it cannot be had.
-    pub(crate) fn new(test: &str) -> Option<SmallDisk> {
+    pub(crate) fn new() -> SmallDisk {
         let mount = TempDir::new().expect("a folder");
         let mounted = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &format!("size={BYTES},mode=755"), "tmpfs"])
             .arg(mount.path())
-            .output();
-        match mounted {
-            Ok(ran) if ran.status.success() => Some(SmallDisk { mount }),
-            other => {
-                crate::bench::skipped(test, &format!("cannot mount a small disk: {other:?}"));
-                None
-            }
-        }
+            .status();
+        assert!(mounted.expect("mount runs").success());
+        SmallDisk { mount }
     }
 
     pub(crate) fn path(&self) -> &Path {

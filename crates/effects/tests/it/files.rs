@@ -1,10 +1,11 @@
 //! Sets of files: checked before they are placed, placed whole or not at all, kept, and put back.
 
-use crate::bench::{Bench, skipped};
+use crate::bench::Bench;
 use crate::disk::SmallDisk;
 use regrow_model::action::{File, Tell};
 use regrow_model::observed::{Inputs, Stage, WorldError, WorldErrorKind};
 use regrow_model::{Action, Digest, Name, Outcome};
+use regrow_testing::needs;
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -62,25 +63,19 @@ fn names(folder: &Path) -> Vec<String> {
 /// Shows that a set is placed with its modes and owners, in folders that are made for it, and leaves nothing beside it.
 #[tokio::test]
 async fn places_a_set() {
+    needs!(Root);
     let bench = Bench::new();
     let folder = bench.data().join("etc/deep");
     let mut owned = file(&folder.join("b.map"), "bb");
     owned.owner = Some("65534:65533".to_owned());
     owned.mode = 0o604;
-    let as_root = nix::unistd::geteuid().is_root();
-    if !as_root {
-        skipped("places_a_set", "the owner, which only root can give away");
-        owned.owner = None;
-    }
     let files = vec![file(&folder.join("a.cfg"), "aa"), owned];
     assert_eq!(bench.world().act(&install("1", files, &[])).await, Outcome::Installed);
     assert_eq!(names(&folder), ["a.cfg", "b.map"]);
     assert_eq!((read(&folder.join("a.cfg")), read(&folder.join("b.map"))), ("aa".to_owned(), "bb".to_owned()));
     let placed = fs::metadata(folder.join("b.map")).unwrap();
     assert_eq!(placed.permissions().mode() & 0o7777, 0o604);
-    if as_root {
-        assert_eq!((placed.uid(), placed.gid()), (65534, 65533));
-    }
+    assert_eq!((placed.uid(), placed.gid()), (65534, 65533));
     let kept = bench.world().kept_set(&template(), &digest("1")).unwrap();
     assert_eq!(kept.iter().map(|text| &**text).collect::<Vec<_>>(), ["aa", "bb"]);
     assert_eq!(bench.world().kept_set(&template(), &digest("2")), None);
@@ -122,16 +117,14 @@ async fn all_or_none() {
 /// Shows that the renames before one that fails are taken back: to what was there, or to nothing.
 #[tokio::test]
 async fn renames_are_taken_back() {
+    needs!(Root, "chattr");
     let bench = Bench::new();
     let (one, new, fixed) = (bench.data().join("one"), bench.data().join("new"), bench.data().join("fixed"));
     fs::write(&one, "old").unwrap();
     fs::write(&fixed, "old").unwrap();
     // Immutable: not even root may replace it, and only the rename finds out.
     let chattr = |flag: &str| std::process::Command::new("chattr").arg(flag).arg(&fixed).output();
-    match chattr("+i") {
-        Ok(ran) if ran.status.success() => {}
-        other => return skipped("renames_are_taken_back", &format!("cannot make a file immutable: {other:?}")),
-    }
+    assert!(chattr("+i").unwrap().status.success());
     let files = vec![file(&one, "1"), file(&new, "1"), file(&fixed, "1")];
     let outcome = bench.world().act(&install("1", files, &[])).await;
     chattr("-i").unwrap();
@@ -207,12 +200,11 @@ async fn what_was_there_before_is_kept() {
 /// changes the mode only, and that the copy of what was there is nobody else's to read.
 #[tokio::test]
 async fn a_protected_file_stays_protected() {
+    needs!(Root);
     let bench = Bench::new();
     let (there, new, linked) = (bench.data().join("there"), bench.data().join("new"), bench.data().join("linked"));
     fs::write(&there, "secret").unwrap();
-    if nix::unistd::geteuid().is_root() {
-        std::os::unix::fs::chown(&there, Some(0), Some(65533)).unwrap();
-    }
+    std::os::unix::fs::chown(&there, Some(0), Some(65533)).unwrap();
     fs::set_permissions(&there, fs::Permissions::from_mode(0o640)).unwrap();
     std::os::unix::fs::symlink("there", &linked).unwrap();
     let looks = |path: &Path| {
@@ -260,6 +252,7 @@ async fn what_was_at_another_place_returns() {
 /// a program that has them open sees it.
 #[tokio::test]
 async fn files_that_keep_their_place() {
+    needs!(Root, "chattr");
     let bench = Bench::new();
     let (outside, folder) = (bench.data().join("outside"), bench.data().join("fixed"));
     let (mounted, fixed) = (bench.data().join("mounted"), folder.join("file"));
@@ -286,9 +279,7 @@ async fn files_that_keep_their_place() {
     }
     run("umount", &[&mounted]);
     run("chattr", &[Path::new("-i"), &folder]);
-    if places.len() < 2 {
-        skipped("files_that_keep_their_place", "may not mount, or not make a folder immutable");
-    }
+    assert_eq!(places.len(), 2, "one file is mounted, and one folder is immutable");
     for (outcome, content, is_same) in outcomes {
         assert!(matches!(outcome, Outcome::Replaced { .. }), "{outcome:?}");
         assert_eq!((content.as_str(), is_same), ("new", true));
@@ -371,7 +362,8 @@ async fn a_cut_swap_is_completed() {
 /// Shows that a full disk is named, leaves the good file as it is, and is over when there is room.
 #[tokio::test]
 async fn full_disk() {
-    let Some(disk) = SmallDisk::new("full_disk") else { return };
+    needs!(Root);
+    let disk = SmallDisk::new();
     // Once where Regrow keeps its own, once where the files go.
     for bench in [Bench::new(), Bench::in_folder(disk.folder())] {
         let path = disk.path().join("a.cfg");

@@ -1,9 +1,10 @@
 //! Instances: they start, outlive the agent, are found again, end, and are stopped.
 
-use crate::bench::{Bench, id, is_alive, kill, process, process_of, session, sh, shim_of, skipped, until};
+use crate::bench::{Bench, id, is_alive, kill, process, process_of, session, sh, shim_of, until};
 use regrow_model::process::Process;
 use regrow_model::spec::Limits;
 use regrow_model::{Handle, Outcome};
+use regrow_testing::needs;
 use std::time::Duration;
 
 const GRACE: Duration = Duration::from_secs(10);
@@ -98,9 +99,7 @@ async fn a_killed_shim_takes_its_instance_along() {
 /// have, and nothing else of the agent's.
 #[tokio::test]
 async fn surroundings() {
-    if !nix::unistd::geteuid().is_root() {
-        return skipped("surroundings", "only root can start an instance as another user");
-    }
+    needs!(Root);
     let mut bench = Bench::new();
     let limits = Limits { open_files: Some(77), memory_mib: Some(512), file_size_mib: Some(1), ..Limits::default() };
     let script = "id -un; id -Gn; pwd; ulimit -n; ulimit -v; ulimit -f; echo $NAME; echo $HOME; \

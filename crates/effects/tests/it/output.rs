@@ -3,6 +3,7 @@
 use crate::bench::{Bench, id, is_alive, process, sh, shim_of, until};
 use crate::disk::SmallDisk;
 use regrow_model::process::{LogKeep, Process};
+use regrow_testing::needs;
 
 /// Shows that a flood is bounded on disk, and that the newest lines are kept.
 #[tokio::test]
@@ -79,7 +80,8 @@ async fn tail_is_exact() {
 /// Shows that a full disk stops neither the instance nor the note of how it ends, and that the lost lines are counted.
 #[tokio::test]
 async fn a_full_disk_stops_nothing() {
-    let Some(disk) = SmallDisk::new("a_full_disk_stops_nothing") else { return };
+    needs!(Root);
+    let disk = SmallDisk::new();
     let mut bench = Bench::in_folder(disk.folder());
     let go = bench.data().join("instances/go");
     let script =
@@ -99,7 +101,8 @@ async fn a_full_disk_stops_nothing() {
 /// Shows that a start on a full disk is refused by that name, with nothing left running.
 #[tokio::test]
 async fn a_start_on_a_full_disk_is_refused() {
-    let Some(disk) = SmallDisk::new("a_start_on_a_full_disk_is_refused") else { return };
+    needs!(Root);
+    let disk = SmallDisk::new();
     let bench = Bench::in_folder(disk.folder());
     disk.fill();
     match bench.start("web-0", 1, process(&["sleep", "1000"])).await {

@@ -1,19 +1,18 @@
 //! A real HAProxy in front of a real backend, run as an instance.
 
-use crate::bench::{Bench, id, process, skipped, until};
+use crate::bench::{Bench, id, process, until};
 use regrow_model::action::Tell;
 use regrow_model::observed::{Stage, WorldError, WorldErrorKind};
 use regrow_model::process::ProcessId;
 use regrow_model::spec::Probe;
 use regrow_model::{Action, Digest, Name, Outcome};
+use regrow_testing::needs;
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
-
-const HAPROXY: &str = "/usr/sbin/haproxy";
 
 /// HAProxy as instance `proxy-0`, and servers that answer with their names.
 struct Proxy {
@@ -23,19 +22,14 @@ struct Proxy {
 }
 
 impl Proxy {
-    /// `None`, and a line that says so, where there is no HAProxy.
-    async fn new(test: &str) -> Option<Proxy> {
-        if !Path::new(HAPROXY).exists() {
-            skipped(test, "haproxy is not installed (Debian package haproxy)");
-            return None;
-        }
+    async fn new() -> Proxy {
         let bench = Bench::new();
         let port = free_port();
         let config = bench.data().join("haproxy.cfg");
         fs::write(&config, self::config(&bench, port, &[])).unwrap();
-        let command = [HAPROXY, "-W", "-db", "-f", config.to_str().unwrap()];
+        let command = ["haproxy", "-W", "-db", "-f", config.to_str().unwrap()];
         let process = bench.started("proxy-0", 1, process(&command)).await;
-        Some(Proxy { bench, port, process })
+        Proxy { bench, port, process }
     }
 
     fn socket(&self) -> String {
@@ -136,7 +130,8 @@ fn failed(outcome: Outcome) -> (Stage, WorldError) {
 /// Shows that a reload is done when it is said to be: the very next request is served by the new worker.
 #[tokio::test]
 async fn reload_is_done_when_told() {
-    let Some(proxy) = Proxy::new("reload_is_done_when_told").await else { return };
+    needs!("haproxy");
+    let proxy = Proxy::new().await;
     let mut before = None;
     for _ in 0..3 {
         proxy.write(&[backend()]);
@@ -157,7 +152,8 @@ async fn reload_is_done_when_told() {
 /// Shows that a reload that HAProxy refuses is told as failed, with the old worker still serving.
 #[tokio::test]
 async fn a_refused_reload_fails() {
-    let Some(proxy) = Proxy::new("a_refused_reload_fails").await else { return };
+    needs!("haproxy");
+    let proxy = Proxy::new().await;
     proxy.write(&[backend()]);
     proxy.load(proxy.reload(), None).await;
     let path = proxy.bench.data().join("haproxy.cfg");
@@ -173,7 +169,8 @@ async fn a_refused_reload_fails() {
 /// accepted is known to be.
 #[tokio::test]
 async fn commands_need_no_reload() {
-    let Some(proxy) = Proxy::new("commands_need_no_reload").await else { return };
+    needs!("haproxy");
+    let proxy = Proxy::new().await;
     proxy.answers("503").await;
     let worker = proxy.worker();
     let (one, two) = (backend(), backend());
@@ -210,7 +207,8 @@ async fn commands_need_no_reload() {
 /// Shows that each kind of refusal is one, named with the command and HAProxy's own words.
 #[tokio::test]
 async fn refused_commands_are_named() {
-    let Some(proxy) = Proxy::new("refused_commands_are_named").await else { return };
+    needs!("haproxy");
+    let proxy = Proxy::new().await;
     proxy.answers("503").await;
     let add = ["add server web/a 127.0.0.1:1".to_owned()];
     assert!(matches!(proxy.load(proxy.commands(&add), None).await, Outcome::Loaded { .. }));
@@ -235,7 +233,8 @@ async fn refused_commands_are_named() {
 /// Shows that a socket at which nobody is gives a reason at once.
 #[tokio::test]
 async fn nobody_at_the_socket() {
-    let Some(proxy) = Proxy::new("nobody_at_the_socket").await else { return };
+    needs!("haproxy");
+    let proxy = Proxy::new().await;
     let nowhere = PathBuf::from("/no/such.sock").display().to_string();
     let tell = Tell::Haproxy { socket: nowhere, commands: vec!["show info".to_owned()] };
     let (stage, error) = failed(proxy.load(tell, None).await);
@@ -246,7 +245,8 @@ async fn nobody_at_the_socket() {
 /// Shows that a probe is tried until it passes, and that its last answer is the error when it does not.
 #[tokio::test]
 async fn probes() {
-    let Some(proxy) = Proxy::new("probes").await else { return };
+    needs!("haproxy");
+    let proxy = Proxy::new().await;
     let probe = |within| Probe {
         http: Some(format!("http://127.0.0.1:{}/", proxy.port)),
         tcp: None,

@@ -5,6 +5,7 @@ use regrow_model::observed::WorldErrorKind;
 use regrow_model::process::Process;
 use regrow_model::spec::Limits;
 use regrow_model::{Action, Outcome, Workload};
+use regrow_testing::needs;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -83,6 +84,7 @@ async fn impossible_limit() {
 /// again is not disturbed by the port that it has itself.
 #[tokio::test]
 async fn port_in_use() {
+    needs!("python3");
     let bench = Bench::new();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();

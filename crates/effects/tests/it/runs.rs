@@ -5,6 +5,7 @@ use regrow_control::features::job::policy::{End, Halt};
 use regrow_effects::run::Runs;
 use regrow_model::Name;
 use regrow_model::run::{HostOutcome, Line, Order, Run, RunEvent, State, StepState, Stream};
+use regrow_testing::needs;
 use regrow_text::Secret;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -320,6 +321,7 @@ async fn a_killed_leash_leaves_nothing() {
 /// Shows that memory is bounded, process by process.
 #[tokio::test]
 async fn memory_is_bounded() {
+    needs!("python3");
     let place = TestWorker::new();
     let script = "exec python3 -c 'import sys; x = bytearray(int(sys.argv[1]) << 20); print(len(x) >> 20)' $0";
     let of = |mib: &str| json!({"memory_mib": 64, "task": {"exec": {"command": ["sh", "-c", script, mib]}}});
@@ -530,6 +532,7 @@ sys.stdin.read()
 /// nobody sees in what it answers; and to no other.
 #[tokio::test]
 async fn requests_by_tls() {
+    needs!("openssl", "python3");
     use std::io::BufRead;
     let mut place = TestWorker::new();
     place.secrets.insert("token".to_owned(), Secret::new("${token} hunter2"));
@@ -567,16 +570,6 @@ async fn requests_by_tls() {
     server.wait().expect("it ends");
 }
 
-/// Whether Ansible is there; said where it is not.
-#[allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-fn has_ansible() -> bool {
-    let there = Path::new("/usr/bin/ansible-playbook").exists();
-    if !there {
-        eprintln!("skipped: ansible-playbook is not installed: install ansible-core");
-    }
-    there
-}
-
 /// An inventory of two hosts that are this machine.
 const HERE: &str = "[all]\none ansible_connection=local ansible_python_interpreter=/usr/bin/python3\ntwo ansible_connection=local ansible_python_interpreter=/usr/bin/python3\n";
 
@@ -593,9 +586,7 @@ fn outcomes(lines: &[Line]) -> Vec<(String, String, HostOutcome)> {
 /// Shows a playbook: what happens host by host, the recap, the limit, and why it failed.
 #[tokio::test]
 async fn playbooks() {
-    if !has_ansible() {
-        return;
-    }
+    needs!("ansible-playbook", "python3");
     let place = TestWorker::new();
     place.write("hosts.ini", HERE);
     place.write(
@@ -645,9 +636,7 @@ async fn playbooks() {
 /// not there ends a run.
 #[tokio::test]
 async fn ansible_as_people_have_it() {
-    if !has_ansible() {
-        return;
-    }
+    needs!("ansible-playbook", "python3");
     let mut place = TestWorker::new();
     place.secrets.insert("db".to_owned(), Secret::new("tr0ub4'dor\"\\9hidden"));
     place.write(
@@ -682,9 +671,7 @@ async fn ansible_as_people_have_it() {
 /// YAML.
 #[tokio::test]
 async fn values_are_data_to_ansible() {
-    if !has_ansible() {
-        return;
-    }
+    needs!("ansible-playbook", "python3", "ssh");
     let mut place = TestWorker::new();
     place.secrets.insert("password".to_owned(), Secret::new("{{ s3cret }}"));
     place.write("hosts.ini", HERE);
@@ -746,9 +733,7 @@ async fn values_are_data_to_ansible() {
 /// Shows that the catalog is an inventory, that vaulted files are opened, and that a playbook that is killed leaves no child.
 #[tokio::test]
 async fn catalogs_vaults_and_ends_of_playbooks() {
-    if !has_ansible() {
-        return;
-    }
+    needs!("ansible-playbook", "python3", "ssh");
     let mut place = TestWorker::new();
     place.secrets.insert("opener".to_owned(), Secret::new("open sesame"));
     place.write("opener", "open sesame\n");

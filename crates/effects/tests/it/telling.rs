@@ -4,6 +4,7 @@ use crate::bench::{Bench, id, is_alive, process, process_of, sh, until};
 use regrow_model::action::Tell;
 use regrow_model::observed::{Stage, WorldError, WorldErrorKind};
 use regrow_model::{Action, Digest, Name, Outcome, limits};
+use regrow_testing::needs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -67,6 +68,7 @@ async fn a_signal_that_would_kill_is_not_sent() {
 /// ignores it is not said to be.
 #[tokio::test]
 async fn blocked_and_ignored_signals() {
+    needs!("python3");
     let bench = Bench::new();
     let waits = "import signal, time\nsignal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGHUP])\n\
                  while signal.SIGHUP not in signal.sigpending(): time.sleep(0.01)\n\

@@ -1,7 +1,7 @@
 //! A small driver: the machine on real loopback sockets, and a real `serf agent` beside it.
 
 #![expect(clippy::disallowed_types, reason = "a driver is where sockets and clock are")]
-#![expect(clippy::print_stdout, reason = "tests say by name that they are skipped, and why they failed")]
+#![expect(clippy::print_stdout, reason = "tests say why they failed")]
 
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read as _, Write as _};
@@ -187,15 +187,11 @@ pub(crate) struct Serf {
 }
 
 impl Serf {
-    /// Starts one, or says that there is none.
-    pub(crate) fn start(test: &str, name: &str, host: u8, arguments: &[&str]) -> Option<Self> {
-        if Command::new("serf").arg("version").output().is_err() {
-            println!("SKIPPED: {test}: serf not installed");
-            return None;
-        }
+    /// Starts one on an address of this test.
+    pub(crate) fn start(name: &str, host: u8, arguments: &[&str]) -> Self {
         let ip = loopback(host);
         let address = bind(ip).0.local_addr().expect("bound");
-        Some(Self::start_at(name, address, arguments))
+        Self::start_at(name, address, arguments)
     }
 
     /// Starts one at an address.

@@ -13,12 +13,7 @@ use tempfile::TempDir;
 
 use super::content::{contents, differences};
 use super::data::every_kind;
-use super::{Patience, Ran, Server, open, program, regrow, regrow_ok, send};
-
-/// The small size by default, the full one with `REGROW_FULL=1`.
-pub(crate) fn size(small: u64, full: u64) -> u64 {
-    if std::env::var_os("REGROW_FULL").is_some_and(|value| value == "1") { full } else { small }
-}
+use super::{PROGRAM, Patience, Ran, Server, open, regrow, regrow_ok, send};
 
 pub(crate) fn server(settings: &[&str]) -> Result<Server> {
     let mut all = vec!["--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0", "--databases", "16"];
@@ -111,7 +106,7 @@ impl Migrator {
 
     pub(crate) fn start(&mut self) -> Result<()> {
         let log = File::create(self.log())?;
-        let child = Program::new(program()?)
+        let child = Program::new(PROGRAM)
             .args(&self.words)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)

@@ -1,9 +1,6 @@
 //! Real servers for tests: Debian's `redis-server`, on loopback addresses and free ports, with their data in a temporary
 //! folder, gone when the test ends however it ends.
 
-// Each test program uses its own part of this.
-#![allow(dead_code)]
-
 pub(crate) mod client;
 pub(crate) mod content;
 pub(crate) mod data;
@@ -23,24 +20,15 @@ use anyhow::{Context, Result, bail};
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::{Connection, Dialer};
 use regrow_redis_client::resp;
+use regrow_testing::{Need, size};
 use tempfile::TempDir;
 
-/// Says that a test is skipped, by its name, and returns from it, when there is no server to test with.
-macro_rules! need_redis {
-    ($name:literal) => {
-        if !world::installed() {
-            eprintln!("SKIPPED: {}: redis-server not installed", $name);
-            return Ok(());
-        }
-    };
-}
-pub(crate) use need_redis;
+/// The needs of every test with a server.
+pub(crate) const REDIS: Need = Need::All(&[Need::Program("redis-server"), Need::Program("redis-cli")]);
 
-/// Whether `redis-server` and `redis-cli` are there.
-pub(crate) fn installed() -> bool {
-    ["redis-server", "redis-cli"]
-        .iter()
-        .all(|program| Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success()))
+/// Redis 6.2, which needs `Installed("redis-6.2")`.
+pub(crate) fn redis_six() -> PathBuf {
+    regrow_testing::installed("redis-6.2").join("bin/redis-server")
 }
 
 /// A running server.
@@ -203,23 +191,13 @@ impl Ran {
     }
 }
 
-/// Where the toolbox is: the example program beside the test programs.
-pub(crate) fn program() -> Result<PathBuf> {
-    let tests = std::env::current_exe()?;
-    let program =
-        tests.parent().and_then(|deps| deps.parent()).context("the target folder")?.join("examples/regrow-redis");
-    anyhow::ensure!(
-        program.exists(),
-        "{} is not built: run `cargo build -p regrow-redis --examples`",
-        program.display()
-    );
-    Ok(program)
-}
+/// The toolbox as a program.
+pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_regrow-redis-test");
 
 /// Runs the toolbox with nothing on its input.
 pub(crate) fn regrow(words: &[&str]) -> Result<Ran> {
     let Output { status, stdout, stderr } =
-        Command::new(program()?).args(words).stdin(Stdio::null()).env_remove("REGROW_REDIS_PASSWORD").output()?;
+        Command::new(PROGRAM).args(words).stdin(Stdio::null()).env_remove("REGROW_REDIS_PASSWORD").output()?;
     Ok(Ran {
         code: status.code().context("the toolbox was killed")?,
         out: String::from_utf8(stdout)?,
@@ -247,7 +225,7 @@ pub(crate) fn whole(address: &Address) -> Result<()> {
     Ok(())
 }
 
-/// A certificate authority and a certificate for a name (`IP:127.0.0.1`, `DNS:localhost`), by `openssl`. False: there is no `openssl`.
+/// A certificate authority and a certificate for a name (`IP:127.0.0.1`, `DNS:localhost`), by `openssl`. Returns whether that worked.
 pub(crate) fn certificates(folder: &std::path::Path, name: &str) -> Result<bool> {
     let script = "openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=ca -keyout ca.key -out ca.pem \
         && openssl req -newkey rsa:2048 -nodes -subj /CN=node -keyout key.pem -out node.csr \
@@ -266,7 +244,7 @@ pub(crate) struct Patience {
 impl Patience {
     /// A minute, or an hour in full size, which is far more than anything here takes.
     pub(crate) fn new(what: &'static str) -> Self {
-        Self { what, end: Instant::now() + Duration::from_secs(migrator::size(60, 3600)) }
+        Self { what, end: Instant::now() + Duration::from_secs(size(60, 3600)) }
     }
 
     /// An error when it is over.

@@ -15,10 +15,8 @@ use regrow_serve::{
 };
 use tonic::codegen::Service;
 
-use crate::{
-    server::{Server, secret},
-    unavailable::{Unavailable, apis},
-};
+use super::server::{Server, secret};
+use crate::unavailable::{Unavailable, apis};
 
 /// Every route of every API has an entry in the table, and lies below the prefix of its API.
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Who may come: pages of other sites, tokens, names of hosts.
 
 use super::memory_queue::{MemoryQueue, SECRET};
-use super::{request, router, send, sign, unavailable};
+use super::{request, router, send, sign};
 use axum::body::Body;
 use axum::http::Request;
 use regrow_model::access::{Grant, Role, Seal, Token};
@@ -92,7 +92,7 @@ async fn roles() {
         };
         guard.set_token(name, Some(token), 1);
     }
-    let routes = mount(unavailable::apis(queue.clone()), guard);
+    let routes = mount(crate::unavailable::apis(queue.clone()), guard);
     let callers = ["", "reader", "operator", "jobs", "groups"];
     let json = ("content-type", "application/json");
     let signature = sign(SECRET, "{}");

@@ -1,7 +1,7 @@
 //! The OpenAPI document: it is the committed one, all that it names is answered, and as it says.
 
-use crate::memory_queue::{MemoryQueue, SECRET};
-use crate::{events, id_of, lines, recap, request, router, send, sign, text};
+use super::memory_queue::{MemoryQueue, SECRET};
+use super::{events, id_of, lines, recap, request, router, send, sign, text};
 use axum::Router;
 use regex::Regex;
 use regrow_model::run::State;

@@ -64,7 +64,7 @@ impl fmt::Display for Broken {
             writeln!(f, "{line}")?;
         }
         writeln!(f, "rule `{:?}` is broken: {}", self.rule, self.what)?;
-        write!(f, "replay: SEED={} cargo nextest run -p regrow-sim --test fleet one_seed --no-capture", self.seed)
+        write!(f, "replay: SEED={} make t T=fleet::one_seed", self.seed)
     }
 }
 

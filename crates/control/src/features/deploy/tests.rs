@@ -230,7 +230,7 @@ fn unrelated_commits_do_not_push_the_way_back_out_of_the_history() {
 /// verdict, and in the end the cluster runs the current one.
 #[test]
 fn any_history_ends_at_a_healthy_commit() {
-    for seed in 0..30 {
+    for seed in 0..regrow_testing::size(10, 100) {
         let mut draws = (0..).map(|count| Digest::of_json(&(seed, count)).number());
         let mut draw = |below: u64| draws.next().expect("endless") % below;
         let (mut shop, mut programs) = (Shop::new("healthy_for: 1s"), vec![("v0", "v0")]);

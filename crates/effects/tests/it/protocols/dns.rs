@@ -1,12 +1,14 @@
 //! The `dns` check against dnsmasq.
 
 use super::server::Server;
+use regrow_testing::needs;
 use rustix::process::Signal;
 use serde_json::json;
 
 /// Shows which answers pass, over UDP and TCP.
 #[tokio::test]
 async fn records() {
+    needs!("dnsmasq");
     let mut dns = Server::new(Signal::KILL);
     let long = vec!["x".repeat(200); 4].join(",");
     dns.start(dns.command(&format!(

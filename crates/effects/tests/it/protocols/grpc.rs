@@ -1,6 +1,7 @@
 //! The `grpc` check against etcd.
 
 use super::server::{Server, free_port};
+use regrow_testing::needs;
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -18,6 +19,7 @@ fn etcd(scheme: &str) -> Server {
 /// Shows that the server passes and an unknown service fails.
 #[tokio::test]
 async fn health() {
+    needs!("etcd");
     let etcd = etcd("http");
     assert!(etcd.until(json!({"grpc": {}}), "reports SERVING").await);
     etcd.fails(json!({"grpc": {"service": "shop.Cart"}}), "does not know the service `shop.Cart`").await;
@@ -26,6 +28,7 @@ async fn health() {
 /// Shows that the certificate is verified by default.
 #[tokio::test]
 async fn tls() {
+    needs!("etcd");
     let etcd = etcd("https");
     assert!(etcd.until(json!({"grpc": {"tls": true, "skip_verify": true}}), "reports SERVING").await);
     etcd.fails(json!({"grpc": {"tls": true}}), "certificate").await;

@@ -1,7 +1,8 @@
-//! The `mysql` and `galera` checks against MariaDB, and against MySQL if `REGROW_TEST_MYSQLD` names its `mysqld`.
+//! The `mysql` and `galera` checks against MariaDB and MySQL.
 
 use super::server::{PASSWORD, Server, free_port, run};
-use crate::bench::{skipped, until};
+use crate::bench::until;
+use regrow_testing::needs;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::net::TcpStream;
@@ -13,6 +14,7 @@ const LISTEN: &str = "--user=root --bind-address=127.0.0.1 --port=$PORT --socket
 /// Shows which logins pass, and that none leaves an interrupted handshake, which counts for `max_connect_errors`.
 #[tokio::test]
 async fn logins() {
+    needs!("mariadbd");
     let server = mariadb("").await;
     sql(&server, "INSTALL SONAME 'auth_ed25519'; CREATE USER signer IDENTIFIED VIA ed25519 USING PASSWORD('x')");
     let interrupted =
@@ -34,6 +36,7 @@ async fn logins() {
 /// Shows the states of a cluster of one node.
 #[tokio::test]
 async fn galera() {
+    needs!(Package("galera-4"), "mariadbd");
     let server = mariadb(&format!(
         "--wsrep-on --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-cluster-address=gcomm:// --binlog-format=row
          --wsrep-node-address=127.0.0.1 --wsrep-provider-options=gcache.size=4M;gmcast.listen_addr=tcp://127.0.0.1:{}
@@ -53,9 +56,8 @@ async fn galera() {
 /// Shows `caching_sha2_password` before and after the server has cached the password, with and without TLS.
 #[tokio::test]
 async fn caching_sha2() {
-    let Ok(mysqld) = std::env::var("REGROW_TEST_MYSQLD") else {
-        return skipped("caching_sha2", "REGROW_TEST_MYSQLD does not name the mysqld of MySQL 8 or later");
-    };
+    needs!(Installed("mysql"), "mariadbd");
+    let mysqld = regrow_testing::installed("mysql").join("bin/mysqld").display().to_string();
     let mut server = Server::new(Signal::KILL);
     server.write("init.sql", &format!("CREATE USER monitor IDENTIFIED BY '{PASSWORD}';"));
     run(&mut server.command(&format!("{mysqld} {DATA} --initialize-insecure --init-file=$FOLDER/init.sql")));

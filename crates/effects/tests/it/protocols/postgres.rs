@@ -1,6 +1,7 @@
 //! The `postgres` check against PostgreSQL.
 
 use super::server::{PASSWORD, Server, run};
+use regrow_testing::needs;
 use rustix::process::{Signal, geteuid};
 use serde_json::json;
 use std::os::unix::process::CommandExt;
@@ -19,6 +20,7 @@ host all clear all password
 /// Shows each way to log in, and each state from primary to a standby that accepts no connections.
 #[tokio::test]
 async fn logins_and_roles() {
+    needs!(Package("postgresql"), "psql");
     let mut server = primary().await;
     let login = |user: &str, file: &str| json!({"postgres": {"user": user, "password": {"file": file}}});
     for user in ["scram", "md5"] {

@@ -1,6 +1,7 @@
 //! The `redis` check against Redis.
 
 use super::server::{PASSWORD, Server, run};
+use regrow_testing::needs;
 use rustix::process::Signal;
 use serde_json::json;
 use std::net::TcpListener;
@@ -16,6 +17,7 @@ fn redis(options: &str) -> Server {
 /// Shows where passwords come from, and how a missing or wrong one is reported.
 #[tokio::test]
 async fn passwords() {
+    needs!("redis-server");
     let redis = redis(&format!("--requirepass {PASSWORD} --user monitor on +ping >{}", env!("CARGO_PKG_NAME")));
     assert!(!redis.until(json!({"redis": {}}), "needs a password").await);
     redis.passes(json!({"redis": {"password": {"file": "right"}}}), "PING").await;
@@ -29,6 +31,7 @@ async fn passwords() {
 /// Shows that the password stays hidden when Redis quotes it as the argument of an unknown command.
 #[tokio::test]
 async fn quoted_password() {
+    needs!("redis-server");
     let redis = redis("--rename-command AUTH LOGIN");
     assert!(!redis.until(json!({"redis": {"password": {"file": "right"}}}), "refuses the login").await);
 }
@@ -36,6 +39,7 @@ async fn quoted_password() {
 /// Shows that the check follows a change of role.
 #[tokio::test]
 async fn roles() {
+    needs!("redis-cli", "redis-server");
     let primary = TcpListener::bind("127.0.0.1:0").unwrap();
     let redis = redis(&format!("--replicaof 127.0.0.1 {}", primary.local_addr().unwrap().port()));
     assert!(redis.until(json!({"redis": {"role": "replica"}}), "is a replica").await);
@@ -47,6 +51,7 @@ async fn roles() {
 /// Shows that a server fails while it loads its data.
 #[tokio::test]
 async fn loading() {
+    needs!("redis-cli", "redis-server");
     let mut redis = redis("");
     assert!(redis.until(json!({"redis": {}}), "answers PING").await);
     run(redis.command("redis-cli -p $PORT eval").args(["for i = 1, 20000 do redis.call('set', i, i) end", "0"]));
@@ -58,6 +63,7 @@ async fn loading() {
 /// Shows that the certificate is verified by default.
 #[tokio::test]
 async fn tls() {
+    needs!("redis-server");
     let redis =
         redis("--port 0 --tls-port $PORT --tls-cert-file server.crt --tls-key-file server.key --tls-auth-clients no");
     assert!(redis.until(json!({"redis": {"tls": true, "skip_verify": true}}), "answers PING").await);

@@ -1,8 +1,9 @@
 //! The `udp` check.
 
-use crate::bench::{WAIT_MAX, skipped};
+use crate::bench::WAIT_MAX;
 use regrow_effects::look_protocol;
 use regrow_model::spec::protocol::{Protocol, Udp};
+use regrow_testing::needs;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::UdpSocket;
@@ -10,8 +11,9 @@ use tokio::net::UdpSocket;
 /// Shows that silence passes only without `expect`, and that a closed port fails.
 #[tokio::test]
 async fn silence() {
+    needs!(Ipv6);
     for host in ["127.0.0.1", "::1"] {
-        let Ok(socket) = UdpSocket::bind((host, 0)).await else { return skipped("silence", "there is no IPv6") };
+        let socket = UdpSocket::bind((host, 0)).await.unwrap();
         let address = socket.local_addr().unwrap();
         assert!(look(address, None, WAIT_MAX).await.0);
         let silent = look(address, Some(""), Duration::from_millis(50)).await;

@@ -61,7 +61,7 @@ impl Fleet {
 
 #[test]
 fn bad_files_reach_only_the_first_wave() {
-    for (count, wave) in [(6, 1), (7, 2), (20, 3), (1_000, 200)] {
+    for (count, wave) in [(6, 1), (7, 2), (20, 3), regrow_testing::size((250, 50), (1_000, 200))] {
         let mut fleet = Fleet::new(count, wave);
         assert_eq!(["one", "bad", "bad too", "one", "two"].map(|text| fleet.apply(text)), [count, 0, 0, count, count]);
         assert_eq!((fleet.saw_bad.len(), fleet.most_active), (wave as usize, wave as usize));

@@ -36,7 +36,7 @@ fn describe(words: &[String], page: &mut String) {
 #[test]
 fn the_command_reference_is_what_help_says() {
     let mut page =
-        "# Commands\n\nGenerated from `regrow --help` by `tests/reference.rs`. To update it, run `REGROW_UPDATE=1 make test`.\n"
+        "# Commands\n\nGenerated from `regrow --help` by `crates/regrow/tests/reference.rs`. To update it, run `REGROW_UPDATE=1 make t T=command_reference`.\n"
             .to_owned();
     describe(&[], &mut page);
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/commands.md");

@@ -5,7 +5,6 @@ mod gateway;
 mod permissions;
 mod rpc;
 mod server;
-mod unavailable;
 
 use std::time::Duration;
 

@@ -1,18 +1,17 @@
 //! Inventories with real databases, Ansible and sshd. Each test is a script in this folder, which says at its top what it shows.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-#[path = "../support/mod.rs"]
-mod support;
-
-use support::script::run;
+use crate::support::needs::{SCRIPT, SSHD};
+use crate::support::script::run;
+use regrow_testing::needs;
 
 #[test]
 fn sources() {
+    needs!(SCRIPT, Package("postgresql"), "ansible-playbook", "mariadbd", "psql", "sqlite3");
     run("inventory/sources.sh", 1, &[], &[]);
 }
 
 #[test]
 fn ansible_and_ssh() {
+    needs!(SCRIPT, SSHD, "ansible-playbook", "serf");
     run("inventory/live.sh", 2, &[], &[]);
 }

@@ -1,41 +1,44 @@
 //! Search, shipping and bulk loads of logs. Each script in this folder says at its top what it shows.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-#[path = "../support/mod.rs"]
-mod support;
-
-use support::script::run;
-use support::{Cluster, guide};
+use crate::support;
+use crate::support::needs::SCRIPT;
+use crate::support::script::run;
+use crate::support::{Cluster, guide};
+use regrow_testing::{Need, full, needs};
 
 /// `make soak` has a real OpenSearch in place of the stand-in.
-fn servers() -> &'static [&'static str] {
-    if std::env::var_os("REGROW_FULL").is_some() { &["opensearch"] } else { &[] }
+fn opensearch() -> Need {
+    if full() { Need::Installed("opensearch") } else { Need::All(&[]) }
 }
 
 #[test]
 fn search_of_two_nodes() {
+    needs!(SCRIPT);
     run("log_archive/search.sh", 2, &[], &[]);
 }
 
 #[test]
 fn permissions() {
+    needs!(SCRIPT);
     run("log_archive/permissions.sh", 1, &[], &[]);
 }
 
 #[test]
 fn kills_full_disks_and_limits() {
+    needs!(SCRIPT);
     run("log_archive/disk.sh", 1, &[], &[]);
 }
 
 #[test]
 fn shipping() {
-    run("log_archive/ship.sh", 1, servers(), &[]);
+    needs!(SCRIPT, Package("rsyslog-openssl"), opensearch(), "faketime", "openssl", "prometheus", "rsyslogd");
+    run("log_archive/ship.sh", 1, &["opensearch"], &[]);
 }
 
 #[test]
 fn bulk_loads() {
-    run("log_archive/load.sh", 1, servers(), &[]);
+    needs!(SCRIPT, opensearch(), "openssl");
+    run("log_archive/load.sh", 1, &["opensearch"], &[]);
 }
 
 #[test]

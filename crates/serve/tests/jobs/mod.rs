@@ -6,8 +6,6 @@ mod callers;
 mod hostile_values;
 mod memory_queue;
 mod openapi;
-#[path = "../access/unavailable.rs"]
-mod unavailable;
 
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, StatusCode};
@@ -26,7 +24,7 @@ use tonic::codegen::Service;
 
 /// Everything behind its checks, over a queue.
 pub(crate) fn router(queue: &Arc<MemoryQueue>) -> Router {
-    mount(unavailable::apis(queue.clone()), Guard::open(Audit::off()))
+    mount(crate::unavailable::apis(queue.clone()), Guard::open(Audit::off()))
 }
 
 /// A request as `curl` would send it.

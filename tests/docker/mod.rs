@@ -1,8 +1,5 @@
 //! Groups of containers, with a real Docker for each test. They need root, for their network namespaces.
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod compose;
 mod engine;
 mod refusals;
@@ -10,10 +7,10 @@ mod settings;
 mod two_hosts;
 mod web;
 
+use crate::support::hosts::Hosts;
+use crate::support::{Cluster, instances, until};
 use engine::Engine;
 use serde_json::Value;
-use support::hosts::Hosts;
-use support::{Cluster, instances, until};
 
 /// One host with Docker, the base image and an agent. The fields are dropped in this order.
 struct Node {
@@ -23,13 +20,12 @@ struct Node {
 }
 
 impl Node {
-    /// `None`: the test is skipped.
-    fn start() -> Option<Node> {
-        let hosts = engine::hosts(1)?;
+    fn start() -> Node {
+        let hosts = Hosts::make(1);
         let mut node =
             Node { cluster: Cluster::empty(), engine: Engine::new(&hosts, 1).with_base_image(), _hosts: hosts };
         node.start_agent();
-        Some(node)
+        node
     }
 
     fn start_agent(&mut self) {

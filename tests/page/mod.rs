@@ -1,16 +1,13 @@
 //! The web page, logins, limits and scripts, at a real agent: with Chromium, curl, OpenLDAP and an OpenID provider.
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod browser;
 mod ldap;
 mod scripts;
 mod sessions;
 
+use crate::support::{Cluster, until};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use support::{Cluster, until};
 
 /// An agent with keys and an HTTP listener.
 struct Site {
@@ -81,7 +78,7 @@ impl Site {
         let mut command = Command::new(program);
         command.current_dir(self.cluster.folder.path()).env("XDG_STATE_HOME", self.cluster.path("state"));
         command
-            .env("REGROW", env!("CARGO_BIN_EXE_regrow"))
+            .env("REGROW", crate::support::program())
             .env("REGROW_DATA", self.cluster.path("data"))
             .env("URL", &self.url);
         command
@@ -117,5 +114,5 @@ fn between(text: &str, start: &str, end: &str) -> String {
 }
 
 fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }

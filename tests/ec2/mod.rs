@@ -1,29 +1,30 @@
 //! Groups of machines and address pools with real agents and moto, an emulator of AWS. Each test is a script in this folder,
 //! which says at its top what it shows.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-#[path = "../support/mod.rs"]
-mod support;
-
-use support::script::run;
+use crate::support::needs::SCRIPT;
+use crate::support::script::run;
+use regrow_testing::needs;
 
 #[test]
 fn spot_machines_join_and_are_replaced_without_a_failed_request() {
+    needs!(SCRIPT, Installed("moto"), "dpkg-deb", "haproxy");
     run("ec2/nodes.sh", 5, &["moto"], &[]);
 }
 
 #[test]
 fn kills_and_refusals_leak_no_machine() {
+    needs!(SCRIPT, Installed("moto"));
     run("ec2/faults.sh", 1, &["moto"], &[]);
 }
 
 #[test]
 fn each_address_has_one_holder() {
+    needs!(SCRIPT, Installed("moto"));
     run("ec2/addresses.sh", 2, &["moto"], &[]);
 }
 
 #[test]
 fn templates_hooks_and_scaling() {
+    needs!(SCRIPT, Installed("moto"), "prometheus");
     run("ec2/settings.sh", 1, &["moto"], &[]);
 }

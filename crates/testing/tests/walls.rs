@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// Who may depend on whom among our own crates: one way, and nothing on the binary. `sim` is for tests.
-const MAY_KNOW: [(&str, &[&str]); 19] = [
+/// Who may depend on whom among our own crates: one way, and nothing on the binary. `sim` and `testing` are for tests.
+const MAY_KNOW: [(&str, &[&str]); 20] = [
+    ("testing", &[]),
     ("text", &[]),
     ("cache", &[]),
     ("logs", &[]),
@@ -176,7 +177,7 @@ fn pure_crates_touch_nothing() {
 #[test]
 fn files_of_people_are_read_through_text() {
     let mut all = BTreeMap::new();
-    for (krate, _) in MAY_KNOW.iter().filter(|(krate, _)| *krate != "text") {
+    for (krate, _) in MAY_KNOW.iter().filter(|(krate, _)| !["text", "testing"].contains(krate)) {
         sources(&crates().join(krate).join("src"), &mut all);
     }
     let reads = |text: &String| text.split("#[cfg(test)]\nmod ").next().unwrap_or(text).contains("read_to_string");
@@ -187,4 +188,35 @@ fn files_of_people_are_read_through_text() {
         .collect();
     let known: BTreeSet<String> = READS_OWN_FILES.iter().map(|path| (*path).to_owned()).collect();
     assert_eq!(found, known, "use regrow_text::read, or add the source here if nobody saves what it reads");
+}
+
+/// Otherwise each edit of a planner would compile all end-to-end tests again.
+#[test]
+fn end_to_end_tests_know_only_the_clients() {
+    let manifest = std::fs::read_to_string(crates().join("../tests/Cargo.toml")).expect("its manifest");
+    let ours: Vec<&str> =
+        manifest.lines().filter_map(|line| line.strip_prefix("regrow-")?.split(['.', ' ']).next()).collect();
+    assert_eq!(ours, ["gossip", "store", "testing"]);
+}
+
+/// A crate has one test program, and a file that is no module of it would never run.
+#[test]
+fn every_file_of_tests_is_a_module() {
+    let mut all = BTreeMap::new();
+    let folders =
+        MAY_KNOW.iter().map(|(krate, _)| crates().join(krate).join("tests")).chain([crates().join("../tests")]);
+    folders.filter(|folder| folder.exists()).for_each(|folder| sources(&folder, &mut all));
+    for path in all.iter().filter(|(_, text)| text.contains("test]") || text.contains("\nmod ")).map(|(path, _)| path) {
+        let module = if path.ends_with("mod.rs") { path.parent().expect("a folder") } else { path };
+        let name = module.file_stem().expect("a name").to_string_lossy();
+        let parent = ["main.rs", "mod.rs"].iter().find_map(|root| all.get(&module.with_file_name(root)));
+        let is_declared = match parent {
+            Some(parent) => name == "main" || parent.contains(&format!("mod {name};")),
+            None => std::fs::read_dir(path.parent().expect("a folder"))
+                .expect("a folder")
+                .flatten()
+                .all(|other| other.path() == *path || !all.contains_key(&other.path())),
+        };
+        assert!(is_declared, "{} is no module of its crate's test program", path.display());
+    }
 }

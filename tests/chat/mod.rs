@@ -1,15 +1,16 @@
 //! Notifications and chat with the real binary, against local servers. `slack_server.py` describes the one for Slack.
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod commands;
 mod notifications;
 mod servers;
 mod targets;
 
+use crate::support::needs::PYTHON;
+use regrow_testing::needs;
+
 #[test]
 fn slacks_own_libraries_work_with_the_local_server() {
-    let Some(mut script) = servers::script("slack_conformance.py") else { return };
+    needs!(PYTHON);
+    let mut script = servers::script("slack_conformance.py");
     assert!(script.status().expect("Python runs").success());
 }

@@ -1,23 +1,23 @@
 //! Secrets with real agents. Each test is a script in this folder, which says at its top what it shows.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
-#[path = "../support/mod.rs"]
-mod support;
-
-use support::script::run;
+use crate::support::needs::SCRIPT;
+use crate::support::script::run;
+use regrow_testing::needs;
 
 #[test]
 fn no_value_appears_anywhere() {
+    needs!(SCRIPT, "etcdctl", "openssl");
     run("secrets/hidden.sh", 2, &[], &[]);
 }
 
 #[test]
 fn many_master_keys_with_kills() {
+    needs!(SCRIPT, "etcdctl", "openssl");
     run("secrets/rotation.sh", 1, &[], &[]);
 }
 
 #[test]
 fn imports_and_rights() {
+    needs!(SCRIPT, "ansible-playbook");
     run("secrets/import.sh", 1, &[], &[]);
 }

@@ -1,4 +1,4 @@
-//! The toolbox as a program of its own, for tests and for trying it out: `cargo run --example regrow-redis -- status 127.0.0.1:7001`.
+//! The toolbox as a program of its own, which the tests run: it builds without the rest of Regrow.
 
 use std::io::Write;
 use std::process::ExitCode;

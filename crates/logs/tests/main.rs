@@ -1,0 +1,4 @@
+//! The archive and the collector on a real disk.
+
+mod archive;
+mod collector;

@@ -1,0 +1,6 @@
+//! The planners under faults.
+
+mod fleet;
+mod planted;
+mod seeds;
+mod spot;

@@ -1,0 +1,15 @@
+//! The engine under faults, and the client with a real etcd.
+
+mod backup;
+mod crash;
+mod etcd;
+mod faults;
+mod format;
+mod full;
+mod model;
+mod power;
+mod reference;
+mod snapshot;
+mod stress;
+mod suite;
+mod time;

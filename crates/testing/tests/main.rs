@@ -1,0 +1,5 @@
+//! Checks of the repository itself, and of how its tests are skipped.
+
+mod needs;
+mod shell;
+mod walls;

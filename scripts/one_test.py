@@ -1,0 +1,76 @@
+#!/usr/bin/env python3
+"""Runs the tests whose names contain NAME, and builds only the test programs that have them.
+
+Usage: scripts/one_test.py NAME [FLAG OF NEXTEST…]
+
+nextest can filter only what it has built, so this script finds the tests in the sources first.
+CRATE=control limits the search to one crate; NAME may then be empty.
+"""
+
+import json
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+TEST = re.compile(r"#\[(?:tokio::)?test\b.*?\bfn (\w+)", re.DOTALL)
+INLINE_MODULE = re.compile(r"^mod (\w+) \{$", re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class Target:
+    """A test program: the unit tests of a library or binary, or an integration test."""
+
+    package: str
+    kind: str
+    name: str
+    root: Path
+
+
+def targets() -> Iterator[Target]:
+    metadata = json.loads(subprocess.check_output(["cargo", "metadata", "--no-deps", "--format-version=1"]))
+    for package in metadata["packages"]:
+        for target in package["targets"]:
+            if target["test"]:
+                yield Target(package["name"], target["kind"][0], target["name"], Path(target["src_path"]))
+
+
+def tests(target: Target) -> Iterator[str]:
+    """The names of a program's tests, such as `features::group::tests::scales_up`."""
+    for path in target.root.parent.rglob("*.rs"):
+        parts = () if path == target.root else path.relative_to(target.root.parent).with_suffix("").parts
+        modules = [part for part in parts if part != "mod"]
+        text = path.read_text(encoding="utf-8")
+        for test in TEST.finditer(text):
+            inline = INLINE_MODULE.findall(text, 0, test.start())[-1:]
+            yield "::".join([*modules, *inline, test[1]])
+
+
+def selections(found: list[Target]) -> Iterator[list[str]]:
+    """Cargo's flags for these programs. They keep the features of `make test`, so that no dependency is built twice."""
+    if libraries := [f"--package={target.package}" for target in found if target.kind == "lib"]:
+        # With `--workspace`, `--lib` would build all libraries. The binary has none, but it enables the same features.
+        yield [*libraries, "--package=regrow", "--lib"]
+    if others := [f"--{target.kind}={target.name}" for target in found if target.kind != "lib"]:
+        yield ["--workspace", *others]
+
+
+def main(name: str = "", *flags: str) -> int:
+    crate = os.environ.get("CRATE")
+    if not name and not crate:
+        print("name a test or a crate: make t T=NAME, or make t CRATE=control", file=sys.stderr)
+        return 2
+    candidates = [target for target in targets() if not crate or target.package in (crate, f"regrow-{crate}")]
+    found = [target for target in candidates if any(name in test for test in tests(target))]
+    if not found:
+        print(f"no test{f' of the crate {crate}' if crate else ''} has {name!r} in its name", file=sys.stderr)
+        return 2
+    nextest = ["cargo", "nextest", "run", "--locked", "--status-level=pass", *flags]
+    return max(subprocess.call([*nextest, *selection, name]) for selection in selections(found))
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
