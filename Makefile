@@ -37,6 +37,11 @@ package: install-package
 lint:
 	@scripts/lint.sh
 
+# Debian keeps HAProxy and other servers in a folder that only root has on the PATH.
+ifneq ($(shell id -u),0)
+test t soak: export PATH := $(PATH):/usr/sbin
+endif
+
 check:
 	@scripts/test.sh check
 

@@ -3,6 +3,8 @@
 # Usage: scripts/install.sh run|check|test|soak|bench|package
 set -euo pipefail
 cd "$(dirname "$0")/.."
+# Every user must be able to run what root installs.
+umask 022
 
 # Programs that Debian does not have, each in a folder of its own. Tests find them by `regrow_testing::installed`.
 EXTRAS=/usr/local/lib/regrow-tests
@@ -75,18 +77,16 @@ as_root() {
     if [ "$(id -u)" = 0 ]; then "$@"; else sudo env "PATH=$PATH" "$@"; fi
 }
 
-from_debian() { # PACKAGE…
+from_debian() ( # PACKAGE…
     # Debian starts servers when they are installed; these are only wanted as programs.
-    local policy=/usr/sbin/policy-rc.d made='' status=0
-    if [ ! -e $policy ]; then
-        printf '#!/bin/sh\nexit 101\n' | as_root install -m 755 /dev/stdin $policy || return
-        made=yes
+    local policy=/usr/sbin/policy-rc.d ours=$'#!/bin/sh\n# Temporary, from install.sh of Regrow.\nexit 101'
+    if [ ! -e $policy ] || [ "$(<$policy)" = "$ours" ]; then
+        trap 'as_root rm -f /usr/sbin/policy-rc.d' EXIT
+        as_root install -m 755 /dev/stdin $policy <<<"$ours" || exit
     fi
     as_root apt-get update -q &&
-        as_root env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$@" || status=$?
-    [ -z "$made" ] || as_root rm -f $policy
-    return $status
-}
+        as_root env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$@"
+)
 
 from_conda() { # FOLDER PACKAGE
     command -v micromamba >/dev/null || { echo "micromamba, which installs from conda-forge, is not on the PATH" && return 1; }
@@ -119,6 +119,14 @@ install_extra() { # FOLDER SOURCE ARGUMENT…
         recipe "$@" | as_root install -m 644 /dev/stdin "$EXTRAS/$1/.recipe"
 }
 
+has_package() { # NAME. On other systems than Debian, a program of that name counts.
+    if command -v dpkg-query >/dev/null; then
+        [[ $(dpkg-query -W -f '${Status}' "$1" 2>/dev/null) = *'ok installed' ]]
+    else
+        PATH=$PATH:/usr/sbin command -v "$1" >/dev/null
+    fi
+}
+
 is_complete=yes
 quietly() { # NAME COMMAND…: shows its output only if it fails
     local output
@@ -134,7 +142,7 @@ command -v cargo >/dev/null || {
 
 missing_packages=() missing_extras=()
 for package in "${packages[@]}"; do
-    [[ $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) = *'ok installed' ]] || missing_packages+=("$package")
+    has_package "$package" || missing_packages+=("$package")
 done
 [ ${#missing_packages[@]} = 0 ] || echo "To install with apt-get: ${missing_packages[*]}"
 for extra in "${extras[@]}"; do

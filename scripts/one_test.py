@@ -69,7 +69,8 @@ def main(name: str = "", *flags: str) -> int:
         print(f"no test{f' of the crate {crate}' if crate else ''} has {name!r} in its name", file=sys.stderr)
         return 2
     nextest = ["cargo", "nextest", "run", "--locked", "--status-level=pass", *flags]
-    return max(subprocess.call([*nextest, *selection, name]) for selection in selections(found))
+    codes = [subprocess.call([*nextest, *selection, name]) for selection in selections(found)]
+    return int(any(codes))
 
 
 if __name__ == "__main__":

@@ -19,8 +19,8 @@ esac
 
 work=$(mktemp -d)
 lint='' install=''
-# The linters have a process group of their own, so that they can be stopped with all that they have started.
-trap '[ -z "$lint" ] || kill -- "-$lint" 2>/dev/null; rm -rf "$work"' EXIT
+# The linters have a process group of their own, so that they stop with all that they have started. An installation is not cut short.
+trap '[ -z "$lint" ] || kill -- "-$lint" 2>/dev/null || true; [ -z "$install" ] || wait; rm -rf "$work"' EXIT
 
 # Root installs while the tests compile. For other users, sudo may have to ask for a password.
 if [ "$(id -u)" = 0 ]; then
@@ -40,6 +40,7 @@ fi
 
 cargo test --locked --no-run "${targets[@]}"
 [ -z "$install" ] || wait "$install"
+install=''
 
 # A version manager's `python3` can be a script that takes ten times as long to start as Python itself.
 if python=$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))' 2>/dev/null); then
@@ -75,4 +76,5 @@ if [ -e "$report" ]; then
     skipped=$(sort -u "$REGROW_SKIPPED" | wc -l) failed=$(($(total failures) + $(total errors)))
     echo "$(($(total tests) - failed - skipped)) passed, $failed failed, $skipped skipped"
 fi
+[ "$status" = 0 ] || echo "FAILED: see above." >&2
 exit "$status"

@@ -275,7 +275,7 @@ fn hostile_values_by_every_endpoint() {
 /// Shows a webhook: what is signed starts its job once, whoever sends it again; what is not signed starts nothing.
 #[test]
 fn webhooks() {
-    needs!(SSHD, "ansible-playbook", "curl", "python3");
+    needs!(SSHD, "ansible-playbook", "curl", "openssl", "python3");
     let site = Site::start(50);
     let body = r#"{"tags": "api", "env": "dev", "ref": "refs/heads/main"}"#;
     site.cluster.write("body", body);
