@@ -398,13 +398,14 @@ impl ReliableClient {
         loop {
             let why = match self.try_every_master(commands).await {
                 Ok(answers) => {
-                    let waits = |value: &Value| match value {
-                        Value::Error(message) => is_wait(message),
-                        _ => false,
+                    let refusal = |value: &Value| match value {
+                        Value::Error(message) if is_wait(message) => Some(lossy(message)),
+                        _ => None,
                     };
-                    match answers.iter().find(|(_, values)| values.iter().any(waits)) {
+                    match answers.iter().find_map(|(address, values)| Some((address, values.iter().find_map(refusal)?)))
+                    {
                         None => return Ok(answers),
-                        Some((address, _)) => format!("{address} cannot take it now"),
+                        Some((address, refusal)) => format!("{address} cannot take it now: {refusal}"),
                     }
                 }
                 Err(error) if worth_waiting(&error) => crate::admin::chain(&error),
