@@ -457,7 +457,10 @@ async fn fail_over_with_only_in_flight_errors() -> Result<()> {
     // A read of the dead master's slots is answered by the new one.
     let lost_slot = "GET {06S}x";
     assert_eq!(regrow_redis::slot::Slot::of_key(b"{06S}x").number(), 0);
-    assert_eq!(say(&mut reader, &[lost_slot, "SET {06S}x 1", lost_slot]).await?, ["-", "OK", "1"]);
+    // One by one: during a failover, the commands of a pipeline can be executed in another order.
+    for (command, answer) in [(lost_slot, "-"), ("SET {06S}x 1", "OK"), (lost_slot, "1")] {
+        assert_eq!(say(&mut reader, &[command]).await?, [answer]);
+    }
     let patience = Patience::new("the subscriber hears again");
     while !input.contains("hello") {
         patience.or_fail()?;
