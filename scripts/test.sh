@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 
 size=${1:?check, test or soak}
 shift
-targets=(--workspace --tests) slots=$((2 * $(nproc) + 1)) profile=default flags=()
+targets=(--workspace --tests) slots=$((2 * $(nproc))) profile=default flags=()
 case $size in
 check) targets=(--workspace --lib --bin=regrow --test={gossip,repository,sim,spec,translate}) slots=$(nproc) profile=check ;;
 test) [ "${CI:-}" != true ] || profile=ci ;;

@@ -1,7 +1,7 @@
 //! Five hosts (network namespaces), three etcd members on three of them, web servers and HAProxy on all five: a host cut off,
 //! killed, paused, half open, and a split into 2 and 3; and hosts that are drained, removed and added. Traffic flows from the
 //! healthy side throughout, nothing is doubled, each host has its HAProxy, and all is whole afterwards without a hand.
-//! `REGROW_FULL=1` runs all of it, else hosts are drained, one is removed and added, one is cut off and one is killed.
+//! `REGROW_FULL=1` runs all of it, else two hosts are drained, one is removed and added, one is cut off and one is killed.
 
 use crate::support::hosts::{Hosts, write_shop};
 use crate::support::needs::{NAMESPACES, WEB};
@@ -223,7 +223,7 @@ fn traffic_flows_and_all_is_whole_afterwards() {
     fleet.is_whole("the start");
 
     let (steady, watch) = (Steady::start(&fleet), fleet.watch());
-    for host in 1..=HOSTS {
+    for host in size(vec![1, 4], (1..=HOSTS).collect()) {
         let node = format!("n{host}");
         fleet.agent(1).ok(&["node", "drain", &node, "--wait", "1m"]);
         let status = fleet.agent(1).try_status().expect("a status");

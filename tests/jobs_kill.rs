@@ -89,7 +89,7 @@ struct Size {
 }
 
 fn size() -> Size {
-    if full() { Size { runs: 10_000, pace: "0.1", room: "8" } } else { Size { runs: 300, pace: "0.5", room: "3" } }
+    if full() { Size { runs: 10_000, pace: "0.1", room: "8" } } else { Size { runs: 200, pace: "0.5", room: "3" } }
 }
 
 /// What a trial needs of its backend.
@@ -214,7 +214,8 @@ fn trial(cluster: &mut Cluster, mut backend: Backend<'_>) -> (Vec<Value>, Worker
                 kills += 1;
                 next = Instant::now() + Duration::from_millis(1_500 + dice.below(2_000));
             }
-            pause();
+            // Each poll lists all runs.
+            std::thread::sleep(Duration::from_millis(250));
         }
     });
     let accepted: BTreeMap<usize, String> = accepted.into_inner().expect("not poisoned");

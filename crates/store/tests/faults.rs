@@ -167,7 +167,7 @@ fn runtime() -> tokio::runtime::Runtime {
 /// what is left opens.
 #[test]
 fn power_loss_loses_nothing_acknowledged() {
-    for seed in seeds(150) {
+    for seed in seeds(regrow_testing::size(60, 600)) {
         runtime().block_on(async {
             let mut random = Random::new(seed);
             let mut disk = SimDisk::default();
