@@ -33,6 +33,8 @@ pub struct Reconciler {
     next_ticket: u64,
     waiting: BTreeMap<Ref, Vec<Observation>>,
     asked: Vec<PendingCommand>,
+    /// The revision that the latest command wrote. The next command waits until the view has it.
+    commanded: Revision,
     cooling: Cooling,
     held: Vec<Held>,
     targets: Vec<CheckTarget>,
@@ -90,6 +92,7 @@ impl Reconciler {
             next_ticket: 0,
             waiting: BTreeMap::new(),
             asked: Vec::new(),
+            commanded: Revision(0),
             cooling: Cooling::default(),
             held: Vec::new(),
             targets: Vec::new(),
@@ -237,7 +240,12 @@ impl Reconciler {
             Input::Asked { ticket, command } => {
                 let cause = self.recorder.cause(now);
                 let asked = PendingCommand { ticket, command, cause, tries: 0, base: None };
-                self.work_out(asked, now);
+                if self.view.revision < self.commanded {
+                    // The old view could say "not paused" or "nothing to do", although the last command changed that.
+                    self.asked.push(PendingCommand { base: Some(Revision(self.commanded.0 - 1)), ..asked });
+                } else {
+                    self.work_out(asked, now);
+                }
             }
         }
     }
@@ -276,6 +284,7 @@ impl Reconciler {
     /// The store is at a revision before that of the view: it was restored from a copy. Nobody waits any longer for what was
     /// committed since. The whole content comes next, as [`Input::Changed`].
     pub fn revert(&mut self, revision: Revision) {
+        self.commanded = self.commanded.min(revision);
         if revision >= self.view.revision {
             return;
         }
@@ -687,6 +696,7 @@ impl Reconciler {
     ) {
         match result {
             Ok(revision) => {
+                self.commanded = self.commanded.max(revision);
                 let answer = Answer { differences, revision: Some(revision), cause: asked.cause.clone() };
                 self.answer(&asked, Ok(answer));
             }

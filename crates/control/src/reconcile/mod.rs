@@ -29,6 +29,8 @@ mod command;
 pub mod limits;
 mod machine;
 mod recorder;
+#[cfg(test)]
+mod tests;
 
 pub use command::{Answer, Command, CommandError, Restart};
 pub use machine::Reconciler;
