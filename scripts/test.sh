@@ -74,6 +74,10 @@ if [ -e "$report" ]; then
         sed -n "/@setup-script/d; s/^ *<testsuite .* $1=\"\([0-9]*\)\".*/\1/p" "$report" | awk '{ sum += $1 } END { print sum + 0 }'
     }
     skipped=$(sort -u "$REGROW_SKIPPED" | wc -l) failed=$(($(total failures) + $(total errors)))
+    if [ "$size" = test ] && [ $# = 0 ]; then
+        cargo nextest list --locked --cargo-quiet "${targets[@]}" --run-ignored only --message-format oneline |
+            awk '{ tests = tests "\n    " $0 } END { printf "Left to make soak: %d%s\n", NR, tests }'
+    fi
     echo "$(($(total tests) - failed - skipped)) passed, $failed failed, $skipped skipped"
 fi
 [ "$status" = 0 ] || echo "FAILED: see above." >&2

@@ -77,7 +77,7 @@ impl Machines {
         std::fs::write(ssh.join("known_hosts"), format!("10.77.0.* {public}")).expect("written");
         let program = self.path("regrow");
         if !program.exists() {
-            std::fs::copy(crate::support::program(), &program).expect("a copy");
+            std::fs::copy(support::program(), &program).expect("a copy");
         }
         for to in ["bin/regrow", "root/regrow"] {
             std::fs::hard_link(&program, own(to)).expect("a link");

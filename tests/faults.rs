@@ -94,7 +94,7 @@ fn open_files_do_not_run_out() {
     let told = group("told", 1, "[sh, -c, 'ulimit -Sn > limit; exec sleep 601']", "");
     let mut cluster = Cluster::with_spec(&spec(&[group("app", 30, STAY, ""), told]));
     let mut shell = Command::new("sh");
-    shell.args(["-c", "ulimit -Sn 64; exec \"$0\" \"$@\"", crate::support::program()]);
+    shell.args(["-c", "ulimit -Sn 64; exec \"$0\" \"$@\"", support::program()]);
     cluster.start_by(shell, &["up"]);
     cluster.until_healthy();
     assert_eq!(cluster.read("limit"), "64\n");

@@ -291,9 +291,9 @@ fn python_serfclient() {
     assert!(output.status.success(), "{}{}", both(&output), agent.log());
 }
 
-/// Three real `serf` agents and three of ours, in one encrypted cluster on six hosts. All
-/// see all with their tags; each kind of event and query goes both ways; a leave, a SIGKILL and a return of either kind
-/// are seen alike; keys are rotated by `serf keys`.
+/// Three real `serf` agents and three of ours, in one encrypted cluster on six hosts. All see all with their tags; each
+/// kind of event and query goes both ways; a leave, a SIGKILL and a return of either kind are seen alike; keys are
+/// rotated by `serf keys`.
 #[test]
 fn six_hosts_with_serf() {
     needs!(NAMESPACES, "serf");

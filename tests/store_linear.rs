@@ -1,8 +1,8 @@
 //! The store is linearizable and its watches keep what they promise, with clients and watchers on the etcd door of the
 //! real binary that is killed (SIGKILL) and started again in the middle; and a store with a bug is found out.
 //!
-//! Two sizes: the one in `make test` (5,000 operations and 6 kills; 15 kills more), and with `REGROW_FULL=1` that of
-//! the issue (60,000 operations and 20 kills; 500 kills more). `REGROW_LINEAR_SEED` chooses another run; the interleaving
+//! Two sizes: the one in `make test` (5,000 operations and 6 kills; 15 kills more), and the one in `make soak`
+//! (60,000 operations and 20 kills; 500 kills more). `REGROW_LINEAR_SEED` chooses another run; the interleaving
 //! of a run is the machine's.
 
 use crate::check::{

@@ -192,8 +192,9 @@ fn contents(site: &Site, store: &Remote) -> Vec<(Vec<u8>, Vec<u8>, i64)> {
     keys.map(|kv| (kv.key.to_vec(), kv.value.to_vec(), kv.lease.0)).collect()
 }
 
-/// Under 200 writes a second, or 1,000 at full size, from the agent's store to three etcd members, and back again: every acknowledged write is
-/// there, watches and agents go on, a lease and its keys come along, and the place that was left is not needed any more.
+/// Under 200 writes a second, or 1,000 at full size, from the agent's store to three etcd members, and back again: every
+/// acknowledged write is there, watches and agents go on, a lease and its keys come along, and the place that was left is
+/// not needed any more.
 #[test]
 fn there_and_back_under_load() {
     needs!("etcd");

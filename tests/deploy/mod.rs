@@ -54,7 +54,7 @@ fn the_page_is_true() {
     for example in guide::examples("git.md") {
         let script = format!("regrow() {{ \"$0\" --data data \"$@\"; }}; exec 2>&1\n{}", example.command);
         let mut shell = hosts.command(1, "sh");
-        shell.args(["-c", &script, crate::support::program()]).current_dir(agent.path(""));
+        shell.args(["-c", &script, support::program()]).current_dir(agent.path(""));
         shell.env("GIT_CONFIG_GLOBAL", agent.path("gitconfig")).env("no_proxy", "*");
         example.check("git.md", &String::from_utf8_lossy(&shell.output().expect("sh runs").stdout));
     }

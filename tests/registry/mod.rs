@@ -66,7 +66,7 @@ fn the_page_is_true() {
     for example in guide::examples("registry.md") {
         let script = format!("regrow() {{ \"$0\" --data data \"$@\"; }}; exec 2>&1\n{}", example.command);
         let mut shell = hosts.command(1, "sh");
-        shell.args(["-c", &script, crate::support::program()]).current_dir(agent.path(""));
+        shell.args(["-c", &script, support::program()]).current_dir(agent.path(""));
         example.check("registry.md", &String::from_utf8_lossy(&shell.output().expect("sh runs").stdout));
     }
 }

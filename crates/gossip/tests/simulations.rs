@@ -8,7 +8,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::sim::{Sim, address, config};
+use crate::sim::{self, Sim, address, config};
 use regrow_gossip::limits::TOMBSTONES_MIN;
 use regrow_gossip::{Event, Input, Snapshot};
 use regrow_testing::size;
@@ -37,7 +37,7 @@ fn a_cluster_forms() {
         (sim, 610 * SECOND)
     };
     println!("seed {seed}: {count} nodes formed after {:?}", sim.now);
-    assert!(sim.now.since(crate::sim::START) < limit && sim.all_see_all(), "{:?}", sim.now);
+    assert!(sim.now.since(sim::START) < limit && sim.all_see_all(), "{:?}", sim.now);
     assert_eq!(sim.false_failures, 0);
 }
 
@@ -55,7 +55,7 @@ fn thirty_percent_restart_at_once() {
     assert!(took.is_some(), "not all see all");
     println!("{count} nodes whole after {took:?}");
     let stayed = |name: &str| name[1..].parse::<usize>().is_ok_and(|n| n >= restarted);
-    let wrong: Vec<_> = sim.failures(crate::sim::START).into_iter().filter(|(_, name)| stayed(name)).collect();
+    let wrong: Vec<_> = sim.failures(sim::START).into_iter().filter(|(_, name)| stayed(name)).collect();
     assert_eq!(wrong, []);
 }
 
@@ -100,15 +100,15 @@ fn halves_split_for_an_hour_heal() {
     let count = size(8, 1_000);
     let mut sim = settled(seed, count);
     sim.run(10 * SECOND);
-    sim.keep = crate::sim::Keep::FalseFailures;
+    sim.keep = sim::Keep::FalseFailures;
     let half = move |at: SocketAddr| (0..count / 2).any(|n| address(n) == at);
     let halves: std::collections::BTreeSet<SocketAddr> = (0..count).map(address).filter(|at| half(*at)).collect();
     sim.network.link = Box::new(move |a, b| if halves.contains(&a) == halves.contains(&b) { 0.0 } else { 1.0 });
     sim.run(3600 * SECOND);
     let number = |name: &str| name[1..].parse::<usize>().unwrap_or_default();
     let own = |(told_by, about): &(usize, String)| (*told_by < count / 2) == (number(about) < count / 2);
-    assert!(sim.failures(crate::sim::START).iter().all(|failure| !own(failure)));
-    let all_dead = |node: &crate::sim::Node| node.gossip.stats().living == count / 2;
+    assert!(sim.failures(sim::START).iter().all(|failure| !own(failure)));
+    let all_dead = |node: &sim::Node| node.gossip.stats().living == count / 2;
     assert!(sim.running().all(|(_, node)| all_dead(node)), "each half sees the other as dead");
     sim.network.link = Box::new(|_, _| 0.0);
     let took = sim.until_said(SECOND * size(120, 600) as u32, Sim::all_see_all);
@@ -221,7 +221,7 @@ fn deaths_are_known_soon() {
         assert!(took.is_some_and(|took| took <= 6 * SECOND), "{took:?}");
     }
     let dead = ["n10", "n20", "n30", "n11", "n21"];
-    assert!(sim.failures(crate::sim::START).iter().all(|(_, name)| dead.contains(&name.as_str())));
+    assert!(sim.failures(sim::START).iter().all(|(_, name)| dead.contains(&name.as_str())));
 }
 
 /// Property: with 20 % of all packets lost, some doubled and many reordered, in two minutes nobody is declared
@@ -357,7 +357,7 @@ fn a_leave_is_no_failure() {
     sim.run(30 * SECOND);
     assert!(sim.all_see("n3", "left"));
     assert_eq!(sim.nodes[3].packets_sent, sent);
-    assert_eq!(sim.failures(crate::sim::START), []);
+    assert_eq!(sim.failures(sim::START), []);
 }
 
 /// Property: random bytes and truncated real packets, hundreds to each node, change nothing.

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command as Program, Stdio};
 use std::time::Duration;
 
+use crate::world::client::Client;
 use crate::world::content::contents;
 use crate::world::data::every_kind;
 use crate::world::migrator::{Migrator, alone, cluster, equal, fail_over, fill, masters, server, url};
@@ -455,7 +456,7 @@ async fn from_a_cluster() -> Result<()> {
     let target = cluster(4, 0)?;
     let addresses = masters(&source).await?;
     let from = format!("redis-cluster://{}", addresses[0]);
-    let mut client = crate::world::client::Client::new(&source[0].address);
+    let mut client = Client::new(&source[0].address);
     for index in 0..size(500, 100_000) {
         let key = format!("k{index}");
         client.call(&key, Command::new("SET").arg(&key).arg("1")).await?;
@@ -503,7 +504,7 @@ async fn planted_differences() -> Result<()> {
     regrow_ok(&["migrate", "--from", &from, "--to", &to, "--once", "--yes", "--state", &state])?;
     regrow_ok(&["migrate", "--from", &from, "--to", &to, "--compare"])?;
 
-    let mut client = crate::world::client::Client::new(&target[0].address);
+    let mut client = Client::new(&target[0].address);
     let planted: Vec<(&str, Command, &str)> = vec![
         ("word", Command::new("SETRANGE").arg("word").args(["0", "+"]), "another value of the same size"),
         ("set", Command::new("SREM").arg("set").arg("member number 7"), "set of 1000 elements on the source, 999"),

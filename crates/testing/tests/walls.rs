@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// Who may depend on whom among our own crates: one way, and nothing on the binary. `sim` and `testing` are for tests.
+/// The allowed dependencies among our own crates: one way, and none on the binary. `sim` and `testing` are for tests.
 const MAY_KNOW: [(&str, &[&str]); 20] = [
     ("testing", &[]),
     ("text", &[]),
