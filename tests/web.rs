@@ -5,6 +5,7 @@ use crate::support::needs::WEB;
 use crate::support::{Cluster, Load, get, healthy, signal, until};
 use regrow_testing::needs;
 use std::collections::BTreeSet;
+use std::process::Command;
 
 /// All three answer in turn, and the table says so.
 #[test]
@@ -51,6 +52,24 @@ fn planned_changes_under_load_lose_nothing() {
     cluster.until_status("two serve", |status| healthy(status, "web") == 2 && status["health"] == "healthy");
     let report = load.end();
     assert!(report.requests > 0 && report.refused == 0 && report.broken == 0, "{}", report.text);
+}
+
+/// A server that stores an order and then fails: the proxy repeats a GET, and never a POST.
+#[test]
+fn only_safe_requests_are_repeated() {
+    needs!(WEB, "curl");
+    let (mut cluster, front) = Cluster::web();
+    cluster.write("server.py", include_str!("python/failing_shop.py"));
+    cluster.up_healthy();
+    until("the proxy serves", || get(front, "/healthz").ok().filter(|(status, _)| *status == 200));
+    for (method, path, times) in [("GET", "/503", 4), ("POST", "/503", 1), ("POST", "/dies", 1), ("DELETE", "/dies", 1)]
+    {
+        let mut curl = Command::new("curl");
+        curl.args(["-s", "--noproxy", "*", "-X", method, &format!("http://127.0.0.1:{front}{path}")]);
+        assert!(curl.output().expect("curl runs").status.success());
+        let request = format!("{method} {path}");
+        assert_eq!(cluster.read("requests").lines().filter(|line| *line == request).count(), times, "{request}");
+    }
 }
 
 /// Kills an instance, and waits until its replacement serves.
