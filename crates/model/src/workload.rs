@@ -189,7 +189,7 @@ impl desired::Group {
             logs: kept.logs,
             size: newest.size,
             placement: newest.placement,
-            data: newest.data,
+            data: kept.data,
             watch: newest.watch,
             after: newest.after,
             update: newest.update,

@@ -62,6 +62,8 @@ impl SpecGenerator {
         SpecGenerator {
             version: 1,
             docker: web.is_in_a_container(),
+            // One in three, by what is drawn already.
+            data: web.version.is_multiple_of(3),
             web,
             jobs: rng.chance(500).then(|| Part::draw(rng, 2)),
             socket: proxy.size == 1 && rng.chance(500),
@@ -69,7 +71,6 @@ impl SpecGenerator {
             flaw: None,
             option: 0,
             notes: rng.chance(500),
-            data: false,
         }
     }
 

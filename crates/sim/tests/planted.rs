@@ -6,7 +6,7 @@ use regrow_control::reconcile::{Input, Transaction};
 use regrow_model::desired::Goal;
 use regrow_model::key::{Change, Record};
 use regrow_model::process::{Exit, ProcessId};
-use regrow_model::{Action, CauseId, Handle, Observation, Outcome, Time, View};
+use regrow_model::{Action, CauseId, Handle, Key, Observation, Outcome, Time, View};
 use regrow_sim::{Operation, Property, Seam, Weather, judge};
 
 /// A planted bug must be found in this many seeds.
@@ -17,6 +17,12 @@ fn finds<S: Seam>(property: Property, weather: Weather, bug: impl Fn() -> S) {
     let violation = (0..SEEDS).find_map(|seed| judge(seed, weather, &mut bug()).err());
     let Some(violation) = violation else { panic!("{SEEDS} seeds have not found it") };
     assert_eq!(violation.property, property, "{}", violation.what);
+}
+
+/// The same for a bug that breaks several properties: which one is seen first is the seed's choice.
+fn finds_among_others<S: Seam>(property: Property, weather: Weather, bug: impl Fn() -> S) {
+    let is_found = |seed| judge(seed, weather, &mut bug()).is_err_and(|violation| violation.property == property);
+    assert!((0..SEEDS).any(is_found), "{SEEDS} seeds have not found it");
 }
 
 /// Deaths are not told of.
@@ -95,12 +101,8 @@ impl Seam for RoseColoured {
 
 #[test]
 fn floor_finds_instances_that_are_counted_on_and_never_were_healthy() {
-    // Such a version never converges either; which of the two is seen first is the seed's choice.
-    let floor = |seed: &u64| {
-        let verdict = judge(*seed, Weather::Calm, &mut RoseColoured);
-        verdict.is_err_and(|violation| violation.property == Property::Floor)
-    };
-    assert!((0..SEEDS).any(|seed| floor(&seed)), "{SEEDS} seeds have not found it");
+    // Such a version never converges either.
+    finds_among_others(Property::Floor, Weather::Calm, || RoseColoured);
 }
 
 /// Each start is done twice, the second time as another life.
@@ -254,4 +256,27 @@ impl Seam for StopsWithoutDrain {
 #[test]
 fn traffic_finds_a_stop_without_a_drain() {
     finds(Property::Traffic, Weather::Calm, || StopsWithoutDrain);
+}
+
+/// The planner does not see that a group has data, so an update adds an instance.
+struct SurgesWithData;
+
+impl Seam for SurgesWithData {
+    fn tell(&mut self, mut input: Input) -> Option<Input> {
+        let Input::Changed { changes, .. } = &mut input else { return Some(input) };
+        for change in changes {
+            let key = Key::parse(&change.key).expect("a key of Regrow");
+            let record = change.value.as_ref().and_then(|value| Record::from_json(&key, value).ok());
+            if let Some(Record::DesiredGroup(name, mut group)) = record {
+                group.spec.data.clear();
+                change.value = Some(Record::DesiredGroup(name, group).to_json().into());
+            }
+        }
+        Some(input)
+    }
+}
+
+#[test]
+fn data_finds_a_surge() {
+    finds_among_others(Property::Data, Weather::Calm, || SurgesWithData);
 }

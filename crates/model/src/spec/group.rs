@@ -153,7 +153,20 @@ fn default_replace_failing() -> Span {
 impl Group {
     /// The floor under planned changes: `min_healthy`, or `size` less `update.max_unavailable`.
     pub fn floor(&self) -> u32 {
-        self.min_healthy.unwrap_or_else(|| self.size.saturating_sub(self.update.max_unavailable)).min(self.size)
+        let floor = self.min_healthy.unwrap_or_else(|| self.size.saturating_sub(self.max_unavailable()));
+        // A floor that counts on a surge would hold every change for ever.
+        let is_surge_ignored = self.max_surge() < self.update.max_surge;
+        floor.min(self.size.saturating_sub(is_surge_ignored.into()))
+    }
+
+    /// `update.max_surge`, or 0 with data: an additional instance would start on an empty folder.
+    pub fn max_surge(&self) -> u32 {
+        if self.has_data() { 0 } else { self.update.max_surge }
+    }
+
+    /// `update.max_unavailable`, and at least 1 if no instance may be added in its place.
+    pub fn max_unavailable(&self) -> u32 {
+        self.update.max_unavailable.max((self.max_surge() < self.update.max_surge).into())
     }
 
     /// The node's ports that its instances are reached at.
@@ -373,7 +386,8 @@ pub struct Update {
     /// How many may be out of service at a time during a planned change. Default 1; 0 needs `max_surge`.
     #[schemars(range(min = 0, max = limits::GROUP_SIZE_MAX))]
     pub max_unavailable: u32,
-    /// How many more than `size` may run during a change. Default 0.
+    /// How many more than `size` may run during a change. Default 0. Ignored with `data`, where one instance at a time
+    /// stops and starts again.
     #[schemars(range(min = 0, max = limits::GROUP_SIZE_MAX))]
     pub max_surge: u32,
     /// A new version that is not healthy within this has failed. Default 30 s.

@@ -39,6 +39,8 @@ impl Cluster<'_> {
         let now = self.timeline.now();
         let outcome = match &action {
             Action::Start { instance, incarnation, workload, listen } => {
+                let data = self.properties.data(&action);
+                self.judge(Property::Data, data);
                 let port = listen.as_ref().map(|(_, port)| *port);
                 let outcome = self.world.start(instance, *incarnation, workload, port, now);
                 if let Outcome::Started { adopted: false, .. } = outcome {

@@ -175,6 +175,7 @@ impl Cluster<'_> {
             self.note(|| format!("commit {ticket:?}: {error}"));
         }
         if result.is_ok() {
+            self.properties.note_sizes(self.store.truth());
             self.plan_delivery();
         }
         let delay = self.rng.millis(0, 3);

@@ -2,6 +2,7 @@
 //! believe.
 
 mod cause;
+mod data;
 mod floor;
 mod loaded;
 mod size;
@@ -13,8 +14,8 @@ pub(crate) use traffic::guarded;
 
 use crate::store::Store;
 use crate::world::World;
-use regrow_model::{InstanceId, Time};
-use std::collections::BTreeSet;
+use regrow_model::{InstanceId, Name, Time};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The properties.
@@ -32,6 +33,8 @@ pub enum Property {
     Cause,
     /// What drains is in no loaded set when it is stopped.
     Traffic,
+    /// No instance starts on empty data in the place of another.
+    Data,
 }
 
 impl fmt::Display for Property {
@@ -43,6 +46,7 @@ impl fmt::Display for Property {
             Property::Loaded => "loaded",
             Property::Cause => "cause",
             Property::Traffic => "traffic",
+            Property::Data => "data",
         })
     }
 }
@@ -80,4 +84,6 @@ impl Truth<'_> {
 pub(crate) struct Properties {
     /// Lives that were in a pool when they were told to go.
     drained: BTreeSet<(InstanceId, u64)>,
+    /// The largest size that each group with data has had.
+    data_slots: BTreeMap<Name, u32>,
 }

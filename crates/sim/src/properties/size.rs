@@ -92,7 +92,7 @@ impl Truth<'_> {
         // Where there is there is no version to return to, a change to a version that cannot work stays under way.
         let stuck = bad && target == version && !program.is_good();
         let run = members.iter().filter(|(_, assignment)| assignment.goal == Goal::Run || !stuck).count();
-        let surge = if stuck { wanted.spec.update.max_surge } else { 0 };
+        let surge = if stuck { wanted.spec.max_surge() } else { 0 };
         let size = wanted.spec.size as usize;
         if members.len() < size || run > size + surge as usize {
             return Err(format!("group {name} has {} slots and is to have {size}", members.len()));

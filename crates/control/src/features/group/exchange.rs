@@ -13,12 +13,12 @@ use std::collections::BTreeSet;
 impl<'a> Turn<'_, 'a> {
     /// How many more than the group's size there may be now.
     pub(super) fn surge(&self, changing: bool, moving: bool) -> usize {
-        let update = &self.wanted.spec.update;
+        let max_surge = self.wanted.spec.max_surge();
         // An instance that takes requests is replaced before it stops. Of others there is never one too many.
         let for_moves = moving && self.wanted.spec.service.is_some() && !self.wanted.spec.has_data();
         let surge = match (changing, for_moves) {
-            (true, _) => update.max_surge,
-            (false, true) => update.max_surge.max(1),
+            (true, _) => max_surge,
+            (false, true) => max_surge.max(1),
             (false, false) => 0,
         } as usize;
         let there = self.members.len().saturating_sub(self.wanted.spec.size as usize);
@@ -48,10 +48,10 @@ impl<'a> Turn<'_, 'a> {
         changing: bool,
         replaced_first: bool,
     ) -> BTreeSet<&'a InstanceId> {
-        let update = &self.wanted.spec.update;
-        let most = update.max_unavailable.saturating_add(if changing { update.max_surge } else { 0 }).max(1);
+        let (max_unavailable, max_surge) = (self.wanted.spec.max_unavailable(), self.wanted.spec.max_surge());
+        let most = max_unavailable.saturating_add(if changing { max_surge } else { 0 }).max(1);
         let size = self.wanted.spec.size;
-        let floor = if changing || !replaced_first { size.saturating_sub(update.max_unavailable) } else { size };
+        let floor = if changing || !replaced_first { size.saturating_sub(max_unavailable) } else { size };
         let mut available = 0u32;
         let (mut under_way, mut looping) = (0u32, 0u32);
         let mut overdue = Vec::new();

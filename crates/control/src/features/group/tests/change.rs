@@ -4,7 +4,7 @@
 use crate::world::{Fate, World, id, lines, name};
 use regrow_model::desired::Goal;
 use regrow_model::event::EventKind;
-use regrow_model::{Name, Plan};
+use regrow_model::{Name, Plan, Workload};
 use serde_json::json;
 use std::time::Duration;
 
@@ -48,6 +48,33 @@ fn a_surge_takes_nothing_away_and_leaves_nothing_behind() {
     world.group("web", json!({"command": ["v2"], "update": {"max_unavailable": 0, "max_surge": 2}}));
     assert_eq!(change(&mut world, &name("web"), 3), (0, 5));
     assert_eq!(world.serving(), ["web-0 2 v2 :20000", "web-1 2 v2 :20001", "web-2 2 v2 :20002"]);
+}
+
+#[test]
+fn a_group_with_data_has_no_surge() {
+    for (size, min_healthy) in [(1, None), (3, None), (3, Some(3))] {
+        let spec = |program| {
+            let update = json!({"max_unavailable": 0, "max_surge": 1});
+            json!({"size": size, "command": [program], "data": ["${SLOT}"], "update": update, "min_healthy": min_healthy})
+        };
+        let mut world = World::web(spec("v1"));
+        world.settle();
+        world.group("web", spec("v2"));
+        assert_eq!(change(&mut world, &name("web"), size), (1, size));
+        assert!(world.serving().iter().all(|line| line.contains(" v2 ")), "{:?}", world.serving());
+        assert_eq!(world.view.data.len(), size);
+    }
+}
+
+#[test]
+fn a_rollback_returns_to_the_folders_of_the_good_version() {
+    let mut world = World::web(json!({"size": 1, "data": ["/srv/old"]}));
+    world.settle();
+    world.broken.insert("v2".into());
+    world.group("web", json!({"size": 1, "command": ["v2"], "data": ["/srv/new"]}));
+    world.pass(120 * SECOND);
+    let Workload::Process(process) = &world.view.assignments[&id("web-0")].workload else { panic!("a process") };
+    assert_eq!((process.command[0].as_str(), process.data[0].as_str()), ("v1", "/srv/old"));
 }
 
 #[test]
