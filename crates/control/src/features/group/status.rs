@@ -171,9 +171,14 @@ fn failure(cluster: &mut Cluster<'_>, target: &Target<'_>, all: &[Member<'_>]) -
         // Waiting for Docker or for the image is no failure of the version.
         let (node, image) = (&member.assignment.node, member.assignment.workload.image());
         let Some(pulled) = image::ready_since(cluster.view, node, image) else { continue };
+        // That its node is slow to start it says nothing of the version.
+        let Some(started) = member.life().map(|life| life.since).or((crashes > 0).then_some(member.assignment.at))
+        else {
+            continue;
+        };
         // One that was healthy and fails is counted from when it began to fail.
         let failing = member.endpoint.filter(|(_, endpoint)| endpoint.state == EndpointState::Failing);
-        let since = failing.map_or(member.assignment.at, |(_, endpoint)| endpoint.since);
+        let since = failing.map_or(member.assignment.at.max(started), |(_, endpoint)| endpoint.since);
         let due = since.max(member.assignment.not_before).max(pulled).after(within);
         if cluster.now >= due {
             let how = ailing(member).map(|how| format!(": {how}")).unwrap_or_default();

@@ -4,7 +4,7 @@
 use crate::world::{Fate, World, id, lines, name};
 use regrow_model::desired::Goal;
 use regrow_model::event::EventKind;
-use regrow_model::{Name, Plan, Workload};
+use regrow_model::{Action, Name, Plan, Workload};
 use serde_json::json;
 use std::time::Duration;
 
@@ -75,6 +75,20 @@ fn a_rollback_returns_to_the_folders_of_the_good_version() {
     world.pass(120 * SECOND);
     let Workload::Process(process) = &world.view.assignments[&id("web-0")].workload else { panic!("a process") };
     assert_eq!((process.command[0].as_str(), process.data[0].as_str()), ("v1", "/srv/old"));
+}
+
+#[test]
+fn a_version_that_was_never_started_has_not_failed() {
+    let mut world = World::web(json!({"size": 1}));
+    world.settle();
+    world.group("web", json!({"size": 1, "command": ["v2"]}));
+    for _ in 0..120 {
+        world.round(|planned| if matches!(planned.action, Action::Start { .. }) { Fate::Left } else { Fate::Done });
+        world.live();
+        world.now = world.now.after(SECOND);
+    }
+    world.pass(5 * SECOND);
+    assert_eq!((world.serving(), world.told(EventKind::RolledBack)), (vec!["web-0 2 v2 :20000".to_owned()], vec![]));
 }
 
 #[test]
