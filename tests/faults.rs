@@ -376,3 +376,16 @@ fn a_release_that_is_gone() {
     support::signal(pid, "KILL");
     cluster.until_shown(&["logs", "app-0"], "release 2");
 }
+
+/// A worker without checks looks healthy, and crashes when it has loaded.
+#[test]
+fn a_version_that_crashes_late_is_rolled_back() {
+    let mut cluster = Cluster::with_spec(&spec(&[group("app", 1, STAY, "")]));
+    cluster.up();
+    cluster.ok(&["status", "--wait", "30s"]);
+    cluster.write_spec(&spec(&[group("app", 1, "[sh, -c, 'sleep 2.5; exit 1']", "")]));
+    let said = cluster.fails(1, &["apply", "--wait", "60s"]);
+    assert!(said.contains("was rolled back: app-0 exited 3 times in a row"), "{said}");
+    let (_, pid, _) = cluster.pids("app").remove(0);
+    assert_eq!(std::fs::read(format!("/proc/{pid}/cmdline")).expect("it runs"), b"sleep\x00600\0");
+}

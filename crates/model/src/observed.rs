@@ -271,6 +271,9 @@ pub struct Service {
 pub struct Group {
     /// The last version of which every instance was healthy.
     pub good: Option<GoodGroup>,
+    /// The good version before that one, for as long as the newer one is on trial.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<GoodGroup>,
     /// The change under way.
     pub rollout: Option<Rollout>,
     /// Versions that failed and are not tried again, newest last, at most [`crate::limits::BAD_VERSIONS_KEPT`].

@@ -69,7 +69,7 @@ impl Timed for observed::Endpoint {
 
 impl Timed for observed::Group {
     fn times(&mut self, each: &mut dyn FnMut(&mut Time, Sort)) {
-        self.good.iter_mut().for_each(|good| each(&mut good.at, Happened));
+        self.good.iter_mut().chain(&mut self.previous).for_each(|good| each(&mut good.at, Happened));
         self.rollout.iter_mut().for_each(|rollout| each(&mut rollout.since, Happened));
         self.bad.iter_mut().for_each(|bad| each(&mut bad.since, Happened));
     }

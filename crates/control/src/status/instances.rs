@@ -184,6 +184,7 @@ mod tests {
                 version: "x".to_owned(),
                 rollout: None,
                 settled: true,
+                watched: false,
                 refused: None,
                 instances: vec![instance("web-0", "alpha", 1)],
             }],

@@ -166,6 +166,9 @@ pub struct GroupStatus {
     /// a roll-back that is the last good version.
     #[serde(default = "yes")]
     pub settled: bool,
+    /// An instance without checks, of a new version or after a crash, has run for less than 5 s. `--wait` waits for that too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub watched: bool,
     /// Why the wanted version was given up for the last good one.
     #[serde(default)]
     pub refused: Option<String>,
@@ -437,6 +440,7 @@ fn group_status(
         version: version.map_or_else(|| "-".to_owned(), |version| version.short()),
         rollout: refused.or(rolling),
         settled: standing.settled,
+        watched: standing.watched,
         refused: standing.refused,
         instances,
     }

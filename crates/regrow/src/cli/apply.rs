@@ -89,25 +89,32 @@ impl Apply {
 /// ends the wait, because it is not retried.
 pub(super) async fn until_healthy(target: &Target, since: Option<Revision>, wait: Duration) -> Result<(), Failure> {
     let client = target.client()?;
-    let mut last = None;
+    let (mut last, mut is_only_watched) = (None, false);
     let healthy = async {
         loop {
             let status: Status = client.get("/api/status").await?;
             // An older status does not include the change yet.
-            if status.revision >= since.unwrap_or_default() && status.groups.iter().all(|group| group.settled) {
-                if matches!(status.health, Overall::Healthy | Overall::Empty) {
-                    return Ok(());
-                }
-                if let Some(refused) = refused(&status) {
-                    return Err(Failure::failed(refused));
-                }
+            let is_settled =
+                status.revision >= since.unwrap_or_default() && status.groups.iter().all(|group| group.settled);
+            let is_healthy = is_settled && matches!(status.health, Overall::Healthy | Overall::Empty);
+            let watched: Vec<&GroupStatus> = status.groups.iter().filter(|group| group.watched).collect();
+            if is_healthy && watched.is_empty() {
+                return Ok(());
             }
+            if let Some(refused) = refused(&status).filter(|_| is_settled && !is_healthy) {
+                return Err(Failure::failed(refused));
+            }
+            is_only_watched = is_healthy && watched.iter().flat_map(|group| &group.instances).all(|it| it.crashes == 0);
             last = Some(status);
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
     let ended = tokio::time::timeout(wait, healthy).await;
     ended.unwrap_or_else(|_| {
+        // A limit that is shorter than the watch is no failure, as long as nothing has crashed.
+        if is_only_watched {
+            return Ok(());
+        }
         let after = humantime::format_duration(wait);
         let mut text = format!("the cluster is not healthy after {after}; `regrow status` shows the details");
         let lines: Vec<String> = last.iter().flat_map(unfinished).collect();
@@ -188,13 +195,15 @@ fn unfinished(status: &Status) -> Vec<String> {
             .instances
             .iter()
             .find_map(|instance| Some(format!("{} is {}: {}", instance.id, instance.state, instance.reason.as_ref()?)));
+        let crashed = group.instances.iter().find(|instance| instance.crashes > 0);
+        let instance = instance.or(crashed.map(|it| format!("{} has exited {} times in a row", it.id, it.crashes)));
         let held = status.waiting.iter().find(|held| held.object == format!("group/{}", group.name));
         let why =
             group.refused.clone().or(instance).or(held.map(|held| held.why.clone())).or_else(|| group.rollout.clone());
         let why = why.unwrap_or_else(|| format!("{} of {} are healthy", group.healthy, group.size));
         format!("group/{}: {why}", group.name)
     };
-    let groups = status.groups.iter().filter(|group| !group.settled).map(group);
+    let groups = status.groups.iter().filter(|group| !group.settled || group.watched).map(group);
     let templates = status.templates.iter().filter(|template| template.state != "loaded").map(|template| {
         let why = template.problem.as_ref().map(|problem| format!(": {problem}")).unwrap_or_default();
         format!("template/{} is {}{why}", template.name, template.state)

@@ -28,6 +28,7 @@ mod ready;
 mod status;
 mod substitute;
 mod target;
+mod trial;
 mod turn;
 mod workload;
 

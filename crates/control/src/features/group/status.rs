@@ -1,7 +1,7 @@
 //! A group's status: which version is good, which is coming, which failed.
 
 use super::target::Target;
-use super::{Cluster, home};
+use super::{Cluster, home, trial};
 use crate::features::instance::has_checks;
 use crate::features::{Member, Roster, image, record, span, unasked};
 use regrow_model::desired::{self, Goal};
@@ -12,8 +12,8 @@ use regrow_model::plan::{Held, Rule};
 use regrow_model::{CauseId, Kind, Name, Ref, Time, View, limits};
 use std::time::Duration;
 
-/// Crashes in a row after which a version that has never been good has failed.
-const CRASHES_MAX: u32 = 3;
+/// Crashes in a row after which a version has failed that is being rolled out, or is on trial.
+pub(super) const CRASHES_MAX: u32 = 3;
 
 /// An instance that nothing checks has arrived when it has run this long: a program that cannot run ends sooner.
 const UNCHECKED_ARRIVES: Duration = Duration::from_secs(1);
@@ -43,8 +43,13 @@ pub(super) fn update(
     let good = next.good.as_ref().is_some_and(|good| good.version == version);
     let known_bad = next.bad.iter().any(|bad| bad.version == version);
     let mut cause = target.cause.clone();
+    let on_trial = good && target.refused.is_none() && wanted.spec.update.rollback;
+    let late_failure = trial::failure(cluster.view, &next, all).filter(|_| on_trial);
+    if late_failure.is_some() {
+        next.good = next.previous.take();
+    }
     let mut arrived = |member: &Member<'_>| member.assignment.version == version && has_arrived(cluster, member);
-    if size > 0 && kept.len() == size && kept.iter().all(&mut arrived) {
+    if late_failure.is_none() && size > 0 && kept.len() == size && kept.iter().all(&mut arrived) {
         if next.rollout.take().is_some() || !good {
             let message = format!("version {short} is rolled out: {size} of {size} instances are healthy");
             tell(EventKind::RolloutDone, message, &cause);
@@ -58,9 +63,14 @@ pub(super) fn update(
                     known.group = wanted.clone();
                 }
             }
-            _ => next.good = Some(GoodGroup { version, group: target.group.clone().into_owned(), at: cluster.now }),
+            _ => {
+                let group = target.group.clone().into_owned();
+                next.previous = next.good.replace(GoodGroup { version, group, at: cluster.now });
+            }
         }
-    } else if let Some((reason, since)) = failure(cluster, target, all).filter(|_| !good && !known_bad) {
+    } else if let Some((reason, since)) =
+        late_failure.or_else(|| failure(cluster, target, all).filter(|_| !good && !known_bad))
+    {
         cause = since;
         let bad = Bad { version, stage: Stage::Health, reason, since: cluster.now, cause: cause.clone() };
         match next.good.as_ref().filter(|_| wanted.spec.update.rollback) {
@@ -87,6 +97,11 @@ pub(super) fn update(
         }
     } else if kept.is_empty() && size == 0 {
         next.rollout = None;
+    }
+    match trial::ends_at(&next) {
+        Some(end) if end <= cluster.now => next.previous = None,
+        Some(end) => cluster.plan.recheck(end),
+        None => {}
     }
     report(cluster, &object, target, &next);
     if current.map_or(next != observed::Group::default(), |current| *current != next) {
@@ -119,6 +134,8 @@ pub(crate) struct Progress {
     /// Every instance is there, healthy for long enough, and of the version that the group is to have: the wanted one,
     /// or the last good one where that was refused.
     pub(crate) settled: bool,
+    /// An instance without checks has run too briefly to tell that it works.
+    pub(crate) watched: bool,
     /// Why the wanted version was given up for the last good one.
     pub(crate) refused: Option<String>,
 }
@@ -126,7 +143,7 @@ pub(crate) struct Progress {
 /// How far a group has come, for whoever waits for it.
 pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time) -> Progress {
     let Some(wanted) = view.groups.get(name) else {
-        return Progress { settled: roster.members(name).is_empty(), refused: None };
+        return Progress { settled: roster.members(name).is_empty(), watched: false, refused: None };
     };
     let status = view.group_status.get(name).map(|status| &*status.value);
     let target = Target::of(wanted, status);
@@ -145,6 +162,7 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
         settled: members.len() == wanted.spec.size as usize
             && members.iter().all(has_come)
             && (is_good || wanted.spec.size == 0),
+        watched: members.iter().any(|member| trial::is_watched(view, status, member, now)),
         refused: target.refused.map(|bad| bad.reason.clone()),
     }
 }
@@ -162,11 +180,7 @@ fn failure(cluster: &mut Cluster<'_>, target: &Target<'_>, all: &[Member<'_>]) -
     for member in coming {
         let crashes = member.assignment.crashes;
         if crashes >= CRASHES_MAX {
-            let last = ending(member).map(|how| format!(": {how}")).unwrap_or_default();
-            return Some((
-                format!("{} exited {crashes} times in a row{last}", member.id),
-                member.assignment.cause.clone(),
-            ));
+            return Some(crashed(member));
         }
         // Waiting for Docker or for the image is no failure of the version.
         let (node, image) = (&member.assignment.node, member.assignment.workload.image());
@@ -188,6 +202,12 @@ fn failure(cluster: &mut Cluster<'_>, target: &Target<'_>, all: &[Member<'_>]) -
         cluster.plan.recheck(due);
     }
     None
+}
+
+/// A crash loop as the reason of a failure, and its chain.
+pub(super) fn crashed(member: &Member<'_>) -> (String, CauseId) {
+    let (crashes, last) = (member.assignment.crashes, ending(member).map(|how| format!(": {how}")).unwrap_or_default());
+    (format!("{} exited {crashes} times in a row{last}", member.id), member.assignment.cause.clone())
 }
 
 /// How the last life ended, for people.

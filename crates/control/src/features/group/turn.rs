@@ -4,7 +4,7 @@ use super::assign::{Life, assignment, end, wait};
 use super::balance::Balance;
 use super::placement::Placement;
 use super::target::Target;
-use super::{Cluster, home, leave, status};
+use super::{Cluster, home, leave, status, trial};
 use crate::features::service::endpoint;
 use crate::features::{Member, ending, image, record, span};
 use regrow_model::desired::{self, Assignment, Goal};
@@ -421,7 +421,9 @@ impl<'t, 'a> Turn<'t, 'a> {
     /// Forgets the crashes of an instance that has been healthy for long enough.
     fn forgive(&mut self, member: &Member<'_>) {
         let Some(since) = member.healthy_since().filter(|_| member.assignment.crashes > 0) else { return };
-        let due = since.after(self.wanted.spec.backoff.reset.0);
+        // All crashes of a trial count, however long the instance runs between them.
+        let due =
+            since.after(self.wanted.spec.backoff.reset.0).max(self.status.and_then(trial::ends_at).unwrap_or_default());
         if self.cluster.now < due {
             return self.cluster.plan.recheck(due);
         }

@@ -5,3 +5,4 @@ mod heal;
 mod place;
 mod property;
 mod size;
+mod trial;
