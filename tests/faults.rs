@@ -389,3 +389,21 @@ fn a_version_that_crashes_late_is_rolled_back() {
     let (_, pid, _) = cluster.pids("app").remove(0);
     assert_eq!(std::fs::read(format!("/proc/{pid}/cmdline")).expect("it runs"), b"sleep\x00600\0");
 }
+
+/// The migration of a new release fails. The old release boots with its own.
+#[test]
+fn a_rollback_boots_with_the_jobs_of_the_old_version() {
+    let release = |number: u8, code: u8| {
+        let more = "    hooks: {on_boot: {job: migrate}}\n    backoff: {first: 100ms}\n";
+        let job = format!("jobs: {{migrate: {{exec: {{command: [sh, -c, 'echo {number} >>runs; exit {code}']}}}}}}\n");
+        spec(&[group("app", 1, &format!("[sleep, '60{number}']"), more)]) + &job
+    };
+    let mut cluster = Cluster::with_spec(&release(1, 0));
+    cluster.up();
+    cluster.ok(&["status", "--wait", "30s"]);
+    cluster.write_spec(&release(2, 1));
+    assert!(cluster.fails(1, &["apply", "--wait", "60s"]).contains("was rolled back"));
+    assert_eq!(support::healthy(&cluster.status(), "app"), 1);
+    let runs = cluster.read("runs");
+    assert!(runs.starts_with("1\n2\n") && runs.ends_with("2\n1\n"), "{runs}");
+}

@@ -287,6 +287,9 @@ pub struct GoodGroup {
     pub version: Digest,
     /// The group as it was wanted.
     pub group: desired::Group,
+    /// The jobs that its hooks name, as they were. A newer spec can have others under the same names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub jobs: BTreeMap<Name, desired::Job>,
     /// Since when it is good.
     pub at: Time,
 }

@@ -199,7 +199,7 @@ impl desired::Group {
             backoff: newest.backoff,
             grace: newest.grace,
             replace_failing: newest.replace_failing,
-            hooks: newest.hooks,
+            hooks: kept.hooks,
         };
         // The very folder that was good: what a link leads to may be the version that failed.
         let root = good.folder().to_owned();

@@ -10,6 +10,7 @@ use regrow_model::key::{Change, Record};
 use regrow_model::observed::{self, Bad, EndpointState, GoodGroup, Phase, Rollout, Stage};
 use regrow_model::plan::{Held, Rule};
 use regrow_model::{CauseId, Kind, Name, Ref, Time, View, limits};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Crashes in a row after which a version has failed that is being rolled out, or is on trial.
@@ -59,13 +60,13 @@ pub(super) fn update(
             Some(known) if known.version == version => {
                 // A change of size or of the rules of change makes no new version, but whoever stops the group after
                 // its removal needs the newest rules.
-                if target.refused.is_none() && known.group != *wanted {
-                    known.group = wanted.clone();
+                if target.refused.is_none() {
+                    (known.group, known.jobs) = (wanted.clone(), jobs_of_hooks(cluster.view, wanted));
                 }
             }
             _ => {
-                let group = target.group.clone().into_owned();
-                next.previous = next.good.replace(GoodGroup { version, group, at: cluster.now });
+                let (group, jobs) = (target.group.clone().into_owned(), jobs_of_hooks(cluster.view, wanted));
+                next.previous = next.good.replace(GoodGroup { version, group, jobs, at: cluster.now });
             }
         }
     } else if let Some((reason, since)) =
@@ -110,6 +111,17 @@ pub(super) fn update(
         planned.events = events;
         cluster.plan.actions.push(planned);
     }
+}
+
+/// The jobs that a group's hooks name. Those in the group's folder stay in it when a link leads to another release.
+fn jobs_of_hooks(view: &View, group: &desired::Group) -> BTreeMap<Name, desired::Job> {
+    let hooks = group.spec.hooks.on_boot.iter().chain(&group.spec.hooks.before_stop);
+    let jobs = hooks.filter_map(|hook| {
+        let job = view.jobs.get(&hook.job)?;
+        let root = if job.root == group.root { group.folder() } else { &job.root };
+        Some((hook.job.clone(), desired::Job { root: root.to_owned(), ..desired::Job::clone(job) }))
+    });
+    jobs.collect()
 }
 
 /// Whether an instance serves, so that a change may go on to the next.

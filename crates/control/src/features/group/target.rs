@@ -30,6 +30,11 @@ impl<'a> Target<'a> {
             _ => Target { group: Cow::Borrowed(wanted), version, cause: &wanted.cause, refused: None },
         }
     }
+
+    /// Whether it is the last good version, because the newest one has failed.
+    pub(crate) fn is_rollback(&self) -> bool {
+        self.refused.is_some()
+    }
 }
 
 #[cfg(test)]

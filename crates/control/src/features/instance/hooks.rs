@@ -5,11 +5,12 @@
 
 use super::outcome::recorded;
 use super::stop::down;
+use crate::features::group::Target;
 use crate::features::{Member, Roster, record};
-use regrow_model::desired::Goal;
+use regrow_model::desired::{self, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::{HookState, Instance, Moment, Phase, WorldError, WorldErrorKind};
+use regrow_model::observed::{GoodGroup, HookState, Instance, Moment, Phase, WorldError, WorldErrorKind};
 use regrow_model::spec::command::expand;
 use regrow_model::spec::{Hook, Hooks};
 use regrow_model::{CauseId, InstanceId, Name, Planned, Recorded, Ref, Time, View};
@@ -27,6 +28,8 @@ pub struct Wanted {
     pub moment: Moment,
     /// The job.
     pub job: Name,
+    /// The job as an earlier version of the group had it; `None`: as the spec has it now.
+    pub earlier: Option<desired::Job>,
     /// What it is given.
     pub parameters: BTreeMap<String, Value>,
     /// Too late after that.
@@ -63,21 +66,21 @@ pub fn wanted(view: &View, node: &Name) -> Vec<Wanted> {
 
 fn of_member(view: &View, member: &Member<'_>) -> Option<Wanted> {
     let life = member.life().filter(|life| life.phase == Phase::Running)?;
-    let hooks = hooks(view, &member.id.group)?;
     let (moment, hook, until, cause) = match member.assignment.goal {
         Goal::Run if life.is_booting() => {
-            let hook = hooks.on_boot.as_ref()?;
+            let hook = hook(view, member, Moment::OnBoot)?;
             (Moment::OnBoot, hook, life.since.after(hook.within.0), &life.cause)
         }
         Goal::Stop => {
-            let hook = hooks.before_stop.as_ref()?;
+            let hook = hook(view, member, Moment::BeforeStop)?;
             (Moment::BeforeStop, hook, stops_at(view, member)?, &member.assignment.cause)
         }
         Goal::Run | Goal::Drain => return None,
     };
     let parameters = given(hook, member);
     let (instance, incarnation, job) = (member.id.clone(), life.incarnation, hook.job.clone());
-    Some(Wanted { instance, incarnation, moment, job, parameters, until, cause: cause.clone() })
+    let earlier = earlier_version(view, member, moment).and_then(|good| good.jobs.get(&job)).cloned();
+    Some(Wanted { instance, incarnation, moment, job, earlier, parameters, until, cause: cause.clone() })
 }
 
 /// The texts of a hook with what is known of the instance in them. The spec's rules let no other name in.
@@ -101,7 +104,7 @@ fn given(hook: &Hook, member: &Member<'_>) -> BTreeMap<String, Value> {
 /// A boot that the spec does not ask for any more is over.
 pub(super) fn moot(view: &View, member: &Member<'_>, now: Time) -> Option<Planned> {
     let life = member.life().filter(|life| life.is_booting())?;
-    if hooks(view, &member.id.group).is_some_and(|hooks| hooks.on_boot.is_some()) {
+    if hook(view, member, Moment::OnBoot).is_some() {
         return None;
     }
     let mut next = Instance { since: now, ..Instance::clone(life) };
@@ -114,16 +117,33 @@ pub(super) fn moot(view: &View, member: &Member<'_>, now: Time) -> Option<Planne
 /// When a life that is to stop is told so although its job has not ended; `None`: at once.
 pub(super) fn stops_at(view: &View, member: &Member<'_>) -> Option<Time> {
     let life = member.life()?;
-    let hook = hooks(view, &member.id.group)?.before_stop.as_ref()?;
+    let hook = hook(view, member, Moment::BeforeStop)?;
     let waits = life.hooks.get(&Moment::BeforeStop).is_none_or(|state| *state == HookState::Waits);
     waits.then(|| member.assignment.at.after(hook.within.0))
 }
 
-/// The hooks of a group: as the newest spec says, for a removed group as its last good one said.
-fn hooks<'a>(view: &'a View, group: &Name) -> Option<&'a Hooks> {
-    let newest = view.groups.get(group).map(|group| &group.spec.hooks);
-    let good = || view.group_status.get(group).and_then(|status| status.good.as_ref());
-    newest.or_else(|| good().map(|good| &good.group.spec.hooks))
+/// An instance's hook: as the newest spec says, for a removed group or an earlier version as the last good one said.
+fn hook<'a>(view: &'a View, member: &Member<'_>, moment: Moment) -> Option<&'a Hook> {
+    let group = &member.id.group;
+    let newest = view.groups.get(group).filter(|_| earlier_version(view, member, moment).is_none());
+    let good = || Some(&view.group_status.get(group)?.good.as_ref()?.group);
+    let Hooks { on_boot, before_stop } = &newest.map(|group| &*group.value).or_else(good)?.spec.hooks;
+    match moment {
+        Moment::OnBoot => on_boot.as_ref(),
+        Moment::BeforeStop => before_stop.as_ref(),
+    }
+}
+
+/// The last good version, if an instance of it must not use the newest spec's hook. That hook boots the newest version
+/// only. It also stops the instances that an update replaces, unless the update was rolled back.
+fn earlier_version<'a>(view: &'a View, member: &Member<'_>, moment: Moment) -> Option<&'a GoodGroup> {
+    let (wanted, status) = (view.groups.get(&member.id.group)?, view.group_status.get(&member.id.group)?);
+    let good = status.good.as_ref().filter(|good| good.version == member.assignment.version)?;
+    let is_earlier = match moment {
+        Moment::OnBoot => wanted.version() != good.version,
+        Moment::BeforeStop => Target::of(wanted, Some(status)).is_rollback(),
+    };
+    is_earlier.then_some(good)
 }
 
 /// What the end of a run changes that an instance's life had wanted. Nothing when it is about another life, or is known.

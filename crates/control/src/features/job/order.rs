@@ -81,7 +81,19 @@ fn told(errors: &[AnswerError]) -> String {
 /// Makes the order of a run. `by`: who asks, for people.
 pub fn order(view: &View, name: &Name, request: &RunRequest, by: &str, now: Time) -> Result<Order, OrderError> {
     let job = view.jobs.get(name).ok_or_else(|| OrderError::NoJob(name.clone()))?;
-    let desired::Job { spec, root, .. } = &**job;
+    order_of(view, name, job, request, by, now)
+}
+
+/// The same for a job that need not be the spec's.
+pub fn order_of(
+    view: &View,
+    name: &Name,
+    job: &desired::Job,
+    request: &RunRequest,
+    by: &str,
+    now: Time,
+) -> Result<Order, OrderError> {
+    let desired::Job { spec, root, .. } = job;
     let answers = spec.answers(&request.parameters).map_err(OrderError::Answers)?;
     let maker = Maker { view, texts: Texts::of(&answers), answers: &answers, limit: &request.limit };
     let task = match spec.kind().ok_or_else(nothing_to_do)? {

@@ -87,10 +87,14 @@ async fn submit(handle: &Handle, queue: &dyn Queue, wanted: &Wanted) -> Result<R
         ..RunRequest::default()
     };
     let (job, by) = (wanted.job.clone(), format!("hook/{}", wanted.instance));
-    let asked = request.clone();
+    let (asked, earlier) = (request.clone(), wanted.earlier.clone());
     let looked = handle.look(move |reconciler| {
         let view = reconciler.view();
-        (order::order(view, &job, &asked, &by, now()), cluster::dead(view))
+        let order = match &earlier {
+            Some(earlier) => order::order_of(view, &job, earlier, &asked, &by, now()),
+            None => order::order(view, &job, &asked, &by, now()),
+        };
+        (order, cluster::dead(view))
     });
     let (order, dead): (Result<Order, OrderError>, BTreeSet<String>) = match looked.await {
         Ok(looked) => looked,
