@@ -1,6 +1,7 @@
 //! An instance with data on a node that fails: it waits for its node, and has its data when that returns. A real Redis.
 
 use crate::support;
+use crate::support::needs::SCRIPT;
 use crate::support::{Cluster, signal, until};
 use regrow_testing::needs;
 use serde_json::Value;
@@ -76,4 +77,11 @@ fn data_is_not_left_behind() {
     one.ok(&["group", "move", "db-0", "--to", "one", "--yes"]);
     until("it starts without its data", || redis(port, &["get", "order"]).filter(String::is_empty));
     assert_eq!(db(&one).expect("an instance")["node"], "one");
+}
+
+/// A backup from before a group with data: its instance starts where the data is, not on the first free node.
+#[test]
+fn data_is_found_after_a_restore() {
+    needs!(SCRIPT);
+    support::script::run("data/restore.sh", 2, &[], &[]);
 }

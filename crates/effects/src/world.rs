@@ -7,20 +7,23 @@ use crate::logs::Reader;
 use crate::provider::docker::Containers;
 use crate::provider::{Providers, ShimCommand};
 use crate::secrets::SecretReader;
-use crate::{haproxy, probe, tell};
+use crate::{durable, haproxy, probe, tell};
 use futures_util::future::BoxFuture;
 use regrow_control::status::usage::NodeUsage;
 use regrow_model::action::Tell;
-use regrow_model::observed::{Stage, WorldError, WorldErrorKind};
+use regrow_model::observed::{Data, Stage, WorldError, WorldErrorKind};
 use regrow_model::plan::CheckTarget;
 use regrow_model::spec::Probe;
 use regrow_model::{Action, Digest, Found, InstanceId, Name, Observation, Outcome};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tokio::sync::mpsc;
+
+/// The file in the data folder with the slots whose data is on this node.
+const DATA_SLOTS: &str = "data-slots.json";
 
 /// The world of one node: does actions, tells what is seen, decides nothing. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -158,6 +161,16 @@ impl World {
     pub fn tidy(&self, instances: &BTreeSet<InstanceId>, templates: &BTreeSet<Name>) {
         crate::secrets::remove_files(&self.inner.providers.memory, |instance, _| !instances.contains(instance));
         crate::tidy::tidy(&self.inner.data, instances, templates);
+    }
+
+    /// The slots whose data is on this node, as they were last saved.
+    pub fn data_slots(&self) -> io::Result<BTreeMap<InstanceId, Data>> {
+        Ok(durable::try_read_json(&self.inner.data.join(DATA_SLOTS))?.unwrap_or_default())
+    }
+
+    /// Saves them. Blocks until they are on the disk.
+    pub fn save_data_slots(&self, slots: &BTreeMap<InstanceId, Data>) -> io::Result<()> {
+        durable::write_json(&self.inner.data.join(DATA_SLOTS), slots)
     }
 
     /// Runs the checks of these targets and no others; those that have not changed keep their schedule. Call it from

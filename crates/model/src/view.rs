@@ -46,6 +46,8 @@ pub struct Local {
     /// since they were taken out through its socket: `backend/server` to the options that it was made with. None for a
     /// template of which this agent does not know what HAProxy runs with: it has just started, or an outcome was lost.
     pub parked: BTreeMap<Name, BTreeMap<String, String>>,
+    /// The slots whose data is on this node. It outlives the store's records, which a restore from a backup can lose.
+    pub data: BTreeMap<InstanceId, observed::Data>,
     /// The members as this node's gossip sees them.
     pub peers: Peers,
     /// Prefixes whose keys templates read and that are not in [`View::keys`] yet.

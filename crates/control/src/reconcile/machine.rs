@@ -107,6 +107,12 @@ impl Reconciler {
         }
     }
 
+    /// The same with the slots that had their data on this node when its last agent ended: see [`Local::data`].
+    pub fn with_data(mut self, data: BTreeMap<InstanceId, observed::Data>) -> Reconciler {
+        self.view.local.data = data;
+        self
+    }
+
     /// The cluster as this node knows it.
     pub fn view(&self) -> &View {
         &self.view
@@ -317,6 +323,9 @@ impl Reconciler {
             }
             if let Some(key) = Key::parse(&change.key) {
                 self.view.arrived(&key, now);
+                if let Key::Data(id) = &key {
+                    instance::remember_data(&mut self.view, &self.node, id);
+                }
             }
             if let Some((id, incarnation, cause)) = ours {
                 let taken = self.view.instances.get(&id).is_none_or(|seen| seen.node != self.node);

@@ -1,5 +1,6 @@
 //! The loop: feed the reconciler all that has arrived, poll it once, do what it says.
 
+use super::data_slots::{self, DataSlots};
 use super::follower::Follower;
 use super::jobs::Secrets;
 use super::record_store::{NODES, RecordStore};
@@ -149,8 +150,15 @@ impl Driver {
         });
     }
 
-    pub(super) async fn run(mut self) -> Ending {
+    /// `saved`: the slots with data that are on the disk already.
+    pub(super) async fn run(mut self, saved: DataSlots) -> Ending {
+        let (slots, changed_slots) = tokio::sync::watch::channel(saved);
+        spawn(data_slots::save(self.world.clone(), changed_slots));
         loop {
+            let own = &self.reconciler.view().local.data;
+            if !slots.borrow().keys().eq(own.keys()) {
+                slots.send_replace(own.clone());
+            }
             self.publisher.publish(&self.reconciler);
             // Before the poll: what is planned without the keys that a template reads would be wrong.
             let unread = self.read_new_prefixes().await;

@@ -8,6 +8,7 @@ mod backups;
 mod chat;
 mod clock;
 mod dashboard;
+mod data_slots;
 mod deploy;
 mod docker;
 mod doctor;
@@ -178,7 +179,11 @@ impl Runtime {
             lead = take_place(&mut leadership, &listeners) => lead?,
             never = listeners.serve_dns_early(&node) => match never {},
         };
-        let mut reconciler = Reconciler::new(node.clone(), record.clone(), environment);
+        let data_slots = world.data_slots().unwrap_or_else(|error| {
+            tracing::warn!("cannot read which instances have their data on this node: {error}");
+            Default::default()
+        });
+        let mut reconciler = Reconciler::new(node.clone(), record.clone(), environment).with_data(data_slots.clone());
         let record_store = RecordStore::new(store.clone(), lease.clone(), &node, switch.clone());
         record_store.recover().await.map_err(unavailable)?;
         // Before the loop looks at it: an agent that starts is to run things again.
@@ -250,7 +255,7 @@ impl Runtime {
         }
         let driver = spawn(async move {
             let _folder = folder;
-            driver.run().await
+            driver.run(data_slots).await
         });
         let membership = gossip_handle.clone().map(|gossip_handle| Arc::new(gossip_handle) as Arc<dyn Membership>);
         let datacenter = settings.registry.dns.datacenter.clone();

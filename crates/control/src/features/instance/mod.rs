@@ -12,11 +12,13 @@
 //! Errors: a failed start ends the life with the reason in the record, and the group planner decides on the next one;
 //! a failed stop changes nothing and is done again.
 
+mod data;
 mod hooks;
 mod outcome;
 mod start;
 mod stop;
 
+pub(crate) use data::remember as remember_data;
 pub use hooks::{Hooked, Wanted, hooked, wanted};
 pub use outcome::{ending, exited, outcome};
 pub(crate) use stop::superseded;
@@ -32,6 +34,7 @@ use regrow_model::{Name, Plan, Planned, Ref, Standing, Time, View};
 pub fn plan(view: &View, node: &Name, now: Time) -> Plan {
     let roster = Roster::of(view);
     let mut plan = Plan::default();
+    plan.actions.extend(data::restore(view, node));
     let mut starts = Vec::new();
     let mut stops = Vec::new();
     for (_, members) in roster.groups() {
