@@ -85,3 +85,10 @@ fn data_is_found_after_a_restore() {
     needs!(SCRIPT);
     support::script::run("data/restore.sh", 2, &[], &[]);
 }
+
+/// A machine is cloned with its data folder while the original runs.
+#[test]
+fn a_clone_does_not_become_the_node() {
+    needs!(SCRIPT);
+    support::script::run("data/clone.sh", 3, &[], &[]);
+}

@@ -3,20 +3,27 @@
 use crate::exit::Failure;
 use std::fs::{File, TryLockError};
 use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// A data folder that is this agent's alone while this lives.
 pub(super) struct Folder {
     id: String,
-    _lock: File,
+    lock: File,
 }
 
 impl Folder {
     /// Tells this data folder from every other: the same after a restart. 36 characters of a UUID.
     pub(super) fn id(&self) -> &str {
         &self.id
+    }
+
+    /// Tells the folder's lock from that of a copy, which has the same id: the kernel's boot id and the file's inode. An
+    /// earlier agent with the same lock has ended for certain.
+    pub(super) fn lock_id(&self) -> Option<String> {
+        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+        Some(format!("{}/{}", boot.trim(), self.lock.metadata().ok()?.ino()))
     }
 }
 
@@ -81,12 +88,12 @@ pub(super) fn claim(data: &Path) -> Result<Folder, Failure> {
     let kept = std::fs::read_to_string(&path).map_err(refuse)?;
     let kept = kept.trim();
     if !kept.is_empty() {
-        return Ok(Folder { id: kept.to_owned(), _lock: lock });
+        return Ok(Folder { id: kept.to_owned(), lock });
     }
     // Source: proc(5), random/uuid: a new random UUID at each read.
     let id = std::fs::read_to_string("/proc/sys/kernel/random/uuid").map_err(refuse)?;
     (&lock).write_all(id.as_bytes()).and_then(|()| lock.sync_all()).map_err(refuse)?;
-    Ok(Folder { id: id.trim().to_owned(), _lock: lock })
+    Ok(Folder { id: id.trim().to_owned(), lock })
 }
 
 #[cfg(test)]

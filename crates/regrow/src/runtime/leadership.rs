@@ -11,6 +11,7 @@
 //! lead still has each of its commits compared with the leader's record (`Transaction::fence`).
 
 use super::driver::Message;
+use super::folder::Folder;
 use super::record_store::Lease;
 use super::staged_commits;
 use super::store_contact::StoreContact;
@@ -46,12 +47,25 @@ struct Holder {
     node: String,
     /// The data folder's own id: tells a restart of an agent from another one of the same name.
     agent: String,
+    /// Tells a restart from an agent on a copy of the data folder. Release 0.1.0 wrote none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lock: Option<String>,
+}
+
+impl Holder {
+    /// Whether a record is of an earlier agent on the same data folder.
+    fn succeeds(&self, record: &[u8]) -> bool {
+        serde_json::from_slice(record).is_ok_and(|Holder { node, agent, lock }| {
+            let is_copy = lock.zip(self.lock.as_ref()).is_some_and(|(theirs, ours)| theirs != *ours);
+            node == self.node && agent == self.agent && !is_copy
+        })
+    }
 }
 
 /// Why an agent has no place.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LeadershipError {
-    /// Another agent, on another data folder, is alive under this name. Nothing was changed.
+    /// Another agent, on another data folder or on a copy of this one, is alive under this name. Nothing was changed.
     #[error(
         "another agent is alive as node `{0}` on this store\n  give this one another name with --node; if that agent \
          is dead, its claim ends {LEASE_SECONDS} s after it: start this one again then"
@@ -66,17 +80,18 @@ pub(super) enum LeadershipError {
 pub(super) struct Leadership {
     store: Arc<dyn Store>,
     node: Name,
-    holder: Vec<u8>,
+    holder: Holder,
     record: Node,
     lease: Lease,
     lead: Option<Revision>,
 }
 
 impl Leadership {
-    /// `agent`: the data folder's id. `lease`: where whoever writes the node's record finds the lease.
-    pub(super) fn new(store: Arc<dyn Store>, node: Name, agent: &str, record: Node, lease: Lease) -> Leadership {
-        let holder = Holder { node: node.to_string(), agent: agent.to_owned() };
-        let holder = serde_json::to_vec(&holder).expect("two texts always serialise");
+    /// `lease`: where whoever writes the node's record finds the lease.
+    pub(super) fn new(store: Arc<dyn Store>, node: Name, folder: &Folder, record: Node, lease: Lease) -> Leadership {
+        // A copy of a folder with the store has a store of its own. So this node need not wait for its lease after a reboot.
+        let lock = folder.lock_id().filter(|_| !record.hosts_store);
+        let holder = Holder { node: node.to_string(), agent: folder.id().to_owned(), lock };
         Leadership { store, node, holder, record, lease, lead: None }
     }
 
@@ -219,8 +234,8 @@ impl Leadership {
     /// Puts this agent's record at `key` under its lease, if nobody else's is there; where it was created, then. What
     /// an agent before this one on the same data folder has left is taken over, `anew` with another creation.
     async fn take(&self, key: &str, anew: bool) -> Result<Option<Revision>, Error> {
-        let put =
-            Op::Put(PutRequest { lease: self.lease.get(), ..PutRequest::new(key.to_owned(), self.holder.clone()) });
+        let holder = serde_json::to_vec(&self.holder).expect("texts always serialise");
+        let put = Op::Put(PutRequest { lease: self.lease.get(), ..PutRequest::new(key.to_owned(), holder) });
         loop {
             let request = TxnRequest {
                 compare: vec![Compare::new(
@@ -239,7 +254,7 @@ impl Leadership {
             if found.lease == self.lease.get() {
                 return Ok(Some(Revision(found.create_revision.0)));
             }
-            if found.value != self.holder {
+            if !self.holder.succeeds(&found.value) {
                 return Ok(None);
             }
             let step = if anew { Op::DeleteRange(DeleteRangeRequest::key(key.to_owned())) } else { put.clone() };

@@ -173,7 +173,7 @@ impl Runtime {
         }
         let lease = Lease::default();
         let node = settings.node.clone();
-        let mut leadership = Leadership::new(store.clone(), node.clone(), folder.id(), record.clone(), lease.clone());
+        let mut leadership = Leadership::new(store.clone(), node.clone(), &folder, record.clone(), lease.clone());
         let (moved, led) = (switch.changes(), switch.clone());
         let lead = tokio::select! {
             lead = take_place(&mut leadership, &listeners) => lead?,
