@@ -381,7 +381,7 @@ fn a_release_that_is_gone() {
 #[test]
 fn a_version_that_crashes_late_is_rolled_back() {
     let mut cluster = Cluster::with_spec(&spec(&[group("app", 1, STAY, "")]));
-    cluster.up();
+    cluster.up_healthy();
     cluster.ok(&["status", "--wait", "30s"]);
     cluster.write_spec(&spec(&[group("app", 1, "[sh, -c, 'sleep 2.5; exit 1']", "")]));
     let said = cluster.fails(1, &["apply", "--wait", "60s"]);
@@ -399,11 +399,43 @@ fn a_rollback_boots_with_the_jobs_of_the_old_version() {
         spec(&[group("app", 1, &format!("[sleep, '60{number}']"), more)]) + &job
     };
     let mut cluster = Cluster::with_spec(&release(1, 0));
-    cluster.up();
+    cluster.up_healthy();
     cluster.ok(&["status", "--wait", "30s"]);
     cluster.write_spec(&release(2, 1));
     assert!(cluster.fails(1, &["apply", "--wait", "60s"]).contains("was rolled back"));
     assert_eq!(support::healthy(&cluster.status(), "app"), 1);
     let runs = cluster.read("runs");
     assert!(runs.starts_with("1\n2\n") && runs.ends_with("2\n1\n"), "{runs}");
+}
+
+/// A newer release has written the group. This agent keeps it running, changes nothing, and says so.
+#[test]
+fn a_record_of_a_newer_release_stops_nothing() {
+    const KEY: &str = "/regrow/desired/group/app";
+    let mut cluster = Cluster::with_spec(&spec(&[group("app", 2, STAY, "")]));
+    let agent = ["agent", "--etcd", "127.0.0.1:0"];
+    cluster.start(&agent);
+    cluster.until_status("the agent answers", |_| true);
+    cluster.ok(&["apply"]);
+    cluster.until_status("it is rolled out", |status| status["groups"][0]["settled"] == true);
+    for (key, value, why) in [("canary", "10%", "does not know `canary`"), ("provider", "firecracker", "newer release")]
+    {
+        let before = cluster.pids("app");
+        let mut record: Value = serde_json::from_str(&cluster.ok(&["kv", "get", KEY])).expect("JSON");
+        record["spec"][key] = value.into();
+        cluster.ok(&["kv", "put", KEY, &record.to_string()]);
+        cluster.kill_agent();
+        cluster.start(&agent);
+        let shown = cluster.until_shown(&["status"], &format!("Cannot read {KEY}"));
+        assert!(shown.contains(why), "{shown}");
+        assert!(!cluster.run(&["group", "scale", "app", "1"]).status.success());
+
+        support::signal(u32::try_from(before[0].1).expect("a pid"), "KILL");
+        cluster.until_status("it is restarted", |status| {
+            instances(status, "app")[0]["pid"].as_u64().is_some_and(|pid| pid != before[0].1)
+        });
+        cluster.ok(&["apply"]);
+        cluster.until_healthy();
+        assert_eq!(cluster.pids("app")[1], before[1]);
+    }
 }

@@ -56,6 +56,7 @@ pub type Service = Object<spec::Service>;
 
 /// A group as wanted: `/regrow/desired/group/<name>`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Group {
     /// What the spec says, with later `group scale` in it.
     pub spec: spec::Group,
@@ -98,6 +99,7 @@ impl Group {
 
 /// A group of machines as wanted: `/regrow/desired/machines/<name>`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct MachineGroup {
     /// What the spec says, with later `group scale` in it.
     pub spec: spec::MachineGroup,
@@ -140,6 +142,7 @@ impl Template {
 
 /// A job as wanted: `/regrow/desired/job/<name>`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Job {
     /// What the spec says.
     pub spec: spec::Job,
@@ -162,6 +165,7 @@ pub struct Schedule {
 
 /// A deploy as wanted: `/regrow/desired/deploy/<name>`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Deploy {
     /// What the spec says.
     pub spec: spec::Deploy,

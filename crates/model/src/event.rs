@@ -178,6 +178,9 @@ pub enum EventKind {
     PoolEmpty,
     /// The governor or a guard holds something back.
     Held,
+    /// A kind of a newer release. It is only read, never recorded.
+    #[serde(other)]
+    Unknown,
 }
 
 impl fmt::Display for EventKind {

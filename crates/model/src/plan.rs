@@ -101,6 +101,8 @@ pub enum Rule {
     Data,
     /// A node does not have the image yet.
     Image,
+    /// This agent does not understand one of the object's records.
+    UnknownRecord,
 }
 
 impl Plan {

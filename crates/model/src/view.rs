@@ -2,6 +2,7 @@
 
 use crate::key::{BadRecord, Key, Record};
 use crate::observed::EndpointState;
+use crate::records::Unknown;
 use crate::{InstanceId, Name, Peers, Revision, Standing, desired, observed};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -69,7 +70,8 @@ impl View {
     /// Takes in one change of the store: `value` is `None` for a removal. Keys outside [`crate::key::ROOT`] become
     /// [`View::keys`]; unknown ones inside it are passed over, so that an older agent lives with a newer one.
     ///
-    /// Errors: a value that does not fit its key; the view then keeps what it had for that key.
+    /// Errors: a value that does not fit its key; the view then keeps what it had for that key, and notes it in
+    /// [`View::unknown`].
     pub fn apply(&mut self, key: &str, value: Option<&[u8]>, revision: Revision) -> Result<(), BadRecord> {
         self.revision = self.revision.max(revision);
         if !key.starts_with(crate::key::ROOT) {
@@ -84,11 +86,23 @@ impl View {
             return Ok(());
         }
         let Some(key) = Key::parse(key) else { return Ok(()) };
+        self.unknown.remove(&key);
         match (key, value) {
             (Key::Event(id), Some(_)) => {
                 self.events.insert(id);
             }
-            (key, Some(value)) => self.put(Record::from_json(&key, value)?, revision),
+            (key, Some(value)) => match Record::from_newer_json(&key, value) {
+                Ok((record, fields)) => {
+                    self.put(record, revision);
+                    if !fields.is_empty() && key.is_of_spec() {
+                        self.unknown.insert(key, Unknown { revision, fields });
+                    }
+                }
+                Err(error) => {
+                    self.unknown.insert(key, Unknown { revision, fields: Vec::new() });
+                    return Err(error);
+                }
+            },
             (key, None) => self.delete(&key),
         }
         Ok(())

@@ -34,6 +34,8 @@ pub struct Faults {
     pub thief_every: u64,
     /// Seconds between writes of records by another client, which change nothing but their revision.
     pub touch_every: u64,
+    /// Seconds between writes of a group's record by a newer release.
+    pub newer_every: u64,
 }
 
 /// The sorts of weather.
@@ -49,11 +51,14 @@ pub enum Weather {
     Restarts,
     /// Everything at once.
     Storm,
+    /// A newer release writes records, while instances die and the agent restarts.
+    Upgrade,
 }
 
 impl Weather {
     /// Each of them.
-    pub const ALL: [Weather; 5] = [Weather::Calm, Weather::World, Weather::Store, Weather::Restarts, Weather::Storm];
+    pub const ALL: [Weather; 6] =
+        [Weather::Calm, Weather::World, Weather::Store, Weather::Restarts, Weather::Storm, Weather::Upgrade];
 
     /// Its faults; which of them, and how many, is drawn.
     pub(crate) fn faults(self, rng: &mut Rng) -> Faults {
@@ -79,6 +84,9 @@ impl Weather {
             faults.crash_every = pick(rng, &[3, 10, 30]);
             faults.kill_every = faults.kill_every.max(pick(rng, &[0, 10]));
             faults.action_slow = faults.action_slow.max(pick(rng, &[0, 200]));
+        }
+        if self == Weather::Upgrade {
+            (faults.newer_every, faults.crash_every, faults.kill_every) = (20, 10, pick(rng, &[0, 10]));
         }
         faults
     }

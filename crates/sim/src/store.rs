@@ -3,7 +3,7 @@
 use regrow_control::reconcile::{CommitError, StoreChange, Transaction};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
-use regrow_model::{CauseId, Event, EventId, Key, Revision, View};
+use regrow_model::{CauseId, Event, EventId, Key, Name, Revision, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -19,6 +19,8 @@ pub struct Store {
     roots: BTreeMap<CauseId, EventKind>,
     /// Changes that no watch has delivered yet, oldest first.
     undelivered: Vec<StoreChange>,
+    /// The revision at which a newer release last wrote each group.
+    newer: BTreeMap<Name, Revision>,
 }
 
 impl Store {
@@ -111,6 +113,30 @@ impl Store {
             let transaction = Transaction { changes: vec![Change::Put(record)], ..Transaction::default() };
             let _ = self.commit(transaction);
         }
+    }
+
+    /// Writes a group again, with a key or value in its spec that only a newer release knows.
+    pub(crate) fn write_newer(&mut self, group: &Name, key: &str, value: &str) {
+        let Some(known) = self.truth.groups.get(group) else { return };
+        let record = Record::DesiredGroup(group.clone(), Box::new((**known).clone()));
+        let mut json: serde_json::Value = serde_json::from_slice(&record.to_json()).expect("a record is JSON");
+        json["spec"][key] = value.into();
+        self.revision = Revision(self.revision.0 + 1);
+        let (key, value, revision) = (record.key().to_string(), Arc::from(json.to_string().as_bytes()), self.revision);
+        self.values.insert(key.clone(), (Arc::clone(&value), revision));
+        self.undelivered.push(StoreChange { key, value: Some(value), revision });
+        self.truth.put(record, revision);
+        self.newer.insert(group.clone(), revision);
+    }
+
+    /// Since when a group's record is that of a newer release, if it is.
+    pub(crate) fn newer_since(&self, group: &Name) -> Option<Revision> {
+        self.newer.get(group).copied().filter(|at| self.truth.groups.get(group).is_some_and(|it| it.revision == *at))
+    }
+
+    /// Whether a newer release has ever written to it.
+    pub(crate) fn has_newer(&self) -> bool {
+        !self.newer.is_empty()
     }
 
     /// What a watch has still to deliver.

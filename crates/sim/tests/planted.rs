@@ -280,3 +280,22 @@ impl Seam for SurgesWithData {
 fn data_finds_a_surge() {
     finds_among_others(Property::Data, Weather::Calm, || SurgesWithData);
 }
+
+/// A record that cannot be read is taken for a removed one.
+struct DropsUnknownRecords;
+
+impl Seam for DropsUnknownRecords {
+    fn tell(&mut self, mut input: Input) -> Option<Input> {
+        let Input::Changed { changes, .. } = &mut input else { return Some(input) };
+        for change in changes {
+            let key = Key::parse(&change.key).expect("a key of Regrow");
+            change.value.take_if(|value| Record::from_json(&key, value).is_err());
+        }
+        Some(input)
+    }
+}
+
+#[test]
+fn unknown_finds_a_record_that_is_taken_for_removed() {
+    finds_among_others(Property::Unknown, Weather::Upgrade, || DropsUnknownRecords);
+}

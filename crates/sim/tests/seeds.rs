@@ -46,6 +46,11 @@ fn storm() {
     weather(Weather::Storm);
 }
 
+#[test]
+fn upgrade() {
+    weather(Weather::Upgrade);
+}
+
 /// Seeds that failed once, beyond the number that always runs.
 #[test]
 fn seeds_that_failed_once() {

@@ -11,6 +11,7 @@ mod resolve;
 mod store;
 #[cfg(test)]
 mod tests;
+mod unknown;
 
 pub use define::pinned;
 pub use difference::{Difference, Verb};
@@ -20,6 +21,7 @@ pub use order::{OrderError, halt, pause, replace, restart, resume, scale};
 
 pub use resolve::{ResolveErrors, resolve};
 pub use store::{Replication, change_members, end_replication, members, replicate};
+pub(crate) use unknown::understood;
 
 use crate::features::{deploy, secret};
 use regrow_model::event::{Draft, EventKind};
@@ -92,6 +94,12 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
         applied.undefine(view, &object, cause);
     }
     deploy::settings::apply(view, resolved, cause, now, &mut applied);
+    let is_in_spec = |object: &Ref| match object.kind {
+        Kind::Cluster => true,
+        Kind::Deploy => resolved.spec.deploy.contains_key(&object.name),
+        _ => definitions.contains_key(object),
+    };
+    unknown::replace(view, is_in_spec, &mut applied);
     applied.differences.sort_by_key(|difference| difference.object.kind);
     if !applied.differences.is_empty() {
         let count = applied.differences.len();

@@ -24,6 +24,14 @@ pub enum OrderError {
     /// An address pool refuses it.
     #[error(transparent)]
     Pool(#[from] crate::features::pool::PoolError),
+    /// The command would write a record that this agent does not understand.
+    #[error("cannot change the record {key}: {why}\n  ask an agent of the newer release, or upgrade this one")]
+    UnknownRecord {
+        /// Its key.
+        key: String,
+        /// What is not understood.
+        why: String,
+    },
     /// There is no such group; the caller's fault.
     #[error("there is no group `{name}`{}", known(.groups))]
     NoGroup {

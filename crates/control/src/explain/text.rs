@@ -60,6 +60,7 @@ fn rule(rule: Rule) -> &'static str {
         Rule::Placement => "no free node or port",
         Rule::Data => "its data is on another node",
         Rule::Image => "the image of its containers",
+        Rule::UnknownRecord => "a record that this agent does not understand",
     }
 }
 

@@ -20,6 +20,7 @@ pub mod secret;
 pub mod service;
 pub mod store;
 pub mod template;
+pub(crate) mod unknown;
 
 pub(crate) use roster::{Member, Roster};
 

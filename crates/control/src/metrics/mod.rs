@@ -161,7 +161,8 @@ fn limit(rule: Rule) -> Option<&'static str> {
         | Rule::KnownBad
         | Rule::Placement
         | Rule::Data
-        | Rule::Image => None,
+        | Rule::Image
+        | Rule::UnknownRecord => None,
     }
 }
 

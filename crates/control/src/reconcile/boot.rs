@@ -68,12 +68,14 @@ pub(super) fn compare(
             || wanted.is_some_and(|wanted| wanted.node == *node && wanted.incarnation == found.incarnation);
         known(found) && !is_ours
     };
-    let living = found.iter().filter(|found| found.handle.is_some());
-    boot.superseded = living.filter(is_superseded).map(|found| (found.instance.clone(), found.incarnation)).collect();
-    boot.orphans = found
-        .iter()
-        .filter(|found| found.handle.is_some() && !known(found))
-        .map(|found| (found.instance.clone(), found.incarnation))
-        .collect();
+    let is_understood = |found: &&Found| {
+        let keys = [Key::Assignment, Key::Instance];
+        keys.iter().all(|key| !view.unknown.contains_key(&key(found.instance.clone())))
+    };
+    let living = found.iter().filter(|found| found.handle.is_some()).filter(is_understood);
+    boot.superseded =
+        living.clone().filter(is_superseded).map(|found| (found.instance.clone(), found.incarnation)).collect();
+    boot.orphans =
+        living.filter(|found| !known(found)).map(|found| (found.instance.clone(), found.incarnation)).collect();
     boot
 }

@@ -115,7 +115,7 @@ impl Command {
         cause: &CauseId,
         now: Time,
     ) -> Result<(Vec<Difference>, Recorded), OrderError> {
-        let plain = |recorded| Ok((Vec::new(), recorded));
+        let plain = |recorded| apply::understood(view, &recorded).map(|()| (Vec::new(), recorded));
         match self {
             Command::Apply(resolved) => {
                 apply::same_cluster(view, resolved)?;

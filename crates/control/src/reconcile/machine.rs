@@ -5,7 +5,7 @@ use super::command::{Answer, Command, CommandError};
 use super::recorder::Recorder;
 use super::{CommitError, Input, Output, StoreChange, Ticket, Transaction, boot, limits};
 use crate::apply::{self, Difference, Resolved};
-use crate::features::{backup, deploy, group, image, instance, machines, member, pool, service, template};
+use crate::features::{backup, deploy, group, image, instance, machines, member, pool, service, template, unknown};
 use crate::governor;
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::key::{Change, Record};
@@ -689,7 +689,11 @@ impl Reconciler {
             Ok((differences, recorded)) => {
                 asked.base = Some(base);
                 asked.tries += 1;
-                let transaction = self.transaction(recorded, now);
+                let mut transaction = self.transaction(recorded, now);
+                // Only a spec gets here with a record that is not understood, and replaces it.
+                for (key, revision) in &mut transaction.expect {
+                    *revision = self.view.unknown.get(key).map_or(*revision, |unknown| unknown.revision);
+                }
                 let ticket = self.ticket(Waiter::PendingCommand(asked, differences));
                 self.out.push(Output::Commit { ticket, transaction });
             }
@@ -759,15 +763,15 @@ impl Plans {
     fn of(view: &View, node: &Name, leads: bool, now: Time) -> Plans {
         // Verdicts on nodes come first: what they change is what the others wait for.
         let mut own = member::plan(view, node, leads, now);
-        own.merge(template::plan(view, node, now));
+        own.merge(unknown::spare(view, template::plan(view, node, now)));
         own.merge(image::plan(view, node, now));
         own.merge(instance::plan(view, node, now));
         let mut cluster = member::confirm(view, now);
         cluster.merge(group::plan(view, now));
         if leads {
-            cluster.merge(deploy::plan(view, now));
+            cluster.merge(unknown::spare(view, deploy::plan(view, now)));
             cluster.merge(machines::plan(view, now));
-            cluster.merge(pool::plan(view, now));
+            cluster.merge(unknown::spare(view, pool::plan(view, now)));
         }
         Plans { node: own, cluster: governor::admit(view, now, cluster) }
     }

@@ -189,6 +189,7 @@ mod tests {
                 instances: vec![instance("web-0", "alpha", 1)],
             }],
             templates: Vec::new(),
+            unknown_records: Vec::new(),
             machine_groups: Vec::new(),
             pools: Vec::new(),
             backups: Vec::new(),

@@ -23,7 +23,9 @@ use crate::features::pool::{self, PoolStatus};
 use crate::features::secret::{self, KeyProblem};
 use crate::features::{Roster, group, image, member, unasked};
 use regrow_model::observed::{EndpointState, Inputs, Phase};
-use regrow_model::{Digest, Entry, Handle, Held, InstanceId, Name, Revision, Standing, Time, View, desired, observed};
+use regrow_model::{
+    Digest, Entry, Handle, Held, InstanceId, Key, Name, Revision, Standing, Time, View, desired, observed,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -79,6 +81,18 @@ pub struct Status {
     pub encryption: Vec<KeyProblem>,
     /// What rules hold back now.
     pub waiting: Vec<Waiting>,
+    /// Records that this agent does not understand.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unknown_records: Vec<UnknownRecord>,
+}
+
+/// A record that an agent does not understand. It leaves the object as it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnknownRecord {
+    /// Its key in the store.
+    pub key: String,
+    /// What is not understood.
+    pub why: String,
 }
 
 /// A store that does not answer an agent.
@@ -266,6 +280,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         .collect();
     let machine_groups = machines::statuses(view, now);
     let health = match overall(view, &groups, &templates) {
+        _ if view.unknown.keys().any(Key::is_of_spec) => Overall::Degraded,
         _ if machine_groups.iter().any(MachineGroupStatus::is_degraded) => Overall::Degraded,
         Overall::Healthy if machine_groups.iter().any(|group| !group.settled) => Overall::Changing,
         health => health,
@@ -291,6 +306,11 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         store_members: store_members::store_members(view),
         encryption: secret::problems(view),
         waiting,
+        unknown_records: view
+            .unknown
+            .iter()
+            .map(|(key, it)| UnknownRecord { key: key.to_string(), why: it.why() })
+            .collect(),
     }
 }
 

@@ -48,6 +48,7 @@ fn text(status: &Status, usage: Option<&Usage>, colour: bool) -> String {
     let mut out = String::new();
     store_outage(&mut out, status, &paint);
     header(&mut out, status, &paint);
+    unknown_records(&mut out, status, &paint);
     members(&mut out, status, &paint);
     deploys(&mut out, status, &paint);
     cloud::machine_groups(&mut out, status, &paint);
@@ -131,6 +132,16 @@ fn store_outage(out: &mut String, status: &Status, paint: &Paint) {
     let text = format!("STORE UNREACHABLE for {since}: {}", outage.reason);
     let _ = writeln!(out, "{}", paint.paint("1;31", &text));
     let _ = writeln!(out, "This status is from before. Instances keep running, and nothing is changed.\n");
+}
+
+fn unknown_records(out: &mut String, status: &Status, paint: &Paint) {
+    for record in &status.unknown_records {
+        let _ = writeln!(out, "{}", paint.paint("31", &format!("Cannot read {}: {}", record.key, record.why)));
+    }
+    if !status.unknown_records.is_empty() {
+        let _ =
+            writeln!(out, "Its object stays as it is. Upgrade this agent, or replace the record with `regrow apply`.");
+    }
 }
 
 fn header(out: &mut String, status: &Status, paint: &Paint) {

@@ -10,6 +10,9 @@
 mod table;
 #[cfg(test)]
 mod tests;
+mod unknown;
+
+pub use unknown::Unknown;
 
 use crate::deploy::{Checkout, DeployState, Release};
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};

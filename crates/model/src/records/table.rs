@@ -57,6 +57,8 @@ macro_rules! records {
             $($(#[$doc])* pub $field: $kept,)*
             /// The users' own keys that templates read. Shared, so that a rendering takes them without copying.
             pub keys: Arc<BTreeMap<String, UserKey>>,
+            /// The records that this agent does not understand.
+            pub unknown: BTreeMap<Key, Unknown>,
             /// What this node alone knows.
             pub local: Local,
         }

@@ -210,7 +210,9 @@ fn unfinished(status: &Status) -> Vec<String> {
     });
     let deploys = status.deploys.iter().filter_map(|it| Some(format!("deploy/{}: {}", it.name, it.notes.first()?)));
     let machines = status.machine_groups.iter().filter(|it| !it.settled);
-    deploys
+    let unknown = status.unknown_records.iter().map(|it| format!("cannot read {}: {}", it.key, it.why));
+    unknown
+        .chain(deploys)
         .chain(machines.map(|it| format!("group/{}: {}", it.name, it.summary())))
         .chain(groups)
         .chain(templates)

@@ -48,9 +48,8 @@ impl Events {
             if json {
                 return print(&format!("{line}\n"));
             }
-            let event: Event = serde_json::from_str(line)
-                .map_err(|error| Failure::failed(format!("cannot read an event from the agent: {error}")))?;
-            print(&text(&event))
+            // A newer agent can have events about objects that this release does not know.
+            print(&serde_json::from_str(line).map_or_else(|_| format!("{line}\n"), |event: Event| text(&event)))
         };
         let client = target.client()?;
         tokio::select! {

@@ -21,9 +21,11 @@ pub(super) async fn run(agent: Handle, world: World) {
             let templates: BTreeSet<_> =
                 view.templates.keys().chain(view.template_status.keys().map(|(name, _)| name)).cloned().collect();
             let has_docker = view.images.get(reconciler.node()).is_some_and(|known| known.no_docker.is_none());
-            (instances, templates, has_docker)
+            // A record that is not understood can be of any folder.
+            view.unknown.is_empty().then_some((instances, templates, has_docker))
         });
-        let Ok((instances, templates, has_docker)) = wanted.await else { return };
+        let Ok(wanted) = wanted.await else { return };
+        let Some((instances, templates, has_docker)) = wanted else { continue };
         if has_docker {
             world.containers().remove_leftovers().await;
         }

@@ -136,6 +136,7 @@ impl Cluster<'_> {
             }
             Output::Check(targets) => self.replace_checks(agent, targets),
             Output::Answer { ticket, result } => self.answered(ticket, result),
+            Output::BadRecord(_) if self.store.has_newer() => {}
             Output::BadRecord(error) => panic!("the reconciler cannot read a record of its own: {error}"),
         }
     }
@@ -187,6 +188,8 @@ impl Cluster<'_> {
         let truth = self.truth();
         let (floor, rooted, honest) =
             (truth.floor(&decided.leaving), truth.rooted(transaction), truth.honest(transaction));
+        let left_alone = truth.left_alone(transaction);
+        self.judge(Property::Unknown, left_alone);
         self.judge(Property::Floor, floor);
         self.judge(Property::Cause, rooted);
         self.judge(Property::Loaded, honest);

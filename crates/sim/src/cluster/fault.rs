@@ -20,6 +20,8 @@ pub(super) enum Fault {
     Thief,
     /// Another client writes a record again.
     Touch,
+    /// A newer release writes the record of a group.
+    Newer,
     /// Not a fault: the SIGKILL at the end of a stop's grace, if the agent that began it still lives.
     Kill { agent: u64, process: ProcessId },
 }
@@ -45,7 +47,7 @@ impl Spells {
             Fault::Full => self.full = false,
             Fault::Partition => self.partition = false,
             Fault::Thief => world.steal(None),
-            Fault::Death | Fault::Crash | Fault::Touch | Fault::Kill { .. } => {}
+            Fault::Death | Fault::Crash | Fault::Touch | Fault::Newer | Fault::Kill { .. } => {}
         }
     }
 }
@@ -53,7 +55,7 @@ impl Spells {
 impl Cluster<'_> {
     /// Plans the first of each fault.
     pub(super) fn plan_faults(&mut self) {
-        let all = [Fault::Death, Fault::Crash, Fault::Full, Fault::Partition, Fault::Thief, Fault::Touch];
+        let all = [Fault::Death, Fault::Crash, Fault::Full, Fault::Partition, Fault::Thief, Fault::Touch, Fault::Newer];
         for fault in all {
             self.plan_fault(fault);
         }
@@ -67,6 +69,7 @@ impl Cluster<'_> {
             Fault::Partition => self.faults.partition_every,
             Fault::Thief => self.faults.thief_every,
             Fault::Touch => self.faults.touch_every,
+            Fault::Newer => self.faults.newer_every,
             Fault::Kill { .. } => 0,
         };
         if seconds > 0 {
@@ -122,6 +125,12 @@ impl Cluster<'_> {
                 self.store.touch(number);
                 self.plan_delivery();
             }
+            Fault::Newer => {
+                let (key, value) = if self.rng.chance(500) { ("canary", "10%") } else { ("provider", "firecracker") };
+                self.note(|| format!("a newer release gives group web `{key}: {value}`"));
+                self.store.write_newer(&crate::spec_generator::name("web"), key, value);
+                self.plan_delivery();
+            }
             Fault::Kill { .. } => {}
         }
         self.plan_fault(fault);
@@ -136,6 +145,7 @@ impl Cluster<'_> {
             Fault::Partition => faults.partition_every,
             Fault::Thief => faults.thief_every,
             Fault::Touch => faults.touch_every,
+            Fault::Newer => faults.newer_every,
             Fault::Kill { .. } => 0,
         }
     }

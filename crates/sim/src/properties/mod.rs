@@ -8,6 +8,7 @@ mod loaded;
 mod size;
 mod slot;
 mod traffic;
+mod unknown;
 
 pub(crate) use floor::{Leaving, leaving};
 pub(crate) use traffic::guarded;
@@ -35,6 +36,8 @@ pub enum Property {
     Traffic,
     /// No instance starts on empty data in the place of another.
     Data,
+    /// A record that the agent does not understand stops nothing.
+    Unknown,
 }
 
 impl fmt::Display for Property {
@@ -47,6 +50,7 @@ impl fmt::Display for Property {
             Property::Cause => "cause",
             Property::Traffic => "traffic",
             Property::Data => "data",
+            Property::Unknown => "unknown",
         })
     }
 }

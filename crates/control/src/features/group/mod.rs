@@ -21,6 +21,7 @@ mod balance;
 mod exchange;
 mod halt;
 mod home;
+mod keep;
 mod leave;
 mod placement;
 mod pool;
@@ -67,10 +68,15 @@ pub fn plan(view: &View, now: Time) -> Plan {
     };
     for (name, wanted) in &view.groups {
         cluster.places.begin();
-        Turn::of(&mut cluster, name, wanted).take();
+        if !keep::as_assigned(&mut cluster, name) {
+            Turn::of(&mut cluster, name, wanted).take();
+        }
     }
     let removed = roster.groups().filter(|(name, _)| !view.groups.contains_key(*name));
-    for (_, members) in removed {
+    for (name, members) in removed {
+        if keep::as_assigned(&mut cluster, name) {
+            continue;
+        }
         for member in members {
             leave::remove(&mut cluster, member, 0, "its group was removed", None);
         }
@@ -103,7 +109,7 @@ fn forget(cluster: &mut Cluster<'_>) {
     for (name, status) in &view.group_status {
         if !view.groups.contains_key(name) && roster.members(name).is_empty() {
             let object = Ref::new(Kind::Group, name);
-            let Some(cause) = last_cause(status) else { continue };
+            let Some(cause) = last_cause(status).filter(|_| view.left_alone(&object).is_none()) else { continue };
             let changes = vec![Change::Delete(Key::Group(name.clone()))];
             cluster.plan.actions.push(record(object, changes, format!("group {name} is gone"), cause));
         }
@@ -133,6 +139,7 @@ fn forget(cluster: &mut Cluster<'_>) {
             endpoint::delete(changes, service, id, &found.cause, now);
         }
     }
+    left.retain(|id, _| view.left_alone(&Ref::instance(id)).is_none());
     for (id, (cause, changes)) in left {
         cluster.plan.actions.push(record(Ref::instance(id), changes, format!("{id} is gone"), cause));
     }

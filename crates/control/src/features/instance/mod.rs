@@ -28,7 +28,7 @@ use super::{Member, Roster, deploy, image, record};
 use regrow_model::desired::Goal;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Phase};
-use regrow_model::{Name, Plan, Planned, Ref, Standing, Time, View};
+use regrow_model::{Key, Name, Plan, Planned, Ref, Standing, Time, View};
 
 /// What this node should do about the instances that are assigned to it, and about those that no longer are.
 pub fn plan(view: &View, node: &Name, now: Time) -> Plan {
@@ -53,6 +53,7 @@ pub fn plan(view: &View, node: &Name, now: Time) -> Plan {
         }
     }
     let left = roster.orphans.iter().filter(|(_, seen)| seen.node == *node && seen.phase != Phase::Exited);
+    let left = left.filter(|(id, _)| view.left_alone(&Ref::instance(id)).is_none());
     stops.extend(left.map(|(id, instance)| stop::stray(view, id, instance, now)));
     plan.actions.extend(starts);
     plan.actions.extend(stops);
@@ -157,7 +158,9 @@ fn unchecked(view: &View, member: &Member<'_>, now: Time) -> Option<Planned> {
     let (service, current) = member.endpoint?;
     let waits = matches!(current.state, EndpointState::Starting | EndpointState::Failing);
     let booting = member.life().is_some_and(|life| life.is_booting());
-    if !waits || has_checks(view, service) || booting {
+    let is_unread =
+        !view.services.contains_key(service) && view.unknown.contains_key(&Key::DesiredService(service.clone()));
+    if !waits || has_checks(view, service) || booting || is_unread {
         return None;
     }
     let cause = view.services.get(service).map_or(&current.cause, |wanted| &wanted.cause);

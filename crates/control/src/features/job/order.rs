@@ -8,7 +8,7 @@ use regrow_model::run::{
 };
 use regrow_model::spec::survey::{AnswerError, Answers, is_host, is_name};
 use regrow_model::spec::{Adhoc, Ansible, Checkout, Exec, Http, JobKind, Ssh, Step, StepKind, Target};
-use regrow_model::{Name, Time, View, desired};
+use regrow_model::{Kind, Name, Ref, Time, View, desired};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -80,6 +80,9 @@ fn told(errors: &[AnswerError]) -> String {
 
 /// Makes the order of a run. `by`: who asks, for people.
 pub fn order(view: &View, name: &Name, request: &RunRequest, by: &str, now: Time) -> Result<Order, OrderError> {
+    if let Some(held) = crate::features::unknown::held(view, &Ref::new(Kind::Job, name)) {
+        return Err(OrderError::Text(held.why));
+    }
     let job = view.jobs.get(name).ok_or_else(|| OrderError::NoJob(name.clone()))?;
     order_of(view, name, job, request, by, now)
 }

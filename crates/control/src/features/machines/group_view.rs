@@ -25,6 +25,9 @@ pub struct GroupView {
 impl GroupView {
     /// `None`: there is no such group, or the cluster is being stopped.
     pub fn of(view: &View, group: &Name, now: Time) -> Option<GroupView> {
+        if view.left_alone(&regrow_model::Ref::new(regrow_model::Kind::Group, group)).is_some() {
+            return None;
+        }
         let (wanted, state) = (view.machine_groups.get(group).cloned(), view.machine_states.get(group).cloned());
         let machines = state.iter().flat_map(|state| state.machines.keys());
         let facts = GroupView {

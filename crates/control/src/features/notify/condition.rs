@@ -68,7 +68,7 @@ pub(super) fn full_disks(facts: &Facts<'_>) -> Vec<Signal> {
 /// The first change that a safety limit holds back.
 pub(super) fn held<'a>(facts: &Facts<'a>) -> Option<&'a Held> {
     facts.held.iter().find(|held| match held.rule {
-        Rule::Freeze | Rule::Budget | Rule::MinHealthy => true,
+        Rule::Freeze | Rule::Budget | Rule::MinHealthy | Rule::UnknownRecord => true,
         Rule::Placement | Rule::Data => !facts.view.members.keys().any(|node| facts.view.is_unreachable(node)),
         // These are intended, or follow from a failure that has its own incident.
         Rule::Pause

@@ -58,6 +58,6 @@ fn topic(kind: EventKind) -> Option<Topic> {
         | Adopted | Hooked | BackingOff | Registered | Deregistered | Passing | Draining | Stopping | Stopped
         | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered
         | DeployStarted | Deployed | FetchRecovered | DriftEnded | SecretSet | KeyRotated | Launched
-        | LaunchRefused | MachineNotice | Terminated | CloudRecovered | Claimed | Released => None,
+        | LaunchRefused | MachineNotice | Terminated | CloudRecovered | Claimed | Released | Unknown => None,
     }
 }

@@ -69,9 +69,13 @@ impl MemberSupervisor {
             let told = self.agent.look(move |reconciler| {
                 let view = reconciler.view();
                 let status = view.store_member_status.get(&node).map(|entry| (*entry.value).clone());
-                (view.store_members.as_ref().map(|entry| entry.value.clone()), status)
+                let is_unknown = view.unknown.contains_key(&regrow_model::Key::StoreMembers);
+                (view.store_members.as_ref().map(|entry| entry.value.clone()), status, is_unknown)
             });
-            let Ok((record, status)) = told.await else { return };
+            let Ok((record, status, is_unknown)) = told.await else { return };
+            if is_unknown {
+                continue;
+            }
             match &record {
                 Some(record) => {
                     absent_since = None;
