@@ -82,6 +82,21 @@ pub(super) fn current(
     inputs
 }
 
+/// Whether the endpoints of a service are the same in both.
+pub(super) fn is_same_service(one: &Inputs, other: &Inputs, service: &Name) -> bool {
+    let registered = format!("{REGISTERED}{service}");
+    one.services.get(service) == other.services.get(service) && one.keys.get(&registered) == other.keys.get(&registered)
+}
+
+/// Makes `inputs` say that a service is still as in `loaded`.
+pub(super) fn keep_service(inputs: &mut Inputs, loaded: &Inputs, service: &Name) {
+    let registered = format!("{REGISTERED}{service}");
+    inputs.services.extend(loaded.services.get(service).map(|index| (service.clone(), *index)));
+    inputs.healthy.extend(loaded.healthy.get(service).map(|count| (service.clone(), *count)));
+    inputs.keys.remove(&registered);
+    inputs.keys.extend(loaded.keys.get(&registered).map(|digest| (registered.clone(), *digest)));
+}
+
 /// How many endpoints of a service may be sent traffic.
 pub(super) fn healthy(view: &View, service: &Name) -> u32 {
     u32::try_from(registry::in_rotation(view, service)).unwrap_or(u32::MAX)

@@ -7,7 +7,7 @@
 use super::Step;
 use super::tell::Readers;
 use crate::features::template::haproxy;
-use crate::features::template::render::{self, RenderedSet, World};
+use crate::features::template::render::RenderedSet;
 use regrow_model::key::{Change as Write, Record};
 use regrow_model::observed::{self, Inputs};
 use regrow_model::{Action, Plan, Planned, Time};
@@ -24,8 +24,7 @@ impl Step<'_> {
         if self.running_haproxy().is_none() || !inputs.healthy.iter().any(is_less) || !self.enough(inputs, &mut later) {
             return false;
         }
-        let world = self.world.get_or_init(|| Arc::new(World::new(self.view, self.node)));
-        let Ok(set) = render::render_with(world, self.view, self.template, self.folders) else { return false };
+        let Ok(set) = self.rendered() else { return false };
         !self.awaits_lookups(&set.inputs, &mut later)
             && self.may_be_loaded(&set, &mut later)
             && !self.known_bad(&set, &mut later)

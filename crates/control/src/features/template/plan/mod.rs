@@ -9,7 +9,7 @@ mod wave;
 
 use super::inputs::{self, Change, Folders, Reads};
 use super::render::keys::watched;
-use super::render::{self, RenderedSet, World};
+use super::render::{RenderedSet, World};
 use regrow_model::key::{Change as Write, Record};
 use regrow_model::observed::{self, Inputs, Rendered, Stage};
 use regrow_model::plan::Rule;
@@ -197,8 +197,7 @@ impl Step<'_> {
 
     /// Renders, and does what the result asks for.
     fn render(&self, plan: &mut Plan) {
-        let world = self.world.get_or_init(|| Arc::new(World::new(self.view, self.node)));
-        match render::render_with(world, self.view, self.template, self.folders) {
+        match self.rendered() {
             Err(failure) if self.awaits_lookups(&failure.inputs, plan) => {}
             Ok(set) if self.awaits_lookups(&set.inputs, plan) => {}
             Err(failure) => self.refuse(Stage::Render, &failure.error.to_string(), failure.inputs, None, plan),

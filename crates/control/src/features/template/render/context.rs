@@ -7,7 +7,8 @@ use super::words::Words;
 use crate::features::registry::{self, Endpoint};
 use crate::features::template::inputs::{ALL_SERVICES, LOOKUP, ONE_KEY, Reads};
 use regrow_model::lookup::{Answer, Answers, LOOKUPS_MAX, Lookup};
-use regrow_model::{Entry, Key, Name, Time, View, desired, observed};
+use regrow_model::observed::EndpointState;
+use regrow_model::{Entry, Key, Name, Revision, Time, View, desired, observed};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 #[expect(
@@ -95,6 +96,23 @@ impl World {
             applied: view.cluster.as_ref().map(|cluster| cluster.at).unwrap_or_default(),
             lookups: view.local.lookups.clone(),
         }
+    }
+
+    /// The same with those endpoints of a service too that have left the rotation after revision `since`, and still exist.
+    pub(in crate::features::template) fn keeping(mut self, view: &View, name: &Name, since: Revision) -> World {
+        let service = view.services.get(name).map(|service| service.value.clone());
+        let is_kept = |endpoint: &&Entry<observed::Endpoint>| match endpoint.state {
+            EndpointState::Passing => true,
+            EndpointState::Starting => endpoint.revision > since && endpoint.incarnation > 1,
+            EndpointState::Failing | EndpointState::Draining | EndpointState::Down => endpoint.revision > since,
+        };
+        let instances = view.endpoints.get(name).into_iter().flat_map(BTreeMap::values).filter(is_kept);
+        let instances = instances.map(|it| Member::Instance(it.value.clone(), service.clone()));
+        // Nothing says when a registered endpoint has left the rotation. So all stay, or only the healthy ones.
+        let is_empty = registry::in_rotation(view, name) == 0;
+        let registered = registry::registered(view, name.as_str()).filter(|it| is_empty || it.is_in_rotation());
+        self.services.insert(name.clone(), instances.chain(registered.map(Member::Registered)).collect());
+        self
     }
 
     /// The same with another time for `datetime`.

@@ -4,8 +4,8 @@ use super::cluster::{Cluster, content, failed, name, told};
 use crate::features::template;
 use regrow_model::action::Tell;
 use regrow_model::key::Record;
-use regrow_model::observed::{self, Phase, Stage};
-use regrow_model::{Action, Key, Outcome, Plan, desired, limits};
+use regrow_model::observed::{self, EndpointState, Phase, Stage};
+use regrow_model::{Action, InstanceId, Key, Outcome, Plan, desired, limits};
 use std::time::Duration;
 
 const PORTS: &str = "{% for e in services.web %}{{ e.port }}\n{% endfor %}";
@@ -250,6 +250,34 @@ fn an_emptied_service_is_refused_and_comes_back_by_itself() {
     let mut cluster = loaded(|spec| spec.guard.refuse_empty = false);
     cluster.endpoints(&[]);
     assert_eq!(content(&cluster.step()), "");
+}
+
+#[test]
+fn a_guarded_service_stays_as_it_was_while_another_changes() {
+    let blog = |cluster: &mut Cluster, state| {
+        let web = cluster.view.endpoints[&name("web")].values().next().unwrap();
+        let instance: InstanceId = "blog-0".parse().unwrap();
+        let endpoint = observed::Endpoint { instance: instance.clone(), port: 8002, state, ..(**web).clone() };
+        cluster.put(Record::Endpoint(name("blog"), instance, Box::new(endpoint)));
+        cluster.put(Record::Service(name("blog"), observed::Service { cause: cluster.cause(), at: cluster.now }));
+    };
+    for min in [None, Some(1)] {
+        let mut cluster = Cluster::new();
+        let source = format!("{PORTS}{}", PORTS.replace("web", "blog"));
+        cluster.template(&source, |spec| spec.guard.min.extend(min.map(|min| (name("blog"), min))));
+        cluster.endpoints(&["web-0:21000"]);
+        blog(&mut cluster, EndpointState::Passing);
+        cluster.install_and_load();
+        blog(&mut cluster, EndpointState::Failing);
+        cluster.write();
+
+        cluster.endpoints(&["web-1:21001"]);
+        assert_eq!(content(&cluster.step()), "21001\n8002\n");
+        cluster.install_and_load();
+        cluster.write();
+        assert!(cluster.held()[0].starts_with("Guard: service/blog has"), "{:?}", cluster.held());
+        assert_eq!(cluster.plan().actions, []);
+    }
 }
 
 #[test]
