@@ -70,3 +70,9 @@ fn the_page_is_true() {
         example.check("registry.md", &String::from_utf8_lossy(&shell.output().expect("sh runs").stdout));
     }
 }
+
+#[test]
+fn a_restart_keeps_locks() {
+    needs!(SCRIPT);
+    run("registry/restart.sh", 2, &[], &[]);
+}

@@ -131,6 +131,16 @@ impl View {
         self.members.get(node).is_some_and(|member| member.standing == Standing::Failed)
     }
 
+    /// Whether a node's agent has ended in order, or has started again since gossip's verdict. That verdict is then about the
+    /// agent alone, and the node's endpoints stay in rotation until its lease ends.
+    pub fn is_restarting(&self, node: &Name) -> bool {
+        let Some(agent) = self.nodes.get(node) else { return false };
+        let is_outdated = |member: &Entry<observed::Member>| {
+            member.standing == Standing::Failed && member.confirmed.is_none() && member.revision < agent.revision
+        };
+        agent.away || self.members.get(node).is_some_and(is_outdated)
+    }
+
     /// Whether a node is failed: gossip's verdict, and the end of its lease. What it ran is not there any
     /// more, or is not to be.
     pub fn is_lost(&self, node: &Name) -> bool {

@@ -335,8 +335,8 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
     if view.groups.iter().any(is_refused) || Deploy::all(view).any(runs_nothing) {
         return Overall::Degraded;
     }
-    // What a dead node had is of no account: nobody reads it there.
-    let is_lost = |template: &TemplateStatus| template.node.as_ref().is_some_and(|node| view.is_lost(node));
+    // What a node had that is gone is of no account: nobody updates it.
+    let is_lost = |template: &TemplateStatus| template.node.as_ref().is_some_and(|node| !view.nodes.contains_key(node));
     let templates: Vec<&TemplateStatus> = templates.iter().filter(|template| !is_lost(template)).collect();
     if groups.iter().any(broken) || templates.iter().any(|template| template.state == "refused") {
         return Overall::Degraded;

@@ -38,7 +38,7 @@ pub(crate) use substitute::uses_port;
 pub(crate) use target::Target;
 
 use super::service::endpoint;
-use super::{Roster, record};
+use super::{Roster, member, record};
 use placement::Placements;
 use pool::Pools;
 use ready::Ready;
@@ -120,7 +120,7 @@ fn forget(cluster: &mut Cluster<'_>) {
     };
     let gone = view.node_goals.iter().filter(|(name, wanted)| wanted.goal != NodeGoal::Drain && !is_alive(name));
     for (name, wanted) in gone {
-        let changes = vec![Change::Delete(Key::DesiredNode(name.clone()))];
+        let changes = member::leftovers(view, name).into_iter().map(Change::Delete).collect();
         let why = format!("node {name} has left the cluster");
         cluster.plan.actions.push(record(Ref::new(Kind::Node, name), changes, why, &wanted.cause));
     }

@@ -1,11 +1,12 @@
 //! Machines as nodes: what a controller needs to know of them, and the orders that they get.
 
 use crate::apply::node_goal;
+use crate::features::member::leftovers;
 use crate::features::record;
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::Change;
 use regrow_model::machines::{MachinePhase, Market, Notice};
-use regrow_model::{Key, Kind, Name, Plan, Planned, Recorded, Ref, Revision, Standing, Time, View};
+use regrow_model::{Kind, Name, Plan, Planned, Recorded, Ref, Standing, Time, View};
 use std::collections::BTreeMap;
 
 /// The node of a machine.
@@ -98,12 +99,4 @@ pub fn watches_notices(view: &View, node: &Name) -> bool {
 
 fn has_left(view: &View, node: &Name) -> bool {
     !view.nodes.contains_key(node) && view.members.get(node).is_none_or(|member| member.standing == Standing::Left)
-}
-
-/// The records that are kept for a node in case it returns. Machines come and go, so theirs would pile up.
-fn leftovers(view: &View, node: &Name) -> Vec<Key> {
-    let own = [Key::DesiredNode, Key::Notice, Key::NodeKeys, Key::Images, Key::Backup].map(|key| key(node.clone()));
-    let templates = view.templates.keys().map(|template| Key::Template(template.clone(), node.clone()));
-    let checkouts = view.deploys.keys().map(|deploy| Key::Checkout(deploy.clone(), node.clone()));
-    own.into_iter().chain(templates).chain(checkouts).filter(|key| view.revision_of(key) != Revision::ZERO).collect()
 }

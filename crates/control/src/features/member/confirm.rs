@@ -1,6 +1,6 @@
 //! What the leader does: a node that gossip calls gone is dead when its lease has ended too.
 
-use super::{FRESH, FailedShare, is_away, object, serving, withdraw};
+use super::{FRESH, FailedShare, leftovers, object, serving, withdraw};
 use crate::features::record;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
@@ -39,7 +39,7 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
     };
     let replace = || format!("replace {} of {name}", counted(instances));
     let gone = failed || !leased && member.confirmed.is_some();
-    if gone && !seen && !is_away(view, name) && serving(view, name).next().is_some() {
+    if gone && !seen && !view.is_restarting(name) && serving(view, name).next().is_some() {
         match doubt.why() {
             Some(why) => hold(format!("take the endpoints of {name} out of rotation"), Rule::Freeze, why),
             None => {
@@ -58,12 +58,9 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
             return plan.recheck(due);
         }
         let mut changes = vec![Change::Delete(Key::Member(name.clone()))];
-        if view.backups.contains_key(name) {
-            changes.push(Change::Delete(Key::Backup(name.clone())));
-        }
-        if view.images.contains_key(name) {
-            changes.push(Change::Delete(Key::Images(name.clone())));
-        }
+        // A node that was drained is still drained if it ever returns.
+        let is_goal = |key: &Key| matches!(key, Key::DesiredNode(_));
+        changes.extend(leftovers(view, name).into_iter().filter(|key| !is_goal(key)).map(Change::Delete));
         let why = format!("{name} left long ago, and gossip no longer knows it");
         plan.actions.push(record(object(name), changes, why, &member.cause));
         return;

@@ -33,7 +33,7 @@ pub use verdict::plan;
 use super::service::endpoint;
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::{Endpoint, EndpointState};
-use regrow_model::{CauseId, Kind, Name, Ref, Time, View};
+use regrow_model::{CauseId, Kind, Name, Ref, Revision, Time, View};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -77,9 +77,13 @@ fn serving<'a>(
     all.filter(move |(_, _, one)| one.node == *node && one.state != EndpointState::Down)
 }
 
-/// Whether the agent of a node has ended in order: what it ran serves on until its lease ends.
-fn is_away(view: &View, node: &Name) -> bool {
-    view.nodes.get(node).is_some_and(|node| node.away)
+/// The records of a node that nobody needs once it has left the cluster.
+pub(crate) fn leftovers(view: &View, node: &Name) -> Vec<Key> {
+    let own = [Key::DesiredNode, Key::Notice, Key::NodeKeys, Key::Images, Key::Backup].map(|key| key(node.clone()));
+    let templates = view.template_status.keys().filter(|(_, at)| at == node);
+    let templates = templates.map(|(template, _)| Key::Template(template.clone(), node.clone()));
+    let checkouts = view.checkouts.keys().map(|deploy| Key::Checkout(deploy.clone(), node.clone()));
+    own.into_iter().chain(templates).chain(checkouts).filter(|key| view.revision_of(key) != Revision::ZERO).collect()
 }
 
 fn object(node: &Name) -> Ref {

@@ -1,6 +1,6 @@
 //! What every node does: records members that come, verdicts on those that go, and its own return.
 
-use super::{FailedShare, OWN_BUSINESS, TURN, is_away, object, unlist, withdraw};
+use super::{FailedShare, OWN_BUSINESS, TURN, object, unlist, withdraw};
 use crate::features::{record, span};
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::{Draft, EventKind};
@@ -288,7 +288,7 @@ impl Round<'_> {
         changes.extend(unlist(before));
         let failed = peer.standing == Standing::Failed;
         let mut message = peer.why.clone();
-        if failed && is_away(self.view, name) {
+        if failed && self.view.is_restarting(name) {
             message.push_str(
                 "; its agent was stopped normally, so its instances stay in rotation until its lease expires",
             );

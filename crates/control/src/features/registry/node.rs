@@ -63,9 +63,7 @@ fn agent(view: &View, name: &Id) -> Option<(Host, Check)> {
         }
         (None, _) => return None,
     };
-    // The endpoints of an agent that restarts stay in rotation until its lease expires.
-    let is_restarting = node.is_some_and(|node| node.away);
-    let (status, output) = match view.is_unreachable(&name) && !is_restarting {
+    let (status, output) = match view.is_unreachable(&name) && !view.is_restarting(&name) {
         true => (Health::Critical, "the node has failed"),
         false => (Health::Passing, "the agent is alive"),
     };

@@ -301,3 +301,16 @@ fn no_instance_moves_for_balance_to_a_node_without_a_free_port() {
     let restarts = |slot| world.view.assignments[&id(slot)].incarnation - 1;
     assert_eq!((world.places("web").as_str(), restarts("web-0"), restarts("web-1")), ("n1 n1", 0, 0));
 }
+
+#[test]
+fn a_removed_node_leaves_no_record() {
+    let mut world = World::web(json!({}));
+    world.nodes(2);
+    world.template("lb", &["web"]);
+    world.put(regrow_model::key::Record::Template(name("lb"), name("n2"), Box::default()));
+    world.node_goal("n2", Some(NodeGoal::Stop));
+    world.settle();
+    world.view.delete(&regrow_model::Key::Node(name("n2")));
+    world.settle();
+    assert!(world.view.node_goals.is_empty() && world.view.template_status.keys().all(|(_, node)| *node != name("n2")));
+}
