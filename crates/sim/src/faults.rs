@@ -36,6 +36,8 @@ pub struct Faults {
     pub touch_every: u64,
     /// Seconds between writes of a group's record by a newer release.
     pub newer_every: u64,
+    /// Seconds between times when every check fails for more than a minute.
+    pub outage_every: u64,
 }
 
 /// The sorts of weather.
@@ -53,12 +55,21 @@ pub enum Weather {
     Storm,
     /// A newer release writes records, while instances die and the agent restarts.
     Upgrade,
+    /// Something that all instances depend on is away for long.
+    Outage,
 }
 
 impl Weather {
     /// Each of them.
-    pub const ALL: [Weather; 6] =
-        [Weather::Calm, Weather::World, Weather::Store, Weather::Restarts, Weather::Storm, Weather::Upgrade];
+    pub const ALL: [Weather; 7] = [
+        Weather::Calm,
+        Weather::World,
+        Weather::Store,
+        Weather::Restarts,
+        Weather::Storm,
+        Weather::Upgrade,
+        Weather::Outage,
+    ];
 
     /// Its faults; which of them, and how many, is drawn.
     pub(crate) fn faults(self, rng: &mut Rng) -> Faults {
@@ -87,6 +98,9 @@ impl Weather {
         }
         if self == Weather::Upgrade {
             (faults.newer_every, faults.crash_every, faults.kill_every) = (20, 10, pick(rng, &[0, 10]));
+        }
+        if self == Weather::Outage {
+            faults.outage_every = 15;
         }
         faults
     }

@@ -299,3 +299,17 @@ impl Seam for DropsUnknownRecords {
 fn unknown_finds_a_record_that_is_taken_for_removed() {
     finds_among_others(Property::Unknown, Weather::Upgrade, || DropsUnknownRecords);
 }
+
+/// Checks that fail are not told of.
+struct DeafToFailures;
+
+impl Seam for DeafToFailures {
+    fn tell(&mut self, input: Input) -> Option<Input> {
+        (!matches!(input, Input::Seen(Observation::Checked { passing: false, .. }))).then_some(input)
+    }
+}
+
+#[test]
+fn incident_finds_an_outage_that_nobody_records() {
+    finds_among_others(Property::Incident, Weather::Outage, || DeafToFailures);
+}

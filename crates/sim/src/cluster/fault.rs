@@ -22,6 +22,8 @@ pub(super) enum Fault {
     Touch,
     /// A newer release writes the record of a group.
     Newer,
+    /// Every check fails for more than a minute.
+    Outage,
     /// Not a fault: the SIGKILL at the end of a stop's grace, if the agent that began it still lives.
     Kill { agent: u64, process: ProcessId },
 }
@@ -45,7 +47,7 @@ impl Spells {
     pub(super) fn end(&mut self, fault: Fault, world: &mut World) {
         match fault {
             Fault::Full => self.full = false,
-            Fault::Partition => self.partition = false,
+            Fault::Partition | Fault::Outage => self.partition = false,
             Fault::Thief => world.steal(None),
             Fault::Death | Fault::Crash | Fault::Touch | Fault::Newer | Fault::Kill { .. } => {}
         }
@@ -55,7 +57,16 @@ impl Spells {
 impl Cluster<'_> {
     /// Plans the first of each fault.
     pub(super) fn plan_faults(&mut self) {
-        let all = [Fault::Death, Fault::Crash, Fault::Full, Fault::Partition, Fault::Thief, Fault::Touch, Fault::Newer];
+        let all = [
+            Fault::Death,
+            Fault::Crash,
+            Fault::Full,
+            Fault::Partition,
+            Fault::Thief,
+            Fault::Touch,
+            Fault::Newer,
+            Fault::Outage,
+        ];
         for fault in all {
             self.plan_fault(fault);
         }
@@ -70,6 +81,7 @@ impl Cluster<'_> {
             Fault::Thief => self.faults.thief_every,
             Fault::Touch => self.faults.touch_every,
             Fault::Newer => self.faults.newer_every,
+            Fault::Outage => self.faults.outage_every,
             Fault::Kill { .. } => 0,
         };
         if seconds > 0 {
@@ -108,10 +120,10 @@ impl Cluster<'_> {
                 let length = seconds(self, 1, 15);
                 self.timeline.plan(length, Step::Over(fault));
             }
-            Fault::Partition => {
+            Fault::Partition | Fault::Outage => {
                 self.note(|| "no check passes".to_owned());
                 self.spells.partition = true;
-                let length = seconds(self, 1, 25);
+                let length = if fault == Fault::Outage { seconds(self, 70, 100) } else { seconds(self, 1, 25) };
                 self.timeline.plan(length, Step::Over(fault));
             }
             Fault::Thief => {
@@ -146,6 +158,7 @@ impl Cluster<'_> {
             Fault::Thief => faults.thief_every,
             Fault::Touch => faults.touch_every,
             Fault::Newer => faults.newer_every,
+            Fault::Outage => faults.outage_every,
             Fault::Kill { .. } => 0,
         }
     }

@@ -7,7 +7,7 @@ mod fault;
 mod user;
 
 use crate::faults::Faults;
-use crate::properties::{Leaving, Properties, Property, Truth, Violation};
+use crate::properties::{Leaving, Pager, Properties, Property, Truth, Violation};
 use crate::rng::Rng;
 use crate::seam::Seam;
 use crate::store::Store;
@@ -50,6 +50,8 @@ enum Step {
     Over(fault::Fault),
     /// The agent starts.
     Start,
+    /// The target of notifications looks at the cluster.
+    Page(Box<Pager>),
 }
 
 /// What an agent knew when it made a transaction, as far as properties ask for it.
@@ -124,6 +126,9 @@ impl<'s> Cluster<'s> {
         cluster.ask(first);
         cluster.timeline.plan(std::time::Duration::ZERO, Step::Ask);
         cluster.plan_faults();
+        if cluster.faults.outage_every > 0 {
+            cluster.page(Box::new(Pager::new()));
+        }
         cluster
     }
 
@@ -153,7 +158,14 @@ impl<'s> Cluster<'s> {
             Step::Strike(fault) => self.strike(fault),
             Step::Over(fault) => self.spells.end(fault, &mut self.world),
             Step::Start => self.start_agent(),
+            Step::Page(pager) => self.page(pager),
         }
+    }
+
+    fn page(&mut self, mut pager: Box<Pager>) {
+        let incident = pager.look(self.truth(), self.spells.is_partition());
+        self.judge(Property::Incident, incident);
+        self.timeline.plan(std::time::Duration::from_secs(1), Step::Page(pager));
     }
 
     /// From now on nothing goes wrong, and the users want what they want.

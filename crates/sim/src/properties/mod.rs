@@ -4,6 +4,7 @@
 mod cause;
 mod data;
 mod floor;
+mod incident;
 mod loaded;
 mod size;
 mod slot;
@@ -11,6 +12,7 @@ mod traffic;
 mod unknown;
 
 pub(crate) use floor::{Leaving, leaving};
+pub(crate) use incident::Pager;
 pub(crate) use traffic::guarded;
 
 use crate::store::Store;
@@ -38,6 +40,8 @@ pub enum Property {
     Data,
     /// A record that the agent does not understand stops nothing.
     Unknown,
+    /// An outage of a minute has an incident.
+    Incident,
 }
 
 impl fmt::Display for Property {
@@ -51,6 +55,7 @@ impl fmt::Display for Property {
             Property::Traffic => "traffic",
             Property::Data => "data",
             Property::Unknown => "unknown",
+            Property::Incident => "incident",
         })
     }
 }

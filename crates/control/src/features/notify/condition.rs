@@ -1,7 +1,7 @@
 //! Problems that are states and not events, and whether the problem of an incident still exists.
 
 use super::signal::Signal;
-use super::{Facts, Incident};
+use super::{Facts, Incident, outage};
 use crate::doctor::resources::Capacity;
 use crate::features::deploy::Deploy;
 use crate::features::pool;
@@ -102,7 +102,10 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
         Kind::Group => view.groups.get(name).is_some_and(|group| {
             view.assignments_of(name).filter(|(id, _)| view.is_healthy(id)).count() < group.spec.size as usize
         }),
-        Kind::Service => view.registrations.of(name.as_str()).any(|(_, endpoint)| fail(&endpoint.checks)),
+        Kind::Service => {
+            view.registrations.of(name.as_str()).any(|(_, endpoint)| fail(&endpoint.checks))
+                || outage::is_service_down(view, name)
+        }
         Kind::Template => view.template_status.iter().any(|((template, node), status)| {
             template == name && status.problem.is_some() && view.nodes.contains_key(node)
         }),

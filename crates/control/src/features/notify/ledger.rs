@@ -1,6 +1,7 @@
 //! The incidents of one target.
 
 use super::condition::{self, Condition};
+use super::outage::Outages;
 use super::outbox::Sent;
 use super::signal::Signal;
 use super::{Cursor, Delivery, Incident, Notice, Readings, SendFailure};
@@ -35,6 +36,8 @@ pub struct Ledger {
     failed_jobs: BTreeMap<Name, Time>,
     /// The first change that is held back, and since when.
     held: Option<(String, Time)>,
+    #[serde(default)]
+    outages: Outages,
 }
 
 /// What the leader knows.
@@ -65,6 +68,7 @@ impl Ledger {
             destination: None,
             failed_jobs: BTreeMap::new(),
             held: None,
+            outages: Outages::default(),
         }
     }
 
@@ -82,7 +86,8 @@ impl Ledger {
         for signal in signals {
             self.add(Signal { topic: signal.topic.filter(|topic| target.wants(*topic)), ..signal }, facts.cluster);
         }
-        for signal in condition::full_disks(facts).into_iter().chain(self.held_change(facts)) {
+        let outages = self.outages.observe(facts.view, facts.now);
+        for signal in condition::full_disks(facts).into_iter().chain(self.held_change(facts)).chain(outages) {
             let is_wanted = signal.topic.is_some_and(|topic| target.wants(topic));
             if is_wanted && !self.incidents.iter().any(|it| it.covers(&signal)) && self.make_room() {
                 self.add(signal, facts.cluster);

@@ -14,6 +14,7 @@ mod cursor;
 mod delivery;
 mod incident;
 mod ledger;
+mod outage;
 mod outbox;
 mod readings;
 mod signal;

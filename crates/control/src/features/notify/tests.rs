@@ -98,6 +98,27 @@ fn history_and_planned_changes_are_not_reported() {
 }
 
 #[test]
+fn an_outage_without_a_failure_is_reported_until_it_ends() {
+    let mut scene = Scene::new(slack("#ops"));
+    let size = |scene: &mut Scene, size| scene.world.group("web", json!({"size": size}));
+    size(&mut scene, 0);
+    scene.pass(100);
+    assert_eq!(scene.open(), [], "nothing is wanted");
+    // A check that never passes is no event.
+    scene.world.broken.insert("v1".into());
+    size(&mut scene, 2);
+    scene.pass(25);
+    assert_eq!(scene.open(), [], "it may still be starting");
+    scene.pass(10);
+    assert_eq!(scene.posts(), ["[shop] group/web has failed"]);
+    scene.pass(300);
+    assert_eq!(scene.open(), [Topic::Failed]);
+    scene.world.broken.clear();
+    scene.pass(200);
+    assert_eq!((scene.open(), scene.posts().len()), (vec![], 1));
+}
+
+#[test]
 fn a_crash_loop_is_one_message_with_few_replies() {
     let mut scene = Scene::new(slack("#ops"));
     scene.world.crashing.insert("v1".into());
