@@ -29,7 +29,7 @@ def machine():
     cpuinfo = Path("/proc/cpuinfo").read_text().splitlines()
     cpu = next((line.split(":")[1].strip() for line in cpuinfo if line.startswith("model name")), platform.machine())
     return (f"{time.strftime('%Y-%m-%d')}, {os.cpu_count()} cores ({cpu}), Linux {platform.release()}, "
-            f"Regrow {version(REGROW, '--version').split()[-1]}.")
+            f"Regrow {version(REGROW, '--version').split(maxsplit=1)[-1]}.")
 
 
 def main():

@@ -67,7 +67,7 @@ use std::process::ExitCode;
 /// restarts what fails and keeps the load balancer's configuration up to date. To start, run `regrow up` in a folder
 /// with a regrow.yaml.
 #[derive(Parser)]
-#[command(name = "regrow", version, max_term_width = 100, arg_required_else_help = true)]
+#[command(name = "regrow", version = env!("REGROW_VERSION"), max_term_width = 100, arg_required_else_help = true)]
 struct Cli {
     #[command(flatten)]
     target: Target,
