@@ -59,7 +59,7 @@ pub async fn run(
     command.arg(folder.join(name)).current_dir(folder).env_clear().envs(crate::exec::base_environment());
     if let Some(user) = &settings.user {
         let user = crate::owner::user(user).map_err(|unknown| error(WorldErrorKind::Refused, unknown.text))?;
-        command.uid(user.uid.as_raw()).gid(user.gid.as_raw()).env("HOME", user.dir);
+        command.uid(user.uid.as_raw()).gid(user.gid.as_raw()).envs(crate::exec::user_environment(&user));
     }
     command.envs(variables.iter().cloned()).envs(&settings.environment);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);

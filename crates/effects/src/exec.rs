@@ -3,10 +3,12 @@
 use crate::error::{error, io_error};
 use crate::output::Output;
 use crate::pidfd::Pidfd;
+use nix::unistd::User;
 use regrow_model::limits;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use rustix::process::Signal;
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::io::{self, PipeReader};
 use std::os::fd::OwnedFd;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -92,6 +94,11 @@ pub(crate) fn base_environment() -> BTreeMap<&'static str, String> {
     environment
 }
 
+/// The variables that tell a program who it runs as, as from systemd or `su`.
+pub(crate) fn user_environment(user: &User) -> [(&'static str, &OsStr); 3] {
+    [("HOME", user.dir.as_os_str()), ("USER", user.name.as_ref()), ("LOGNAME", user.name.as_ref())]
+}
+
 /// Words as a person would type them, for messages.
 pub(crate) fn shown(command: &[String]) -> String {
     command.join(" ")
@@ -100,8 +107,17 @@ pub(crate) fn shown(command: &[String]) -> String {
 /// Runs a program in a process group of its own. An error means that it could not be run or took too long; how it
 /// ended is [`Ran::status`].
 pub(crate) async fn run(exec: Exec<'_>) -> Result<Ran, WorldError> {
+    run_as(exec, None).await
+}
+
+/// The same as another user, with its primary group alone.
+pub(crate) async fn run_as(exec: Exec<'_>, user: Option<&str>) -> Result<Ran, WorldError> {
     let shown = shown(exec.command);
     let mut command = build(&exec)?;
+    if let Some(user) = user.map(str::to_owned) {
+        let user = crate::blocking(move || crate::owner::user(&user)).await??;
+        command.uid(user.uid.as_raw()).gid(user.gid.as_raw()).envs(user_environment(&user));
+    }
     let spawned = crate::blocking(move || -> io::Result<(Group, PipeReader)> {
         let (reader, writer) = io::pipe()?;
         command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).process_group(0);

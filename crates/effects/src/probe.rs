@@ -5,6 +5,7 @@ use crate::exec::{self, Exec, Leftovers};
 use crate::http::{self, Target};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::Probe;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -42,17 +43,21 @@ fn label(probe: &Probe) -> String {
 async fn attempt(probe: &Probe, directory: &str, timeout: Duration) -> (bool, String) {
     match (&probe.http, &probe.tcp) {
         (Some(url), _) => match Target::url(url) {
-            Ok(target) => look_http(&target, timeout).await,
+            Ok(target) => look_http(&target, &BTreeMap::new(), timeout).await,
             Err(why) => (false, why),
         },
         (None, Some(address)) => look_tcp(address, timeout).await,
-        (None, None) => look_exec(&probe.command, directory, &[], timeout).await,
+        (None, None) => look_exec(&probe.command, directory, &[], None, timeout).await,
     }
 }
 
 /// One GET.
-pub(crate) async fn look_http(target: &Target, timeout: Duration) -> (bool, String) {
-    match tokio::time::timeout(timeout, http::get(target)).await {
+pub(crate) async fn look_http(
+    target: &Target,
+    headers: &BTreeMap<String, String>,
+    timeout: Duration,
+) -> (bool, String) {
+    match tokio::time::timeout(timeout, http::get(target, headers)).await {
         Ok(answer) => answer,
         Err(_) => (false, format!("{}: no answer within {timeout:?}", target.authority)),
     }
@@ -72,10 +77,18 @@ pub(crate) async fn look_exec(
     command: &[String],
     directory: &str,
     environment: &[(&str, String)],
+    user: Option<&str>,
     timeout: Duration,
 ) -> (bool, String) {
     let exec = Exec { command, directory, environment, timeout, leftovers: Leftovers::Kill };
-    match exec::run(exec).await {
+    let ran = match exec::run_as(exec, user).await {
+        // The spec's folder can be closed to a user whose check needs nothing of it.
+        Err(error) if user.is_some() && error.kind == WorldErrorKind::Permission => {
+            exec::run_as(Exec { directory: "/", ..exec }, user).await.map_err(|_| error)
+        }
+        ran => ran,
+    };
+    match ran {
         Ok(ran) if ran.status.success() => (true, ran.output),
         Ok(ran) => (false, ran.says()),
         Err(error) => (false, error.text),

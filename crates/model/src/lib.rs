@@ -17,6 +17,7 @@ pub mod desired;
 pub mod digest;
 pub mod duration;
 pub mod event;
+pub mod feature;
 pub mod image;
 pub mod key;
 pub mod limits;

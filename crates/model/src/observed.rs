@@ -3,7 +3,7 @@
 use crate::process::Exit;
 use crate::{CauseId, Digest, Handle, InstanceId, Name, Revision, Standing, Time, desired};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 /// A node: `/regrow/observed/node/<name>`.
@@ -13,6 +13,9 @@ pub struct Node {
     pub address: String,
     /// Regrow's version there.
     pub version: String,
+    /// What its agent can do: names of [`crate::feature::Feature`]s, also of later releases.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub features: BTreeSet<String>,
     /// When its agent last started.
     pub since: Time,
     /// Its agent has ended in order and its instances go on: it is to be back before its lease ends.

@@ -151,4 +151,6 @@ pub struct CheckTarget {
     pub secrets: Vec<crate::secret::SecretVersion>,
     /// Working directory of scripts.
     pub directory: String,
+    /// The user of the instance's process, which scripts run as. `None`: the agent's.
+    pub user: Option<String>,
 }

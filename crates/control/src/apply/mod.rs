@@ -5,6 +5,7 @@
 
 mod define;
 mod difference;
+mod feature;
 mod node;
 mod order;
 mod resolve;
@@ -15,6 +16,7 @@ mod unknown;
 
 pub use define::pinned;
 pub use difference::{Difference, Verb};
+pub(crate) use feature::supported;
 pub use node::{move_instance, node_goal};
 pub(crate) use order::cluster as cluster_ref;
 pub use order::{OrderError, halt, pause, replace, restart, resume, scale};

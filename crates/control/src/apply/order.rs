@@ -24,6 +24,14 @@ pub enum OrderError {
     /// An address pool refuses it.
     #[error(transparent)]
     Pool(#[from] crate::features::pool::PoolError),
+    /// Agents of an earlier release could not read what the command would write.
+    #[error("`{feature}` is too new for the agent on {}\n  upgrade Regrow there first", .nodes.join(", "))]
+    Unsupported {
+        /// See [`regrow_model::feature::Feature::as_str`].
+        feature: &'static str,
+        /// The nodes that lack it, with their versions.
+        nodes: Vec<String>,
+    },
     /// The command would write a record that this agent does not understand.
     #[error("cannot change the record {key}: {why}\n  ask an agent of the newer release, or upgrade this one")]
     UnknownRecord {

@@ -2,6 +2,7 @@
 
 use super::*;
 use regrow_model::desired::NodeGoal;
+use regrow_model::feature::Feature;
 use regrow_model::{InstanceId, Revision, observed};
 use std::time::Duration;
 
@@ -281,4 +282,20 @@ fn a_group_can_change_between_instances_and_machines() {
     assert_eq!(scaled.machine_groups[&name("db")].spec.capacity.target, 7);
     let back = applied(scaled, SPEC);
     assert_eq!((back.groups.len(), back.machine_groups.len()), (2, 0));
+}
+
+#[test]
+fn a_feature_that_a_node_lacks_is_refused() {
+    let mut view = View::default();
+    for (node, version, features) in [("n1", "0.2.0", Feature::known()), ("n2", "0.1.0", Default::default())] {
+        let record = observed::Node { version: version.to_owned(), features, ..Default::default() };
+        view.put(Record::Node(Name::new(node).expect("a name"), record), Revision(1));
+    }
+    let check = |view: &View, spec: &str| supported(view, &apply(view, &resolved(spec), &cause(), Time(1)).recorded);
+    assert_eq!(check(&view, SPEC), Ok(()));
+    let newer = SPEC.replace("{tcp: true}", "{http: /up, headers: {Host: shop.example}}");
+    let refusal = check(&view, &newer).expect_err("n2 lacks it").to_string();
+    assert!(refusal.starts_with("`check.headers` is too new for the agent on n2 (0.1.0)\n"), "{refusal}");
+    view.delete(&Key::Node(Name::new("n2").expect("a name")));
+    assert_eq!(check(&view, &newer), Ok(()));
 }

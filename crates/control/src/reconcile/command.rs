@@ -115,12 +115,17 @@ impl Command {
         cause: &CauseId,
         now: Time,
     ) -> Result<(Vec<Difference>, Recorded), OrderError> {
-        let plain = |recorded| apply::understood(view, &recorded).map(|()| (Vec::new(), recorded));
+        let plain = |recorded| {
+            apply::understood(view, &recorded)?;
+            apply::supported(view, &recorded)?;
+            Ok((Vec::new(), recorded))
+        };
         match self {
             Command::Apply(resolved) => {
                 apply::same_cluster(view, resolved)?;
                 apply::check(view, resolved)?;
                 let applied = apply::apply(view, resolved, cause, now);
+                apply::supported(view, &applied.recorded)?;
                 Ok((applied.differences, applied.recorded))
             }
             Command::Scale(group, size) => plain(apply::scale(view, group, *size, cause)?),

@@ -61,6 +61,7 @@ struct What {
     address: String,
     port: u16,
     directory: String,
+    user: Option<String>,
     secrets: Vec<SecretVersion>,
 }
 
@@ -105,6 +106,7 @@ impl Checks {
                     address: target.address.clone(),
                     port: target.port,
                     directory: target.directory.clone(),
+                    user: check.user.clone().or_else(|| target.user.clone()),
                     secrets: target.secrets.clone(),
                 };
                 wanted.insert(id, (what, target.starting));
@@ -272,7 +274,7 @@ impl Probe {
         let timeout = what.check.timeout.0.min(what.check.interval.0);
         let unreachable = || containers.why_unreachable(instance, incarnation);
         Some(match self {
-            Probe::Http(target) => match probe::look_http(target, timeout).await {
+            Probe::Http(target) => match probe::look_http(target, &what.check.headers, timeout).await {
                 (false, said) => (false, unreachable().unwrap_or(said)),
                 passed => passed,
             },
@@ -281,7 +283,7 @@ impl Probe {
                 None => probe::look_tcp(address, timeout).await,
             },
             Probe::Script { command, environment } => {
-                probe::look_exec(command, &what.directory, environment, timeout).await
+                probe::look_exec(command, &what.directory, environment, what.user.as_deref(), timeout).await
             }
             Probe::Exec(command) => containers.exec(instance, incarnation, command, timeout).await?,
             Probe::Health => containers.health(instance, incarnation).await?,

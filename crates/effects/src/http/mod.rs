@@ -11,6 +11,7 @@ use answer::Answer;
 pub(crate) use answer::ReadMode;
 use http::{HeaderName, HeaderValue};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use tls::Tls;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -213,8 +214,14 @@ fn cut(text: &str) -> String {
 }
 
 /// One look: whether the answer is 2xx, and what was answered. The caller bounds the time.
-pub(crate) async fn get(target: &Target) -> (bool, String) {
-    let headers = vec![(http::header::ACCEPT, HeaderValue::from_static("*/*"))];
+pub(crate) async fn get(target: &Target, headers: &BTreeMap<String, String>) -> (bool, String) {
+    let header = |(name, value): (&String, &String)| Some((name.parse().ok()?, value.parse().ok()?));
+    let Some(mut headers) = headers.iter().map(header).collect::<Option<Vec<(HeaderName, HeaderValue)>>>() else {
+        return (false, "one of its headers is not valid".to_owned());
+    };
+    if !headers.iter().any(|(name, _)| name == http::header::ACCEPT) {
+        headers.push((http::header::ACCEPT, HeaderValue::from_static("*/*")));
+    }
     let request = Request { target, method: "GET", headers, body: &[], tls: Tls::default(), mode: ReadMode::Status };
     match send(request, CHECK_BYTES_MAX).await {
         Ok(response) => judge(&response),

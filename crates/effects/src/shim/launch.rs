@@ -46,7 +46,7 @@ fn become_program(launch: &Launch) -> WorldError {
     if let Some(user) = &process.user {
         match become_user(user) {
             Ok(user) => {
-                command.env("HOME", user.dir);
+                command.envs(crate::exec::user_environment(&user));
             }
             Err(refused) => return refuse(launch, refused.kind, &refused.text),
         }

@@ -6,6 +6,7 @@ use regrow_model::plan::CheckTarget;
 use regrow_model::spec::protocol::{Protocol, Redis};
 use regrow_model::spec::{Check, CheckKind};
 use regrow_model::{Name, Observation};
+use regrow_testing::needs;
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -43,6 +44,7 @@ fn target(instance: &str, port: u16, checks: Vec<Check>) -> CheckTarget {
         starting: false,
         checks,
         directory: "/".to_owned(),
+        user: None,
         secrets: Default::default(),
     }
 }
@@ -143,6 +145,32 @@ async fn script_checks() {
     let missing = check(CheckKind::Script(&["no-such-program".to_owned()]));
     let (passing, output) = once(missing, 1).await;
     assert!(!passing && output.contains("there is no such program"), "{output}");
+}
+
+/// Otherwise the service's user, who may own the script, would decide what root runs.
+#[tokio::test]
+async fn a_script_runs_as_the_user_of_its_instance() {
+    needs!(Root);
+    for (own, expected) in [(None, "nobody nobody /"), (Some("root"), "root root /root")] {
+        let (mut bench, mut check) = (Bench::new(), script("echo $(id -un) $USER $(pwd)"));
+        check.user = own.map(str::to_owned);
+        let (user, directory) = (Some("nobody".to_owned()), "/root".to_owned());
+        bench.world().check(vec![CheckTarget { user, directory, ..target("web-0", 1, vec![check]) }]);
+        assert_eq!(next(&mut bench).await.3, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_request_has_the_headers_of_its_check() {
+    let (port, listener) = silent();
+    let mut check = within(Span::millis(200), http("/up"));
+    check.headers =
+        [("Host", "shop.example"), ("Accept", "text/plain")].map(|(a, b)| (a.to_owned(), b.to_owned())).into();
+    once(check, port).await;
+    let request = std::io::read_to_string(listener.accept().unwrap().0).unwrap().to_lowercase();
+    let headers: Vec<&str> =
+        request.lines().filter(|line| line.starts_with("host:") || line.starts_with("accept:")).collect();
+    assert_eq!(headers, ["accept: text/plain", "host: shop.example"]);
 }
 
 /// Shows that nothing of a script outlives its check, neither when it ends nor when it is not wanted any more.

@@ -102,8 +102,8 @@ async fn surroundings() {
     needs!(Root);
     let mut bench = Bench::new();
     let limits = Limits { open_files: Some(77), memory_mib: Some(512), file_size_mib: Some(1), ..Limits::default() };
-    let script = "id -un; id -Gn; pwd; ulimit -n; ulimit -v; ulimit -f; echo $NAME; echo $HOME; \
-                  env | cut -d= -f1 | grep -vx 'PATH\\|HOME\\|LANG\\|NAME\\|PWD\\|SHLVL\\|_'; readlink /proc/self/fd/0; echo end";
+    let script = "id -un; id -Gn; pwd; ulimit -n; ulimit -v; ulimit -f; echo $NAME; echo $HOME $USER $LOGNAME; \
+                  env | cut -d= -f1 | grep -vx 'PATH\\|HOME\\|USER\\|LOGNAME\\|LANG\\|NAME\\|PWD\\|SHLVL\\|_'; readlink /proc/self/fd/0; echo end";
     let instance = Process {
         user: Some("nobody".to_owned()),
         directory: "/usr".to_owned(),
@@ -121,8 +121,18 @@ async fn surroundings() {
         .map(|line| line["line"].as_str().unwrap().to_owned())
         .collect();
     // `ulimit` counts memory in KiB and files in blocks of 512 bytes.
-    let expect =
-        ["nobody", "nogroup", "/usr", "77", "524288", "2048", "value of it", "/nonexistent", "/dev/null", "end"];
+    let expect = [
+        "nobody",
+        "nogroup",
+        "/usr",
+        "77",
+        "524288",
+        "2048",
+        "value of it",
+        "/nonexistent nobody nobody",
+        "/dev/null",
+        "end",
+    ];
     assert_eq!(printed, expect);
 }
 

@@ -5,6 +5,7 @@ use crate::duration::Span;
 use crate::{Digest, limits};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// One check of a service's endpoints. Exactly one key names its kind, such as `http`, `tcp`, `script` or `postgres`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -53,6 +54,12 @@ pub struct Check {
     /// The clock of the endpoint's node differs from the cluster's by at most this much.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     clock: Option<Span>,
+    /// With `http`, headers of the request, such as the `Host` that the app answers for.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, String>,
+    /// With `script`, the user that it runs as. Default: the user of the instance's process, or else the agent's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
     /// Time between the starts of two checks. 100 ms to 7 days; default 1 s.
     #[serde(default = "default_interval")]
     pub interval: Span,
@@ -141,6 +148,8 @@ impl Check {
             mysql: None,
             galera: None,
             clock: None,
+            headers: BTreeMap::new(),
+            user: None,
             interval: default_interval(),
             timeout: default_timeout(),
             rise: default_rise(),
@@ -182,6 +191,8 @@ impl Check {
             mysql,
             galera,
             clock,
+            headers: _,
+            user: _,
             interval: _,
             timeout: _,
             rise: _,
@@ -231,7 +242,10 @@ impl Check {
     /// A command of more than [`limits::CHECK_LABEL_LENGTH_MAX`] characters is cut and told apart by its digest.
     pub fn label(&self) -> String {
         match self.kind() {
-            CheckKind::Http(target) => format!("http {target}"),
+            CheckKind::Http(target) => match self.headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("host")) {
+                Some((_, host)) => format!("http {target} of {host}"),
+                None => format!("http {target}"),
+            },
             CheckKind::Tcp => "tcp".to_owned(),
             CheckKind::Health => "health".to_owned(),
             CheckKind::Process => "process".to_owned(),

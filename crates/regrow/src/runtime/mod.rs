@@ -160,7 +160,9 @@ impl Runtime {
         let tags = settings.gossip.as_ref().map(gossip::GossipSettings::tags).unwrap_or_default();
         let listeners::Urls { http, etcd } = listeners.urls.clone();
         let (hosts_store, host_keys) = (switch.is_hosted(), regrow_effects::inventory::host_keys());
-        let record = Node { address, version, since: now(), away: false, tags, http, hosts_store, etcd, host_keys };
+        let features = regrow_model::feature::Feature::known();
+        let record =
+            Node { address, version, features, since: now(), away: false, tags, http, hosts_store, etcd, host_keys };
         let environment = std::env::vars_os()
             .filter(|(name, _)| name != NOTIFY_SOCKET)
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))

@@ -4,7 +4,7 @@ use crate::features::deploy;
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
 use regrow_model::spec::Check;
-use regrow_model::{InstanceId, Kind, Name, Ref, View, desired, observed};
+use regrow_model::{InstanceId, Kind, Name, Ref, View, Workload, desired, observed};
 
 /// The endpoints that this node must check, in the order of services and ids.
 ///
@@ -31,6 +31,11 @@ pub fn targets(view: &View, node: &Name) -> Vec<CheckTarget> {
                 checks: checks.clone(),
                 secrets: assignment.workload.secrets().values().map(|it| it.secret.clone()).collect(),
                 directory: directory.clone(),
+                user: match &assignment.workload {
+                    Workload::Process(process) => process.user.clone(),
+                    // It is a user inside the container.
+                    Workload::Docker(_) => None,
+                },
             });
         }
     }

@@ -326,7 +326,7 @@ fn http(job: &Job, http: &Http, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-fn header(name: &str, at: &At<'_>, wrong: &mut Wrongs) {
+pub(super) fn header(name: &str, at: &At<'_>, wrong: &mut Wrongs) {
     if name.is_empty() || !name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
         wrong.key(at, format!("{} is not a header", quoted(name)), "for example `X-Token`");
     }

@@ -73,6 +73,23 @@ fn one(check: &Check, at: &At<'_>, wrong: &mut Wrongs) -> bool {
             CheckKind::Http(_) | CheckKind::Tcp | CheckKind::Health | CheckKind::Process => {}
         }
     }
+    let (headers, user) = (at.get("headers"), at.get("user"));
+    if headers.is_written() && !kinds.iter().any(|kind| matches!(kind, CheckKind::Http(_))) {
+        wrong.key(&headers, "`headers` is for `http` checks", "leave it out");
+    }
+    if user.is_written() && !kinds.iter().any(|kind| matches!(kind, CheckKind::Script(_))) {
+        wrong.key(
+            &user,
+            "`user` is for `script` checks",
+            "a database's user goes inside its check: `postgres: {user: app}`",
+        );
+    }
+    for (name, value) in &check.headers {
+        super::job::header(name, &headers.get(name), wrong);
+        if value.contains(char::is_control) {
+            wrong.value(&headers.get(name), "the value has a control character in it", "a header is one line");
+        }
+    }
     let interval = at.get("interval");
     if check.interval.0 < CHECK_INTERVAL_MIN {
         let message = format!("an interval of {} is too short: the checks would be the load", check.interval);
