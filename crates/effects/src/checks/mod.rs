@@ -31,8 +31,10 @@ use tokio::time::Instant;
 const STARTING_INTERVAL: Duration = Duration::from_millis(100);
 /// Most connections that checks have open at a time: a slow network must not use up the agent's open files.
 const CONNECTIONS_MAX: usize = 256;
-/// Most scripts that run at a time: each is a process.
+/// Most scripts that start at a time: each is a process.
 const SCRIPTS_MAX: usize = 16;
+/// A script that runs for longer waits for something, and no longer counts. Otherwise a few that hang would hold up all others.
+const SCRIPT_COUNTS_FOR: Duration = Duration::from_millis(250);
 /// Interval of commands inside a container that starts: each costs Docker much more than a connection does.
 const STARTING_EXEC_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -87,10 +89,29 @@ struct Limits {
     scripts: Semaphore,
 }
 
+impl Limits {
+    fn new() -> Limits {
+        Limits { connections: Semaphore::new(CONNECTIONS_MAX), scripts: Semaphore::new(SCRIPTS_MAX) }
+    }
+
+    /// Runs a check when there is room. Its time begins then: a busy agent is no failing endpoint.
+    async fn run<T>(&self, is_script: bool, check: impl Future<Output = T>) -> T {
+        // The semaphores are never closed.
+        let permit = if is_script { &self.scripts } else { &self.connections }.acquire().await;
+        let mut check = std::pin::pin!(check);
+        if is_script {
+            match tokio::time::timeout(SCRIPT_COUNTS_FOR, &mut check).await {
+                Ok(result) => return result,
+                Err(_) => drop(permit),
+            }
+        }
+        check.await
+    }
+}
+
 impl Checks {
     pub(crate) fn new(seen: mpsc::Sender<Observation>, containers: Arc<Containers>, secrets: SecretReader) -> Checks {
-        let room = Limits { connections: Semaphore::new(CONNECTIONS_MAX), scripts: Semaphore::new(SCRIPTS_MAX) };
-        let shared = Arc::new(Shared { seen, containers, secrets, room });
+        let shared = Arc::new(Shared { seen, containers, secrets, room: Limits::new() });
         Checks { shared, clock: Arc::default(), running: Mutex::default() }
     }
 
@@ -185,19 +206,8 @@ async fn run(id: Id, what: What, pace: Arc<Pace>, shared: Arc<Shared>, clock: Ar
     let mut begun_at = Instant::now();
     let mut moved = pace.interval(&what.check).mul_f64(share as f64 / 1024.0);
     loop {
-        let room = match look {
-            Probe::Script { .. } | Probe::Exec(_) => &shared.room.scripts,
-            Probe::Http(_)
-            | Probe::Tcp(_)
-            | Probe::Health
-            | Probe::Protocol(_)
-            | Probe::Clock { .. }
-            | Probe::Never(_) => &shared.room.connections,
-        };
-        // The time that a check may take begins when it has room: a busy agent is no failing endpoint.
-        let Ok(permit) = room.acquire().await else { return };
-        let result = look.once(&what, &shared.containers, &instance, incarnation).await;
-        drop(permit);
+        let is_script = matches!(look, Probe::Script { .. } | Probe::Exec(_));
+        let result = shared.room.run(is_script, look.once(&what, &shared.containers, &instance, incarnation)).await;
         if let Some((passing, output)) = result {
             let observation = Observation::Checked {
                 service: service.clone(),

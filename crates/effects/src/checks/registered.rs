@@ -1,11 +1,10 @@
 //! One run of a registered check. Unlike those of a spec, it can also warn.
 
-use super::{CONNECTIONS_MAX, Limits, SCRIPTS_MAX, protocol, request};
+use super::{Limits, protocol, request};
 use crate::exec::{self, Exec, Leftovers};
 use crate::{World, http, probe};
 use regrow_model::registry::{Definition, Health, Probe};
 use std::time::Duration;
-use tokio::sync::Semaphore;
 
 /// Where scripts run, and where relative paths start.
 const DIRECTORY: &str = "/";
@@ -20,16 +19,15 @@ pub struct Prober {
 impl Prober {
     /// One for a node.
     pub fn new(world: World) -> Prober {
-        Prober {
-            world,
-            room: Limits { connections: Semaphore::new(CONNECTIONS_MAX), scripts: Semaphore::new(SCRIPTS_MAX) },
-        }
+        Prober { world, room: Limits::new() }
     }
 
     /// The result, and what the check said. `None` for the kinds that do not look at the world.
-    pub async fn run(&self, Definition { probe, timeout, .. }: &Definition) -> Option<(Health, String)> {
-        let room = if matches!(probe, Probe::Script(_)) { &self.room.scripts } else { &self.room.connections };
-        let _permit = room.acquire().await.ok()?;
+    pub async fn run(&self, definition: &Definition) -> Option<(Health, String)> {
+        self.room.run(matches!(definition.probe, Probe::Script(_)), self.look(definition)).await
+    }
+
+    async fn look(&self, Definition { probe, timeout, .. }: &Definition) -> Option<(Health, String)> {
         let plain = |(passes, output)| (if passes { Health::Passing } else { Health::Critical }, output);
         Some(match probe {
             Probe::Ttl | Probe::Alias { .. } => return None,

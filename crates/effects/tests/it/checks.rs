@@ -173,6 +173,14 @@ async fn a_request_has_the_headers_of_its_check() {
     assert_eq!(headers, ["accept: text/plain", "host: shop.example"]);
 }
 
+#[tokio::test]
+async fn scripts_that_hang_hold_up_no_other() {
+    let mut bench = Bench::new();
+    let hung = (0..40).map(|slot| target(&format!("db-{slot}"), 1, vec![within(NEVER, script("exec sleep 1000"))]));
+    bench.world().check(hung.chain([target("web-0", 1, vec![script("true")])]).collect());
+    assert_eq!(next(&mut bench).await.0, "web-0");
+}
+
 /// Shows that nothing of a script outlives its check, neither when it ends nor when it is not wanted any more.
 #[tokio::test]
 async fn scripts_leave_nothing() {
