@@ -439,3 +439,23 @@ fn a_record_of_a_newer_release_stops_nothing() {
         assert_eq!(cluster.pids("app")[1], before[1]);
     }
 }
+
+#[test]
+fn a_closed_terminal_stops_everything_unless_nohup_is_used() {
+    for is_nohup in [false, true] {
+        let mut cluster = Cluster::with_spec(&spec(&[group("app", 1, STAY, "")]));
+        let mut command = Command::new("env");
+        command.args([if is_nohup { "--ignore-signal=HUP" } else { "--default-signal=HUP" }, support::program()]);
+        cluster.start_by(command, &["up"]);
+        cluster.until_healthy();
+        let (_, pid, _) = cluster.pids("app").remove(0);
+        cluster.signal_agent("HUP");
+        if is_nohup {
+            cluster.ok(&["group", "scale", "app", "2"]);
+            cluster.until_status("it goes on", |status| support::healthy(status, "app") == 2);
+        } else {
+            assert_eq!(cluster.agent_ends(), 0);
+        }
+        assert_eq!(std::path::Path::new(&format!("/proc/{pid}")).exists(), is_nohup);
+    }
+}

@@ -69,7 +69,7 @@ const BANNED: [(&str, &str); 13] = [
 
 /// Sources with a `read_to_string`: of files that the kernel or Regrow itself writes, and of what programs say. What people
 /// save is read through `text`, which knows byte-order marks and other encodings.
-const READS_OWN_FILES: [&str; 13] = [
+const READS_OWN_FILES: [&str; 14] = [
     "effects/src/doctor/resources.rs",
     "effects/src/doctor/system.rs",
     "effects/src/haproxy.rs",
@@ -81,6 +81,7 @@ const READS_OWN_FILES: [&str; 13] = [
     "regrow/src/cli/store/restore.rs",
     "regrow/src/runtime/agent.rs",
     "regrow/src/runtime/folder.rs",
+    "regrow/src/runtime/hangup.rs",
     "regrow/src/runtime/store_location.rs",
     "store/src/disk/real.rs",
 ];

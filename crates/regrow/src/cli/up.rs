@@ -14,9 +14,9 @@ use std::time::Duration;
 
 /// Start the agent and the services of a spec in the foreground
 ///
-/// Ctrl-C stops all services in order. A second Ctrl-C exits at once and leaves the
-/// remaining instances running. If the process is killed, instances also keep
-/// running. The next `regrow up` takes them over.
+/// Ctrl-C, or closing the terminal, stops all services in order. A second Ctrl-C exits
+/// at once and leaves the remaining instances running. If the process is killed,
+/// instances also keep running. The next `regrow up` takes them over.
 ///
 /// With --as, the spec runs as a replica: in a copy of this machine, with a network and
 /// data of its own. The jobs in `replica.tests` run there, and then it is removed. The

@@ -18,6 +18,7 @@ mod folder;
 mod follower;
 pub(crate) mod gossip;
 pub(crate) mod handlers;
+mod hangup;
 pub(crate) mod jobs;
 mod json_key;
 mod leader_task;
@@ -115,6 +116,7 @@ pub(crate) struct Runtime {
     drain: Duration,
     place: (regrow_model::Name, Node),
     is_alone: bool,
+    has_keys: bool,
     store_member: store_members::MemberProcess,
 }
 
@@ -153,6 +155,7 @@ impl Runtime {
         let world = World::open(&data, shim, keychain.reader(), seen_sender).map_err(Failure::failed)?;
         let prepared = settings.gossip.clone().map(|gossip| gossip::prepare(gossip, address)).transpose()?;
         let gossip_at = prepared.as_ref().map(gossip::Prepared::address);
+        let has_keys = settings.keys.is_some();
         let tls_reloader = settings.keys.clone().map(TlsReloader::open).transpose()?;
         let keys = tls_reloader.as_ref().map(TlsReloader::keys);
         let listeners = listeners::Listeners::bind(&data, &settings, address, keys, gossip_at).await?;
@@ -329,6 +332,7 @@ impl Runtime {
             drain,
             place,
             is_alone,
+            has_keys,
             store_member,
         };
         service_manager::notify(State::Serving);
@@ -355,6 +359,7 @@ impl Runtime {
         let (mut asked, mut draining, mut worked) = (false, false, false);
         let mut interrupted = false;
         let mut ending = None;
+        let mut hangup = std::pin::pin!(hangup::wait(self.has_keys));
         // What is stopped in order may want runs, so the worker goes on until it is; where everything is only left, the
         // worker ends first: what runs may ask for what the agent serves.
         while ending.is_none() || !worked {
@@ -370,6 +375,7 @@ impl Runtime {
                 () = workers.ended(), if !worked => worked = true,
                 _ = interrupt.recv() => (signalled, interrupted) = (true, true),
                 _ = terminate.recv() => signalled = true,
+                () = &mut hangup, if halts && !asked => signalled = true,
             }
             if signalled && halts && !std::mem::replace(&mut asked, true) {
                 let others = self.handle.others().await;
