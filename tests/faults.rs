@@ -459,3 +459,37 @@ fn a_closed_terminal_stops_everything_unless_nohup_is_used() {
         assert_eq!(std::path::Path::new(&format!("/proc/{pid}")).exists(), is_nohup);
     }
 }
+
+/// A reader may ask for a plan. It cannot hold up a restart, and it does not tell the agent's environment.
+#[test]
+fn a_plan_holds_up_nothing_and_shows_no_variable() {
+    let running = spec(&[group("app", 1, STAY, "")]);
+    let mut cluster = Cluster::with_spec(&running);
+    cluster.start_with(&["up"], &[("PASSWORD", "seven")]);
+    cluster.until_healthy();
+    let with_templates = |count| {
+        let templates = (0..count).map(|number| format!("  t{number}: {{source: t.j2, destination: out{number}}}\n"));
+        cluster.write("other.yaml", &format!("{running}templates:\n{}", templates.collect::<String>()));
+    };
+    with_templates(1);
+    let guess = |letter| {
+        cluster
+            .write("t.j2", &format!("{{% if env('PASSWORD') is startingwith '{letter}' %}}{{{{ no }}}}{{% endif %}}"));
+        cluster.ok(&["plan", "other.yaml"])
+    };
+    assert_eq!(guess('s'), guess('t'));
+
+    with_templates(400);
+    cluster.write("t.j2", "{% for a in range(9999) %}{% for b in range(9999) %}{% endfor %}{% endfor %}");
+    let mut plan =
+        cluster.command(&["plan", "other.yaml"]).stdout(std::process::Stdio::null()).spawn().expect("it runs");
+    for _ in 0..2 {
+        let (_, pid, _) = cluster.pids("app").remove(0);
+        support::signal(u32::try_from(pid).expect("a pid"), "KILL");
+        cluster.until_status("it is restarted", |it| {
+            instances(it, "app")[0]["pid"].as_u64().is_some_and(|new| new != pid)
+        });
+    }
+    assert!(plan.try_wait().expect("a child").is_none(), "the plan is still being made");
+    plan.kill().and_then(|()| plan.wait()).expect("it ends");
+}

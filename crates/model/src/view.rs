@@ -39,6 +39,9 @@ pub struct UserKey {
 pub struct Local {
     /// The agent's environment, for `getenv`.
     pub environment: BTreeMap<String, String>,
+    /// In a preview, the last revision that is real. A newer template does not see the environment: whoever may ask for a
+    /// preview need not be allowed to read it.
+    pub previews_after: Option<Revision>,
     /// For each template the contents of the set that its reading program has loaded, in the order of its files.
     pub loaded: BTreeMap<Name, SetContents>,
     /// For each template the contents of the set that is in place on disk.

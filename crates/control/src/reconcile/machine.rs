@@ -3,8 +3,8 @@
 use super::busy::{Busy, Cooling, Origin, Stage, backoff, own_time};
 use super::command::{Answer, Command, CommandError};
 use super::recorder::Recorder;
-use super::{CommitError, Input, Output, StoreChange, Ticket, Transaction, boot, limits};
-use crate::apply::{self, Difference, Resolved};
+use super::{CommitError, Input, Output, Preview, StoreChange, Ticket, Transaction, boot, limits};
+use crate::apply::Difference;
 use crate::features::{backup, deploy, group, image, instance, machines, member, pool, service, template, unknown};
 use crate::governor;
 use regrow_model::desired::{Goal, NodeGoal};
@@ -17,7 +17,7 @@ use regrow_model::{
     Action, CauseId, Found, Handle, Held, InstanceId, Key, Kind, Name, Observation, Outcome, Plan, Planned, Recorded,
     Ref, Revision, Time, View, desired, observed,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The rules of the runtime; see the module's documentation.
@@ -166,38 +166,9 @@ impl Reconciler {
         self.busy.keys().all(|object| object.kind == Kind::Image)
     }
 
-    /// What applying a spec would change, and what would be done first.
-    pub fn preview(&self, resolved: &Resolved, now: Time) -> (Vec<Difference>, Plan) {
-        let cause = CauseId::new(now, 0);
-        let applied = apply::apply(&self.view, resolved, &cause, now);
-        (applied.differences, self.plan_after(applied.recorded, self.leads(), now))
-    }
-
-    /// What would be done first after a command, beyond what would be done anyway.
-    pub fn preview_command(&self, command: &super::Command, now: Time) -> Result<Plan, apply::OrderError> {
-        let (_, recorded) = command.work_out(&self.view, &CauseId::new(now, 0), now)?;
-        let (before, mut after) =
-            (self.plan_after(Recorded::default(), true, now), self.plan_after(recorded, true, now));
-        after.actions.retain(|new| !before.actions.iter().any(|old| old.object == new.object && old.why == new.why));
-        after.held.retain(|new| !before.held.contains(new));
-        Ok(after)
-    }
-
-    fn plan_after(&self, recorded: Recorded, leads: bool, now: Time) -> Plan {
-        let mut view = self.view.clone();
-        let revision = Revision(view.revision.0 + 1);
-        for change in recorded.changes {
-            match change {
-                Change::Put(record) => view.put(record, revision),
-                Change::Delete(key) => view.delete(&key),
-            }
-        }
-        // The keys of a new prefix would seem to be missing.
-        let watched =
-            |view: &View| BTreeSet::from_iter(view.templates.values().flat_map(|it| template::watched(&it.spec)));
-        let new = &watched(&view) - &watched(&self.view);
-        view.local.unread.extend(new);
-        Plans::of(&view, &self.node, leads, now).merged()
+    /// A copy of what it knows, to find out what a change would lead to.
+    pub fn preview(&self) -> Preview {
+        Preview { view: self.view.clone(), node: self.node.clone(), leads: self.leads() }
     }
 
     /// What would be done now.
@@ -752,7 +723,7 @@ impl Reconciler {
 }
 
 /// What all planners want, by who may have it done.
-struct Plans {
+pub(super) struct Plans {
     /// This node's own objects.
     node: Plan,
     /// The cluster's, which only the leader carries out: what disrupts is here, so the governor weighs it.
@@ -760,7 +731,7 @@ struct Plans {
 }
 
 impl Plans {
-    fn of(view: &View, node: &Name, leads: bool, now: Time) -> Plans {
+    pub(super) fn of(view: &View, node: &Name, leads: bool, now: Time) -> Plans {
         // Verdicts on nodes come first: what they change is what the others wait for.
         let mut own = member::plan(view, node, leads, now);
         own.merge(unknown::spare(view, template::plan(view, node, now)));
@@ -776,7 +747,7 @@ impl Plans {
         Plans { node: own, cluster: governor::admit(view, now, cluster) }
     }
 
-    fn merged(mut self) -> Plan {
+    pub(super) fn merged(mut self) -> Plan {
         self.node.merge(self.cluster);
         self.node
     }

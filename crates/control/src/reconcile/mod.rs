@@ -28,12 +28,14 @@ mod busy;
 mod command;
 pub mod limits;
 mod machine;
+mod preview;
 mod recorder;
 #[cfg(test)]
 mod tests;
 
 pub use command::{Answer, Command, CommandError, Restart};
 pub use machine::Reconciler;
+pub use preview::Preview;
 
 use regrow_model::key::Change;
 use regrow_model::plan::CheckTarget;

@@ -167,10 +167,7 @@ impl Agent for Handle {
     }
 
     fn preview(&self, resolved: Resolved) -> BoxFuture<'_, Result<(Vec<Difference>, Plan), AgentError>> {
-        let preview = self.look(move |reconciler| {
-            apply::check(reconciler.view(), &resolved).map(|()| reconciler.preview(&resolved, now()))
-        });
-        Box::pin(async { preview.await?.map_err(|error| order(&error)) })
+        Box::pin(super::preview::run(self, move |preview| preview.of_spec(&resolved, now())))
     }
 
     fn store_members(&self, wanted: Replication) -> BoxFuture<'_, Result<Vec<StoreMember>, AgentError>> {

@@ -37,6 +37,7 @@ mod other_agents;
 mod other_store;
 mod peers;
 mod pools;
+mod preview;
 mod record_store;
 pub(crate) mod registry;
 mod revocation;

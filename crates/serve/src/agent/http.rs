@@ -143,12 +143,12 @@ async fn plan(State(agent): State<Shared>) -> Answered<Applied> {
 }
 
 async fn preview(State(agent): State<Shared>, body: Bytes) -> Answered<Applied> {
-    let (differences, plan) = agent.preview(resolve(body)?).await?;
+    let (differences, plan) = agent.preview(resolve(body).await?).await?;
     Ok(Json(Applied::planned(differences, plan)))
 }
 
 async fn apply_bundle(State(agent): State<Shared>, context: Extension<RequestContext>, body: Bytes) -> Changed {
-    let resolved = resolve(body)?;
+    let resolved = resolve(body).await?;
     crate::secrets::may_apply(&context, &*agent, &resolved).await?;
     command(&agent, Command::Apply(Box::new(resolved))).await
 }
@@ -282,9 +282,13 @@ pub(crate) async fn command(agent: &Shared, command: Command) -> Changed {
     Ok((Extension(answer.cause), Json(applied)))
 }
 
-fn resolve(body: Bytes) -> Result<Resolved, Refusal> {
-    let bundle: Bundle = read(body)?;
-    bundle.resolve().map_err(|errors| usage(errors.render(&bundle.files, false)))
+/// On a thread of its own, because a large spec takes long.
+async fn resolve(body: Bytes) -> Result<Resolved, Refusal> {
+    let resolved = tokio::task::spawn_blocking(move || {
+        let bundle: Bundle = read(body)?;
+        bundle.resolve().map_err(|errors| usage(errors.render(&bundle.files, false)))
+    });
+    resolved.await.map_err(|error| usage(format!("cannot read the spec: {error}")))?
 }
 
 fn instance(text: &str) -> Result<InstanceId, Refusal> {

@@ -72,7 +72,7 @@ fn preview(reconciler: &Reconciler, change: &Change) -> Result<Preview, Refusal>
     let steps = match Order::of(change.clone(), "") {
         Order::Command(command) => {
             let plan =
-                reconciler.preview_command(&command, now()).map_err(|error| Refusal::Usage(error.to_string()))?;
+                reconciler.preview().of_command(&command, now()).map_err(|error| Refusal::Usage(error.to_string()))?;
             let plan = Applied::planned(Vec::new(), plan);
             let actions = plan.instance_actions().map(|step| format!("{}: {}", step.object, step.why));
             actions.chain(plan.held.iter().map(|held| format!("later: {}", held.what))).collect()

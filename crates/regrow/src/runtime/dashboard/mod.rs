@@ -123,10 +123,7 @@ impl Dashboard for DashboardApi {
     fn preview(&self, command: Command) -> Answer<'_, Plan> {
         Box::pin(async move {
             self.agent.check_store()?;
-            self.agent
-                .look(move |it| it.preview_command(&command, now()))
-                .await?
-                .map_err(|error| super::agent::order(&error))
+            super::preview::run(&self.agent, move |preview| preview.of_command(&command, now())).await
         })
     }
 

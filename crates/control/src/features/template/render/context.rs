@@ -133,6 +133,8 @@ pub(super) struct Context {
     pub(super) words: Words,
     /// Where relative paths start.
     pub(super) root: String,
+    /// Every variable of the environment is empty.
+    is_preview: bool,
 }
 
 impl Context {
@@ -147,6 +149,7 @@ impl Context {
             budget: Budget::new(),
             words,
             root: template.root.clone(),
+            is_preview: view.local.previews_after.is_some_and(|real| template.revision > real),
         }
     }
 
@@ -167,6 +170,7 @@ impl Context {
             budget: Budget::new(),
             words: self.words.clone(),
             root: self.root.clone(),
+            is_preview: self.is_preview,
         }
     }
 
@@ -215,6 +219,9 @@ impl Context {
 
     /// A variable of the agent's environment.
     pub(super) fn environment(&self, name: &str) -> Option<&str> {
+        if self.is_preview {
+            return Some("");
+        }
         self.note_other(format!("env:{name}"));
         self.world.environment.get(name).map(String::as_str)
     }
