@@ -304,3 +304,30 @@ fn another_cluster_is_not_replaced_unasked() {
         instances(status, "app").is_empty() && instances(status, "blog").iter().any(|one| one["pid"].is_u64())
     });
 }
+
+/// A chain becomes a deep tree. The longest one that is allowed is rendered, and a longer one is refused by the agent.
+#[test]
+fn long_chains_in_templates_end_no_agent() {
+    let mut cluster = Cluster::empty();
+    cluster.start(&["agent"]);
+    cluster.until_status("it answers", |_| true);
+    for (source, first, link, last, longest) in [
+        ("t.j2", "{% if false %}", "{% elif false %}", "{% else %}1{% endif %}", 490),
+        ("t.j2", "{{ 1", "*1", " }}", 490),
+        ("t.j2", "{{ 1", "|int", " }}", 490),
+        ("t.j2", "{{ ", "- - ", "1 }}", 490),
+        ("t.j2", "{{ ", "0 if false else ", "1 }}", 240),
+        ("t.tmpl", "{{if false}}", "{{else if false}}", "{{else}}1{{end}}", 150),
+    ] {
+        let chain = |links| cluster.write(source, &format!("{first}{}{last}", link.repeat(links)));
+        cluster.write(
+            "regrow.yaml",
+            &format!("cluster: shop\ntemplates: {{t: {{source: {source}, destination: out}}}}\n"),
+        );
+        chain(20_000);
+        assert!(cluster.fails(2, &["apply"]).contains("more than 500 parts"), "{link}");
+        chain(longest);
+        cluster.ok(&["apply", "--wait", "30s"]);
+        assert_eq!(cluster.read("out"), "1", "{link}");
+    }
+}

@@ -5,6 +5,7 @@
 
 mod budget;
 mod context;
+mod depth;
 mod error;
 mod glob;
 mod go;

@@ -42,6 +42,7 @@ fn parse(name: &str, source: &str, known: tree::Known) -> Result<Trees, RenderEr
         let place = fault.offset.map_or(Position::file(name), |offset| Position::at(name, source, offset));
         syntax(place, fault.message)
     };
+    super::depth::go(name, source)?;
     tree::not_cut_short(source).map_err(fault)?;
     let parsed = Template::new(name).parse(source).map_err(|error| match error {
         TemplateError::Parse { line, col, message, .. } | TemplateError::Lex { line, col, message, .. } => {

@@ -48,7 +48,9 @@ pub(super) fn render(name: &str, text: &str, context: &Arc<Context>) -> Result<S
 /// file without it).
 fn parse<'a>(name: &'a str, text: &'a str) -> Result<Stmt<'a>, RenderError> {
     let syntax = SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build();
-    machinery::parse(text, name, syntax.expect("the default delimiters are valid")).map_err(|error| {
+    let syntax = syntax.expect("the default delimiters are valid");
+    super::depth::jinja(name, text, syntax.clone())?;
+    machinery::parse(text, name, syntax).map_err(|error| {
         describe(name, text, &error, str::to_owned, |place, message| RenderError::Syntax { place, message })
     })
 }
