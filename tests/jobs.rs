@@ -442,3 +442,21 @@ groups:
     assert_eq!(cluster.agent_ends(), 0);
     assert!(cluster.path("stop-app-0").exists(), "{}", cluster.log());
 }
+
+/// Whoever may start a job cannot send it to other hosts than its own.
+#[test]
+fn a_request_only_narrows_the_hosts_of_a_playbook() {
+    needs!("ansible-playbook");
+    let job = "{ansible: {playbook: site.yml, target: {inventory: hosts, limit: [staging, test.1]}}}";
+    let mut cluster = Cluster::with_spec(&format!("cluster: shop\njobs: {{reset: {job}}}\n"));
+    cluster.write("hosts", "prod\ntest.1\n[staging]\na\nb\n[all:vars]\nansible_connection=local\n");
+    let task = "{raw: 'echo {{ inventory_hostname }} >>{{ playbook_dir }}/ran'}";
+    cluster.write(
+        "site.yml",
+        &format!("[{{hosts: all, gather_facts: false, serial: 1, order: sorted, tasks: [{task}]}}]"),
+    );
+    cluster.up_healthy();
+    assert!(!cluster.run(&["job", "run", "reset", "--limit", "prod"]).status.success());
+    cluster.ok(&["job", "run", "reset", "--limit", "prod", "--limit", "a", "--limit", "test.1"]);
+    assert_eq!(cluster.read("ran"), "a\ntest.1\n");
+}

@@ -348,6 +348,9 @@ pub struct AnsibleTask {
     /// Only these of its hosts and groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limit: Vec<String>,
+    /// The job's own limit, if a request has set `limit`: only hosts that both name are worked on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub within: Vec<String>,
     /// Only tasks with one of these tags.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,

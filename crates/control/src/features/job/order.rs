@@ -243,16 +243,17 @@ impl Maker<'_> {
             None | Some("catalog") => inventory::catalog(self.view),
             Some(path) => Inventory::File(self.path("the inventory", path)?),
         };
-        let mut limit = self.hosts(&target.limit)?;
+        let (mut limit, mut within) = (self.hosts(&target.limit)?, Vec::new());
         if !self.limit.is_empty() {
             let wanted = self.limit.to_vec();
             wanted.iter().try_for_each(|host| host_fits(host))?;
-            limit = wanted;
+            within = std::mem::replace(&mut limit, wanted);
         }
         Ok(AnsibleTask {
             play,
             inventory,
             limit,
+            within,
             tags: Vec::new(),
             skip_tags: Vec::new(),
             vars: BTreeMap::new(),

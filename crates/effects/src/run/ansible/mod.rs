@@ -131,7 +131,11 @@ impl Try<'_> {
         option("--inventory", inventory.display().to_string());
         // The comma at the end keeps Ansible from taking a colon in a name for a list of patterns.
         let list = |names: &[String]| format!("{},", names.join(","));
-        if !task.limit.is_empty() {
+        if !task.within.is_empty() {
+            // Ansible intersects with each `&` pattern, so all requested hosts must be one pattern.
+            let requested = task.limit.join("|").replace('.', r"\.");
+            option("--limit", format!("{}&~^({requested})$", list(&task.within)));
+        } else if !task.limit.is_empty() {
             option("--limit", list(&task.limit));
         }
         if !task.tags.is_empty() {
