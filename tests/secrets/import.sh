@@ -13,7 +13,7 @@ printf '\xef\xbb\xbf# saved by Notepad\r\nexport DB="a b#c"\r\nEMPTY=\r\nPIN=012
 regrow secret import .env --prefix shop-
 value_is shop-db 'a b#c'
 value_is shop-pin 0123
-for doubtful in "pa\$sword" '"pass"word"' ' # fill in'; do
+for doubtful in "pa\$\$word" "$(seq 30 | base64)" "$(seq 60 | openssl base64)" "pa\$sword" '"pass"word"' ' # fill in'; do
     printf '%s\n' FIRST=1234 "SECOND=$doubtful" >.env
     has 'Line 2 .*nothing was changed' exits 2 regrow secret import .env
 done
