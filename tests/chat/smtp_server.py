@@ -19,6 +19,8 @@ class Mailbox:
     async def handle_RCPT(self, server: SMTP, session: Session, envelope: Envelope, address: str, options: list[str]) -> str:
         if address.startswith("gone@"):
             return "550 5.1.1 User unknown"
+        if address.startswith("full@"):
+            return "452 4.2.2 Mailbox full"
         envelope.rcpt_tos.append(address)
         return "250 OK"
 

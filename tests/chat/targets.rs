@@ -92,7 +92,7 @@ fn mail_is_threaded_and_never_falls_back_to_clear_text() {
     let target = |n: usize, tls| {
         let sender = "from: Regrow <regrow@example.com>, login: {user: regrow, password: {file: password}}";
         format!(
-            "ca: smtp.pem, email: {{host: 127.0.0.1, port: {}, tls: {tls}, to: [gone@example.com, t{n}@example.com], {sender}}}",
+            "ca: smtp.pem, email: {{host: 127.0.0.1, port: {}, tls: {tls}, to: [full@example.com, gone@example.com, t{n}@example.com], {sender}}}",
             ports[n]
         )
     };

@@ -28,7 +28,10 @@ pub(super) async fn send(
     let transport = transport(email, credentials).await?;
     match in_time(&email.host, transport.send(message.clone())).await? {
         Ok(_) => {}
-        Err(error) if error.is_permanent() && email.to.len() > 1 => {
+        Err(error) if is_about_the_message(&error) && email.to.len() == 1 => {
+            return Err(SendError::Rejected(format!("{}: {error}", email.host)));
+        }
+        Err(error) if error.status().is_some() && email.to.len() > 1 => {
             send_to_each(&transport, &email.host, &message).await?
         }
         Err(error) => return Err(SendError::Unavailable(format!("{}: {error}", email.host))),
@@ -36,28 +39,39 @@ pub(super) async fn send(
     Ok(MessageId { id, ..MessageId::default() })
 }
 
-/// In one transaction, a mailbox that is gone would keep the message from all others.
+/// In one transaction, a mailbox that is gone or full would keep the message from all others.
 async fn send_to_each(
     transport: &AsyncSmtpTransport<Tokio1Executor>,
     host: &str,
     message: &Message,
 ) -> Result<(), SendError> {
     let (all, text, mut failures) = (message.envelope(), message.formatted(), Vec::new());
+    let mut is_rejected = true;
     for recipient in all.to() {
         let envelope = Envelope::new(all.from().cloned(), vec![recipient.clone()]).map_err(refused)?;
         if let Err(error) = in_time(host, transport.send_raw(&envelope, &text)).await? {
             let why = format!("{host}: mail to {recipient}: {error}");
-            if !error.is_permanent() {
+            // Without an answer it is the server that fails, not this mailbox.
+            if error.status().is_none() {
                 return Err(SendError::Unavailable(why));
             }
+            is_rejected &= is_about_the_message(&error);
             failures.push(why);
         }
     }
     if failures.len() == all.to().len() {
-        return Err(SendError::Unavailable(failures.join("; ")));
+        let why = failures.join("; ");
+        return Err(if is_rejected { SendError::Rejected(why) } else { SendError::Unavailable(why) });
     }
     failures.iter().for_each(|why| tracing::warn!("{why}"));
     Ok(())
+}
+
+/// Whether the server refuses this message for its size or content, and may well take the next one. Source: RFC 5321, 4.2.3.
+/// A 554 is also how Postfix refuses to relay, which an operator can correct.
+fn is_about_the_message(error: &lettre::transport::smtp::Error) -> bool {
+    let is_relay = error.to_string().to_ascii_lowercase().contains("relay");
+    error.status().is_some_and(|code| matches!(u16::from(code), 552 | 554)) && !is_relay
 }
 
 async fn transport(email: &Email, credentials: &Credentials) -> Result<AsyncSmtpTransport<Tokio1Executor>, SendError> {
