@@ -31,6 +31,7 @@ mod doctor;
 pub mod etcd;
 pub mod http;
 pub mod jobs;
+mod json;
 mod listener;
 pub mod login;
 pub mod logs;

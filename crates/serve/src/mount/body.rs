@@ -42,7 +42,8 @@ pub(crate) fn is_json(headers: &HeaderMap) -> bool {
 
 /// Reads a body of JSON.
 pub(crate) fn read<T: DeserializeOwned>(body: Bytes) -> Result<T, Refusal> {
-    serde_json::from_slice(&body).map_err(|error| usage(format!("the body does not fit: {error}")))
+    serde_json::from_slice(crate::json::bounded(&body).map_err(usage)?)
+        .map_err(|error| usage(format!("the body does not fit: {error}")))
 }
 
 /// Reads a name in a path.

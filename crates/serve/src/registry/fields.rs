@@ -27,7 +27,9 @@ impl Fields {
         if text.trim_ascii().is_empty() {
             return Ok(Fields::default());
         }
-        Fields::of(serde_json::from_slice(text).map_err(|error| format!("it is not JSON: {error}"))?)
+        Fields::of(
+            serde_json::from_slice(crate::json::bounded(text)?).map_err(|error| format!("it is not JSON: {error}"))?,
+        )
     }
 
     pub(crate) fn of(value: Value) -> Result<Fields, String> {

@@ -86,7 +86,8 @@ async fn write(call: &Call, verb: Verb) -> Result {
 }
 
 pub(super) async fn txn(call: Call, body: Bytes) -> Result {
-    let all: Vec<Value> = serde_json::from_slice(&body).map_err(|_| Error::bad("the body must be a JSON list"))?;
+    let body = crate::json::bounded(&body).map_err(|why| Error(StatusCode::PAYLOAD_TOO_LARGE, why))?;
+    let all: Vec<Value> = serde_json::from_slice(body).map_err(|_| Error::bad("the body must be a JSON list"))?;
     if all.len() > OPERATIONS_MAX {
         return Err(Error(
             StatusCode::PAYLOAD_TOO_LARGE,
@@ -174,7 +175,8 @@ pub(super) fn authorize(call: &Call, operation: &Operation) -> Result<Access> {
         Verb::Set { value, .. } if value.len() > VALUE_BYTES_MAX => {
             return Err(Error(
                 StatusCode::PAYLOAD_TOO_LARGE,
-                format!("a value may have {} KiB", VALUE_BYTES_MAX >> 10),
+                // Terraform splits its state when it finds "too large" here.
+                format!("the value is too large: it may have {} KiB", VALUE_BYTES_MAX >> 10),
             ));
         }
         Verb::Get { .. } | Verb::GetTree | Verb::Check(_) => (Access::Read, "read"),
