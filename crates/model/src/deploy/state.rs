@@ -23,6 +23,12 @@ pub struct DeployState {
     pub paused: Option<String>,
     /// The last commit that was rolled back since `current` was deployed, and its [`super::Release::effect`].
     pub failed: Option<(CommitId, Digest)>,
+    /// The commit that was refused because it would remove all groups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unconfirmed: Option<CommitId>,
+    /// The commit that may do so, because a person has retried it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirmed: Option<CommitId>,
     /// Grows with each request to fetch at once.
     pub fetches_asked: u64,
     /// What `fetches_asked` was when the last fetch began.

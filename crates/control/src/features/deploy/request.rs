@@ -151,6 +151,7 @@ fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
 fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
     let head = edit.deploy.failed_head().ok_or_else(|| DeployError::NotFailed(edit.deploy.name.clone()))?;
     edit.state.failed = None;
+    edit.state.confirmed = edit.state.unconfirmed.take();
     history::queue(edit, &head.info);
     Ok(())
 }

@@ -5,7 +5,7 @@ use super::health::{self, Health};
 use crate::apply::Difference;
 use regrow_model::deploy::{CommitId, Current, Phase, Release, ReleaseObject, Rollout, Verdict};
 use regrow_model::event::EventKind;
-use regrow_model::{Digest, Ref, Time};
+use regrow_model::{Digest, Kind, Ref, Time};
 use std::time::Duration;
 
 /// Objects that the first line of a verdict names.
@@ -31,6 +31,14 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
         let reason = format!(
             "it has the same effect as {failed}, which was rolled back; `regrow deploy retry {name}` tries again"
         );
+        return edit.set_verdict(commit, Verdict::Refused, &reason);
+    }
+    // More often a file in the wrong folder than the end of an app.
+    let has_groups = |release: &Release| release.objects.keys().any(|object| object.kind == Kind::Group);
+    if has_groups(deploy.current()) && !has_groups(release) && deploy.state.confirmed.as_ref() != Some(commit) {
+        edit.state.unconfirmed = Some(commit.clone());
+        let name = deploy.name;
+        let reason = format!("it would remove all groups; if that is intended, run `regrow deploy retry {name}`");
         return edit.set_verdict(commit, Verdict::Refused, &reason);
     }
     let id = edit.store(release);

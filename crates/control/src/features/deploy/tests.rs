@@ -121,6 +121,20 @@ impl Shop {
 }
 
 #[test]
+fn a_commit_that_removes_all_groups_waits_for_a_retry() {
+    let mut shop = Shop::new("");
+    shop.push("v1", "v1").pass(60);
+    for _ in 0..2 {
+        shop.push_files(files("jobs: {}", &[]), true).pass(60);
+        assert!(shop.last().contains("it would remove all groups"), "{}", shop.last());
+        assert_eq!(shop.serving(), "v1 v1 v1 v1");
+    }
+    shop.ask(Request::Retry);
+    shop.pass(60);
+    assert_eq!(shop.serving(), "");
+}
+
+#[test]
 fn a_rollback_undoes_the_healthy_part_too_and_keeps_a_size_set_by_hand() {
     let mut shop = Shop::new("drift: report");
     shop.push("w1", "a1").pass(10);
