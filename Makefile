@@ -10,7 +10,8 @@ help:
 	@echo "make package build a .deb, an .rpm and a .tar.gz in target/package; PROFILE=dev: of the debug build, quickly"
 	@echo "make check   linters, unit tests and the simulator; needs no root and installs no system package"
 	@echo "make test    linters and all tests, with the real components; ONLY='web::' for some"
-	@echo "make t       builds and runs one test: make t T=NAME; all of a crate: make t CRATE=control"
+	@echo "make t       builds and runs the tests with NAME in their name: make t T=NAME [CRATE=control] [FLAGS=--no-capture]"
+	@echo "make install-test  installs the programs that the tests need, as make test does first"
 	@echo "make bench   measure against peers; the table goes to bench/RESULTS.md"
 	@echo "make lint    formatting, clippy, shellcheck, ruff, mypy, links of the docs"
 	@echo "make soak    the heavy tests at full size, hours of them; ONLY='crash::' for some"
@@ -49,7 +50,7 @@ test:
 	@scripts/test.sh test $(ONLY)
 
 t: install-check
-	@scripts/one_test.py '$(T)' $(FLAGS)
+	@scripts/one_test.py "$$T" $(FLAGS)
 
 # Ten thousand simulated machines: huge pages and small blocks kept at hand save a quarter of the time.
 BIG := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_max=4096:glibc.malloc.tcache_count=60000

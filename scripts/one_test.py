@@ -38,15 +38,15 @@ def targets() -> Iterator[Target]:
                 yield Target(package["name"], target["kind"][0], target["name"], Path(target["src_path"]))
 
 
-def tests(target: Target) -> Iterator[str]:
-    """The names of a program's tests, such as `features::group::tests::scales_up`."""
+def tests(target: Target) -> Iterator[tuple[str, bool]]:
+    """The names of a program's tests, such as `features::group::tests::scales_up`, and whether each is only for soak."""
     for path in target.root.parent.rglob("*.rs"):
         parts = () if path == target.root else path.relative_to(target.root.parent).with_suffix("").parts
         modules = [part for part in parts if part != "mod"]
         text = path.read_text(encoding="utf-8")
         for test in TEST.finditer(text):
             inline = INLINE_MODULE.findall(text, 0, test.start())[-1:]
-            yield "::".join([*modules, *inline, test[1]])
+            yield "::".join([*modules, *inline, test[1]]), "#[ignore" in test[0]
 
 
 def selections(found: list[Target]) -> Iterator[list[str]]:
@@ -64,9 +64,17 @@ def main(name: str = "", *flags: str) -> int:
         print("name a test or a crate: make t T=NAME, or make t CRATE=control", file=sys.stderr)
         return 2
     candidates = [target for target in targets() if not crate or target.package in (crate, f"regrow-{crate}")]
-    found = [target for target in candidates if any(name in test for test in tests(target))]
+    if not candidates:
+        crates = sorted({target.package.removeprefix("regrow-") for target in targets()})
+        print(f"there is no crate {crate!r}; there are {', '.join(crates)}", file=sys.stderr)
+        return 2
+    matches = [(target, is_soak) for target in candidates for test, is_soak in tests(target) if name in test]
+    found = list(dict.fromkeys(target for target, _ in matches))
     if not found:
         print(f"no test{f' of the crate {crate}' if crate else ''} has {name!r} in its name", file=sys.stderr)
+        return 2
+    if all(is_soak for _, is_soak in matches) and not any(flag.startswith("--run-ignored") for flag in flags):
+        print(f"{name!r} is only for `make soak`; to run it here, add FLAGS='--run-ignored all'", file=sys.stderr)
         return 2
     nextest = ["cargo", "nextest", "run", "--locked", "--status-level=pass", *flags]
     codes = [subprocess.call([*nextest, *selection, name]) for selection in selections(found)]

@@ -47,7 +47,11 @@ pub fn is_skipped(package: &str, closure: &str, needs: &[Need]) -> bool {
     }
     let is_ci = std::env::var_os("CI").is_some_and(|value| value == "true");
     let Some(report) = std::env::var_os("REGROW_SKIPPED").filter(|_| !is_ci) else {
-        panic!("this test needs {}; `make install-test` installs the programs of all tests", missing.join(", "));
+        let advice = match missing.iter().any(|need| need == "root") {
+            true => "run it as root, in a machine that you can spare",
+            false => "`make install-test` installs what scripts/install.sh lists",
+        };
+        panic!("this test needs {}; {advice}", missing.join(", "));
     };
     let test = closure.split_once("::").map_or(closure, |(_crate, path)| path).trim_end_matches("::{{closure}}");
     // One write, because other tests append to the file at the same time.
