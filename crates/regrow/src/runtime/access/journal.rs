@@ -4,12 +4,14 @@
 //! followers.
 //!
 //! **Guarantees.** The APIs never wait for the disk. The log has at most [`FILES_MAX`] files of [`BYTES_MAX`]: at the
-//! limit `audit.jsonl` becomes `audit.jsonl.1`, that one `.2`, and the last one is deleted. Entries that did not fit or
+//! limit `audit.jsonl` becomes `audit.jsonl.1`, that one `.2`, and the last one is deleted. One more file keeps each
+//! caller's newest lines of the deleted ones, so that nobody can push out the lines of the others. Entries that did not fit or
 //! could not be written are counted, and the next line has their number.
 //!
 //! **Caveats.** The last entries before a `kill -9` or a power failure may be missing: entries are written up to
 //! [`GATHER`] late, and the file is synced when it is closed.
 
+use super::fair_share;
 use crate::runtime::task::spawn;
 use regrow_serve::access::audit::{self, Queue};
 use regrow_serve::wire::AuditQuery;
@@ -176,6 +178,10 @@ impl Files {
             if let Some((file, _)) = self.file.take() {
                 file.sync_all()?;
             }
+            if let Err(error) = fair_share::keep(&numbered(&self.path, FILES_MAX - 1), &numbered(&self.path, FILES_MAX))
+            {
+                tracing::warn!("cannot keep the oldest lines of the audit log: {error}");
+            }
             for number in (1..FILES_MAX).rev() {
                 let from = numbered(&self.path, number - 1);
                 match std::fs::rename(&from, numbered(&self.path, number)) {
@@ -199,7 +205,7 @@ impl Files {
 
     /// The files as they are now, oldest first, with how much of each is read.
     fn parts(&self) -> Vec<(File, u64)> {
-        let all = (0..FILES_MAX).rev().filter_map(|number| File::open(numbered(&self.path, number)).ok());
+        let all = (0..=FILES_MAX).rev().filter_map(|number| File::open(numbered(&self.path, number)).ok());
         all.filter_map(|file| {
             let size = file.metadata().ok()?.len();
             Some((file, size))
@@ -286,9 +292,9 @@ mod tests {
             written(&journal, BYTES_MAX);
         }
         let files = std::fs::read_dir(folder.path()).expect("the folder").count();
-        assert_eq!(files, FILES_MAX);
+        assert_eq!(files, FILES_MAX + 1);
         assert_eq!(read_all(&journal, 3), ["k8", "k9", "k10"]);
-        assert_eq!(read_all(&journal, 100).len(), FILES_MAX);
+        assert_eq!(read_all(&journal, 100).len(), FILES_MAX + 3, "so few lines fit into the last file");
         journal.close();
         let path = folder.path().join("audit.jsonl");
         let mut text = std::fs::read_to_string(&path).expect("the log");

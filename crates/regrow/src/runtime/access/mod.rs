@@ -1,5 +1,6 @@
 //! Access to the APIs of the agent: the tokens in the store, logins, and the audit log.
 
+mod fair_share;
 mod follow;
 mod journal;
 mod logins;
