@@ -11,7 +11,7 @@ use regrow_effects::aws::{Client, Element};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -31,10 +31,13 @@ pub(crate) struct Resources {
     name: String,
     region: String,
     environment: BTreeMap<String, String>,
+    /// A file that exists once the image is complete. EC2 can go on listing its tag for a while after that.
+    #[serde(default)]
+    complete: Option<PathBuf>,
 }
 
 impl Resources {
-    pub(super) fn new(name: &str, builder: &Builder) -> Resources {
+    pub(super) fn new(name: &str, builder: &Builder, complete: PathBuf) -> Resources {
         let mut environment = aws_variables();
         if let Some(keys) = &builder.keys {
             let token = keys.token.clone().unwrap_or_default();
@@ -45,7 +48,7 @@ impl Resources {
             ];
             environment.extend(given.map(|(name, value)| (name.to_owned(), value.clone())));
         }
-        Resources { name: name.to_owned(), region: builder.region.clone(), environment }
+        Resources { name: name.to_owned(), region: builder.region.clone(), environment, complete: Some(complete) }
     }
 
     /// Runs `regrow packer remove`. `record`: the file that lists these resources.
@@ -53,6 +56,7 @@ impl Resources {
         crate::say(format!("removing the temporary machine, key pair and security group {}", self.name));
         let mut command = Command::new("/proc/self/exe");
         command.arg0("regrow").args(["packer", "remove", &self.region, &self.name]);
+        command.args(self.complete.as_ref().filter(|file| file.exists()).map(|_| "--keep-image"));
         for name in aws_variables().keys() {
             command.env_remove(name);
         }
@@ -67,7 +71,7 @@ impl Resources {
 }
 
 /// Removes the machine, key pair, security group and unfinished image of the build with this name.
-pub fn remove(region: &str, name: &str, runtime: &tokio::runtime::Handle) -> Result<()> {
+pub fn remove(region: &str, name: &str, keeps_image: bool, runtime: &tokio::runtime::Handle) -> Result<()> {
     // Filters take wildcards.
     if !name.starts_with("regrow-packer-") || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
         return Err(Error::Input(format!("`{name}` is not the name of a build: it begins with regrow-packer-")));
@@ -75,7 +79,7 @@ pub fn remove(region: &str, name: &str, runtime: &tokio::runtime::Handle) -> Res
     let api = Api { client: Client::new(region), runtime: runtime.clone() };
     let (start, mut empty, mut failures) = (Instant::now(), 0, 0);
     while start.elapsed() < TIMEOUT {
-        match remove_some(&api, name) {
+        match remove_some(&api, name, keeps_image) {
             Ok(true) if empty + 1 == EMPTY_LOOKS => return Ok(()),
             Ok(is_empty) => (empty, failures) = (if is_empty { empty + 1 } else { 0 }, 0),
             Err(Removal::InUse(_)) if failures < FAILURES_MAX => failures += 1,
@@ -99,7 +103,7 @@ impl From<Error> for Removal {
 }
 
 /// Returns whether all is gone.
-fn remove_some(api: &Api, name: &str) -> std::result::Result<bool, Removal> {
+fn remove_some(api: &Api, name: &str, keeps_image: bool) -> std::result::Result<bool, Removal> {
     let tagged = filter(&format!("tag:{TAG}"), name);
     let living = || {
         let answer = api.call("DescribeInstances", &tagged)?;
@@ -111,10 +115,9 @@ fn remove_some(api: &Api, name: &str) -> std::result::Result<bool, Removal> {
     if !machines.is_empty() {
         api.call("TerminateInstances", &machines)?;
     }
-    for image in
-        api.call("DescribeImages", &[tagged.clone(), pairs(&[("Owner.1", "self")])].concat())?.items("imagesSet")
-    {
-        deregister(api, image, true)?;
+    if !keeps_image {
+        let images = api.call("DescribeImages", &[tagged.clone(), pairs(&[("Owner.1", "self")])].concat())?;
+        images.items("imagesSet").try_for_each(|image| deregister(api, image, true))?;
     }
     if api.call("DescribeKeyPairs", &filter("key-name", name))?.find("keySet/item").is_some() {
         api.call("DeleteKeyPair", &pairs(&[("KeyName", name)]))?;

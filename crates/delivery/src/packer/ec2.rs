@@ -3,7 +3,7 @@
 use super::builder::{Builder, Parameters, SOURCE, numbered};
 use super::cleanup::{Resources, TAG, deregister};
 use super::{Log, ssh::Machine};
-use crate::error::{Error, Result};
+use crate::error::{Cannot, Error, Result};
 use crate::scratch::Leftover;
 use crate::{Scratch, program};
 use base64::Engine;
@@ -82,7 +82,8 @@ pub(super) fn build(scratch: &Scratch, api: &Api, builder: &Builder, name: &str,
         return Err(Error::Failed(format!("the image {id} has the name `{name}` already: {help}")));
     }
     // Only now: with wrong credentials there is nothing to remove, and no way to.
-    scratch.remove_later(&Leftover::Ec2(Resources::new(name, builder)))?;
+    let complete = scratch.root().join(format!("{name}.complete"));
+    scratch.remove_later(&Leftover::Ec2(Resources::new(name, builder, complete.clone())))?;
     let folder = scratch.folder(name)?;
     let mut launch = pairs(&[("ImageId", &source), ("MinCount", "1"), ("MaxCount", "1"), ("ClientToken", name)]);
     let key = match builder.ssh.as_ref().map(|ssh| &ssh.key_file) {
@@ -120,10 +121,13 @@ pub(super) fn build(scratch: &Scratch, api: &Api, builder: &Builder, name: &str,
     api.wait(&id, "stopped")?;
     // Only now, so that a failed build leaves the older image.
     older.map(|image| deregister(api, image, builder.image.deletes_snapshots)).transpose()?;
-    create_image(api, builder, &id, (name, &source), log)
+    let image = create_image(api, builder, &id, (name, &source), log)?;
+    std::fs::write(&complete, "").cannot("create", &complete)?;
+    api.call("DeleteTags", &pairs(&[("ResourceId.1", &image), ("Tag.1.Key", TAG)]))?;
+    Ok(image)
 }
 
-/// The image has the tag of temporary things until it is complete.
+/// The image has the tag of temporary things.
 fn create_image(
     api: &Api,
     builder: &Builder,
@@ -148,7 +152,6 @@ fn create_image(
         let users = numbered("LaunchPermission.Add.{}.UserId", &image.users);
         api.call("ModifyImageAttribute", &[pairs(&[("ImageId", &id)]), users].concat())?;
     }
-    api.call("DeleteTags", &pairs(&[("ResourceId.1", &id), ("Tag.1.Key", TAG)]))?;
     Ok(id)
 }
 

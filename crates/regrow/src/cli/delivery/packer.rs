@@ -51,6 +51,9 @@ enum Verb {
         region: String,
         /// The name of its key pair, and the value of its machine's tag regrow:temporary
         name: String,
+        /// Leave its image, even if EC2 lists it with that tag
+        #[arg(long)]
+        keep_image: bool,
     },
 }
 
@@ -81,7 +84,7 @@ impl Verb {
         match self {
             Verb::Inspect { template, json } => inspect(&Template::read(&template)?, json),
             Verb::Validate(input) => input.plan().map(|_| say("The template is valid.")),
-            Verb::Remove { region, name } => Ok(packer::remove(&region, &name, runtime)?),
+            Verb::Remove { region, name, keep_image } => Ok(packer::remove(&region, &name, keep_image, runtime)?),
             Verb::Build { input, cache, json } => {
                 let (plan, scratch) = (input.plan()?, cache.scratch()?);
                 let artifacts = packer::build(&scratch, &plan, runtime)?;
