@@ -91,3 +91,9 @@ touch front/yarn.lock && fails 'yarn.lock' regrow package front
 ln -s ../other front/shared && fails 'leads out of front' regrow package front --no-install
 printf 'web node\n' >front/Procfile && fails 'line 1 is not' regrow package front
 mv front/Procfile front/Procfile.txt && fails 'rename Procfile.txt' regrow package front
+
+# A key would become readable for all.
+mkdir "$top/keyed" && cd "$top/keyed"
+echo 'web: sleep 1' >Procfile && chmod 644 Procfile && install -m 600 Procfile signing.key
+fails 'only its owner may read .signing.key' regrow package . --format deb --out "$top/keyed-out"
+regrow package . --format deb --out "$top/keyed-out" --exclude signing.key

@@ -13,6 +13,7 @@ use crate::program::quoted;
 use crate::tree::{self, Entry, Listing};
 use serde::Serialize;
 use std::io::Read;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 /// What is never packed: version control, local secrets, and what is installed anew.
@@ -87,6 +88,22 @@ impl App {
         Ok(App { name, languages: Language::of(&folder), processes: procfile::read(&folder)?, folder, options })
     }
 
+    /// Every user of a server can read what is installed. A file that is closed while most are open was closed on purpose;
+    /// if most are closed, that is only the umask.
+    fn refuse_private_files(&self, listing: &Listing) -> Result<()> {
+        let is_private = |path: &&PathBuf| self.folder.join(path).metadata().is_ok_and(|it| it.mode() & 0o044 == 0);
+        let files = listing.iter().filter(|(_, entry)| matches!(entry, Entry::File { .. })).map(|(path, _)| path);
+        let (private, public): (Vec<_>, Vec<_>) = files.partition(is_private);
+        match private.first().filter(|_| private.len() <= public.len()) {
+            Some(path) => Err(Error::Input(format!(
+                "only its owner may read `{0}`, but every user could read it once it is installed\n  \
+                 leave it out with `--exclude {0}`, or allow that with `chmod a+r`",
+                path.display()
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Copies the app, and installs its dependencies in the copy. `results`: files that the command itself writes.
     pub(crate) fn stage(&self, scratch: &Scratch, results: &dyn Fn(&Path) -> bool) -> Result<Staged> {
         let root = scratch.folder("root")?;
@@ -102,6 +119,7 @@ impl App {
         let mut listing = tree::list(&self.folder, Path::new(""), &skip)?;
         // Git has no empty folders, so they differ between checkouts. Those with files are created for their files.
         listing.retain(|_, entry| *entry != Entry::Folder);
+        self.refuse_private_files(&listing)?;
         std::fs::create_dir_all(&home).cannot("create", &home)?;
         tree::copy(&self.folder, &listing, &home)?;
         if let Some(runtime) = &self.options.runtime {
