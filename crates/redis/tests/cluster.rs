@@ -243,6 +243,14 @@ async fn fix_mends_what_is_broken() -> Result<()> {
     servers[other].cli(&["CLUSTER", "SETSLOT", &number, "IMPORTING", &name(owner)?])?;
     mends("only the way in")?;
 
+    // The cluster is down until the first repair, and the second one moves a key.
+    let unowned = Slot::of_key(b"key:7").number().wrapping_sub(1).to_string();
+    servers[other].cli(&["CLUSTER", "SETSLOT", &number, "IMPORTING", &name(owner)?])?;
+    servers[owner].cli(&["CLUSTER", "SETSLOT", &number, "MIGRATING", &name(other)?])?;
+    servers.iter().for_each(|server| drop(server.cli(&["CLUSTER", "DELSLOTS", &unowned])));
+    mends("a slot without an owner, and half a move")?;
+    let (owner, other) = owners(&servers)?;
+
     servers[other].cli(&["CLUSTER", "SETSLOT", &number, "IMPORTING", &name(owner)?])?;
     servers[owner].cli(&["CLUSTER", "SETSLOT", &number, "MIGRATING", &name(other)?])?;
     servers[owner].cli(&[

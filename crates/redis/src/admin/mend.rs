@@ -1,16 +1,20 @@
 //! Carries the repairs of [`crate::plan::fix`] out.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use regrow_redis_client::resp::{Command, Value};
 
 use crate::plan::{FixPlan, KeyCounts, Repair, fix, slots_to_count};
 use crate::slot_set::SlotSet;
-use crate::topology::NodeId;
+use crate::topology::{NodeId, Picture};
 
 use super::cluster::Cluster;
 use super::error::AdminError;
 use super::slots::{MoveLimits, OnConflict, select, set_slot};
+
+/// Longest wait for all nodes to hear that every slot has an owner again.
+const SPREAD_MAX: Duration = Duration::from_secs(10);
 
 /// Commands sent at once where thousands of slots are assigned.
 const PIPELINE_MAX: usize = 1000;
@@ -96,6 +100,14 @@ impl Cluster {
             link.ok(&Command::new("CLUSTER ADDSLOTS").args(chunk.iter().map(|slot| slot.to_string()))).await?;
         }
         link.call(&Command::new("CLUSTER BUMPEPOCH")).await?;
-        Ok(())
+        // With the last slot the cluster is up again, and a node that has not heard of that yet refuses to move keys.
+        let has_spread = |picture: &Picture| {
+            !picture.views.get(to).is_some_and(|view| view.serving) || picture.views.values().all(|view| view.serving)
+        };
+        match self.agreed(SPREAD_MAX, has_spread).await {
+            // A node that is down for another reason is named by the repair that needs it.
+            Ok(()) | Err(AdminError::NotSettled { .. } | AdminError::Apart { .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 }
