@@ -205,3 +205,21 @@ fn the_setting() {
     assert_eq!(agent.curl(NOBODY, "http", "/api/status", &[]).0, "403");
     assert!(agent.etcdctl(NOBODY, &["get", "/app/a"]).contains("permission denied"));
 }
+
+/// The command line of a check can have a password.
+#[test]
+fn the_status_shows_states_without_reasons() {
+    needs!(Root, "curl");
+    let agent = Agent::start(&[]);
+    let service = "services: {a: {checks: [{script: [sh, -c, 'exit 2', hunter4]}]}}";
+    agent.cluster.write(
+        "regrow.yaml",
+        &format!("cluster: test\n{service}\ngroups: {{b: {{service: a, command: [sleep, '600']}}}}"),
+    );
+    agent.cluster.ok(&["apply"]);
+    agent.cluster.until_shown(&["status", "--json"], "hunter4");
+    for path in ["/api/status", "/", "/ui/services"] {
+        let (status, text) = agent.curl(NOBODY, "http", path, &[]);
+        assert!(status == "200" && text.contains("b-0") && !text.contains("hunter4"), "{path}: {text}");
+    }
+}

@@ -3,6 +3,7 @@
 mod backups;
 mod cloud;
 mod drain;
+mod hidden;
 pub mod hosts;
 mod instances;
 mod services;

@@ -123,8 +123,15 @@ pub(crate) fn api(agent: Shared) -> Api {
         .with_state(agent)
 }
 
-async fn status(State(agent): State<Shared>) -> Answered<regrow_control::status::Status> {
-    Ok(Json(agent.status().await?))
+async fn status(
+    State(agent): State<Shared>,
+    context: Extension<RequestContext>,
+) -> Answered<regrow_control::status::Status> {
+    let mut status = agent.status().await?;
+    if context.caller().may(&Asked::Objects(Access::Read, Kind::Cluster)).is_err() {
+        status.hide_reasons();
+    }
+    Ok(Json(status))
 }
 
 async fn hosts(State(agent): State<Shared>) -> Answered<ClusterHosts> {

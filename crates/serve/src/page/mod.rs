@@ -57,6 +57,7 @@ pub trait Dashboard: Send + Sync + 'static {
 }
 
 /// What all pages show.
+#[derive(Clone)]
 pub struct Snapshot {
     /// As `regrow status` has it.
     pub status: Status,

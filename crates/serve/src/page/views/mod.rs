@@ -17,6 +17,7 @@ use super::{Pages, Snapshot};
 use crate::AgentError;
 use crate::mount::not_found;
 use crate::wire::{Refusal, RefusalKind};
+use regrow_model::Kind;
 use std::time::Duration;
 
 /// Longest wait of a view that reads the queue of runs.
@@ -32,6 +33,12 @@ struct Sources<'a> {
 
 /// The content for a viewer's address, or why there is none.
 pub(super) async fn render(pages: &Pages, viewer: &Viewer, snapshot: &Snapshot) -> Content {
+    let without_reasons = (!viewer.reads(Kind::Cluster)).then(|| {
+        let mut snapshot = snapshot.clone();
+        snapshot.status.hide_reasons();
+        snapshot
+    });
+    let snapshot = without_reasons.as_ref().unwrap_or(snapshot);
     let late = |_| Err(AgentError::Unavailable("the store or the queue does not answer".to_owned()).into());
     // A search has its own time limit, after which it shows what it has.
     let limit = if viewer.uri.path() == logs::PATH { Duration::MAX } else { RENDER_MAX };

@@ -1,0 +1,29 @@
+//! The status for a caller who may see states, and neither definitions nor logs.
+
+use super::Status;
+
+const HIDDEN: &str = "(the reason is only shown to readers of the cluster)";
+
+impl Status {
+    /// Replaces the texts that can quote a command line, a file, or the output of a program.
+    pub fn hide_reasons(&mut self) {
+        let mut texts: Vec<&mut String> = Vec::new();
+        for group in &mut self.groups {
+            // `rollout` is either the progress of an update, or the reason of its failure.
+            let failure = group.rollout.iter_mut().filter(|text| !text.starts_with("rolling to "));
+            texts.extend(group.refused.iter_mut().chain(failure));
+            texts.extend(group.instances.iter_mut().flat_map(|instance| &mut instance.reason));
+        }
+        for service in &mut self.services {
+            texts.extend(service.endpoints.iter_mut().flat_map(|endpoint| &mut endpoint.reason));
+            texts.extend(service.registered.iter_mut().flat_map(|endpoint| &mut endpoint.reason));
+        }
+        for group in &mut self.machine_groups {
+            texts.extend(group.refused.iter_mut().chain(&mut group.problems));
+        }
+        texts.extend(self.templates.iter_mut().flat_map(|template| &mut template.problem));
+        texts.extend(self.deploys.iter_mut().flat_map(|deploy| &mut deploy.notes));
+        texts.extend(self.waiting.iter_mut().map(|held| &mut held.why));
+        texts.into_iter().for_each(|text| HIDDEN.clone_into(text));
+    }
+}
