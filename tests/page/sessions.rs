@@ -93,3 +93,18 @@ fn the_page_works_while_the_store_is_down() {
     second.curl("/ui/group/web", &["-b", &cookie]).is(200, "regrow explain");
     second.curl(SCALE, &["-b", &cookie]).is(503, "the store does not answer");
 }
+
+#[test]
+fn a_token_for_jobs_opens_only_their_pages() {
+    needs!("curl");
+    let mut site = Site::start(&[]);
+    site.apply("cluster: shop\njobs: {hello: {exec: {command: ['true']}}}\n");
+    let token = site.cluster.ok(&["token", "create", "ci", "--role", "operator", "--kind", "job"]);
+    let session = site.log_in(&format!("token={}", token.trim()));
+    for path in ["/ui/jobs", "/ui/job/hello", "/ui/change?do=run&name=hello"] {
+        site.curl(path, &["-b", &session]).is(200, "hello");
+    }
+    for path in ["/", "/ui/nodes", "/ui/search?q=a", "/ui/change?do=pause"] {
+        site.curl(path, &["-b", &session]).is(403, "may not");
+    }
+}

@@ -65,12 +65,13 @@ impl Content {
 
 pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Response {
     let cluster = status.cluster.as_ref().map_or("Regrow", Name::as_str);
+    let sees_cluster = viewer.require(Asked::Overview(Kind::Cluster)).is_ok();
     let tabs = [
-        ("/", "Overview", true),
-        ("/ui/services", "Services", true),
-        ("/ui/nodes", "Nodes", true),
+        ("/", "Overview", sees_cluster),
+        ("/ui/services", "Services", sees_cluster),
+        ("/ui/nodes", "Nodes", sees_cluster),
         ("/ui/jobs", "Jobs", viewer.reads(Kind::Job)),
-        ("/ui/logs", "Logs", viewer.require(Asked::Logs).is_ok()),
+        ("/ui/logs", "Logs", sees_cluster && viewer.require(Asked::Logs).is_ok()),
         ("/ui/events", "Events", viewer.reads(Kind::Cluster)),
     ];
     let sections = |all: &[Markup]| html! { @for section in all { div data-section { (section) } } };

@@ -108,6 +108,11 @@ pub(crate) struct Pages {
 const PERMISSIONS: &[Permission] = &[
     ("/", |_| Asked::Overview(Kind::Cluster)),
     ("/ui/*", |_| Asked::Overview(Kind::Cluster)),
+    ("/ui/jobs", |_| Asked::Overview(Kind::Job)),
+    ("/ui/job/*", |_| Asked::Overview(Kind::Job)),
+    ("/ui/run/*", |_| Asked::Overview(Kind::Job)),
+    // Any reader. Each button then asks for the right to change its own kind of object.
+    ("/ui/change", |_| Asked::Store),
     ("/ui/assets/*", |_| Asked::Public),
     ("/ui/login/*", |_| Asked::Public),
     ("/ui/logout", |_| Asked::Public),
