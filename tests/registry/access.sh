@@ -41,6 +41,11 @@ has ' 403' get catalog/services -i
 has ttl get "catalog/services?token=$app"
 is '' as "$app" agent/service/register '{"name": "b"}'
 has 'runs a program' as "$app" agent/service/register "$script"
+echo '{cluster: shop, services: {web: {}}, groups: {web: {service: web, command: [sleep, "600"]}}}' >regrow.yaml
+regrow apply
+soon has web-0 get "catalog/service/web?token=$app"
+has 'belongs to a group' as "$app" agent/service/register '{"name": "web", "address": "gone.invalid"}'
+is '' as "$admin" agent/service/register '{"name": "web", "port": 80}'
 is true as "$app" kv/app/a
 has denied as "$app" txn '[{"KV": {"Verb": "delete", "Key": "app/a"}}, {"KV": {"Verb": "get", "Key": "other"}}]'
 session=$(as "$admin" session/create | cut -d '"' -f 4)

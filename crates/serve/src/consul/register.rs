@@ -84,7 +84,7 @@ async fn here(call: &Call, operation: Operation) -> Result<()> {
 async fn change(call: &Call, request: Request) -> Result<()> {
     call.context.may(&REGISTER, "PUT", || Target::Named(format!("check/{}", call.subject)))?;
     if let Operation::Register { definitions, .. } = &request.operation {
-        check_privileges(&call.context, definitions)?;
+        check_privileges(&call.context, &call.catalog(), definitions)?;
     }
     Ok(call.consul.registry.change(request).await?)
 }

@@ -68,7 +68,7 @@ async fn change(
     let node = node.map_or_else(|| Ok(registry.node()), |node| Id::new(&node)).map_err(usage)?;
     let operation = operation(change).map_err(usage)?;
     if let Operation::Register { definitions, host, .. } = &operation {
-        check_privileges(&context, definitions)?;
+        check_privileges(&context, &registry.catalogs().borrow(), definitions)?;
         check_node(&registry.catalogs().borrow(), &node, host.as_ref(), definitions).map_err(usage)?;
     }
     let request = Request { node, operation };

@@ -11,7 +11,7 @@ use crate::Answer;
 use crate::access::{RequestContext, Target};
 use crate::wire::Refusal;
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::registry::{Catalog, Definitions, Request};
+use regrow_control::features::registry::{Catalog, Definitions, Origin, Request};
 use regrow_model::registry::Id;
 use regrow_model::{Kind, Revision};
 use std::sync::Arc;
@@ -39,8 +39,29 @@ pub trait ServiceRegistry: Send + Sync + 'static {
     fn store_silence(&self) -> Option<Duration>;
 }
 
-/// A check that runs a program or reads a password needs as much as applying a spec.
-pub(crate) fn check_privileges(context: &RequestContext, definitions: &Definitions) -> Result<(), Refusal> {
+/// Refuses a registration that needs more than the right to register.
+pub(crate) fn check_privileges(
+    context: &RequestContext,
+    catalog: &Catalog,
+    definitions: &Definitions,
+) -> Result<(), Refusal> {
+    check_services(context, catalog, definitions)?;
+    check_checks(context, definitions)
+}
+
+/// An endpoint in the service of a group gets a share of its traffic, and a bad one can make a proxy refuse its files.
+fn check_services(context: &RequestContext, catalog: &Catalog, definitions: &Definitions) -> Result<(), Refusal> {
+    let has_group = |service: &&Id| catalog.service(service.as_str()).1.iter().any(|it| it.origin == Origin::Group);
+    let Some(service) = definitions.endpoints.values().map(|it| &it.service).find(has_group) else { return Ok(()) };
+    let asked = Asked::Objects(Access::Write, Kind::Group);
+    context.may(&asked, "register", || Target::Named(format!("service/{service}"))).map(drop).map_err(|why| {
+        let error = format!("service {service} belongs to a group: {why}");
+        Refusal { error, ..why.into() }
+    })
+}
+
+/// A check that runs a program or reads a password needs the right to apply a spec.
+fn check_checks(context: &RequestContext, definitions: &Definitions) -> Result<(), Refusal> {
     let Some((id, _)) = definitions.checks.iter().find(|(_, (_, check))| check.is_privileged()) else { return Ok(()) };
     let asked = Asked::Objects(Access::Write, Kind::Cluster);
     context.may(&asked, "register", || Target::Named(format!("check/{id}"))).map(drop).map_err(|why| {
