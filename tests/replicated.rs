@@ -17,9 +17,11 @@ struct Fleet {
     site: PathBuf,
     agents: Vec<Cluster>,
     folder: tempfile::TempDir,
+    /// Of every agent.
+    flags: &'static [&'static str],
 }
 
-fn fleet() -> Fleet {
+fn fleet(flags: &'static [&'static str]) -> Fleet {
     let hosts = Hosts::make(HOSTS);
     let folder = tempfile::tempdir().expect("a folder");
     let site = folder.path().join("site");
@@ -35,8 +37,11 @@ fn fleet() -> Fleet {
         std::fs::create_dir_all(agent.path("data")).expect("a folder");
         std::fs::rename(agents[0].path(&format!("{node}-keys")), agent.path("data/keys")).expect("moved");
     }
-    let mut fleet = Fleet { hosts, site, agents, folder };
+    let mut fleet = Fleet { hosts, site, agents, folder, flags };
     (1..=HOSTS).for_each(|host| fleet.start(host));
+    for host in 1..=HOSTS {
+        until("its agent answers", || fleet.agent(host).try_status());
+    }
     fleet
 }
 
@@ -45,6 +50,7 @@ impl Fleet {
         let at = Hosts::address(host);
         let (node, gossip, etcd) = (format!("n{host}"), format!("{at}:7946"), format!("{at}:2379"));
         let mut words = vec!["agent", "--node", &node, "--gossip", &gossip, "--address", &at, "--etcd", &etcd];
+        words.extend(self.flags);
         if host > 1 {
             words.extend(["--store", "https://10.77.0.1:2379"]);
         }
@@ -109,10 +115,7 @@ impl Fleet {
 #[test]
 fn each_node_with_a_member_may_fail() {
     needs!(NAMESPACES, WEB, "etcd");
-    let mut fleet = fleet();
-    for host in 1..=HOSTS {
-        until("its agent answers", || fleet.agent(host).try_status());
-    }
+    let mut fleet = fleet(&[]);
     let output = fleet.agent(1).command(&["apply"]).current_dir(&fleet.site).output().expect("it runs");
     assert!(output.status.success(), "{}{}", String::from_utf8_lossy(&output.stderr), fleet.agent(1).log());
     fleet.is_whole(4, "the start");
@@ -171,4 +174,26 @@ fn each_node_with_a_member_may_fail() {
     fleet.is_whole(4, "the replaced node is back");
     until("its old member is given up", || (!fleet.agent(2).path("data/etcd/member.json").exists()).then_some(()));
     fleet.can_lose(1, "the end");
+}
+
+/// etcd's alarm outlasts its cause, and keeps out an agent that starts.
+#[test]
+fn a_full_store_takes_writes_again_when_keys_are_deleted() {
+    needs!(NAMESPACES, "etcd");
+    let mut fleet = fleet(&["--quota-backend-bytes", "4MiB"]);
+    fleet.run(&["store", "replicate", "--members", "3"]);
+    fleet.can_lose(1, "it was replicated");
+    let value = "x".repeat(120_000);
+    let put = |key| fleet.output(&["kv", "put", &format!("big/{key}"), &value]).1;
+    let refusal = (0..200).map(put).find(|error| error.starts_with("regrow:")).expect("the store fills");
+    assert!(refusal.contains("exceed the store's quota"), "{refusal}");
+
+    fleet.agents[2].kill_agent();
+    fleet.start(3);
+    fleet.run(&["kv", "del", "big/", "--prefix"]);
+    until("a write succeeds", || {
+        fleet.run(&["kv", "put", "small", "yes"]);
+        (fleet.output(&["kv", "get", "small"]).0.trim() == "yes").then_some(())
+    });
+    until("the agent is back", || fleet.agent(3).try_status());
 }

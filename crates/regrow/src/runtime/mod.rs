@@ -173,6 +173,7 @@ impl Runtime {
             .collect();
         let gossip_handle = prepared.map(|prepared| prepared.start(settings.node.as_str(), &data)).transpose()?;
         let mut keepers = TaskSet::new();
+        keepers.spawn(store_members::keep_space(store_member.clone(), settings.access.clone()));
         if let (Some(tls_reloader), Some(folder)) = (tls_reloader, settings.keys.clone()) {
             keepers.spawn(tls_reloader.run(gossip_handle.clone()));
             keepers.spawn(revocation::run(folder, store.clone()));
@@ -466,7 +467,9 @@ async fn take_place(
     loop {
         match leadership.begin().await {
             Ok(lead) => return Ok(lead),
-            Err(LeadershipError::Store(error @ regrow_store::Error::Unavailable { .. })) => {
+            Err(LeadershipError::Store(
+                error @ (regrow_store::Error::Unavailable { .. } | regrow_store::Error::QuotaExceeded),
+            )) => {
                 if !told {
                     tracing::warn!("waiting for the store: {error}");
                     service_manager::notify(State::WaitingForStore { error: &error.to_string() });

@@ -22,6 +22,7 @@ mod snapshot;
 mod socket;
 mod survey;
 pub mod tls;
+mod upkeep;
 mod watch;
 
 use std::sync::Arc;

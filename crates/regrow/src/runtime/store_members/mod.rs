@@ -2,7 +2,8 @@
 //!
 //! **Flow.** The record `desired/store-members` says which nodes have a member. [`process`] runs the one of this node, and
 //! starts it before the agent asks for its store, so that a cluster whose machines were all off comes back. [`replace`] is
-//! the leader's part: it replaces members by the steps of [`regrow_control::features::store`].
+//! the leader's part: it replaces members by the steps of [`regrow_control::features::store`]. [`space`] ends the alarm of a
+//! full store.
 //!
 //! **Guarantees.** A member goes on while its agent is restarted, as instances do. It stops only when the record gives its
 //! place to another node, or when the store was moved away.
@@ -10,8 +11,10 @@
 mod etcd;
 mod process;
 mod replace;
+mod space;
 
 pub(super) use process::MemberProcess;
+pub(super) use space::keep_space;
 
 use super::Handle;
 use super::record_store::Lease;

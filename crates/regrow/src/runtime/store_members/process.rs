@@ -123,6 +123,11 @@ impl MemberProcess {
         self.0.lock().await.ordered.as_ref().map(|ordered| ordered.member.client.clone())
     }
 
+    /// The limit of its files.
+    pub(super) async fn quota(&self) -> Quota {
+        self.0.lock().await.quota
+    }
+
     /// For people and for `regrow store replicate`.
     pub(super) async fn status(&self) -> Option<observed::StoreMember> {
         let inner = self.0.lock().await;
