@@ -58,6 +58,17 @@ fn a_host_fails_and_returns() {
     n2.ok(&["apply", "--wait", "60s"]);
     second.sh("docker exec $(docker ps -q) test -e /two");
 
+    // A tag that moves changes nothing, and `apply` says so.
+    let warnings = || {
+        serde_json::from_str::<serde_json::Value>(&n1.ok(&["apply", "--json"])).expect("JSON")["warnings"].to_string()
+    };
+    n1.write("regrow.yaml", &n2.read("regrow.yaml"));
+    let built = first.sh("docker image inspect --format '{{.Id}}' shop-web:2");
+    assert_eq!(warnings(), "null");
+    first.sh("docker tag shop-web:1 shop-web:2");
+    assert_has(&warnings(), "`regrow group replace web --pull`");
+    first.sh(&format!("docker tag {built} shop-web:2"));
+
     n1.ok(&["prune", "--yes"]);
     assert_eq!(second.sh("docker images --format '{{.Tag}}'"), "2");
     first.sh("docker inspect shop-web:1");

@@ -57,6 +57,9 @@ pub struct Applied {
     pub revision: Option<Revision>,
     /// The chain of causes that began with the change; `None` in a preview.
     pub cause: Option<CauseId>,
+    /// What the caller may have meant and has not got, as sentences.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// One action of a plan.
@@ -98,7 +101,7 @@ impl Applied {
             why: held.why,
         });
         let (actions, held) = (actions.collect(), held.collect());
-        Applied { differences, actions, held, revision: None, cause: None }
+        Applied { differences, actions, held, revision: None, cause: None, warnings: Vec::new() }
     }
 
     /// The actions that somebody who approves the plan is shown. The rest is bookkeeping.

@@ -91,6 +91,8 @@ pub struct Answer {
     pub revision: Option<Revision>,
     /// The chain that it began.
     pub cause: CauseId,
+    /// What the caller may have meant and has not got. The runtime adds these: they are about the world.
+    pub warnings: Vec<String>,
 }
 
 /// Why a command did not go through. Nothing was changed.

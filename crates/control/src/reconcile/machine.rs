@@ -655,7 +655,8 @@ impl Reconciler {
         match asked.command.work_out(&self.view, &asked.cause, now) {
             Err(error) => self.answer(&asked, Err(error.into())),
             Ok((differences, recorded)) if recorded.changes.is_empty() => {
-                self.answer(&asked, Ok(Answer { differences, revision: None, cause: asked.cause.clone() }));
+                let answer = Answer { differences, revision: None, cause: asked.cause.clone(), warnings: Vec::new() };
+                self.answer(&asked, Ok(answer));
             }
             Ok((differences, recorded)) => {
                 asked.base = Some(base);
@@ -681,7 +682,8 @@ impl Reconciler {
         match result {
             Ok(revision) => {
                 self.commanded = self.commanded.max(revision);
-                let answer = Answer { differences, revision: Some(revision), cause: asked.cause.clone() };
+                let answer =
+                    Answer { differences, revision: Some(revision), cause: asked.cause.clone(), warnings: Vec::new() };
                 self.answer(&asked, Ok(answer));
             }
             Err(CommitError::Conflict) if asked.tries < COMMAND_TRIES_MAX => {

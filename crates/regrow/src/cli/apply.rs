@@ -73,6 +73,7 @@ impl Apply {
                 _ => say("Nothing to do: the cluster already matches the spec."),
             }
         }
+        applied.warnings.iter().for_each(|warning| say(format!("Warning: {warning}")));
         if applied.revision.is_none()
             && let Ok(status) = client.get("/api/status").await
         {

@@ -195,7 +195,12 @@ impl Agent for Handle {
                 Command::Replace { group, pull: true, pinned } => *pinned = self.docker().newest(group).await?,
                 _ => {}
             }
-            self.ask(command).await
+            let is_apply = matches!(command, Command::Apply(_));
+            let mut answer = self.ask(command).await?;
+            if is_apply {
+                answer.warnings = self.docker().moved_tags().await;
+            }
+            Ok(answer)
         })
     }
 

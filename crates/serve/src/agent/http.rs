@@ -285,6 +285,7 @@ pub(crate) async fn command(agent: &Shared, command: Command) -> Changed {
         held: Vec::new(),
         revision: answer.revision,
         cause: Some(answer.cause.clone()),
+        warnings: answer.warnings,
     };
     Ok((Extension(answer.cause), Json(applied)))
 }

@@ -7,7 +7,7 @@ use super::DockerApi;
 use futures_util::StreamExt;
 use regrow_control::apply::{self, Resolved};
 use regrow_model::Name;
-use regrow_model::image::ImageName;
+use regrow_model::image::{ImageName, is_id};
 use regrow_model::spec::Registry;
 use regrow_serve::AgentError;
 use regrow_serve::docker::{Addressee, Docker, FindImage, FoundImage};
@@ -17,6 +17,8 @@ use std::time::Duration;
 const NODES_AT_ONCE: usize = 32;
 /// Longest wait for all of them.
 const NODES_WAIT_MAX: Duration = Duration::from_secs(15);
+/// Longest delay of an `apply` for the sake of a warning.
+const WARNINGS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl DockerApi {
     /// Looks up the images of a spec whose names are new for their groups.
@@ -46,6 +48,26 @@ impl DockerApi {
         self.look_up(image, group.registry(), true).await.map(Some).map_err(|error| of_group(name, error))
     }
 
+    /// A sentence for each group whose image was built again under the same tag. Registries are not asked.
+    pub(in crate::runtime) async fn moved_tags(&self) -> Vec<String> {
+        let built = self.agent.look(|it| {
+            let groups = it.view().groups.iter();
+            let built = groups.filter_map(|(name, group)| {
+                let pinned = group.pinned.clone().filter(|pinned| is_id(pinned))?;
+                Some((name.clone(), group.spec.image.clone()?, pinned))
+            });
+            built.collect::<Vec<_>>()
+        });
+        let warning = |(group, image, pinned): (Name, String, String)| async move {
+            let (_, now) = self.on_nodes(&image).await.ok()?;
+            let hint = format!("to roll out the new one, run `regrow group replace {group} --pull`");
+            now.filter(|now| is_id(&now.pinned) && now.pinned != pinned)
+                .map(|_| format!("group {group} keeps running the earlier image of {image}; {hint}"))
+        };
+        let moved = futures_util::stream::iter(built.await.unwrap_or_default()).filter_map(warning);
+        moved.take_until(tokio::time::sleep(WARNINGS_WAIT_MAX)).boxed().collect().await
+    }
+
     /// `newest`: the registry comes first.
     async fn look_up(&self, image: &str, registry: Option<Registry>, newest: bool) -> Result<String, AgentError> {
         let name = ImageName::of(image);
@@ -54,7 +76,7 @@ impl DockerApi {
         }
         let (at, local) = self.on_nodes(image).await?;
         // Somebody else may own the name of a locally built image on Docker Hub.
-        let is_own = |local: &FoundImage| regrow_model::image::is_id(&local.pinned) && name.registry.is_none();
+        let is_own = |local: &FoundImage| is_id(&local.pinned) && name.registry.is_none();
         if let Some(local) = local.as_ref().filter(|local| !newest || is_own(local)) {
             return Ok(local.pinned.clone());
         }
