@@ -109,9 +109,7 @@ impl Provider {
         let name = ["preferred_username", "email", "sub"]
             .into_iter()
             .find_map(|key| claims[key].as_str().or(more[key].as_str()));
-        let absent =
-            || format!("the provider has sent no claim `{claim}`: check `scopes` and `groups_claim` of access.oidc");
-        let groups = groups(&claims, claim).or(groups(&more, claim)).ok_or_else(absent)?;
+        let groups = trusted_groups(&[&claims, &more], claim)?;
         Ok(Person::of_claims(name.unwrap_or_default(), &groups).with_roles(&self.settings.groups))
     }
 
@@ -175,6 +173,18 @@ fn accepted(answer: Value) -> Result<Value, String> {
     Err(format!("the provider refused: {error} {}", answer["error_description"].as_str().unwrap_or_default()))
 }
 
+/// The values of `claim` in the first source that has it. An address that somebody has only typed in gives no role.
+fn trusted_groups(sources: &[&Value], claim: &str) -> Result<Vec<String>, String> {
+    // Amazon Cognito says so with a string.
+    let is_unverified = |source: &&Value| source["email_verified"] == false || source["email_verified"] == "false";
+    if claim == "email" && sources.iter().any(is_unverified) {
+        return Err("the provider has not verified your email address".to_owned());
+    }
+    let absent =
+        || format!("the provider has sent no claim `{claim}`: check `scopes` and `groups_claim` of access.oidc");
+    sources.iter().find_map(|source| groups(source, claim)).ok_or_else(absent)
+}
+
 /// Names of claims can have dots, and some providers send a single group without a list.
 fn groups(claims: &Value, claim: &str) -> Option<Vec<String>> {
     let found = claims.get(claim).or_else(|| claim.split('.').try_fold(claims, |value, key| value.get(key)))?;
@@ -188,4 +198,19 @@ fn challenge(verifier: &Secret) -> String {
 
 fn encoded(pairs: &[(&str, &str)]) -> String {
     form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::trusted_groups;
+    use serde_json::json;
+
+    #[test]
+    fn an_unverified_address_gives_no_role() {
+        for (verified, is_trusted) in [(json!(true), true), (json!(false), false), (json!("false"), false)] {
+            let user = json!({"email": "ops@example.com", "email_verified": verified, "groups": ["ops"]});
+            assert_eq!(trusted_groups(&[&json!({}), &user], "email").is_ok(), is_trusted, "{user}");
+            assert_eq!(trusted_groups(&[&user], "groups"), Ok(vec!["ops".to_owned()]));
+        }
+    }
 }
