@@ -59,6 +59,23 @@ site=/proc/$(pids web | jq '.[0]')/cwd
 is age-plaintextPASSWORD=sops-plaintext cat "$site/password" "$site/app.env"
 is PASSWORD=sops-plaintext cat "$site/.env.production"
 is '600 nobody' stat -c '%a %U' "$site/password"
+echo "jobs: {leak: {exec: {command: [sh, -c, 'cat site/password; echo; cut -d= -f2 site/app.env']}}}" >>work/regrow.yaml
+# shellcheck disable=SC2016 # It is for the spec.
+sed -i 's|^    command: .*|    command: [sh, -c, "echo using $(cat password); exec busybox httpd -f -p ${ADDRESS}:${PORT}"]|' work/regrow.yaml
+deployed 'prints its secrets'
+soon has 'using \*\*\*' regrow logs web
+regrow job run leak >leaked
+is 2 grep -c '\*\*\*$' leaked
+cat >work/site/locked.py <<'END'
+import os, socket
+for client, _ in iter(socket.create_server((os.environ["ADDRESS"], int(os.environ["PORT"]))).accept, None):
+    client.recv(4096)
+    client.sendall(b"HTTP/1.0 503 Locked\r\n\r\nlogin with " + open("password", "rb").read())
+    client.close()
+END
+sed -i 's|^    command: .*|    command: [/usr/bin/python3, locked.py]|' work/regrow.yaml
+fails 'login with \*\*\*'
+git -C work checkout -q HEAD~ regrow.yaml
 echo other | age -r "$(age-keygen 2>/dev/null | age-keygen -y)" >work/site/password.age
 fails 'refused: node/n1: cannot decrypt site/password: no identity'
 git -C work checkout -q HEAD~ .

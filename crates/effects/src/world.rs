@@ -143,12 +143,12 @@ impl World {
         let files = &self.inner.files;
         let how = match tell::tell(&self.inner.providers, tell, directory).await {
             Ok(how) => how,
-            Err(error) => return failed(Stage::Reload, files.masked(template, digest, error).await),
+            Err(error) => return failed(Stage::Reload, files.masked(template, digest, directory, error).await),
         };
         if let Some(probe) = probe
             && let Err(error) = probe::prove(probe, directory).await
         {
-            return failed(Stage::Probe, files.masked(template, digest, error).await);
+            return failed(Stage::Probe, files.masked(template, digest, directory, error).await);
         }
         match files.loaded(template, digest).await {
             Ok(()) => Outcome::Loaded { how },

@@ -149,6 +149,8 @@ pub struct CheckTarget {
     pub checks: Vec<Check>,
     /// The instance's secrets, which are masked in the output of its checks.
     pub secrets: Vec<crate::secret::SecretVersion>,
+    /// The paths of the node that the instance runs in or mounts. Decrypted files of their release are masked too.
+    pub paths: Vec<String>,
     /// Working directory of scripts.
     pub directory: String,
     /// The user of the instance's process, which scripts run as. `None`: the agent's.

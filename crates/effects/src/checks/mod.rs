@@ -9,6 +9,7 @@ pub(crate) mod protocol;
 pub(crate) mod registered;
 pub(crate) mod request;
 
+use crate::deploy::Release;
 use crate::http::{self, Target};
 use crate::probe;
 use crate::provider::docker::Containers;
@@ -65,6 +66,7 @@ struct What {
     directory: String,
     user: Option<String>,
     secrets: Vec<SecretVersion>,
+    paths: Vec<String>,
 }
 
 /// Whether the endpoint is starting, which makes its checks faster.
@@ -129,6 +131,7 @@ impl Checks {
                     directory: target.directory.clone(),
                     user: check.user.clone().or_else(|| target.user.clone()),
                     secrets: target.secrets.clone(),
+                    paths: target.paths.clone(),
                 };
                 wanted.insert(id, (what, target.starting));
             }
@@ -201,6 +204,7 @@ impl Pace {
 async fn run(id: Id, what: What, pace: Arc<Pace>, shared: Arc<Shared>, clock: Arc<Clock>) {
     let (service, instance, incarnation, label) = id;
     let look = Probe::of(&what, &instance, clock);
+    let release = what.paths.iter().chain([&what.directory]).find_map(|path| Release::around(path));
     // A share of the interval from 0 to a half, always the same for the same check.
     let share = Digest::of_json(&(&service, &instance, &label)).number() % 512;
     let mut begun_at = Instant::now();
@@ -215,7 +219,7 @@ async fn run(id: Id, what: What, pace: Arc<Pace>, shared: Arc<Shared>, clock: Ar
                 incarnation,
                 check: label.clone(),
                 passing,
-                output: shared.secrets.masked(output, what.secrets.clone()).await,
+                output: shared.secrets.masked(output, what.secrets.clone(), release.clone()).await,
             };
             if shared.seen.send(observation).await.is_err() {
                 return;

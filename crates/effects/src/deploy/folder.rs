@@ -23,9 +23,12 @@ use std::time::{Duration, SystemTime};
 /// An unused tree stays for this time, and so do this many of them: a job may still run in one.
 const UNUSED_KEPT: (Duration, usize) = (Duration::from_secs(3_600), 5);
 
+/// The mode of decrypted files, and of no others.
+pub(super) const DECRYPTED_MODE: u32 = 0o600;
+
 /// Size, mode, and time of modification in seconds and nanoseconds.
 type Stamp = (u64, u32, i64, i64);
-type Stamps = BTreeMap<String, Stamp>;
+pub(super) type Stamps = BTreeMap<String, Stamp>;
 
 /// The folder, locked against other agents on the same machine.
 #[derive(Debug)]
@@ -186,7 +189,7 @@ fn write(path: &Path, entry: &TreeEntry, contents: &BTreeMap<Digest, Vec<u8>>) -
     let (content, mode, owner) = match entry {
         TreeEntry::Link(target) => return symlink(target, path).and_then(|()| stamp(path)),
         TreeEntry::File { content, executable } => (content, if *executable { 0o755 } else { 0o644 }, None),
-        TreeEntry::Encrypted { content, owner, .. } => (content, 0o600, owner.as_deref()),
+        TreeEntry::Encrypted { content, owner, .. } => (content, DECRYPTED_MODE, owner.as_deref()),
     };
     let mut file = durable::create_private(path)?;
     file.write_all(contents.get(content).ok_or(io::ErrorKind::NotFound)?)?;

@@ -7,6 +7,7 @@ mod folder;
 pub mod forge;
 mod mirror;
 mod objects;
+mod release;
 mod remote;
 mod signature;
 
@@ -14,6 +15,7 @@ pub use decrypt::decrypt;
 pub use folder::DeployFolder;
 pub use mirror::Mirror;
 pub use objects::ReadError;
+pub(crate) use release::Release;
 pub use remote::Remote;
 
 use std::path::Path;

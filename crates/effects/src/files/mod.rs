@@ -23,6 +23,7 @@ mod swap;
 
 pub(crate) use swap::resemble;
 
+use crate::deploy::Release;
 use crate::error::{error, failed, io_error};
 use crate::exec::{self, Exec, Leftovers};
 use crate::secrets::{MemoryFolder, SecretReader};
@@ -79,7 +80,13 @@ impl Files {
             }
             Err((stage, error)) => {
                 let secrets = files.iter().flat_map(|file| &file.secrets).map(|it| it.secret.clone()).collect();
-                failed(stage, WorldError { text: self.secrets.masked(error.text, secrets).await, ..error })
+                failed(
+                    stage,
+                    WorldError {
+                        text: self.secrets.masked(error.text, secrets, Release::around(directory)).await,
+                        ..error
+                    },
+                )
             }
         }
     }
@@ -131,10 +138,16 @@ impl Files {
     }
 
     /// An error without the secrets of a kept set: programs quote the line that they do not understand.
-    pub(crate) async fn masked(&self, template: &Name, digest: Digest, error: WorldError) -> WorldError {
+    pub(crate) async fn masked(
+        &self,
+        template: &Name,
+        digest: Digest,
+        directory: &str,
+        error: WorldError,
+    ) -> WorldError {
         let members = SavedSet::find(&self.of(template), digest).into_iter().flat_map(|kept| kept.members);
         let secrets = members.flat_map(|member| member.secrets).map(|it| it.secret).collect();
-        WorldError { text: self.secrets.masked(error.text, secrets).await, ..error }
+        WorldError { text: self.secrets.masked(error.text, secrets, Release::around(directory)).await, ..error }
     }
 
     /// Puts a kept set back in place.

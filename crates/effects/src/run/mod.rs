@@ -18,6 +18,7 @@ mod regrow;
 mod sink;
 mod ssh;
 
+use crate::deploy::Release;
 use folder::Folder;
 use process::{Ended, StopConditions};
 use regrow_control::features::job::policy::{End, Halt};
@@ -115,7 +116,11 @@ impl Runs {
             Ok(folder) => folder,
             Err(error) => return failed(error.text),
         };
-        let sink = Sink::new(lines, secrets);
+        let decrypted = match Release::around(&run.order.root) {
+            Some(release) => crate::blocking(move || release.decrypted()).await.unwrap_or_default(),
+            None => Vec::new(),
+        };
+        let sink = Sink::new(lines, secrets.values().chain(&decrypted));
         let this = Try {
             runs: self,
             run,

@@ -17,8 +17,8 @@ pub(super) struct Sink {
 }
 
 impl Sink {
-    pub(super) fn new(lines: mpsc::Sender<Line>, secrets: &BTreeMap<String, Secret>) -> Sink {
-        Sink { lines, mask: Arc::new(Mask::new(secrets.values())) }
+    pub(super) fn new<'a>(lines: mpsc::Sender<Line>, secrets: impl IntoIterator<Item = &'a Secret>) -> Sink {
+        Sink { lines, mask: Arc::new(Mask::new(secrets)) }
     }
 
     /// A text without secrets.
@@ -142,7 +142,7 @@ mod tests {
     #[tokio::test]
     async fn secrets_over_lines() {
         let (sender, mut told) = mpsc::channel(64);
-        let sink = Sink::new(sender, &BTreeMap::from([("x".to_owned(), Secret::new("swordfish-77"))]));
+        let sink = Sink::new(sender, [&Secret::new("swordfish-77")]);
         let mut lines = Lines::default();
         let mut told = move || std::iter::from_fn(|| told.try_recv().ok()?.line).collect::<Vec<_>>();
         let line = |text: &str| Line::text(now(), Stream::Stdout, text);

@@ -4,6 +4,7 @@
 //! secrets are compared without what these forms add: escapes are read, as often as they were made; quotes, backslashes and
 //! white space are left out. A secret in base64 is looked for as well, wherever in the encoded text it begins.
 
+use super::{json, parts::parts};
 use aho_corasick::AhoCorasick;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
@@ -22,9 +23,6 @@ const MASK_FORM_BYTES_MIN: usize = 4;
 
 /// A shorter secret is not looked for across spaces: two words beside each other may be it by chance.
 const MASK_LOOSE_BYTES_MIN: usize = 8;
-
-/// Shortest field of a secret in JSON that is masked by itself. Shorter ones are mostly ordinary words.
-const FIELD_BYTES_MIN: usize = 12;
 
 /// Longest secret whose base64 is masked too.
 const SECRET_BASE64_BYTES_MAX: usize = 8 << 10;
@@ -77,16 +75,7 @@ impl Mask {
     pub(crate) fn new<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> Mask {
         let (mut plain, mut patterns) = (BTreeSet::<String>::new(), BTreeSet::new());
         for value in secrets.into_iter().map(Secret::expose) {
-            // A secret of several lines, as a key, may come out line by line.
-            let document: serde_json::Map<_, _> = serde_json::from_str(value).unwrap_or_default();
-            let fields = document.values().filter_map(|it| it.as_str()).filter(|it| it.len() >= FIELD_BYTES_MIN);
-            for part in value
-                .lines()
-                .chain([value])
-                .chain(fields.flat_map(str::lines))
-                .map(str::trim)
-                .filter(|part| part.len() >= SECRET_BYTES_MIN)
-            {
+            for part in parts(value).iter().map(|part| part.trim()).filter(|part| part.len() >= SECRET_BYTES_MIN) {
                 plain.insert(part.to_owned());
                 if !part.is_ascii() {
                     plain.extend(escaped(part));
@@ -179,6 +168,9 @@ impl SecretRanges {
         }
         if self.ranges.is_empty() {
             return text;
+        }
+        if let Some(document) = json::masked(&text, &self.ranges, MASK) {
+            return document;
         }
         let (text, mut out, mut at) = (text.as_bytes(), Vec::with_capacity(text.len()), 0);
         for range in self.ranges {
@@ -365,6 +357,27 @@ mod tests {
     fn a_field_of_a_json_secret_in_colour() {
         let mask = mask(&[r#"{"type": "user", "key": "Tr0ub4dor-xyz"}"#]);
         assert_eq!(mask.masked("user Tr0\x1b[01;31m\x1b[Kub4\x1b[mdor-xyz".to_owned()), "user ***");
+    }
+
+    #[test]
+    fn the_parts_that_programs_take_out_of_a_secret() {
+        let mask = mask(&["postgres://app:p%40ss-77@db/shop", "MODE=live\nexport TOKEN='tulip-Harbour-7391'\n"]);
+        assert_eq!(mask.masked("app:p@ss-77 at db".into()), "app:*** at db");
+        assert_eq!(mask.masked("live with tulip-Harbour-7391".into()), "live with ***");
+    }
+
+    #[test]
+    fn json_stays_valid() {
+        let mask = mask(&["false", "5432", "n3wpass", r#"{"user": "app", "pin": 7}"#]);
+        for (line, expected) in [
+            (r#"{"cached": false, "port":5432}"#, r#"{"cached": "***", "port":"***"}"#),
+            (r#"[154321, -0.5432e3, "a 5432\"b"]"#, r#"["***", "***", "a ***\"b"]"#),
+            (r#"{"in": "user\n3wpass"}"#, r#"{"in": "user***"}"#),
+            (r#"{"login": {"user": "app", "pin": 7}, "n": 1}"#, r#"{"login": {"***": "***", "***": "***"}, "n": 1}"#),
+            ("cached: false", "cached: ***"),
+        ] {
+            assert_eq!(mask.masked(line.into()), expected);
+        }
     }
 
     /// Shows a secret that has nothing of ASCII.

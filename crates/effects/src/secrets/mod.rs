@@ -1,13 +1,16 @@
 //! Plain values of secrets on a node: they go into processes and files, and are masked in what comes back.
 
+mod json;
 mod mask;
 mod memory;
+mod parts;
 mod workload;
 
 pub(crate) use mask::Mask;
 pub(crate) use memory::MemoryFolder;
 pub(crate) use workload::{fill_workload, remove_files};
 
+use crate::deploy::Release;
 use crate::error::error;
 use aho_corasick::AhoCorasick;
 use base64::Engine;
@@ -58,19 +61,27 @@ impl SecretReader {
         Ok(files)
     }
 
-    /// What hides these secrets; `None` if there are none.
-    pub(crate) async fn mask(&self, secrets: Vec<SecretVersion>) -> Result<Option<Arc<Mask>>, WorldError> {
-        if secrets.is_empty() {
+    /// What hides these secrets, and the decrypted files of this release; `None` if there are none.
+    pub(crate) async fn mask(
+        &self,
+        secrets: Vec<SecretVersion>,
+        release: Option<Release>,
+    ) -> Result<Option<Arc<Mask>>, WorldError> {
+        if secrets.is_empty() && release.is_none() {
             return Ok(None);
         }
         let reader = self.clone();
-        let values = crate::blocking(move || secrets.iter().map(|it| reader.read(it)).collect::<Result<Vec<_>, _>>());
-        Ok(Some(Arc::new(Mask::new(&values.await??))))
+        let values = crate::blocking(move || {
+            let decrypted = release.iter().flat_map(Release::decrypted).map(Ok);
+            secrets.iter().map(|it| reader.read(it)).chain(decrypted).collect::<Result<Vec<_>, _>>()
+        });
+        let values = values.await??;
+        Ok((!values.is_empty()).then(|| Arc::new(Mask::new(&values))))
     }
 
     /// A text without these secrets. If one of them cannot be read, it is the reason for that instead.
-    pub(crate) async fn masked(&self, text: String, secrets: Vec<SecretVersion>) -> String {
-        match self.mask(secrets).await {
+    pub(crate) async fn masked(&self, text: String, secrets: Vec<SecretVersion>, release: Option<Release>) -> String {
+        match self.mask(secrets, release).await {
             Ok(Some(mask)) => mask.look(text.as_bytes()).masked(text, true),
             Ok(None) => text,
             Err(error) => error.text,

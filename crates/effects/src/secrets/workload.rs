@@ -1,6 +1,7 @@
 //! The secrets of an instance: in its variables, or in files `INSTANCE.INCARNATION/VARIABLE` of the folder in memory.
 
 use super::{MemoryFolder, SecretReader};
+use crate::deploy::Release;
 use crate::error::io_error;
 use regrow_model::container::Mount;
 use regrow_model::observed::WorldError;
@@ -14,7 +15,7 @@ use std::path::Path;
 /// Where a container has the files, as with Docker's own secrets.
 const INSIDE: &str = "/run/secrets";
 
-/// Puts the secrets into a workload that is about to start, and returns their values. Blocks.
+/// Puts the secrets into a workload that is about to start, and returns the values to mask in its output. Blocks.
 pub(crate) fn fill_workload(
     workload: &mut Workload,
     (instance, incarnation): (&InstanceId, u64),
@@ -31,6 +32,9 @@ pub(crate) fn fill_workload(
             Workload::Docker(container) => container.environment.insert(name, text),
         };
         values.push(value);
+    }
+    if let Workload::Process(process) = workload {
+        values.extend(Release::around(&process.directory).iter().flat_map(Release::decrypted));
     }
     Ok(values)
 }

@@ -45,6 +45,7 @@ fn target(instance: &str, port: u16, checks: Vec<Check>) -> CheckTarget {
         checks,
         directory: "/".to_owned(),
         user: None,
+        paths: Vec::new(),
         secrets: Default::default(),
     }
 }

@@ -30,6 +30,10 @@ pub fn targets(view: &View, node: &Name) -> Vec<CheckTarget> {
                 starting: endpoint.state == EndpointState::Starting,
                 checks: checks.clone(),
                 secrets: assignment.workload.secrets().values().map(|it| it.secret.clone()).collect(),
+                paths: match &assignment.workload {
+                    Workload::Process(process) => vec![process.directory.clone()],
+                    Workload::Docker(container) => container.mounts.iter().map(|it| it.source.clone()).collect(),
+                },
                 directory: directory.clone(),
                 user: match &assignment.workload {
                     Workload::Process(process) => process.user.clone(),

@@ -5,6 +5,7 @@
 
 use super::engine::{Engine, RECONNECT_EVERY};
 use super::record::State;
+use crate::deploy::Release;
 use crate::logs::Reader;
 use crate::provider::process::record::Folder;
 use crate::secrets::SecretReader;
@@ -33,7 +34,7 @@ pub(super) async fn copy(
 ) -> String {
     // Docker keeps the output until it can be masked.
     let mask = loop {
-        match secrets.mask(state.secrets.clone()).await {
+        match secrets.mask(state.secrets.clone(), state.release.as_deref().and_then(Release::around)).await {
             Ok(mask) => break mask,
             Err(error) if state.alive().is_none() => return error.text,
             Err(_) => tokio::time::sleep(RECONNECT_EVERY).await,

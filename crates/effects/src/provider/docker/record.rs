@@ -25,6 +25,9 @@ pub(super) struct State {
     /// What is masked in its output.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) secrets: Vec<regrow_model::secret::SecretVersion>,
+    /// A mounted path of a deployed commit, whose decrypted files are masked too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) release: Option<String>,
     /// When its start began.
     pub(super) since: Time,
     /// The port inside that is published.

@@ -3,6 +3,7 @@
 use super::engine::{refused, status};
 use super::record::{self, State};
 use super::{Containers, create, image, leftovers, output};
+use crate::deploy::Release;
 use crate::error::{error, failed, io_error};
 use crate::provider::process::record::now;
 use crate::provider::process::unseen;
@@ -60,6 +61,7 @@ impl Containers {
             since: now(),
             logs: container.logs,
             secrets: container.secrets.values().map(|variable| variable.secret.clone()).collect(),
+            release: container.mounts.iter().map(|it| &it.source).find(|it| Release::around(it).is_some()).cloned(),
             port: container.publish.as_ref().map(|publish| publish.inside),
             stop_signal: None,
             data: if container.data_is_new { Some(Default::default()) } else { before.and_then(|before| before.data) },
