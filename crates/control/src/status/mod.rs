@@ -329,11 +329,7 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
         let version = group.version();
         view.group_status.get(name).is_some_and(|status| status.bad.iter().any(|bad| bad.version == version))
     };
-    // A deploy whose newest commit has failed still runs a healthy one, unless it never had any.
-    let runs_nothing = |deploy: Deploy<'_>| {
-        deploy.state.current.is_none() && matches!(deploy.progress(), Progress::Failed | Progress::Unreachable)
-    };
-    if view.groups.iter().any(is_refused) || Deploy::all(view).any(runs_nothing) {
+    if view.groups.iter().any(is_refused) || Deploy::all(view).any(Deploy::has_never_worked) {
         return Overall::Degraded;
     }
     // What a node had that is gone is of no account: nobody updates it.

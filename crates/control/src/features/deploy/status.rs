@@ -131,6 +131,16 @@ impl<'a> Deploy<'a> {
         Progress::ALL.into_iter().find(applies).unwrap_or(Progress::Current)
     }
 
+    /// Whether it has no commit to run, or could never fetch the source that its settings name. Otherwise a deploy that
+    /// fails goes on running a healthy commit of that source.
+    pub(crate) fn has_never_worked(self) -> bool {
+        match self.progress() {
+            Progress::Failed => self.state.current.is_none(),
+            Progress::Unreachable => self.state.current.is_none() || self.state.head.is_none(),
+            Progress::Deploying | Progress::Paused | Progress::Drifted | Progress::Current => false,
+        }
+    }
+
     /// Whether the last fetch failed, or the last commit with a verdict. A commit that is being tried has mended nothing yet.
     pub(crate) fn is_failing(self) -> bool {
         let mut verdicts = self.state.commits.iter().map(|commit| commit.verdict);

@@ -135,6 +135,19 @@ fn a_commit_that_removes_all_groups_waits_for_a_retry() {
 }
 
 #[test]
+fn a_branch_that_was_never_fetched_is_worse_than_a_forge_that_is_down() {
+    let mut shop = Shop::new("");
+    shop.push("v1", "v1").pass(60);
+    for (settings, has_never_worked) in [("", false), ("branch: mian", true)] {
+        shop.apply(settings, "").expect("applied");
+        let Deploy { wanted, state, .. } = shop.deploy();
+        let result = Err("cannot fetch".to_owned());
+        shop.ask(Request::Fetched { settings: wanted.cause.clone(), after: state.head.clone(), asked: 0, result });
+        assert_eq!(shop.deploy().has_never_worked(), has_never_worked, "{settings}");
+    }
+}
+
+#[test]
 fn a_rollback_undoes_the_healthy_part_too_and_keeps_a_size_set_by_hand() {
     let mut shop = Shop::new("drift: report");
     shop.push("w1", "a1").pass(10);
