@@ -124,6 +124,7 @@ fn wrong_queries_are_explained() {
         ("path~(", "`(` cannot be searched for"),
         (r#"a="b\""#, "is not closed"),
         (&"a ".repeat(33), "32 terms"),
+        (&format!("~{}", "a|".repeat(1 << 20)), "may have 65536 bytes"),
     ] {
         let error = Query::parse(query, None).unwrap_err().to_string();
         assert!(error.contains(expected), "{query}: {error}");

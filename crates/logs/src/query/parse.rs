@@ -13,6 +13,8 @@ use std::cmp::Ordering;
 
 /// Limits the time that one line takes.
 const TERMS_MAX: usize = 32;
+/// Longest regular expression. Parsing one takes a hundred times its length, before any other limit applies.
+const REGEX_TEXT_BYTES_MAX: usize = 64 << 10;
 /// Largest compiled regular expression.
 const REGEX_BYTES_MAX: usize = 1 << 20;
 
@@ -37,6 +39,9 @@ pub enum QueryError {
     /// A regular expression is wrong or too large.
     #[error("`{0}` cannot be searched for: {1}")]
     Regex(String, regex::Error),
+    /// A regular expression is too long to be read.
+    #[error("a regular expression may have {REGEX_TEXT_BYTES_MAX} bytes")]
+    RegexTooLong,
     /// `_stream` is compared with something that no line has.
     #[error("there is no stream `{0}`: there are stdout, stderr and regrow")]
     Stream(String),
@@ -59,6 +64,9 @@ pub(super) fn terms(query: &str) -> Result<Vec<Term>, QueryError> {
 }
 
 pub(super) fn regex(pattern: &str) -> Result<Test, QueryError> {
+    if pattern.len() > REGEX_TEXT_BYTES_MAX {
+        return Err(QueryError::RegexTooLong);
+    }
     let regex = RegexBuilder::new(pattern).size_limit(REGEX_BYTES_MAX).build();
     regex.map(Test::Matches).map_err(|error| QueryError::Regex(pattern.to_owned(), error))
 }
