@@ -11,6 +11,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 pub(super) const VARS: &str = "\0vars";
 pub(super) const PATH: &str = "\0path";
 
+/// Longest text that `{{…}}` may make. Variables that repeat each other would else grow past any memory.
+const TEXT_BYTES_MAX: usize = 1 << 20;
+
 /// What the functions give.
 #[derive(Clone)]
 pub(super) struct Context {
@@ -57,6 +60,7 @@ impl Context {
                 rest = rest.trim_start();
             }
             out.extend(piped);
+            check_length(out.len().saturating_sub(text.len()))?;
         }
         Ok(out + rest)
     }
@@ -79,13 +83,23 @@ impl Context {
             [Name("lower"), Text(text)] => text.to_lowercase(),
             [Name("upper"), Text(text)] => text.to_uppercase(),
             [Name("clean_resource_name" | "clean_ami_name"), Text(text)] => text.replace(|c| !is_allowed(c), "-"),
-            [Name("replace_all"), Text(old), Text(new), Text(text)] => text.replace(old, new),
+            [Name("replace_all"), Text(old), Text(new), Text(text)] => {
+                check_length(text.matches(old).count().saturating_mul(new.len()))?;
+                text.replace(old, new)
+            }
             [Name(name), ..] => {
                 return Err(Error::Input(format!("`{name}` in `{{{{…}}}}` is not supported, or has wrong arguments")));
             }
             _ => return Err(Error::Input("a `{{…}}` does not begin with a function".to_owned())),
         })
     }
+}
+
+fn check_length(bytes: usize) -> Result<()> {
+    if bytes > TEXT_BYTES_MAX {
+        return Err(Error::Input(format!("a text grows by more than {TEXT_BYTES_MAX} bytes through its `{{{{…}}}}`")));
+    }
+    Ok(())
 }
 
 enum Word<'a> {
@@ -110,7 +124,8 @@ mod tests {
     #[test]
     fn functions() {
         let context = Context {
-            variables: [("name".to_owned(), "Web:{{uuid}}".to_owned())].into(),
+            variables: [("name".to_owned(), "Web:{{uuid}}".to_owned()), ("long".to_owned(), "x".repeat(500_000))]
+                .into(),
             constants: [("build_name", "east".to_owned())].into(),
             now: UNIX_EPOCH + std::time::Duration::from_secs(1_700_000_000),
         };
@@ -126,6 +141,10 @@ mod tests {
         }
         for wrong in ["{{user `other`}}", "{{user `name`", "{{user `name}}", "{{vault `a`}}", "{{}}", "{{a}"] {
             assert!(context.text(wrong).is_err(), "{wrong}");
+        }
+        let doubled = format!("{{{{`a`{}}}}}", " | replace_all `a` `aa`".repeat(64));
+        for endless in [doubled, "{{user `long`}}".repeat(3)] {
+            assert!(context.text(&endless).is_err_and(|error| error.to_string().contains("grows by more than")));
         }
     }
 }
