@@ -3,7 +3,7 @@
 use crate::node::Node;
 use crate::project::Project;
 use regrow_model::duration::Span;
-use regrow_model::spec::{Check, CheckKind, Update};
+use regrow_model::spec::{Check, CheckKind};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -11,10 +11,9 @@ use std::time::Duration;
 const PERIOD: Duration = Duration::from_secs(30);
 /// Docker's default for `retries`.
 const RETRIES: u32 = 3;
-/// The default of a group's `grace`.
-const GRACE: Span = Span::secs(10);
-/// Time for an image's own check to pass. By default Docker runs it first after 30 s, and gives up after 90 s.
-const IMAGE_GRACE: Span = Span::secs(120);
+/// Least time for a check to pass after a start. Compose never ends a container that is slow, so its files need not say
+/// how slow one is, and a database that sets itself up can take a minute.
+const GRACE: Span = Span::secs(120);
 
 /// Returns the service's check, and gives the group time to pass it.
 pub(crate) fn translate(project: &Project<'_>, service: &Node, group: &mut Value) -> Option<Value> {
@@ -43,8 +42,7 @@ pub(crate) fn translate(project: &Project<'_>, service: &Node, group: &mut Value
     let retries = node.number("retries").filter(|retries| *retries > 0).unwrap_or(RETRIES);
     let start = period("start_period").unwrap_or_default();
     let within = Span(start.saturating_add(interval.saturating_mul(retries)));
-    group["grace"] = json!((Span(start) > GRACE).then_some(Span(start)));
-    group["update"]["health_within"] = json!((within > Update::default().health_within).then_some(within));
+    allow(within.max(GRACE), group);
     node.differs("Regrow replaces a container that keeps failing its check. If it starts slowly, raise `grace`.");
     if timeout > interval {
         node.differs("A check times out after its `interval` at the latest. If it is slow, raise `interval`.");
@@ -62,7 +60,12 @@ fn of_image(service: &Node, group: &mut Value) -> Value {
     service.differs(
         "Regrow replaces a container that fails its image's `HEALTHCHECK`. If it starts slowly, raise `grace`.",
     );
-    group["grace"] = json!(IMAGE_GRACE);
-    group["update"]["health_within"] = json!(IMAGE_GRACE);
+    allow(GRACE, group);
     json!({"health": true})
+}
+
+/// Gives the group's containers this time to pass their first check.
+fn allow(time: Span, group: &mut Value) {
+    group["grace"] = json!(time);
+    group["update"]["health_within"] = json!(time);
 }
