@@ -370,7 +370,9 @@ fn keys_rotate_without_a_restart() {
         Some(shown(&cluster, etcd)).filter(|serial| !serial.is_empty() && *serial != first)
     });
     let listed: Value = serde_json::from_str(&cluster.ok(&["key", "ls", "--json"])).expect("JSON");
-    assert!(listed.as_array().expect("a list").iter().any(|line| line["serial"] == second.as_str()), "{listed}");
+    // openssl leaves out a zero byte at the beginning.
+    let is_second = |line: &Value| line["serial"].as_str().is_some_and(|serial| serial.ends_with(&second));
+    assert!(listed.as_array().expect("a list").iter().any(is_second), "{listed}");
     goes_on(&cluster, &mut watching);
 
     cluster.ok(&["key", "revoke", "temp"]);

@@ -48,11 +48,13 @@ pub(super) fn authorities(folder: &Folder) -> Result<Vec<Authority>, Failure> {
 
 fn chosen(folder: &Folder, which: &str) -> Result<Vec<CertificateInfo>, Failure> {
     let serial: String = which.chars().filter(|c| *c != ':').collect::<String>().to_ascii_lowercase();
+    // One serial number in 256 begins with a zero byte, which openssl leaves out.
+    let is_serial = |known: &str| known.trim_start_matches('0') == serial.trim_start_matches('0');
     let mut found = Vec::new();
     for file in folder.issued() {
         for certificate in certificates(&file)? {
             let info = certificate_info(&certificate)?;
-            if info.serial == serial || info.subject == which {
+            if is_serial(&info.serial) || info.subject == which {
                 found.push(info);
             }
         }
