@@ -57,7 +57,7 @@ pub struct Applied {
     pub revision: Option<Revision>,
     /// The chain of causes that began with the change; `None` in a preview.
     pub cause: Option<CauseId>,
-    /// What the caller may have meant and has not got, as sentences.
+    /// Warnings for the caller, such as a moved image tag.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }

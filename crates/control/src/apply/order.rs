@@ -37,7 +37,7 @@ pub enum OrderError {
     UnknownRecord {
         /// Its key.
         key: String,
-        /// What is not understood.
+        /// The unknown fields, or that the record is unreadable.
         why: String,
     },
     /// There is no such group; the caller's fault.

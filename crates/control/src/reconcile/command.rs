@@ -91,7 +91,7 @@ pub struct Answer {
     pub revision: Option<Revision>,
     /// The chain that it began.
     pub cause: CauseId,
-    /// What the caller may have meant and has not got. The runtime adds these: they are about the world.
+    /// Warnings for the caller, such as a moved image tag. The runtime adds them.
     pub warnings: Vec<String>,
 }
 

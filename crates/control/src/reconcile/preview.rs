@@ -1,5 +1,4 @@
-//! What a spec or a command would lead to. Its cost is the caller's choice, so it works on a copy of the view, which
-//! can be taken out of the loop.
+//! Dry runs of a spec or a command. The caller chooses their cost, so they work on a copy of the view, outside the loop.
 
 use super::Command;
 use super::machine::Plans;
@@ -12,7 +11,7 @@ use std::collections::BTreeSet;
 /// Most new or changed templates that a preview renders. The others are among its differences, without a first step.
 const TEMPLATES_MAX: usize = 20;
 
-/// What a reconciler knew at one moment.
+/// A copy of a reconciler's view.
 #[derive(Clone, Debug)]
 pub struct Preview {
     pub(super) view: View,
@@ -21,7 +20,7 @@ pub struct Preview {
 }
 
 impl Preview {
-    /// What applying a spec would change, and what would be done first.
+    /// The differences that a spec would make, and the first actions after it.
     pub fn of_spec(&self, resolved: &Resolved, now: Time) -> Result<(Vec<Difference>, Plan), OrderError> {
         apply::check(&self.view, resolved)?;
         let applied = apply::apply(&self.view, resolved, &CauseId::new(now, 0), now);
@@ -29,7 +28,7 @@ impl Preview {
         Ok((applied.differences, self.plan_after(applied.recorded, self.leads, now)))
     }
 
-    /// What would be done first after a command, beyond what would be done anyway.
+    /// The first actions after a command, without those that are planned anyway.
     pub fn of_command(&self, command: &Command, now: Time) -> Result<Plan, OrderError> {
         let (_, recorded) = command.work_out(&self.view, &CauseId::new(now, 0), now)?;
         let (before, mut after) =

@@ -92,7 +92,7 @@ pub struct Status {
 pub struct UnknownRecord {
     /// Its key in the store.
     pub key: String,
-    /// What is not understood.
+    /// The unknown fields, or that the record is unreadable.
     pub why: String,
 }
 

@@ -32,7 +32,7 @@ impl Outages {
     }
 }
 
-/// What is down, and for how long that may be a start.
+/// The groups and services that are down, each with the time after which that is reported.
 fn down(view: &View) -> impl Iterator<Item = (Ref, Duration)> {
     let groups = view
         .groups
