@@ -116,6 +116,16 @@ impl World {
 
     /// The end of a node with all that runs there, confirmed by two sources.
     pub(crate) fn lose(&mut self, node: &str) {
+        self.cut_off(node);
+        let there = |id: &InstanceId| self.view.instances.get(id).is_some_and(|seen| seen.node == name(node));
+        let gone: Vec<InstanceId> = self.processes.keys().filter(|id| there(id)).cloned().collect();
+        for id in gone {
+            self.processes.remove(&id);
+        }
+    }
+
+    /// The same records, while the node's processes keep running.
+    pub(crate) fn cut_off(&mut self, node: &str) {
         let cause = self.cause();
         let member = observed::Member {
             standing: regrow_model::Standing::Failed,
@@ -136,7 +146,6 @@ impl World {
         let there = |id: &InstanceId| self.view.instances.get(id).is_some_and(|seen| seen.node == name(node));
         let gone: Vec<InstanceId> = self.processes.keys().filter(|id| there(id)).cloned().collect();
         for id in gone {
-            self.processes.remove(&id);
             let found = self.view.endpoints.iter().find_map(|(service, all)| Some((service.clone(), all.get(&id)?)));
             let Some((service, endpoint)) = found else { continue };
             let down = observed::Endpoint { state: EndpointState::Down, ..observed::Endpoint::clone(endpoint) };

@@ -1,7 +1,7 @@
 //! The whole cluster at one revision: all that a planner may know.
 
 use crate::key::{BadRecord, Key, Record};
-use crate::observed::EndpointState;
+use crate::observed::{EndpointState, Phase};
 use crate::records::Unknown;
 use crate::{InstanceId, Name, Peers, Revision, Standing, desired, observed};
 use std::collections::{BTreeMap, BTreeSet};
@@ -151,14 +151,33 @@ impl View {
         !self.nodes.contains_key(node) && self.members.get(node).is_some_and(|member| confirmed(member))
     }
 
-    /// Assignments of one group, in the order of their slots.
+    /// Whether a slot is parked: it belongs to a `per_node` group, and its node is lost. The node may only be cut off, with
+    /// the process still serving there. So the records stay for its return, and until then count for nothing.
+    pub fn is_parked(&self, id: &InstanceId, assignment: &desired::Assignment) -> bool {
+        let node = &assignment.node;
+        let is_running =
+            |seen: &observed::Instance| seen.incarnation == assignment.incarnation && seen.phase != Phase::Exited;
+        self.is_lost(node)
+            && self.members.get(node).is_some_and(|member| member.standing == Standing::Failed)
+            && self.node_goals.get(node).is_none_or(|wanted| wanted.goal == desired::NodeGoal::Drain)
+            && self.groups.get(&id.group).is_some_and(|group| group.spec.placement.per_node.is_some())
+            && assignment.goal == desired::Goal::Run
+            && self.instances.get(id).is_some_and(|seen| is_running(seen))
+    }
+
+    /// All assignments that are not parked.
+    pub fn active_assignments(&self) -> impl Iterator<Item = (&InstanceId, &Entry<desired::Assignment>)> {
+        self.assignments.iter().filter(|(id, assignment)| !self.is_parked(id, assignment))
+    }
+
+    /// The assignments of one group that are not parked, in the order of their slots.
     pub fn assignments_of<'a>(
         &'a self,
         group: &Name,
     ) -> impl Iterator<Item = (&'a InstanceId, &'a Entry<desired::Assignment>)> + use<'a> {
         let first = InstanceId { group: group.clone(), slot: 0 };
         let last = InstanceId { group: group.clone(), slot: u32::MAX };
-        self.assignments.range(first..=last)
+        self.assignments.range(first..=last).filter(|(id, assignment)| !self.is_parked(id, assignment))
     }
 
     /// Whether an instance serves: its endpoint is healthy, or it runs, its boot is over and its group has no service. Only
@@ -167,7 +186,7 @@ impl View {
         let Some(assignment) = self.assignments.get(id) else { return false };
         let Some(instance) = self.instances.get(id) else { return false };
         if instance.incarnation != assignment.incarnation
-            || instance.phase != observed::Phase::Running
+            || instance.phase != Phase::Running
             || self.is_lost(&instance.node)
         {
             return false;

@@ -14,6 +14,9 @@ use regrow_model::{Kind, Name, Ref};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// The group of a fleet that has one instance on each node.
+pub(crate) const PER_NODE: &str = "edge";
+
 /// One spec as its user thinks of it.
 #[derive(Clone, Debug)]
 pub struct SpecGenerator {
@@ -32,6 +35,8 @@ pub struct SpecGenerator {
     option: u64,
     /// A second template, told by a command.
     notes: bool,
+    /// The group [`PER_NODE`] is there.
+    per_node: bool,
     /// The backends have data.
     data: bool,
     /// The backends are containers.
@@ -63,6 +68,7 @@ impl SpecGenerator {
             version: 1,
             docker: web.is_in_a_container(),
             // One in three, by what is drawn already.
+            per_node: false,
             data: web.version.is_multiple_of(3),
             web,
             jobs: rng.chance(500).then(|| Part::draw(rng, 2)),
@@ -89,6 +95,7 @@ impl SpecGenerator {
             flaw: None,
             option: 0,
             notes: false,
+            per_node: true,
             data,
             docker,
         }
@@ -158,6 +165,11 @@ impl SpecGenerator {
                 (true, false) => web.data = vec!["data/${SLOT}".to_owned()],
                 (false, _) => {}
             }
+        }
+        if self.per_node {
+            let mut group = self.web.group(None, (23_000, 23_000));
+            (group.size, group.placement.per_node) = (1, Some(1));
+            spec.groups.insert(name(PER_NODE), group);
         }
         let mut sources = BTreeMap::new();
         if let Some(jobs) = &self.jobs {

@@ -121,6 +121,23 @@ fn a_start_without_its_data_is_found() {
     finds(Rule::Data, || Forgetful);
 }
 
+/// The slots of a lost node are removed with the verdict.
+struct Impatient;
+
+impl Seam for Impatient {
+    fn commit(&mut self, view: &View, mut transaction: Transaction) -> Transaction {
+        let parked = view.assignments.iter().filter(|(id, assignment)| view.is_parked(id, assignment));
+        let keys = parked.flat_map(|(id, _)| [Key::Assignment(id.clone()), Key::Instance(id.clone())]);
+        transaction.changes.extend(keys.map(Change::Delete));
+        transaction
+    }
+}
+
+#[test]
+fn a_proxy_that_is_stopped_after_a_partition_is_found() {
+    finds(Rule::Stays, || Impatient);
+}
+
 #[test]
 fn twins_that_nobody_stops_are_found() {
     finds(Rule::Whole, || Unstopped);

@@ -84,7 +84,7 @@ pub fn docker(view: &View, node: &Name, facts: Result<DockerFacts, WorldError>) 
 /// Networks on a node, each with the groups that are in this network only on other nodes.
 fn out_of_reach<'a>(view: &'a View, node: &Name) -> BTreeSet<(&'a String, &'a Name)> {
     let (mut here, mut elsewhere) = (BTreeSet::new(), BTreeSet::new());
-    for (id, assignment) in &view.assignments {
+    for (id, assignment) in view.active_assignments() {
         if let Workload::Docker(container) = &assignment.value.workload {
             let networks = container.networks.iter().filter(|network| *network != "host");
             let members = if assignment.node == *node { &mut here } else { &mut elsewhere };

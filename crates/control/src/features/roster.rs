@@ -74,6 +74,8 @@ pub(crate) type Placed<'a> = (&'a InstanceId, &'a Name, &'a Entry<observed::Endp
 #[derive(Debug, Default)]
 pub(crate) struct Roster<'a> {
     groups: BTreeMap<&'a Name, Vec<Member<'a>>>,
+    /// Slots of `per_node` groups that wait for their lost node. They are members of no group.
+    pub(crate) parked: Vec<Member<'a>>,
     /// Instances without an assignment.
     pub(crate) orphans: Vec<(&'a InstanceId, &'a Entry<observed::Instance>)>,
     /// Endpoints of instances without an assignment.
@@ -119,7 +121,11 @@ impl<'a> Roster<'a> {
                 let serves = served.by(assignment);
                 let lost = instance.is_some_and(|seen| view.is_lost(&seen.node));
                 let unreachable = view.is_unreachable(&assignment.node);
-                members.push(Member { id, assignment, instance, endpoint, serves, lost, unreachable });
+                let member = Member { id, assignment, instance, endpoint, serves, lost, unreachable };
+                match lost && view.is_parked(id, assignment) {
+                    true => roster.parked.push(member),
+                    false => members.push(member),
+                }
             }
         }
         roster.groups.extend(group.map(|(name, _, members)| (name, members)));

@@ -39,7 +39,7 @@ pub fn hosts(view: &View) -> ClusterHosts {
             .or_insert_with(|| ClusterHost { tags: node.tags.clone(), ..ClusterHost::default() });
         (host.address, host.host_keys) = (node.address.clone(), node.host_keys.clone());
     }
-    for (id, assignment) in &view.assignments {
+    for (id, assignment) in view.active_assignments() {
         all.entry(assignment.node.clone()).and_modify(|host| _ = host.groups.insert(id.group.clone()));
     }
     for endpoint in crate::features::registry::Catalog::of(view).endpoints().filter(|it| it.is_in_rotation()) {

@@ -37,7 +37,7 @@ impl UsageGatherer {
         let UsageQuery { node: only, forwarded } = query;
         let look = agent.look(move |reconciler| {
             let (view, own) = (reconciler.view(), reconciler.node());
-            let with_instances = view.assignments.values().map(|assignment| &assignment.node);
+            let with_instances = view.active_assignments().map(|(_, assignment)| &assignment.node);
             let all: BTreeSet<&Name> = view.nodes.keys().chain(with_instances).collect();
             let others = all.into_iter().filter(|node| *node != own);
             let urls = others.map(|node| (node.clone(), other_agents::url(view, node)));

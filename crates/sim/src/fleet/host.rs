@@ -290,8 +290,10 @@ impl Fleet<'_> {
         if !self.hosts[host].up || self.hosts[host].life != life {
             return;
         }
-        if let Action::Start { instance, .. } = action {
-            self.judge_start(host, instance);
+        match action {
+            Action::Start { instance, .. } => self.judge_start(host, instance),
+            Action::Stop { instance, incarnation, .. } => self.judge_stop(host, instance, *incarnation),
+            _ => {}
         }
         let one = &mut self.hosts[host];
         let failed = |kind| Outcome::Failed { stage: None, error: WorldError { kind, text: format!("{kind:?}") } };

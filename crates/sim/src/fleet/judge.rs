@@ -1,6 +1,7 @@
 //! What must hold in a fleet, on the truth of the store and the machines.
 
 use super::Fleet;
+use crate::spec_generator::PER_NODE;
 use regrow_control::reconcile::Transaction;
 use regrow_model::desired::Goal;
 use regrow_model::key::{Change, Key, Record};
@@ -22,6 +23,8 @@ pub enum Rule {
     NoTwins,
     /// An instance with data starts only on the node where it started first.
     Data,
+    /// The process of a `per_node` group is never stopped, however long its node was cut off.
+    Stays,
     /// In the end every slot has one healthy process, where it is assigned, and nothing else runs; every member is alive
     /// and listed.
     Whole,
@@ -56,10 +59,20 @@ impl Fleet<'_> {
     /// Looks at the start of an instance.
     pub(super) fn judge_start(&mut self, host: usize, id: &InstanceId) {
         let first = *self.data.entry(id.clone()).or_insert(host);
-        if self.generator.has_data() && first != host {
+        if self.generator.has_data() && id.group.as_str() != PER_NODE && first != host {
             let (first, host) = (&self.hosts[first].name, &self.hosts[host].name);
             let what = format!("{id} starts on {host}, and its data is on {first}");
             self.breaks(Rule::Data, what);
+        }
+    }
+
+    /// Looks at the stop of an instance.
+    pub(super) fn judge_stop(&mut self, host: usize, id: &InstanceId, incarnation: u64) {
+        let host = &self.hosts[host];
+        let runs = host.slots.get(id).is_some_and(|slot| slot.alive && slot.incarnation == incarnation);
+        if runs && id.group.as_str() == PER_NODE {
+            let what = format!("{} stops {id}", host.name);
+            self.breaks(Rule::Stays, what);
         }
     }
 
@@ -139,8 +152,9 @@ impl Fleet<'_> {
             }
         }
         let wanted: Vec<_> = truth.assignments.iter().filter(|(_, wanted)| wanted.goal == Goal::Run).collect();
-        if wanted.len() != self.size as usize || truth.assignments.len() != wanted.len() {
-            return Err(format!("{} of {} slots are assigned", wanted.len(), self.size));
+        let slots = self.size as usize + self.hosts.len();
+        if wanted.len() != slots || truth.assignments.len() != wanted.len() {
+            return Err(format!("{} of {slots} slots are assigned", wanted.len()));
         }
         for (id, wanted) in wanted {
             let there = running.remove(id).unwrap_or_default();

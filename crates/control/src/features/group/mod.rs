@@ -47,7 +47,11 @@ use regrow_model::key::{Change, Key};
 use regrow_model::observed::Phase;
 use regrow_model::{CauseId, InstanceId, Kind, Name, Plan, Planned, Ref, Standing, Time, View, observed};
 use std::collections::BTreeMap;
+use std::time::Duration;
 use turn::Turn;
+
+/// How long a `per_node` slot waits for its lost node. Gossip tries to reach a failed member for as long.
+const PARKED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// What should become of the groups: records only.
 pub fn plan(view: &View, now: Time) -> Plan {
@@ -81,6 +85,7 @@ pub fn plan(view: &View, now: Time) -> Plan {
             leave::remove(&mut cluster, member, 0, "its group was removed", None);
         }
     }
+    expire_parked(&mut cluster);
     forget(&mut cluster);
     let mut plan = cluster.plan;
     cluster.urgent.append(&mut plan.actions);
@@ -100,6 +105,18 @@ struct Cluster<'a> {
     /// Replacements of the dead: they come first.
     urgent: Vec<Planned>,
     plan: Plan,
+}
+
+/// Removes the parked slots whose node has not come back.
+fn expire_parked(cluster: &mut Cluster<'_>) {
+    let (view, roster) = (cluster.view, cluster.roster);
+    for member in roster.parked.iter().filter(|member| view.left_alone(&Ref::instance(member.id)).is_none()) {
+        let Some(lost_at) = view.members.get(&member.assignment.node).and_then(|node| node.confirmed) else { continue };
+        match lost_at.after(PARKED_FOR) {
+            due if cluster.now < due => cluster.plan.recheck(due),
+            _ => leave::remove(cluster, member, 0, "its node has not come back", None),
+        }
+    }
 }
 
 /// Removes what is left of objects that nobody wants any more: statuses of groups that are gone, and records of

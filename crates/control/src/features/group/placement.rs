@@ -61,7 +61,7 @@ impl<'a> Placements<'a> {
         let mut load: BTreeMap<&Name, u32> = fit.map(|(node, _)| (node, 0)).collect();
         let mut ports: BTreeMap<&str, Vec<u16>> = BTreeMap::new();
         let mut occupied = BTreeSet::new();
-        for (id, assignment) in &view.assignments {
+        for (id, assignment) in view.active_assignments() {
             let node = &assignment.value.node;
             if let Some(load) = load.get_mut(node) {
                 *load += 1;

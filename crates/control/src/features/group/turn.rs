@@ -295,12 +295,11 @@ impl<'t, 'a> Turn<'t, 'a> {
 
     /// Makes `count` new slots, at the lowest free numbers. Returns how many there will be.
     fn create(&mut self, count: usize) -> usize {
-        let mut taken = self.members.iter().map(|member| member.id.slot).peekable();
-        let mut slots = 0..=u32::MAX;
+        let (view, group) = (self.cluster.view, self.name);
+        let slots = (0..=u32::MAX).map(|slot| InstanceId { group: group.clone(), slot });
+        let mut free = slots.filter(|id| !view.assignments.contains_key(id));
         for created in 0..count {
-            let free = slots.find(|slot| taken.next_if(|taken| *taken == *slot).is_none());
-            let Some(slot) = free else { return created };
-            let id = InstanceId { group: self.name.clone(), slot };
+            let Some(id) = free.next() else { return created };
             let cause = self.target.cause.clone();
             let life = Life { incarnation: 1, crashes: 0, not_before: Time::default(), cause };
             let why = format!("the size of group {} is {}", self.name, self.wanted.spec.size);

@@ -61,8 +61,7 @@ impl FailedShare {
                     peer.standing == Standing::Alive && peer.incarnation > record.incarnation && !peer.suspect
                 });
                 let fresh_until = record.since.after(FRESH);
-                let placed =
-                    record.confirmed.is_some() && !view.assignments.values().any(|assignment| assignment.node == *name);
+                let placed = record.confirmed.is_some() && !view.active_assignments().any(|(_, it)| it.node == *name);
                 if placed && !returned {
                     if fresh_until <= now {
                         return None;

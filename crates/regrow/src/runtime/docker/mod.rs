@@ -64,7 +64,7 @@ impl Docker for DockerApi {
         Box::pin(self.agent.look(move |it| match image {
             Some(image) => push_targets(it.view(), &image),
             None => {
-                let with_instances = it.view().assignments.values().map(|assignment| &assignment.node);
+                let with_instances = it.view().active_assignments().map(|(_, assignment)| &assignment.node);
                 let all: BTreeSet<&Name> = it.view().nodes.keys().chain(with_instances).chain([it.node()]).collect();
                 all.into_iter().cloned().collect()
             }

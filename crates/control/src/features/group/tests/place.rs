@@ -1,7 +1,8 @@
 //! Shows on which nodes instances run, and how they move.
 
 use crate::world::{Fate, World, id, lines, name};
-use regrow_model::desired::NodeGoal;
+use regrow_model::desired::{Assignment, NodeGoal};
+use regrow_model::{InstanceId, Key};
 use serde_json::json;
 use std::time::Duration;
 
@@ -92,6 +93,66 @@ fn one_on_each_node_follows_the_nodes() {
     let mut places: Vec<String> = world.places("proxy").split(' ').map(str::to_owned).collect();
     places.sort();
     assert_eq!((places, world.view.assignments_of(&name("proxy")).count()), (vec!["n1".into(), "n2".into()], 2));
+}
+
+/// Three nodes with one `proxy` each, of which n3 is cut off until it counts as lost. Returns the slot of n3.
+fn proxy_of_a_lost_node() -> (World, InstanceId) {
+    let mut world = World::web(json!({"size": 0}));
+    world.nodes(3);
+    world.group("proxy", json!({"service": null, "port": 8080, "placement": {"per_node": 1}}));
+    world.settle();
+    let (slot, _) = world.view.assignments.iter().find(|(_, it)| it.node == name("n3")).expect("a slot on n3");
+    let slot = slot.clone();
+    world.cut_off("n3");
+    world.settle();
+    assert_eq!(world.view.groups[&name("proxy")].spec.size, 2);
+    (world, slot)
+}
+
+#[test]
+fn one_on_each_node_outlasts_a_partition() {
+    let (mut world, slot) = proxy_of_a_lost_node();
+    let before = Assignment::clone(&world.view.assignments[&slot]);
+    let groups = crate::status::status(&world.view, &[], world.now).groups;
+    assert_eq!((groups[0].instances.len(), groups[0].healthy, groups[0].size), (2, 2, 2));
+    // Another node does not take the slot.
+    world.node("n4", json!({}));
+    world.settle();
+    world.view.delete(&Key::Member(name("n3")));
+    world.node("n3", json!({}));
+    world.settle();
+    assert_eq!((&*world.view.assignments[&slot].value, world.view.is_healthy(&slot)), (&before, true));
+    assert_eq!(world.view.groups[&name("proxy")].spec.size, 4);
+}
+
+#[test]
+fn a_lost_node_holds_up_no_update_and_follows_when_it_is_back() {
+    let (mut world, slot) = proxy_of_a_lost_node();
+    // Until then, the failure of the only member of gossip looks like a partition.
+    world.pass(crate::features::member::FRESH);
+    let changed = json!({"service": null, "port": 8080, "placement": {"per_node": 1}, "environment": {"V": "2"}});
+    world.group("proxy", changed);
+    world.pass(10 * SECOND);
+    let version = world.view.groups[&name("proxy")].version();
+    assert_eq!(world.view.group_status[&name("proxy")].good.as_ref().map(|good| good.version), Some(version));
+    world.view.delete(&Key::Member(name("n3")));
+    world.node("n3", json!({}));
+    world.pass(10 * SECOND);
+    assert_eq!((world.view.assignments[&slot].version, world.view.is_healthy(&slot)), (version, true));
+}
+
+#[test]
+fn the_slot_of_a_lost_node_goes_with_the_node_or_after_a_day() {
+    let (mut world, slot) = proxy_of_a_lost_node();
+    world.node_goal("n3", Some(NodeGoal::Leave));
+    world.settle();
+    assert!(!world.view.assignments.contains_key(&slot));
+
+    let (mut world, slot) = proxy_of_a_lost_node();
+    world.pass(23 * 3600 * SECOND);
+    assert!(world.view.assignments.contains_key(&slot));
+    world.pass(3601 * SECOND);
+    assert!(!world.view.assignments.contains_key(&slot) && !world.view.instances.contains_key(&slot));
 }
 
 #[test]
