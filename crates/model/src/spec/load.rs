@@ -28,11 +28,16 @@ pub struct SourceFile {
 /// object with a key or type that is wrong is left out of the rules between values; while one is, the rules between
 /// objects wait; text that is not YAML hides everything else.
 pub fn load(files: &[SourceFile]) -> Result<Spec, Vec<Diagnostic>> {
+    load_within(files, SPEC_NODES_MAX)
+}
+
+/// The same for a spec of at most so many values.
+pub fn load_within(files: &[SourceFile], values: usize) -> Result<Spec, Vec<Diagnostic>> {
     if let Some(refused) = refused(files) {
         return Err(vec![refused]);
     }
     let mut wrong = Wrongs::default();
-    let mut budget = SPEC_NODES_MAX;
+    let mut budget = yaml::Budget::new(values);
     let roots: Vec<Node> = files
         .iter()
         .enumerate()

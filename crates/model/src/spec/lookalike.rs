@@ -44,7 +44,7 @@ pub(super) fn help(text: &str, at: usize, is_syntax: bool) -> Option<String> {
 /// What a spec without errors says, and probably does not mean: curly quotes, dashes instead of hyphens and odd spaces
 /// around values. They are taken as part of the text.
 pub fn doubts(files: &[SourceFile]) -> Vec<Diagnostic> {
-    let (mut wrong, mut budget) = (Wrongs::default(), SPEC_NODES_MAX);
+    let (mut wrong, mut budget) = (Wrongs::default(), yaml::Budget::new(SPEC_NODES_MAX));
     let mut found = Wrongs::default();
     for (index, file) in files.iter().enumerate() {
         if let Some(root) = yaml::read(index, &file.text, &mut budget, &mut wrong) {

@@ -56,7 +56,7 @@ pub use job::{
     Adhoc, Ansible, Checkout, Concurrency, Down, Exec, Http, Job, JobKind, OnLoss, Parameter, ParameterType, Retry,
     Ssh, Step, StepKind, Target, When,
 };
-pub use load::{SourceFile, is_spec_file, load};
+pub use load::{SourceFile, is_spec_file, load, load_within};
 pub use logs::{LogProtocol, LogTarget};
 pub use lookalike::doubts;
 pub use machines::{Capacity, Cloud, Ec2, Join, MachineGroup, MachineHooks, Package, Spot, Strategy};

@@ -169,3 +169,16 @@ fn rendered_with_another_text() {
         assert!(told[0].render(text, false).starts_with("error: there is no key"));
     }
 }
+
+#[test]
+fn aliases_of_a_long_text() {
+    let long = "x".repeat(1 << 20);
+    for anchored in [long.clone(), format!("[{long}]"), format!("{{? {long}: 1}}")] {
+        let spec = |aliases: usize| {
+            let vars = format!("{{a: &a {anchored}, b: [{}]}}", "*a, ".repeat(aliases));
+            format!("cluster: shop\ntemplates: {{t: {{source: a, destination: b, vars: {vars}}}}}\n")
+        };
+        assert!(errors(&spec(100_000))[0].message.starts_with("the spec grows beyond"));
+        assert!(loads(&spec(3)));
+    }
+}

@@ -8,15 +8,30 @@ mod syntax;
 
 use super::diagnostic::{Wrong, Wrongs, quoted};
 use super::tree::{Member, Node, Position, Scalar, Value};
-use crate::limits::{SPEC_DEPTH_MAX, SPEC_NODES_MAX};
+use crate::limits::SPEC_DEPTH_MAX;
 use granit_parser::{Event, Parser, ScalarStyle, Span, StructureStyle, Tag};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// Reads one file. `budget`: how many values may still come, for all files together.
+/// A text counts as one more value for so many bytes: an alias copies it.
+const VALUE_BYTES: usize = 64;
+
+/// How many values all files of a spec may have together.
+pub(super) struct Budget {
+    most: usize,
+    left: usize,
+}
+
+impl Budget {
+    pub(super) fn new(most: usize) -> Budget {
+        Budget { most, left: most }
+    }
+}
+
+/// Reads one file.
 ///
 /// `None`: there is nothing in it but comments, or it was given up because of an error.
-pub(super) fn read(file: usize, text: &str, budget: &mut usize, wrong: &mut Wrongs) -> Option<Node> {
+pub(super) fn read(file: usize, text: &str, budget: &mut Budget, wrong: &mut Wrongs) -> Option<Node> {
     let mut builder = Builder { file, text, budget, frames: Vec::new(), anchors: BTreeMap::new(), root: None, wrong };
     if let Err(last) = builder.run() {
         builder.wrong.push(last);
@@ -51,7 +66,7 @@ enum Key {
 struct Builder<'a> {
     file: usize,
     text: &'a str,
-    budget: &'a mut usize,
+    budget: &'a mut Budget,
     frames: Vec<Frame>,
     /// What was anchored, with its number of values and its depth.
     anchors: BTreeMap<usize, (Node, usize, usize)>,
@@ -96,7 +111,8 @@ impl Builder<'_> {
                     self.spend(1, place)?;
                     let scalar = self.scalar(&text, style, tag.as_deref(), place);
                     let node = Node { place, value: Value::Scalar(text.into_owned(), scalar) };
-                    self.attach(node, anchor, 1, 0)?;
+                    let weight = weigh(&node);
+                    self.attach(node, anchor, weight, 0)?;
                 }
                 Event::SequenceStart(style, anchor, tag) => {
                     self.open(style, anchor, tag, place, "seq", Content::List(Vec::new()))?;
@@ -254,14 +270,14 @@ impl Builder<'_> {
 
     /// Takes values from what may still come.
     fn spend(&mut self, values: usize, place: Position) -> Result<(), Wrong> {
-        match self.budget.checked_sub(values) {
+        match self.budget.left.checked_sub(values) {
             Some(left) => {
-                *self.budget = left;
+                self.budget.left = left;
                 Ok(())
             }
             None => {
-                let message =
-                    format!("the spec grows beyond {SPEC_NODES_MAX} values here, counting what aliases repeat");
+                let most = self.budget.most;
+                let message = format!("the spec grows beyond {most} values here, counting what aliases repeat");
                 Err(Wrong::new(place, message).help("say less, or repeat less by aliases"))
             }
         }
@@ -286,8 +302,8 @@ const NUL: &str = "there is a NUL character here, which no path, argument or nam
 /// The number of values in a value, itself included.
 fn weigh(node: &Node) -> usize {
     match &node.value {
-        Value::Scalar(..) => 1,
+        Value::Scalar(text, _) => 1 + text.len() / VALUE_BYTES,
         Value::List(items) => 1 + items.iter().map(weigh).sum::<usize>(),
-        Value::Map(members) => 1 + members.iter().map(|member| weigh(&member.node)).sum::<usize>(),
+        Value::Map(members) => 1 + members.iter().map(|it| it.key.len() / VALUE_BYTES + weigh(&it.node)).sum::<usize>(),
     }
 }
