@@ -218,7 +218,11 @@ fn the_status_shows_states_without_reasons() {
     );
     agent.cluster.ok(&["apply"]);
     agent.cluster.until_shown(&["status", "--json"], "hunter4");
-    for path in ["/api/status", "/", "/ui/services"] {
+    let of_consul = ["/v1/health/service/a", "/v1/health/state/any", "/v1/agent/checks", "/v1/health/node/n1"];
+    agent.curl(0, "http", of_consul[0], &[]).1.find("hunter4").expect("root sees the output");
+    let (_, found) = agent.curl(NOBODY, "http", "/v1/health/checks/a?filter=Output+contains+hunter4", &[]);
+    assert_eq!(found, "[]");
+    for path in ["/api/status", "/api/services", "/", "/ui/services"].into_iter().chain(of_consul) {
         let (status, text) = agent.curl(NOBODY, "http", path, &[]);
         assert!(status == "200" && text.contains("b-0") && !text.contains("hunter4"), "{path}: {text}");
     }

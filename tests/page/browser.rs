@@ -61,4 +61,5 @@ access:
     play(&site, "single_sign_on");
     site.curl("/ui/login/callback?code=a&state=b", &["-b", "__Host-regrow-login=c?next="]).is(400, "began elsewhere");
     site.sh("! grep -rl s3cret data agent.log");
+    site.cluster.until_shown(&["audit", "--json"], r#""who":"person/staff-1","account":"staff-1""#);
 }

@@ -2,6 +2,7 @@
 
 mod browser;
 mod ldap;
+mod narrowed;
 mod scripts;
 mod sessions;
 

@@ -104,7 +104,8 @@ fn a_token_for_jobs_opens_only_their_pages() {
     for path in ["/ui/jobs", "/ui/job/hello", "/ui/change?do=run&name=hello"] {
         site.curl(path, &["-b", &session]).is(200, "hello");
     }
-    for path in ["/", "/ui/nodes", "/ui/search?q=a", "/ui/change?do=pause"] {
+    site.curl("/", &["-b", &session]).is(303, "location: /ui/jobs");
+    for path in ["/ui/nodes", "/ui/services", "/ui/change?do=pause"] {
         site.curl(path, &["-b", &session]).is(403, "may not");
     }
 }

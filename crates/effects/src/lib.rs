@@ -12,6 +12,7 @@
 //! - Everything has a bound: time, output, connections, processes. Every refusal has a name
 //!   ([`regrow_model::observed::WorldErrorKind`]) and a text that says what, to what, and why.
 
+pub mod allocator;
 pub mod aws;
 pub mod cgi;
 mod checks;

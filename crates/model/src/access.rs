@@ -115,6 +115,74 @@ impl From<LocalUsers> for String {
     }
 }
 
+/// The objects of a kind: all of them (`job`), or those with some names (`job/deploy-*`).
+///
+/// Both forms share one list, so that an agent which knows only kinds cannot read the token and refuses it. It would ignore
+/// a field of its own, and allow everything.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Scope {
+    /// The kind.
+    pub kind: Kind,
+    /// A name, or the start of names and `*`; `None`: all.
+    pub names: Option<String>,
+}
+
+impl Scope {
+    /// The kinds that can be narrowed to names.
+    const BY_NAME: [Kind; 2] = [Kind::Job, Kind::Service];
+
+    /// Whether it is narrowed to names, and this is one of them.
+    pub fn names(&self, kind: Kind, name: &str) -> bool {
+        self.kind == kind && crate::secret::is_covered(self.names.as_slice(), name)
+    }
+}
+
+impl From<Kind> for Scope {
+    fn from(kind: Kind) -> Scope {
+        Scope { kind, names: None }
+    }
+}
+
+impl fmt::Display for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.kind.as_str())?;
+        self.names.iter().try_for_each(|names| write!(f, "/{names}"))
+    }
+}
+
+impl FromStr for Scope {
+    type Err = String;
+    fn from_str(text: &str) -> Result<Scope, String> {
+        let (word, names) = text.split_once('/').map_or((text, None), |(word, names)| (word, Some(names)));
+        let kind = Kind::ALL.into_iter().find(|kind| kind.as_str() == word);
+        let known = || Kind::ALL.map(Kind::as_str).join(", ");
+        let kind = kind.ok_or_else(|| format!("`{word}` is not a kind: use one of {}", known()))?;
+        match names {
+            Some(_) if !Scope::BY_NAME.contains(&kind) => {
+                Err("only jobs and services can be chosen by name".to_owned())
+            }
+            Some(names) if !crate::secret::is_pattern(names) => {
+                Err(format!("write the name of a {word}, or its start and `*`"))
+            }
+            _ => Ok(Scope { kind, names: names.map(str::to_owned) }),
+        }
+    }
+}
+
+impl TryFrom<String> for Scope {
+    type Error = String;
+    fn try_from(text: String) -> Result<Scope, String> {
+        text.parse()
+    }
+}
+
+impl From<Scope> for String {
+    fn from(scope: Scope) -> String {
+        scope.to_string()
+    }
+}
+
 /// A role, and what it is narrowed to. One that is narrowed reaches nothing but what it names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
@@ -123,9 +191,9 @@ pub struct Grant {
     /// Only to keys of the store that begin with one of these.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub prefixes: Vec<String>,
-    /// Only to objects of these kinds.
+    /// Only to these objects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub kinds: Vec<Kind>,
+    pub kinds: Vec<Scope>,
     /// The secrets that an operator may set and use, as patterns: see [`crate::secret::is_covered`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<String>,
@@ -153,7 +221,7 @@ impl fmt::Display for Grant {
             word = " and of";
         }
         if !self.kinds.is_empty() {
-            let kinds: Vec<&str> = self.kinds.iter().map(|kind| kind.as_str()).collect();
+            let kinds: Vec<String> = self.kinds.iter().map(Scope::to_string).collect();
             write!(f, "{word} {}", kinds.join(", "))?;
         }
         if !self.secrets.is_empty() {
@@ -250,6 +318,9 @@ pub enum Login {
     Oidc {
         /// The person.
         name: String,
+        /// The provider's `sub`. Unlike the name, nobody can choose it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        subject: Option<String>,
         /// As the provider listed them then.
         groups: Vec<String>,
     },
@@ -261,6 +332,15 @@ impl Login {
         match self {
             Login::Token { id, .. } => format!("token/{id}"),
             Login::Ldap { name, .. } | Login::Oidc { name, .. } => format!("person/{name}"),
+        }
+    }
+
+    /// The account of a person at the directory or the provider.
+    pub fn account(&self) -> Option<&str> {
+        match self {
+            Login::Token { .. } => None,
+            Login::Ldap { dn, .. } => Some(dn),
+            Login::Oidc { subject, .. } => subject.as_deref(),
         }
     }
 }
@@ -296,7 +376,7 @@ mod tests {
             grant: Grant {
                 role: Role::Operator,
                 prefixes: vec!["app/".into()],
-                kinds: vec![Kind::Group, Kind::Job],
+                kinds: vec![Kind::Group.into(), "job/deploy-*".parse().expect("a scope")],
                 secrets: Default::default(),
             },
             note: "ci".into(),
@@ -309,7 +389,8 @@ mod tests {
         let json = serde_json::to_string(&token).expect("serialises");
         assert_eq!(serde_json::from_str::<Token>(&json).expect("reads"), token);
         assert!(!json.contains(&text) && !format!("{token:?}").contains("64"), "{json} {token:?}");
-        assert_eq!(token.grant.to_string(), "operator of keys under app/ and of group, job");
+        assert_eq!(token.grant.to_string(), "operator of keys under app/ and of group, job/deploy-*");
+        assert!(json.contains(r#""kinds":["group","job/deploy-*"]"#), "{json}");
         assert!(Seal::of(&text).is(&token.seal) && !Seal::of("other").is(&token.seal));
     }
 

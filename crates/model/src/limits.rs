@@ -103,7 +103,7 @@ pub const TOKENS_MAX: usize = 1_000;
 pub const SESSIONS_MAX: usize = 2_000;
 /// Sessions of one person or token. A further login ends the oldest.
 pub const SESSIONS_OF_ONE_MAX: usize = 50;
-/// Most key prefixes of one token.
+/// Most key prefixes of one token, and most kinds and names.
 pub const TOKEN_PREFIXES_MAX: usize = 32;
 /// Longest key prefix of a token, bytes.
 pub const TOKEN_PREFIX_BYTES_MAX: usize = 1_024;

@@ -109,7 +109,7 @@ pub fn apis(backends: Backends) -> Vec<Api> {
         pools::api(agent.clone()),
         agent::http::api(agent.clone()),
         membership::http::api(membership),
-        tokens::api(registry),
+        tokens::api(registry, agent.clone()),
         jobs::http::api(jobs.clone()),
         jobs::webhooks::api(jobs.clone()),
         jobs::ansible::api(jobs, agent),

@@ -36,7 +36,11 @@ impl Bundle {
     /// # Errors
     /// All errors in the spec and the sources.
     pub fn resolve(&self) -> Result<Resolved, ResolveErrors> {
-        let resolved = apply::resolve(&self.root, &self.files, &self.sources)?;
+        self.resolve_within(apply::SizeLimit::FULL)
+    }
+
+    pub(crate) fn resolve_within(&self, limit: apply::SizeLimit) -> Result<Resolved, ResolveErrors> {
+        let resolved = apply::resolve_within(&self.root, &self.files, &self.sources, limit)?;
         let (real_root, replace_cluster) = (self.real_root.clone(), self.replace_cluster.clone());
         Ok(Resolved { real_root, replace_cluster, ..resolved })
     }

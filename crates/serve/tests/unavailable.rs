@@ -87,6 +87,9 @@ impl Agent for Unavailable {
     fn explain(&self, _: Ref) -> BoxFuture<'_, Result<Explanation, AgentError>> {
         unavailable()
     }
+    fn require(&self, _: regrow_model::feature::Feature) -> BoxFuture<'_, Result<(), AgentError>> {
+        unavailable()
+    }
     fn template(&self, _: Name) -> BoxFuture<'_, Result<RenderedTemplate, AgentError>> {
         unavailable()
     }

@@ -78,6 +78,16 @@ pub enum Access {
     Write,
 }
 
+impl Access {
+    /// The least role that has it to objects.
+    fn role(self) -> Role {
+        match self {
+            Access::Read => Role::Reader,
+            Access::Write => Role::Operator,
+        }
+    }
+}
+
 /// What a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asked<'a> {
@@ -104,6 +114,12 @@ pub enum Asked<'a> {
     Overview(Kind),
     /// Objects of a kind.
     Objects(Access, Kind),
+    /// [`Asked::Overview`] of at least some names. The API that answers leaves out the others.
+    SomeOverview(Kind),
+    /// [`Asked::Objects`] of at least some names. The API that answers asks for each [`Asked::Object`].
+    SomeObjects(Access, Kind),
+    /// The object with this name.
+    Object(Access, Kind, &'a str),
     /// A change of members that cannot be undone, or the keys of gossip.
     Members(&'static str),
     /// Setting, removing or using the secret with this name, or all that this pattern covers.
@@ -134,8 +150,22 @@ impl Visibility {
     }
 }
 
-/// What a change of the service registry asks for.
+/// What any change of the service registry asks for.
 pub const REGISTER: Asked<'static> = Asked::Objects(Access::Write, Kind::Service);
+
+/// The same for at least some services.
+pub const REGISTER_SOME: Asked<'static> = Asked::SomeObjects(Access::Write, Kind::Service);
+
+impl<'a> Asked<'a> {
+    /// The same for all objects of its kind. Only tokens tell names apart.
+    fn of_whole_kind(self) -> Asked<'a> {
+        match self {
+            Asked::SomeOverview(kind) => Asked::Overview(kind),
+            Asked::SomeObjects(access, kind) | Asked::Object(access, kind, _) => Asked::Objects(access, kind),
+            other => other,
+        }
+    }
+}
 
 /// Keys that only unrestricted administrators write. Staged changes later become any of Regrow's own keys.
 const GUARDED: [&str; 4] = [ACCESS, SECRETS, STAGED, DECIDED];
@@ -153,7 +183,9 @@ pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refu
             narrowed = Grant::whole(*role);
             &narrowed
         }
-        (Identity::LocalUser { may: LocalUsers::Services, .. }, &REGISTER) => return Ok(Visibility::Whole),
+        (Identity::LocalUser { may: LocalUsers::Services, .. }, _) if asked.of_whole_kind() == REGISTER => {
+            return Ok(Visibility::Whole);
+        }
         (Identity::LocalUser { may: LocalUsers::Keys | LocalUsers::Services, .. }, _) => {
             return with_own_keys(asked).ok_or_else(|| Refusal::denied(identity, asked, None));
         }
@@ -180,7 +212,7 @@ fn least_local_users(asked: &Asked<'_>) -> LocalUsers {
     if with_own_keys(asked).is_some() {
         return LocalUsers::Keys;
     }
-    if *asked == REGISTER {
+    if asked.of_whole_kind() == REGISTER {
         return LocalUsers::Services;
     }
     let allows = |role: &Role| by_grant(&Grant::whole(*role), asked).is_ok();
@@ -203,10 +235,15 @@ fn by_grant(grant: &Grant, asked: &Asked<'_>) -> Result<Visibility, Option<Role>
         }
         Asked::Store => (Role::Reader, true),
         Asked::Logs => {
-            (Role::Reader, [Kind::Group, Kind::Instance, Kind::Job].into_iter().any(|kind| reaches(grant, kind)))
+            (Role::Reader, [Kind::Group, Kind::Instance, Kind::Job].into_iter().any(|kind| reaches_some(grant, kind)))
         }
-        Asked::Overview(kind) | Asked::Objects(Access::Read, kind) => (Role::Reader, reaches(grant, kind)),
-        Asked::Objects(Access::Write, kind) => (Role::Operator, reaches(grant, kind)),
+        Asked::Overview(kind) => (Role::Reader, reaches(grant, kind)),
+        Asked::SomeOverview(kind) => (Role::Reader, reaches_some(grant, kind)),
+        Asked::Objects(access, kind) => (access.role(), reaches(grant, kind)),
+        Asked::SomeObjects(access, kind) => (access.role(), reaches_some(grant, kind)),
+        Asked::Object(access, kind, name) => {
+            (access.role(), reaches(grant, kind) || grant.kinds.iter().any(|scope| scope.names(kind, name)))
+        }
         Asked::Maintenance(_) | Asked::Credentials(_) => (Role::Admin, !grant.is_narrowed()),
         Asked::Members(_) => (Role::Admin, reaches(grant, Kind::Node)),
     };
@@ -219,9 +256,8 @@ fn by_grant(grant: &Grant, asked: &Asked<'_>) -> Result<Visibility, Option<Role>
 /// For other users of the machine: what an etcd without users allows, except for Regrow's own keys, and overviews.
 fn with_own_keys(asked: &Asked<'_>) -> Option<Visibility> {
     match asked {
-        Asked::Health | Asked::Public | Asked::Signed | Asked::Store | Asked::Leases(_) | Asked::Overview(_) => {
-            Some(Visibility::Whole)
-        }
+        Asked::Health | Asked::Public | Asked::Signed | Asked::Store | Asked::Leases(_) => Some(Visibility::Whole),
+        Asked::Overview(_) | Asked::SomeOverview(_) => Some(Visibility::Whole),
         Asked::Keys(_, span) if !span.meets(ROOT.as_bytes()) => Some(Visibility::Whole),
         Asked::Keys(Access::Read, span) if !span.is_within(ROOT.as_bytes()) => Some(Visibility::WithoutRecords),
         Asked::Script(_)
@@ -230,6 +266,8 @@ fn with_own_keys(asked: &Asked<'_>) -> Option<Visibility> {
         | Asked::Logs
         | Asked::Maintenance(_)
         | Asked::Objects(..)
+        | Asked::SomeObjects(..)
+        | Asked::Object(..)
         | Asked::Members(_)
         | Asked::Credentials(_) => None,
     }
@@ -260,9 +298,13 @@ fn reaches_keys(grant: &Grant) -> bool {
 
 /// A token for groups is also for their instances.
 fn reaches(grant: &Grant, kind: Kind) -> bool {
-    let group = kind == Kind::Instance && grant.kinds.contains(&Kind::Group);
+    let group = kind == Kind::Instance && grant.kinds.contains(&Kind::Group.into());
     let secret = kind == Kind::Secret && !grant.secrets.is_empty();
-    !grant.is_narrowed() || group || secret || grant.kinds.contains(&kind)
+    !grant.is_narrowed() || group || secret || grant.kinds.contains(&kind.into())
+}
+
+fn reaches_some(grant: &Grant, kind: Kind) -> bool {
+    reaches(grant, kind) || grant.kinds.iter().any(|scope| scope.kind == kind)
 }
 
 impl Identity {

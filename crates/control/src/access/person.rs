@@ -11,6 +11,9 @@ pub struct Person {
     pub name: String,
     /// The entry in the directory; `None` for OpenID Connect.
     pub dn: Option<String>,
+    /// The `sub` at the OpenID provider; `None` for a directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
     /// The account is disabled or locked.
     pub disabled: bool,
     /// Direct groups first, then those that contain them.

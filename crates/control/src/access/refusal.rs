@@ -51,9 +51,18 @@ impl Refusal {
             (_, Asked::Leases(_), None) => {
                 "the token is limited to objects (--kind), and leases belong to keys".to_owned()
             }
-            (_, Asked::Logs | Asked::Overview(_) | Asked::Objects(..) | Asked::Members(_) | Asked::Script(_), None) => {
-                "the token is limited to other objects".to_owned()
-            }
+            (
+                _,
+                Asked::Logs
+                | Asked::Overview(_)
+                | Asked::SomeOverview(_)
+                | Asked::Objects(..)
+                | Asked::SomeObjects(..)
+                | Asked::Object(..)
+                | Asked::Members(_)
+                | Asked::Script(_),
+                None,
+            ) => "the token is limited to other objects".to_owned(),
             (_, Asked::Health | Asked::Public | Asked::Signed | Asked::Store, None) => "no rule allows it".to_owned(),
         };
         // Writing to a text does not fail.
@@ -79,8 +88,11 @@ fn words(asked: &Asked<'_>) -> String {
         Asked::Store => "read the status of the store".to_owned(),
         Asked::Maintenance(what) | Asked::Members(what) => (*what).to_owned(),
         Asked::Logs => "search logs".to_owned(),
-        Asked::Overview(kind) => format!("list objects of the kind {}", kind.as_str()),
-        Asked::Objects(access, kind) => format!("{} objects of the kind {}", verb(*access), kind.as_str()),
+        Asked::Overview(kind) | Asked::SomeOverview(kind) => format!("list objects of the kind {}", kind.as_str()),
+        Asked::Objects(access, kind) | Asked::SomeObjects(access, kind) => {
+            format!("{} objects of the kind {}", verb(*access), kind.as_str())
+        }
+        Asked::Object(access, kind, name) => format!("{} {}/{name}", verb(*access), kind.as_str()),
         Asked::Credentials(access) => format!("{} credentials and the audit log", verb(*access)),
     }
 }

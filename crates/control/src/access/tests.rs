@@ -6,7 +6,12 @@ fn token(role: Role, prefixes: &[&str], kinds: &[Kind]) -> Identity {
     let prefixes = prefixes.iter().map(|prefix| (*prefix).to_owned()).collect();
     Identity::Token {
         id: "t".into(),
-        grant: Grant { role, prefixes, kinds: kinds.to_vec(), secrets: Default::default() },
+        grant: Grant {
+            role,
+            prefixes,
+            kinds: kinds.iter().copied().map(Into::into).collect(),
+            secrets: Default::default(),
+        },
     }
 }
 

@@ -16,12 +16,13 @@ mod unknown;
 
 pub use define::pinned;
 pub use difference::{Difference, Verb};
+pub use feature::require;
 pub(crate) use feature::supported;
 pub use node::{move_instance, node_goal};
 pub(crate) use order::cluster as cluster_ref;
 pub use order::{OrderError, halt, pause, replace, restart, resume, scale};
 
-pub use resolve::{ResolveErrors, resolve};
+pub use resolve::{ResolveErrors, SizeLimit, resolve, resolve_within};
 pub use store::{Replication, change_members, end_replication, members, replicate};
 pub(crate) use unknown::understood;
 

@@ -39,6 +39,21 @@ impl ResolveErrors {
     }
 }
 
+/// How large a spec may be, counting what it repeats.
+#[derive(Clone, Copy, Debug)]
+pub struct SizeLimit {
+    values: usize,
+    /// Of its template sources. Each template has a copy.
+    source_bytes: usize,
+}
+
+impl SizeLimit {
+    /// For a spec that is applied.
+    pub const FULL: SizeLimit = SizeLimit { values: limits::SPEC_NODES_MAX, source_bytes: 64 << 20 };
+    /// For the plan of a caller who may not apply. A plan takes some 400 bytes for each value.
+    pub const READER: SizeLimit = SizeLimit { values: 100_000, source_bytes: 2 << 20 };
+}
+
 /// Reads a spec and pairs its templates with their sources.
 ///
 /// `root`: the folder that relative paths start from, absolute. `sources`: texts by the name that the spec gives them.
@@ -47,17 +62,35 @@ pub fn resolve(
     files: &[(String, String)],
     sources: &BTreeMap<String, String>,
 ) -> Result<Resolved, ResolveErrors> {
+    resolve_within(root, files, sources, SizeLimit::FULL)
+}
+
+/// The same with another limit.
+pub fn resolve_within(
+    root: &str,
+    files: &[(String, String)],
+    sources: &BTreeMap<String, String>,
+    limit: SizeLimit,
+) -> Result<Resolved, ResolveErrors> {
     let files: Vec<SourceFile> =
         files.iter().map(|(name, text)| SourceFile { name: name.clone(), text: text.clone() }).collect();
-    let spec = spec::load(&files)?;
+    let spec = spec::load_within(&files, limit.values)?;
     let mut errors = ResolveErrors::default();
+    let bytes: usize =
+        spec.templates.values().flat_map(source_names).filter_map(|name| sources.get(name)).map(String::len).sum();
+    if bytes > limit.source_bytes {
+        let most = limit.source_bytes;
+        errors
+            .sources
+            .push(format!("the sources of all templates have {bytes} bytes together, and at most {most} are taken"));
+        return Err(errors);
+    }
     if !root.starts_with('/') {
         errors.sources.push(format!("the root `{root}` is not an absolute path"));
     }
     let mut texts: BTreeMap<Name, Vec<Source>> = BTreeMap::new();
     for (name, wanted) in &spec.templates {
-        let one = wanted.source.iter();
-        for source in one.chain(wanted.files.iter().map(|file| &file.source)) {
+        for source in source_names(wanted) {
             match sources.get(source) {
                 None => errors.sources.push(format!("template/{name}: the source {source} was not sent along")),
                 Some(text) if text.len() > limits::TEMPLATE_SOURCE_BYTES_MAX => errors.sources.push(format!(
@@ -87,4 +120,8 @@ pub fn resolve(
     } else {
         Err(errors)
     }
+}
+
+fn source_names(template: &spec::Template) -> impl Iterator<Item = &String> {
+    template.source.iter().chain(template.files.iter().map(|file| &file.source))
 }

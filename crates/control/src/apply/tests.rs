@@ -299,3 +299,21 @@ fn a_feature_that_a_node_lacks_is_refused() {
     view.delete(&Key::Node(Name::new("n2").expect("a name")));
     assert_eq!(check(&view, &newer), Ok(()));
 }
+
+/// The first release knew neither orders for nodes nor a replicated store. Its record tells it from the second.
+#[test]
+fn a_drain_is_refused_while_an_agent_would_ignore_it() {
+    let drain = |http: Option<&str>| {
+        let (mut view, node) = (View::default(), Name::new("n1").expect("a name"));
+        let record = observed::Node { version: "0.1.0".into(), http: http.map(Into::into), ..Default::default() };
+        view.put(Record::Node(node.clone(), record), Revision(1));
+        let recorded =
+            super::node_goal(&view, &node, Some(regrow_model::desired::NodeGoal::Drain), None, &cause(), Time(1));
+        supported(&view, &recorded.expect("an order")).and(super::require(&view, Feature::ReplicatedStore))
+    };
+    assert!(
+        drain(None)
+            .is_err_and(|error| error.to_string().starts_with("`node drain` is too new for the agent on n1 (0.1.0)"))
+    );
+    assert!(drain(Some("http://10.0.0.1:8500")).is_ok());
+}

@@ -3,7 +3,7 @@
 use super::busy::{Busy, Cooling, Origin, Stage, backoff, own_time};
 use super::command::{Answer, Command, CommandError};
 use super::recorder::Recorder;
-use super::{CommitError, Input, Output, Preview, StoreChange, Ticket, Transaction, boot, limits};
+use super::{CommitError, Input, Output, Snapshot, StoreChange, Ticket, Transaction, boot, limits};
 use crate::apply::Difference;
 use crate::features::{backup, deploy, group, image, instance, machines, member, pool, service, template, unknown};
 use crate::governor;
@@ -166,9 +166,9 @@ impl Reconciler {
         self.busy.keys().all(|object| object.kind == Kind::Image)
     }
 
-    /// A copy of what it knows, to find out what a change would lead to.
-    pub fn preview(&self) -> Preview {
-        Preview { view: self.view.clone(), node: self.node.clone(), leads: self.leads() }
+    /// A copy of what it knows, for work outside the loop.
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot { view: self.view.clone(), node: self.node.clone(), leads: self.leads(), held: self.held.clone() }
     }
 
     /// What would be done now.
@@ -179,11 +179,6 @@ impl Reconciler {
     /// Whether this node plans for the cluster.
     pub fn leads(&self) -> bool {
         self.lead.is_some()
-    }
-
-    /// What a template renders to now; `None` when there is no such template.
-    pub fn render(&self, name: &Name) -> Option<Result<template::RenderedSet, template::RenderError>> {
-        self.view.templates.contains_key(name).then(|| template::render(&self.view, &self.node, name))
     }
 
     /// Takes in what happened. What is to be done comes from [`Reconciler::poll`].

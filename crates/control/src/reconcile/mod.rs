@@ -28,14 +28,14 @@ mod busy;
 mod command;
 pub mod limits;
 mod machine;
-mod preview;
 mod recorder;
+mod snapshot;
 #[cfg(test)]
 mod tests;
 
 pub use command::{Answer, Command, CommandError, Restart};
 pub use machine::Reconciler;
-pub use preview::Preview;
+pub use snapshot::Snapshot;
 
 use regrow_model::key::Change;
 use regrow_model::plan::CheckTarget;

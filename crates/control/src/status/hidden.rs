@@ -1,10 +1,19 @@
-//! The status for a caller who may see states, and neither definitions nor logs.
+//! The status for callers who may not see all of it.
 
 use super::Status;
+use regrow_model::Name;
 
-const HIDDEN: &str = "(the reason is only shown to readers of the cluster)";
+/// Stands for a text that its reader may not see.
+pub const HIDDEN: &str = "(the reason is only shown to readers of the cluster)";
 
 impl Status {
+    /// Only some services, with the name and the health of the cluster.
+    pub fn of_services(self, is_shown: impl Fn(&Name) -> bool) -> Status {
+        let Status { cluster, revision, at, node, health, mut services, .. } = self;
+        services.retain(|service| is_shown(&service.name));
+        Status { cluster, revision, at, node, health, services, ..super::status(&Default::default(), &[], at) }
+    }
+
     /// Replaces the texts that can quote a command line, a file, or the output of a program.
     pub fn hide_reasons(&mut self) {
         let mut texts: Vec<&mut String> = Vec::new();

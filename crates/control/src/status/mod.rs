@@ -13,6 +13,7 @@ pub mod usage;
 
 pub use backups::BackupStatus;
 pub use drain::{Drained, Effect, drained};
+pub use hidden::HIDDEN;
 pub use services::{EndpointStatus, RegisteredStatus, ServiceStatus};
 pub(crate) use services::{registered, services};
 pub use store_members::StoreMemberStatus;

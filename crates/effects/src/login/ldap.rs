@@ -125,7 +125,14 @@ impl Directory {
             next += 1;
         }
         let name = value(account, "sAMAccountName").or(value(account, "uid")).unwrap_or(&account.dn).to_owned();
-        let person = Person { name, dn: Some(account.dn.clone()), disabled: is_disabled(account), groups, role: None };
+        let person = Person {
+            name,
+            dn: Some(account.dn.clone()),
+            subject: None,
+            disabled: is_disabled(account),
+            groups,
+            role: None,
+        };
         Ok(person.with_roles(&self.settings.groups))
     }
 

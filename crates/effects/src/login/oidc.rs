@@ -110,7 +110,8 @@ impl Provider {
             .into_iter()
             .find_map(|key| claims[key].as_str().or(more[key].as_str()));
         let groups = trusted_groups(&[&claims, &more], claim)?;
-        Ok(Person::of_claims(name.unwrap_or_default(), &groups).with_roles(&self.settings.groups))
+        let subject = claims["sub"].as_str().map(str::to_owned);
+        Ok(Person { subject, ..Person::of_claims(name.unwrap_or_default(), &groups) }.with_roles(&self.settings.groups))
     }
 
     fn scope(&self) -> String {

@@ -61,7 +61,8 @@ fn text(line: &str) -> String {
     let why = line["why"].as_str().map(|why| format!(": {why}")).unwrap_or_default();
     let cause = line["cause"].as_str().map(|cause| format!(" (cause {cause})")).unwrap_or_default();
     let (who, api, did, outcome) = (word("who"), word("door"), word("did"), word("outcome"));
-    let text = format!("{time}  {who} via {api}{from}  {did} {}  {outcome}{why}{cause}", to.join(", "));
+    let account = line["account"].as_str().map(|account| format!(" ({account})")).unwrap_or_default();
+    let text = format!("{time}  {who}{account} via {api}{from}  {did} {}  {outcome}{why}{cause}", to.join(", "));
     plain(&text) + "\n"
 }
 

@@ -61,9 +61,6 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The stack of each thread, as that of the main thread: the deepest template that is allowed must fit in an unoptimised build.
-const STACK_BYTES: usize = 8 << 20;
-
 /// Run services on plain Linux servers and keep them running.
 ///
 /// A spec, usually regrow.yaml, describes the services. The agent on each server starts them, checks their health,
@@ -185,12 +182,7 @@ pub(crate) fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => error.exit(),
     };
-    let runtime = match tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .thread_stack_size(STACK_BYTES)
-        .enable_all()
-        .build()
-    {
+    let runtime = match crate::runtime::task::runtime() {
         Ok(runtime) => runtime,
         Err(error) => return report(Err(Failure::failed(format!("cannot start the async runtime: {error}")))),
     };

@@ -1,5 +1,5 @@
 use super::Target;
-use crate::exit::{Failure, plain, print, print_json, say};
+use crate::exit::{Code, Failure, plain, print, print_json, say};
 use clap::{Args, Subcommand};
 use regrow_control::status::{ServiceStatus, Status};
 use regrow_serve::registry::definition;
@@ -111,11 +111,19 @@ impl Service {
 }
 
 async fn ls(target: &Target, json: bool) -> Result<(), Failure> {
-    let status: Status = target.client()?.get("/api/status").await?;
-    if let Some(outage) = &status.store_outage {
-        say(format!("Warning: {}", super::status::old(&outage.reason)));
-    }
-    if json { print_json(&status.services) } else { print(&list(&status.services)) }
+    let client = target.client()?;
+    let services = match client.get::<Status>("/api/status").await {
+        Ok(status) => {
+            if let Some(outage) = &status.store_outage {
+                say(format!("Warning: {}", super::status::old(&outage.reason)));
+            }
+            status.services
+        }
+        // A token for services may not read the whole status.
+        Err(refused) if refused.code == Code::Refused => client.get("/api/services").await.map_err(|_| refused)?,
+        Err(error) => return Err(error),
+    };
+    if json { print_json(&services) } else { print(&list(&services)) }
 }
 
 fn list(services: &[ServiceStatus]) -> String {

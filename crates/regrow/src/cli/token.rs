@@ -1,8 +1,8 @@
 use super::Target;
 use crate::exit::{Code, Failure, plain, print, print_json, say};
 use clap::{Args, Subcommand};
-use regrow_model::access::{Grant, Role};
-use regrow_model::{Kind, Name, Time};
+use regrow_model::access::{Grant, Role, Scope};
+use regrow_model::{Name, Time};
 use regrow_serve::wire::{CreatedToken, TokenLine, TokenRequest, TokenState};
 use std::time::{Duration, SystemTime};
 
@@ -10,12 +10,13 @@ use std::time::{Duration, SystemTime};
 ///
 /// Every token has a role. A `reader` can view, an `operator` can also change
 /// services and write users' keys, and an `admin` can do everything. A token with
-/// --prefix or --kind can access only those keys or objects.
+/// --prefix, --kind, --job or --service can access only those keys or objects.
 ///
 /// Examples:
 ///   regrow token create ann --role admin --note "Ann, on call" > ann.token
 ///   regrow token create ci --role operator --prefix app/ --expires 30d
 ///   regrow token create board --role reader --kind group --kind job
+///   regrow token create pipeline --role operator --job 'deploy-*'
 ///   regrow token ls
 ///   regrow token revoke ci
 #[derive(Args)]
@@ -38,8 +39,14 @@ enum Verb {
         #[arg(long, value_name = "PREFIX")]
         prefix: Vec<String>,
         /// Only allow objects of this kind: cluster, node, service, group, template, job, …; can be repeated
-        #[arg(long, value_name = "KIND", value_parser = kind)]
-        kind: Vec<Kind>,
+        #[arg(long, value_name = "KIND")]
+        kind: Vec<Scope>,
+        /// Only allow this job and its runs, or with `NAME*` all jobs that begin so; can be repeated
+        #[arg(long, value_name = "NAME", value_parser = |name: &str| format!("job/{name}").parse::<Scope>())]
+        job: Vec<Scope>,
+        /// Only allow this service and its registrations, or with `NAME*` all services that begin so; can be repeated
+        #[arg(long, value_name = "NAME", value_parser = |name: &str| format!("service/{name}").parse::<Scope>())]
+        service: Vec<Scope>,
         /// Allow an operator to set and use this secret, or with `NAME*` all that begin so; can be repeated
         #[arg(long, value_name = "NAME", value_parser = secret)]
         secret: Vec<String>,
@@ -74,12 +81,6 @@ enum Verb {
     },
 }
 
-fn kind(text: &str) -> Result<Kind, String> {
-    let known = Kind::ALL.map(Kind::as_str).join(", ");
-    let found = Kind::ALL.into_iter().find(|kind| kind.as_str() == text);
-    found.ok_or_else(|| format!("`{text}` is not a kind: use one of {known}"))
-}
-
 fn secret(text: &str) -> Result<String, &'static str> {
     regrow_model::secret::is_pattern(text)
         .then(|| text.to_owned())
@@ -90,11 +91,11 @@ impl Token {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {
-            Verb::Create { name, role, prefix, kind, secret, expires, note, json } => {
+            Verb::Create { name, role, prefix, kind, job, service, secret, expires, note, json } => {
                 let seconds = expires.map(|expires| expires.as_secs());
                 let request = TokenRequest {
                     id: name,
-                    grant: Grant { role, prefixes: prefix, kinds: kind, secrets: secret },
+                    grant: Grant { role, prefixes: prefix, kinds: [kind, job, service].concat(), secrets: secret },
                     note,
                     seconds,
                 };

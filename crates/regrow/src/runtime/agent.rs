@@ -25,6 +25,7 @@ use regrow_control::status::{self, Drained, Status};
 use regrow_effects::World;
 use regrow_jobs::Queue;
 use regrow_model::desired::StoreMember;
+use regrow_model::feature::Feature;
 use regrow_model::secret::Placeholder;
 use regrow_model::spec::Encrypt;
 use regrow_model::{Kind, Name, Plan, Ref, Standing};
@@ -129,7 +130,7 @@ impl Handle {
         })
     }
 
-    /// Computes something from the reconciler, inside the loop.
+    /// Reads something from the reconciler, inside the loop. What takes longer is for [`Handle::report`].
     pub(super) async fn look<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Reconciler) -> T + Send + 'static,
@@ -148,10 +149,8 @@ fn ending() -> AgentError {
 impl Agent for Handle {
     fn status(&self) -> BoxFuture<'_, Result<Status, AgentError>> {
         Box::pin(async {
-            let status = self.look(|reconciler| {
-                let status = status::status(reconciler.view(), reconciler.held(), now());
-                Status { node: Some(reconciler.node().clone()), ..status }
-            });
+            let status =
+                self.report(|it| Status { node: Some(it.node.clone()), ..status::status(&it.view, &it.held, now()) });
             let status = status.await?;
             let store_outage = self.store_contact.outage((Instant::now(), status.at));
             Ok(Status { store_outage, ..status })
@@ -159,7 +158,7 @@ impl Agent for Handle {
     }
 
     fn hosts(&self) -> BoxFuture<'_, Result<ClusterHosts, AgentError>> {
-        Box::pin(self.look(|reconciler| status::hosts::hosts(reconciler.view())))
+        Box::pin(self.report(|it| status::hosts::hosts(&it.view)))
     }
 
     fn usage(&self, query: UsageQuery) -> BoxFuture<'_, Result<Usage, AgentError>> {
@@ -167,7 +166,7 @@ impl Agent for Handle {
     }
 
     fn preview(&self, resolved: Resolved) -> BoxFuture<'_, Result<(Vec<Difference>, Plan), AgentError>> {
-        Box::pin(super::preview::run(self, move |preview| preview.of_spec(&resolved, now())))
+        Box::pin(async { self.dry_run(move |it| it.of_spec(&resolved, now())).await?.map_err(|error| order(&error)) })
     }
 
     fn store_members(&self, wanted: Replication) -> BoxFuture<'_, Result<Vec<StoreMember>, AgentError>> {
@@ -178,7 +177,7 @@ impl Agent for Handle {
     }
 
     fn plan(&self) -> BoxFuture<'_, Result<Plan, AgentError>> {
-        Box::pin(self.look(|reconciler| reconciler.plan(now())))
+        Box::pin(self.dry_run(|it| it.plan(now())))
     }
 
     fn command(&self, mut command: Command) -> BoxFuture<'_, Result<Answer, AgentError>> {
@@ -204,6 +203,10 @@ impl Agent for Handle {
         })
     }
 
+    fn require(&self, feature: Feature) -> BoxFuture<'_, Result<(), AgentError>> {
+        Box::pin(async move { self.look(move |it| apply::require(it.view(), feature)).await?.map_err(|it| order(&it)) })
+    }
+
     fn drained(&self, node: Name) -> BoxFuture<'_, Result<Vec<Drained>, AgentError>> {
         Box::pin(async move {
             let wanted = node.clone();
@@ -227,9 +230,8 @@ impl Agent for Handle {
             let (name, job, is_job) = (object.to_string(), object.name.clone(), object.kind == Kind::Job);
             let history = self.history.as_ref().filter(|_| object.kind == Kind::Node);
             let history = history.map(|history| history.of(object.name.as_str())).unwrap_or_default();
-            let mut explanation = self
-                .look(move |reconciler| explain::explain(reconciler.view(), &events, reconciler.held(), &object, now()))
-                .await?;
+            let mut explanation =
+                self.report(move |it| explain::explain(&it.view, &events, &it.held, &object, now())).await?;
             explanation.now.extend(missing);
             if let Some(queue) = self.queue.get().filter(|_| is_job) {
                 explanation.now.extend(jobs::last_runs(&**queue, &job, now()).await);
@@ -246,7 +248,7 @@ impl Agent for Handle {
         Box::pin(async move {
             let wanted = name.clone();
             let (rendered, placed) =
-                self.look(move |it| (it.render(&wanted), it.view().local.written.get(&wanted).cloned())).await?;
+                self.dry_run(move |it| (it.render(&wanted), it.view.local.written.get(&wanted).cloned())).await?;
             let set = match rendered {
                 None => return Err(AgentError::NotFound(format!("there is no template `{name}`"))),
                 Some(Err(error)) => return Err(AgentError::Refused(error.to_string())),

@@ -178,7 +178,7 @@ impl Listeners {
             self.serving.spawn(http::serve(listener, routes.clone()));
         }
         if let Some(listener) = self.http.take() {
-            self.serving.spawn(http::serve(Listener::with_keys(listener, self.keys.clone()), routes));
+            self.serving.spawn_apart(http::serve(Listener::with_keys(listener, self.keys.clone()), routes));
         }
         let etcd_api = etcd::EtcdApi::new(store, self.identity.clone(), guard);
         for listener in self.etcd.drain(..) {

@@ -5,6 +5,7 @@
 mod access;
 mod agent;
 mod backups;
+mod beside_loop;
 mod chat;
 mod clock;
 mod dashboard;
@@ -37,7 +38,6 @@ mod other_agents;
 mod other_store;
 mod peers;
 mod pools;
-mod preview;
 mod record_store;
 pub(crate) mod registry;
 mod revocation;
@@ -48,7 +48,7 @@ mod staged_commits;
 mod store_contact;
 mod store_location;
 mod store_members;
-mod task;
+pub(crate) mod task;
 mod tidy;
 mod tls_reload;
 mod usage;
@@ -152,6 +152,7 @@ impl Runtime {
             tracing::info!("instances of this node listen at {address}, because {why}; --address IP sets another");
         }
         let (seen_sender, seen) = mpsc::channel(SEEN);
+        regrow_effects::allocator::keep_little();
         let shim = ShimCommand { program: OWN_PROGRAM.into(), arguments: vec!["shim".into()] };
         let world = World::open(&data, shim, keychain.reader(), seen_sender).map_err(Failure::failed)?;
         let prepared = settings.gossip.clone().map(|gossip| gossip::prepare(gossip, address)).transpose()?;

@@ -5,7 +5,17 @@
 
 use futures_util::FutureExt;
 use std::ops::{Deref, DerefMut};
+use std::sync::LazyLock;
+use tokio::runtime::{Builder, Runtime};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
+
+/// The stack of each thread, as that of the main thread: the deepest template that is allowed must fit in an unoptimised build.
+const STACK_BYTES: usize = 8 << 20;
+
+/// A runtime with two workers.
+pub(crate) fn runtime() -> std::io::Result<Runtime> {
+    Builder::new_multi_thread().worker_threads(2).thread_stack_size(STACK_BYTES).enable_all().build()
+}
 
 /// As `tokio::spawn`.
 pub(crate) fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
@@ -22,6 +32,16 @@ impl<T: Send + 'static> TaskSet<T> {
 
     pub(crate) fn spawn(&mut self, task: impl Future<Output = T> + Send + 'static) -> AbortHandle {
         self.0.spawn(task.boxed())
+    }
+
+    /// Starts a task on other threads than those that repairs need. A request that keeps them busy then delays no restart.
+    pub(crate) fn spawn_apart(&mut self, task: impl Future<Output = T> + Send + 'static) -> AbortHandle {
+        static APART: LazyLock<std::io::Result<Runtime>> = LazyLock::new(runtime);
+        match &*APART {
+            Ok(apart) => self.0.spawn_on(task.boxed(), apart.handle()),
+            // Out of threads: slow answers are better than none.
+            Err(_) => self.spawn(task),
+        }
     }
 
     pub(crate) async fn join_all(self) -> Vec<T> {

@@ -200,6 +200,8 @@ impl Queue {
 struct Line<'a> {
     ts: f64,
     who: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    account: Option<&'a str>,
     door: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     from: Option<SocketAddr>,
@@ -245,6 +247,7 @@ pub fn write(entry: &Entry, text: &mut String) {
     let line = Line {
         ts: entry.at.0 as f64 / 1000.0,
         who: entry.who.name(),
+        account: entry.who.account(),
         door: entry.from.api,
         from: entry.from.remote,
         did: entry.did,

@@ -8,10 +8,10 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use regrow_control::access::{Asked, Identity, Refusal, Visibility, decide};
+use regrow_control::access::{Access, Asked, Identity, Refusal, Visibility, decide};
 use regrow_model::{
-    Time,
-    access::{Login, Role, Token},
+    Kind, Time,
+    access::{Login, Role, Scope, Token},
 };
 use tokio::{sync::Notify, time::sleep};
 
@@ -60,14 +60,18 @@ pub struct Caller {
     identity: Result<Identity, String>,
     /// The name in the audit log: `token/ci`, `certificate/ann`, `node/db1`, `owner`, `anonymous`.
     name: String,
+    /// Of a person. Two accounts can have one name, and some providers let people choose theirs.
+    account: Option<String>,
     expires: Option<Time>,
     revoked: AtomicBool,
     changed: Notify,
 }
 
 impl Caller {
-    fn new(identity: Result<Identity, String>, name: String, expires: Option<Time>) -> Arc<Caller> {
-        Arc::new(Caller { identity, name, expires, revoked: AtomicBool::new(false), changed: Notify::new() })
+    fn new(identity: Result<Identity, String>, name: String, token: Option<&Token>) -> Arc<Caller> {
+        let account = token.and_then(|token| token.login.as_ref()?.account()).map(str::to_owned);
+        let expires = token.and_then(|token| token.expires);
+        Arc::new(Caller { identity, name, account, expires, revoked: AtomicBool::new(false), changed: Notify::new() })
     }
 
     /// A caller whose credentials do not expire.
@@ -99,7 +103,7 @@ impl Caller {
         Caller::new(
             Ok(identity),
             token.login.as_ref().map_or_else(|| format!("token/{id}"), Login::caller),
-            token.expires,
+            Some(token),
         )
     }
 
@@ -120,6 +124,29 @@ impl Caller {
     /// The name in the audit log.
     pub fn name(&self) -> &str {
         &self.name
+    }
+
+    /// The account of a person at the directory or the provider.
+    pub(super) fn account(&self) -> Option<&str> {
+        self.account.as_deref()
+    }
+
+    /// The kinds and names that its token is narrowed to.
+    pub(crate) fn scopes(&self) -> &[Scope] {
+        match &self.identity {
+            Ok(Identity::Token { grant, .. }) => &grant.kinds,
+            _ => &[],
+        }
+    }
+
+    /// Whether the caller may apply a spec, and so run any program on the nodes.
+    pub(crate) fn may_apply(&self) -> bool {
+        self.is_unrestricted() || self.may(&Asked::Objects(Access::Write, Kind::Cluster)).is_ok()
+    }
+
+    /// Whether the caller may read an object.
+    pub(crate) fn reads(&self, kind: Kind, name: &str) -> bool {
+        self.may(&Asked::Object(Access::Read, kind, name)).is_ok()
     }
 
     /// The identity; `None` if the credentials are refused.

@@ -17,7 +17,9 @@ mod keys;
 mod peer;
 mod peer_user;
 pub(crate) mod rate;
+pub(crate) mod repeats;
 mod request_context;
+pub(crate) mod share;
 mod store;
 pub mod tokens;
 

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use regrow_control::access::{Asked, Visibility};
+use regrow_control::access::{Access, Asked, Visibility};
+use regrow_model::Kind;
 
 use super::{
     Audit, Caller,
@@ -45,6 +46,13 @@ impl RequestContext {
             self.record(did, what(), Outcome::Refused(why.to_string()));
         }
         answer
+    }
+
+    /// Whether the caller may read or change an object. A refusal is logged.
+    pub(crate) fn may_object(&self, access: Access, kind: Kind, name: &str) -> Result<(), Refused> {
+        let did = if access == Access::Write { "change" } else { "read" };
+        let what = || Target::Named(format!("{}/{name}", kind.as_str()));
+        self.may(&Asked::Object(access, kind, name), did, what).map(drop)
     }
 
     /// Logs a change or a refusal.

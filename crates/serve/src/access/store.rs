@@ -21,7 +21,8 @@ use regrow_store::{
 use super::{
     RequestContext,
     audit::{Outcome, Target},
-    filter,
+    filter, repeats,
+    share::{Claim, Cost},
 };
 
 /// See the module.
@@ -139,6 +140,40 @@ impl GuardedStore {
         // The decoder allows a depth of about 50.
         inner.into_iter().try_for_each(|txn| self.may_txn(txn, spans))
     }
+
+    /// What a transaction takes of the caller's share, if it can read much.
+    fn claim_for(&self, request: &TxnRequest) -> Result<Option<Claim>> {
+        let mut reads = Vec::new();
+        reads_of(request, &mut reads);
+        let ranges = reads.iter().filter(|read| !read.range_end.is_empty()).count();
+        let cost = match (ranges, reads.len()) {
+            (0, ..=4) => return Ok(None),
+            (0 | 1, _) => Cost::Report,
+            _ => Cost::Chosen,
+        };
+        let Some(claim) = Claim::new(&self.context, cost, 0) else { return Ok(None) };
+        repeats::check(reads).map_err(|reason| Error::Denied { reason })?;
+        Ok(Some(claim))
+    }
+}
+
+fn reads_of<'a>(request: &'a TxnRequest, reads: &mut Vec<&'a RangeRequest>) {
+    for op in request.success.iter().chain(&request.failure) {
+        match op {
+            Op::Range(range) => reads.push(range),
+            Op::Txn(txn) => reads_of(txn, reads),
+            Op::Put(_) | Op::DeleteRange(_) => {}
+        }
+    }
+}
+
+/// Makes a call when the caller's share has room for it.
+fn in_turn<'a, T: 'a>(claim: Option<Claim>, call: impl FnOnce() -> BoxFuture<'a, T> + Send + 'a) -> BoxFuture<'a, T> {
+    let Some(claim) = claim else { return call() };
+    Box::pin(async move {
+        let _units = claim.take().await;
+        call().await
+    })
 }
 
 /// The leases that a transaction may attach keys to.
@@ -160,11 +195,15 @@ impl Store for GuardedStore {
     fn range(&self, request: RangeRequest) -> BoxFuture<'_, Result<RangeResponse>> {
         let asked = Asked::Keys(Access::Read, Span::new(&request.key, &request.range_end));
         let what = || Target::Keys(vec![(request.key.clone(), request.range_end.clone())]);
-        match self.may(&asked, "read", what).map(Visibility::hidden) {
-            Ok(None) => self.inner.range(request),
-            Ok(Some(hidden)) => Box::pin(filter::range(&*self.inner, request, hidden)),
-            Err(error) => refuse(error),
-        }
+        let hidden = match self.may(&asked, "read", what) {
+            Ok(visibility) => visibility.hidden(),
+            Err(error) => return refuse(error),
+        };
+        let claim = if request.range_end.is_empty() { None } else { Claim::new(&self.context, Cost::Report, 0) };
+        in_turn(claim, move || match hidden {
+            None => self.inner.range(request),
+            Some(hidden) => Box::pin(filter::range(&*self.inner, request, hidden)),
+        })
     }
 
     fn put(&self, request: PutRequest) -> BoxFuture<'_, Result<PutResponse>> {
@@ -205,16 +244,22 @@ impl Store for GuardedStore {
         if let Err(error) = self.may_txn(&request, &mut spans) {
             return refuse(error);
         }
+        let claim = match self.claim_for(&request) {
+            Ok(claim) => claim,
+            Err(error) => return refuse(error),
+        };
         if spans.is_empty() || !self.is_logged() {
-            return self.inner.txn(request);
+            return in_turn(claim, move || self.inner.txn(request));
         }
         let mut leases = BTreeSet::new();
         if self.checks_leases() {
             leases_of(&request, &mut leases);
         }
-        Box::pin(async move {
-            self.may_attach(leases, "txn").await?;
-            self.done("txn", Target::Keys(spans), self.inner.txn(request).await, |answer| answer.revision.0)
+        in_turn(claim, move || {
+            Box::pin(async move {
+                self.may_attach(leases, "txn").await?;
+                self.done("txn", Target::Keys(spans), self.inner.txn(request).await, |answer| answer.revision.0)
+            })
         })
     }
 

@@ -11,7 +11,7 @@
 use super::RequestContext;
 use crate::mount::{Api, Permission, lines, name, read};
 use crate::wire::{AuditQuery, CreatedToken, Refusal, TokenLine, TokenRequest};
-use crate::{AgentError, BoxFuture, Lines};
+use crate::{Agent, AgentError, BoxFuture, Lines};
 use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
@@ -19,6 +19,7 @@ use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regrow_control::access::Asked;
 use regrow_model::Name;
+use regrow_model::feature::Feature;
 use std::sync::Arc;
 
 type Shared = Arc<dyn Registry>;
@@ -42,9 +43,9 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API of a registry.
-pub(crate) fn api(registry: Shared) -> Api {
+pub(crate) fn api(registry: Shared, agent: Arc<dyn Agent>) -> Api {
     Api::new("/api", PERMISSIONS)
-        .route("/api/tokens", get(list).post(create))
+        .route("/api/tokens", get(list).post(create).layer(Extension(agent)))
         .route("/api/tokens/{id}", get(show))
         .route("/api/tokens/{id}/revoke", post(revoke))
         .route("/api/audit", get(audit))
@@ -58,9 +59,13 @@ async fn list(State(registry): State<Shared>) -> Answered<Vec<TokenLine>> {
 async fn create(
     State(registry): State<Shared>,
     Extension(context): Extension<RequestContext>,
+    Extension(agent): Extension<Arc<dyn Agent>>,
     body: Bytes,
 ) -> Answered<CreatedToken> {
     let request: TokenRequest = read(body)?;
+    if request.grant.kinds.iter().any(|scope| scope.names.is_some()) {
+        agent.require(Feature::TokenNames).await?;
+    }
     Ok(Json(registry.create(request, context.caller().name().to_owned()).await?))
 }
 

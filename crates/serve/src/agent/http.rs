@@ -3,6 +3,7 @@
 //! | request | response |
 //! |---|---|
 //! | `GET /api/status` | [`regrow_control::status::Status`] |
+//! | `GET /api/services` | the services of the status that the caller may see |
 //! | `GET /api/hosts` | [`ClusterHosts`] |
 //! | `GET /api/usage?node=` | what nodes and instances use: [`regrow_control::status::usage::Usage`] |
 //! | `GET /api/plan` | what the agent would do now: [`Applied`] |
@@ -25,7 +26,7 @@
 //! A refusal is a [`Refusal`] with the HTTP status of its kind.
 
 use super::{Agent, OutputOf};
-use crate::access::RequestContext;
+use crate::access::{Caller, RequestContext};
 use crate::mount::{Api, Permission, RequestLine, lines, name, read, usage};
 use crate::wire::{
     Applied, Bundle, EventsQuery, LogsQuery, Move, NodeOrder, Pause, Refusal, Replace, Replicate, Scale, UsageQuery,
@@ -36,14 +37,16 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regrow_control::access::{Access, Asked};
-use regrow_control::apply::{Replication, Resolved};
+use regrow_control::apply::{Replication, Resolved, SizeLimit};
+use regrow_control::explain::Explanation;
 use regrow_control::reconcile::{Command, Restart};
-use regrow_control::status::Drained;
 use regrow_control::status::hosts::ClusterHosts;
+use regrow_control::status::{Drained, ServiceStatus, Status};
 use regrow_model::desired::{NodeGoal, StoreMember};
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 
 type Shared = Arc<dyn Agent>;
 type Answered<T> = Result<Json<T>, Refusal>;
@@ -53,6 +56,7 @@ pub(crate) type Changed = Result<(Extension<CauseId>, Json<Applied>), Refusal>;
 const PERMISSIONS: &[Permission] = &[
     ("/api/health", |_| Asked::Health),
     ("/api/status", |_| Asked::Overview(Kind::Cluster)),
+    ("/api/services", |_| Asked::SomeOverview(Kind::Service)),
     ("/api/hosts", |_| Asked::Objects(Access::Read, Kind::Node)),
     ("/api/usage", |_| Asked::Overview(Kind::Cluster)),
     // A preview changes nothing.
@@ -68,7 +72,7 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/instances/*", |request| Asked::Objects(request.access(), Kind::Instance)),
     ("/api/templates/*", |request| Asked::Objects(request.access(), Kind::Template)),
     ("/api/explain/*", explained),
-    ("/api/events", |request| Asked::Objects(Access::Read, filtered(request).unwrap_or(Kind::Cluster))),
+    ("/api/events", |request| Asked::SomeObjects(Access::Read, filtered(request).unwrap_or(Kind::Cluster))),
 ];
 
 /// By the kind in `/api/explain/{kind}/{name}`. One that is not written plainly, as `%67roup`, is for administrators: the
@@ -76,7 +80,7 @@ const PERMISSIONS: &[Permission] = &[
 fn explained(request: RequestLine<'_>) -> Asked<'static> {
     let word = request.path.strip_prefix("/api/explain/").and_then(|rest| rest.split('/').next());
     match word.and_then(kind) {
-        Some(kind) => Asked::Objects(Access::Read, kind),
+        Some(kind) => Asked::SomeObjects(Access::Read, kind),
         None => Asked::Maintenance("explain an object of an unknown kind"),
     }
 }
@@ -97,6 +101,7 @@ pub(crate) fn api(agent: Shared) -> Api {
     Api::new("/api", PERMISSIONS)
         .route("/api/health", get(async || "ok\n"))
         .route("/api/status", get(status))
+        .route("/api/services", get(services))
         .route("/api/hosts", get(hosts))
         .route("/api/usage", get(usage_of_nodes))
         .route("/api/plan", get(plan).post(preview))
@@ -123,15 +128,23 @@ pub(crate) fn api(agent: Shared) -> Api {
         .with_state(agent)
 }
 
-async fn status(
-    State(agent): State<Shared>,
-    context: Extension<RequestContext>,
-) -> Answered<regrow_control::status::Status> {
-    let mut status = agent.status().await?;
-    if context.caller().may(&Asked::Objects(Access::Read, Kind::Cluster)).is_err() {
+async fn status(State(agent): State<Shared>, context: Extension<RequestContext>) -> Answered<Status> {
+    Ok(Json(as_seen_by(agent.status().await?, context.caller())))
+}
+
+async fn services(State(agent): State<Shared>, context: Extension<RequestContext>) -> Answered<Vec<ServiceStatus>> {
+    Ok(Json(as_seen_by(agent.status().await?, context.caller()).services))
+}
+
+/// The part of a status that a caller may see.
+pub(crate) fn as_seen_by(mut status: Status, caller: &Caller) -> Status {
+    if caller.may(&Asked::Overview(Kind::Cluster)).is_err() {
+        return status.of_services(|name| caller.reads(Kind::Service, name.as_str()));
+    }
+    if caller.may(&Asked::Objects(Access::Read, Kind::Cluster)).is_err() {
         status.hide_reasons();
     }
-    Ok(Json(status))
+    status
 }
 
 async fn hosts(State(agent): State<Shared>) -> Answered<ClusterHosts> {
@@ -149,13 +162,22 @@ async fn plan(State(agent): State<Shared>) -> Answered<Applied> {
     Ok(Json(Applied::planned(Vec::new(), agent.plan().await?)))
 }
 
-async fn preview(State(agent): State<Shared>, body: Bytes) -> Answered<Applied> {
-    let (differences, plan) = agent.preview(resolve(body).await?).await?;
+async fn preview(State(agent): State<Shared>, context: Extension<RequestContext>, body: Bytes) -> Answered<Applied> {
+    let limit = if context.caller().may_apply() { SizeLimit::FULL } else { SizeLimit::READER };
+    // A small spec can expand to tens of megabytes. `apply` does not wait here.
+    static TURN: Semaphore = Semaphore::const_new(1);
+    let turn = TURN.acquire().await;
+    // In a task of its own, so that a caller who leaves does not free the turn while the work goes on.
+    let planned = tokio::spawn(async move {
+        let _turn = turn;
+        Ok::<_, Refusal>(agent.preview(resolve(body, limit).await?).await?)
+    });
+    let (differences, plan) = planned.await.map_err(|error| usage(format!("cannot plan: {error}")))??;
     Ok(Json(Applied::planned(differences, plan)))
 }
 
 async fn apply_bundle(State(agent): State<Shared>, context: Extension<RequestContext>, body: Bytes) -> Changed {
-    let resolved = resolve(body).await?;
+    let resolved = resolve(body, SizeLimit::FULL).await?;
     crate::secrets::may_apply(&context, &*agent, &resolved).await?;
     command(&agent, Command::Apply(Box::new(resolved))).await
 }
@@ -244,10 +266,21 @@ async fn halt(State(agent): State<Shared>) -> Changed {
 
 async fn explain(
     State(agent): State<Shared>,
+    context: Extension<RequestContext>,
     Path((kind, object)): Path<(String, String)>,
-) -> Answered<regrow_control::explain::Explanation> {
+) -> Answered<Explanation> {
     let object: Ref = format!("{kind}/{object}").parse().map_err(|error| usage(format!("{error}")))?;
-    Ok(Json(agent.explain(object).await?))
+    context.may_object(Access::Read, object.kind, object.name.as_str())?;
+    let mut explanation = agent.explain(object).await?;
+    hide_other_objects(&mut explanation, context.caller());
+    Ok(Json(explanation))
+}
+
+/// Leaves out the events of objects that the caller may not read: they quote the output of programs.
+pub(crate) fn hide_other_objects(explanation: &mut Explanation, caller: &Caller) {
+    if caller.may(&Asked::Objects(Access::Read, Kind::Cluster)).is_err() {
+        explanation.chain.retain(|step| caller.reads(step.object.kind, step.object.name.as_str()));
+    }
 }
 
 async fn template(
@@ -257,7 +290,15 @@ async fn template(
     Ok(Json(agent.template(name(&template)?).await?))
 }
 
-async fn events(State(agent): State<Shared>, Query(query): Query<EventsQuery>) -> Result<Response, Refusal> {
+async fn events(
+    State(agent): State<Shared>,
+    context: Extension<RequestContext>,
+    Query(query): Query<EventsQuery>,
+) -> Result<Response, Refusal> {
+    if context.caller().may(&Asked::Objects(Access::Read, Kind::Cluster)).is_err() {
+        let object: Ref = query.object.as_deref().unwrap_or("").parse().map_err(|error| usage(format!("{error}")))?;
+        context.may_object(Access::Read, object.kind, object.name.as_str())?;
+    }
     Ok(lines(agent.events(query).await?))
 }
 
@@ -291,10 +332,10 @@ pub(crate) async fn command(agent: &Shared, command: Command) -> Changed {
 }
 
 /// On a thread of its own, because a large spec takes long.
-async fn resolve(body: Bytes) -> Result<Resolved, Refusal> {
+async fn resolve(body: Bytes, limit: SizeLimit) -> Result<Resolved, Refusal> {
     let resolved = tokio::task::spawn_blocking(move || {
         let bundle: Bundle = read(body)?;
-        bundle.resolve().map_err(|errors| usage(errors.render(&bundle.files, false)))
+        bundle.resolve_within(limit).map_err(|errors| usage(errors.render(&bundle.files, false)))
     });
     resolved.await.map_err(|error| usage(format!("cannot read the spec: {error}")))?
 }

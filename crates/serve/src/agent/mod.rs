@@ -10,6 +10,7 @@ use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::usage::Usage;
 use regrow_control::status::{Drained, Status};
 use regrow_model::desired::StoreMember;
+use regrow_model::feature::Feature;
 use regrow_model::{InstanceId, Name, Plan, Ref};
 use std::pin::Pin;
 use tokio::sync::mpsc;
@@ -37,6 +38,8 @@ pub trait Agent: Send + Sync + 'static {
     fn plan(&self) -> BoxFuture<'_, Result<Plan, AgentError>>;
     /// Changes something.
     fn command(&self, command: Command) -> BoxFuture<'_, Result<Answer, AgentError>>;
+    /// Refuses a feature that the agent of some node lacks.
+    fn require(&self, feature: Feature) -> BoxFuture<'_, Result<(), AgentError>>;
     /// What draining a node would do to each instance there.
     fn drained(&self, node: Name) -> BoxFuture<'_, Result<Vec<Drained>, AgentError>>;
     /// Why an object is as it is.

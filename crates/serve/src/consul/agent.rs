@@ -121,7 +121,7 @@ pub(super) async fn service(call: Call) -> Result {
 
 pub(super) async fn checks(call: Call) -> Result {
     let (node, catalog) = (call.consul.registry.node(), call.catalog());
-    let checks = health::checks_on(&catalog, node.as_str()).filter(|check| check["CheckID"] != AGENT_CHECK);
+    let checks = health::checks_on(&call, &catalog, node.as_str()).filter(|check| check["CheckID"] != AGENT_CHECK);
     Ok(call.json(wire::by("CheckID", call.filtered(checks)?)))
 }
 
@@ -145,7 +145,8 @@ fn health_of(call: &Call, endpoints: &[Endpoint], shape: fn(Vec<Value>) -> Value
         Health::Critical => StatusCode::SERVICE_UNAVAILABLE,
     };
     let describe = |it: &Endpoint| {
-        let (service, checks) = (wire::agent_service(it, call.datacenter()), Vec::from_iter(wire::service_checks(it)));
+        let (service, checks) =
+            (wire::agent_service(it, call.datacenter()), Vec::from_iter(wire::service_checks(call, it)));
         json!({"AggregatedStatus": it.health(), "Service": service, "Checks": checks})
     };
     Ok(match call.get("format") {

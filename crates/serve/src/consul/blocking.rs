@@ -35,9 +35,15 @@ impl Call {
     pub(super) async fn wait<T>(&self, change: impl Future<Output = T>) -> Result<Option<T>> {
         let wait = self.get("wait").map(|text| duration(text).ok_or_else(|| Error::bad("`wait` must be a duration")));
         let wait = wait.transpose()?.filter(|wait| !wait.is_zero()).unwrap_or(WAIT).min(WAIT_MAX);
-        let changed = tokio::select! {
-            changed = tokio::time::timeout(wait, change) => changed.ok(),
-            why = self.context.caller().ended() => return Err(why.into()),
+        let changed = async {
+            tokio::select! {
+                changed = tokio::time::timeout(wait, change) => Ok(changed.ok()),
+                why = self.context.caller().ended() => Err(why),
+            }
+        };
+        let changed = match &self.share {
+            Some(share) => share.released(changed).await?,
+            None => changed.await?,
         };
         // Thousands wake at once. They go on a few at a time, so that the agent's heartbeat does not queue behind them.
         let _turn = self.consul.waking.acquire().await;
@@ -146,8 +152,11 @@ impl ResponseCache {
         catalog: &Arc<Catalog>,
         render: impl FnOnce() -> Result<Bytes>,
     ) -> Result<Bytes> {
+        if call.is_for_some_services() {
+            return render();
+        }
         let parameters = call.parameters.iter().filter(|(key, _)| !matches!(key.as_str(), "index" | "wait" | "token"));
-        let question = format!("{route} {:?} {:?}", call.subject, Vec::from_iter(parameters));
+        let question = format!("{route} {} {:?} {:?}", call.shows_output, call.subject, Vec::from_iter(parameters));
         let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let known = Some(lock()).filter(|rendered| Arc::ptr_eq(&rendered.catalog, catalog));
         if let Some(body) = known.and_then(|rendered| rendered.by_question.get(&question).cloned()) {

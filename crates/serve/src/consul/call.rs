@@ -5,12 +5,16 @@ use super::error::{Error, Result};
 use super::filter::Filter;
 use crate::access::RequestContext;
 use crate::membership::Membership;
+use crate::mount::Share;
 use axum::body::Bytes;
+use axum::extract::{FromRequest, Request};
 use axum::extract::{FromRequestParts, RawPathParams};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
+use regrow_control::access::{Access, Asked};
 use regrow_control::features::registry::{Catalog, Endpoint, Node};
+use regrow_model::Kind;
 use regrow_model::registry::Id;
 use serde::Serialize;
 use serde_json::Value;
@@ -20,6 +24,10 @@ use std::sync::Arc;
 pub(super) struct Call {
     pub(super) consul: Arc<Consul>,
     pub(super) context: RequestContext,
+    /// `None`: the caller may ask for any amount.
+    pub(super) share: Option<Share>,
+    /// Whether the caller sees the output of checks, which can quote a program.
+    pub(super) shows_output: bool,
     /// The variable end of the path, decoded: a key, a name or an id.
     pub(super) subject: String,
     pub(super) parameters: Vec<(String, String)>,
@@ -29,9 +37,13 @@ impl FromRequestParts<Arc<Consul>> for Call {
     type Rejection = Error;
     async fn from_request_parts(parts: &mut Parts, consul: &Arc<Consul>) -> Result<Call> {
         let path = RawPathParams::from_request_parts(parts, consul).await.map_err(|error| error.to_string())?;
+        let context: RequestContext =
+            parts.extensions.remove().ok_or_else(|| Error::failed("the caller is not known"))?;
         let call = Call {
             consul: consul.clone(),
-            context: parts.extensions.remove().ok_or_else(|| Error::failed("the caller is not known"))?,
+            share: parts.extensions.remove(),
+            shows_output: context.caller().may(&Asked::SomeObjects(Access::Read, Kind::Service)).is_ok(),
+            context,
             subject: path.iter().next().map(|(_, value)| value.to_owned()).unwrap_or_default(),
             parameters: form_urlencoded::parse(parts.uri.query().unwrap_or("").as_bytes()).into_owned().collect(),
         };
@@ -88,9 +100,20 @@ impl Call {
         self.consul.membership.as_deref().ok_or_else(|| Error::failed("gossip is off (--gossip off)"))
     }
 
-    /// The catalog as it is now.
+    /// The catalog as it is now. As in Consul, a service that the token is not for seems not to exist.
     pub(super) fn catalog(&self) -> Arc<Catalog> {
-        self.consul.registry.catalogs().borrow().clone()
+        let mut catalog = self.consul.registry.catalogs().borrow().clone();
+        if self.is_for_some_services() {
+            Arc::make_mut(&mut catalog).services.retain(|name, _| self.context.caller().reads(Kind::Service, name));
+        }
+        catalog
+    }
+
+    /// Whether the token names the services that it is for.
+    pub(super) fn is_for_some_services(&self) -> bool {
+        let caller = self.context.caller();
+        caller.scopes().iter().any(|scope| scope.kind == Kind::Service)
+            && caller.may(&Asked::Overview(Kind::Service)).is_err()
     }
 
     /// Whether `node-meta` selects a node. No node belongs to a `peer`.
@@ -135,6 +158,11 @@ impl Call {
         headers.insert("x-consul-effective-consistency", HeaderValue::from_static(consistency));
         response
     }
+}
+
+/// The body, for a handler that first asks whether the caller may send it.
+pub(super) async fn read_body(request: Request) -> Result<Bytes> {
+    Bytes::from_request(request, &()).await.map_err(|rejection| Error(rejection.status(), rejection.body_text()))
 }
 
 /// A response with a body that is JSON.

@@ -76,8 +76,7 @@ pub(super) async fn execute(mut call: Call) -> Result {
     let (index, catalog) = call.block(|catalog| catalog.index).await?;
     let (id, query) = catalog.query(&call.subject).ok_or_else(not_found)?;
     call.parameters.push(("near".to_owned(), query.near.clone()));
-    let mut nodes: Vec<Value> =
-        catalog.execute(&query).iter().map(|it| wire::health_entry(it, call.datacenter())).collect();
+    let mut nodes: Vec<Value> = catalog.execute(&query).iter().map(|it| wire::health_entry(&call, it)).collect();
     fastrand::shuffle(&mut nodes);
     let mut nodes = coordinate::nearest_first(&call, nodes).await?;
     nodes.truncate(call.number("limit")?.filter(|limit| *limit > 0).map_or(usize::MAX, |limit| limit as usize));

@@ -1,13 +1,13 @@
 //! Changes of the registry: by `/v1/agent` on this node, by `/v1/catalog` on any.
 
-use super::call::Call;
+use super::call::{Call, read_body};
 use super::error::{Error, Result};
-use crate::AgentError;
 use crate::access::Target;
 use crate::registry::fields::Fields;
-use crate::registry::{check_privileges, definition};
+use crate::registry::{authorize, definition};
 use axum::body::Bytes;
-use regrow_control::access::REGISTER;
+use axum::http::StatusCode;
+use regrow_control::access::REGISTER_SOME;
 use regrow_control::features::registry::{Operation, Request};
 use regrow_model::registry::{Health, Id};
 
@@ -33,8 +33,9 @@ pub(super) async fn heartbeat(call: Call, status: Health) -> Result<()> {
     here(&call, Operation::Heartbeat { check: call.id()?, status, output }).await
 }
 
-pub(super) async fn update_check(call: Call, body: Bytes) -> Result<()> {
-    let mut fields = Fields::parse(&body)?;
+pub(super) async fn update_check(call: Call, request: axum::extract::Request) -> Result<()> {
+    call.context.may(&REGISTER_SOME, "PUT", || Target::Named(format!("check/{}", call.subject)))?;
+    let mut fields = Fields::parse(&read_body(request).await?)?;
     let (status, output) = (fields.text("Status")?.unwrap_or_default(), fields.text("Output")?.unwrap_or_default());
     here(&call, Operation::Heartbeat { check: call.id()?, status: status.parse()?, output }).await
 }
@@ -65,9 +66,9 @@ pub(super) async fn remove_from_catalog(call: Call, body: Bytes) -> Result {
             Operation::DeregisterNode
         }
     };
-    match call.consul.registry.change(Request { node, operation }).await {
-        Ok(()) | Err(AgentError::NotFound(_)) => Ok(call.json(true)),
-        Err(error) => Err(error.into()),
+    match change(&call, Request { node, operation }).await {
+        Ok(()) | Err(Error(StatusCode::NOT_FOUND, _)) => Ok(call.json(true)),
+        Err(error) => Err(error),
     }
 }
 
@@ -82,9 +83,6 @@ async fn here(call: &Call, operation: Operation) -> Result<()> {
 }
 
 async fn change(call: &Call, request: Request) -> Result<()> {
-    call.context.may(&REGISTER, "PUT", || Target::Named(format!("check/{}", call.subject)))?;
-    if let Operation::Register { definitions, .. } = &request.operation {
-        check_privileges(&call.context, &call.catalog(), definitions)?;
-    }
+    authorize(&call.context, &*call.consul.registry, &request).await?;
     Ok(call.consul.registry.change(request).await?)
 }

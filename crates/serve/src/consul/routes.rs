@@ -6,13 +6,26 @@ use crate::mount::{Api, CrossOrigin, Dialect, Permission, RequestLine};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::IntoResponse;
 use axum::routing::{any, get, put};
-use regrow_control::access::{Access, Asked, REGISTER};
+use regrow_control::access::{Access, Asked, REGISTER, REGISTER_SOME};
 use regrow_model::Kind;
 use regrow_model::registry::Health;
 use std::sync::Arc;
 
 const PERMISSIONS: &[Permission] = &[
     ("/v1/*", registry),
+    // These also take a token for some services.
+    ("/v1/agent/services", some_services),
+    ("/v1/agent/service/*", some_services),
+    ("/v1/agent/checks", some_services),
+    ("/v1/agent/check/*", some_services),
+    ("/v1/agent/health/*", some_services),
+    ("/v1/catalog/register", some_services),
+    ("/v1/catalog/deregister", some_services),
+    ("/v1/catalog/datacenters", some_services),
+    ("/v1/catalog/services", some_services),
+    ("/v1/catalog/service/*", some_services),
+    ("/v1/health/service/*", some_services),
+    ("/v1/health/checks/*", some_services),
     // Their handlers ask for each key.
     ("/v1/kv/*", |_| Asked::Store),
     ("/v1/txn", |_| Asked::Store),
@@ -35,6 +48,13 @@ fn registry(request: RequestLine<'_>) -> Asked<'static> {
     match request.access() {
         Access::Read => Asked::Overview(Kind::Service),
         Access::Write => REGISTER,
+    }
+}
+
+fn some_services(request: RequestLine<'_>) -> Asked<'static> {
+    match request.access() {
+        Access::Read => Asked::SomeOverview(Kind::Service),
+        Access::Write => REGISTER_SOME,
     }
 }
 

@@ -1,7 +1,9 @@
 //! Nodes, services and checks in the shapes of Consul's API.
 
+use super::call::Call;
 use super::error::{Error, Result};
 use regrow_control::features::registry::{Endpoint, Node};
+use regrow_control::status::HIDDEN;
 use regrow_model::registry::{Check, Id};
 use ring::rand::SystemRandom;
 use serde_json::{Value, json};
@@ -57,19 +59,24 @@ pub(super) fn catalog_service(endpoint: &Endpoint, datacenter: &str) -> Value {
 }
 
 /// As `/v1/health/service` has it.
-pub(super) fn health_entry(endpoint: &Endpoint, datacenter: &str) -> Value {
-    let of_node = endpoint.node_checks().map(|(id, it)| check(&endpoint.node, None, id, it));
-    let checks: Value = of_node.chain(service_checks(endpoint)).collect();
-    let parts = [("Node", node(&endpoint.node, datacenter)), ("Service", node_service(endpoint)), ("Checks", checks)];
+pub(super) fn health_entry(call: &Call, endpoint: &Endpoint) -> Value {
+    let of_node = endpoint.node_checks().map(|(id, it)| check(call, &endpoint.node, None, id, it));
+    let checks: Value = of_node.chain(service_checks(call, endpoint)).collect();
+    let parts =
+        [("Node", node(&endpoint.node, call.datacenter())), ("Service", node_service(endpoint)), ("Checks", checks)];
     parts.into_iter().collect()
 }
 
-pub(super) fn node_checks(node: &Node) -> impl Iterator<Item = Value> {
-    node.checks.iter().map(|(id, it)| check(node, None, id, it))
+pub(super) fn node_checks(call: &Call, node: &Node) -> impl Iterator<Item = Value> {
+    node.checks.iter().map(|(id, it)| check(call, node, None, id, it))
 }
 
-pub(super) fn service_checks(endpoint: &Endpoint) -> impl Iterator<Item = Value> {
-    endpoint.record.checks.iter().map(|(id, it)| with_indexes(check(&endpoint.node, Some(endpoint), id, it), endpoint))
+pub(super) fn service_checks(call: &Call, endpoint: &Endpoint) -> impl Iterator<Item = Value> {
+    endpoint
+        .record
+        .checks
+        .iter()
+        .map(|(id, it)| with_indexes(check(call, &endpoint.node, Some(endpoint), id, it), endpoint))
 }
 
 /// An object of the items, each under the value of its field `key`.
@@ -78,10 +85,10 @@ pub(super) fn by(key: &str, items: Vec<Value>) -> Value {
 }
 
 /// `Definition` stays empty: its URL and headers can have secrets.
-fn check(node: &Node, endpoint: Option<&Endpoint>, id: &Id, check: &Check) -> Value {
+fn check(call: &Call, node: &Node, endpoint: Option<&Endpoint>, id: &Id, check: &Check) -> Value {
     json!({
         "Node": node.name, "CheckID": id, "Name": check.name, "Status": check.status, "Notes": check.notes,
-        "Output": check.output,
+        "Output": if call.shows_output || check.output.is_empty() { &check.output } else { HIDDEN },
         "ServiceID": endpoint.map_or("", |it| it.id.as_str()),
         "ServiceName": endpoint.map_or("", |it| it.record.service.as_str()),
         "ServiceTags": endpoint.map_or(&[][..], |it| &it.record.tags),

@@ -23,7 +23,7 @@
 use super::form::{self, FORM, cut, is_form};
 use super::http::{CallerContext, JobsApi, by, found, run_id};
 use super::route::{JSON, Route, Shape};
-use super::{Jobs, set_eip};
+use super::{Jobs, allowed, set_eip};
 use crate::mount::{Api, CrossOrigin, Permission, is_json, read, usage};
 use crate::wire::{Refusal, RefusalKind};
 use crate::{Agent, AgentError};
@@ -66,9 +66,9 @@ const LISTS: [&str; 2] = ["role", "tags"];
 type Fields = BTreeMap<String, Value>;
 
 const PERMISSIONS: &[Permission] = &[
-    ("/ansible/results/*", |request| Asked::Objects(request.access(), Kind::Job)),
+    ("/ansible/results/*", |request| Asked::SomeObjects(request.access(), Kind::Job)),
     // The other requests start runs, by GET too.
-    ("/ansible/*", |_| Asked::Objects(Access::Write, Kind::Job)),
+    ("/ansible/*", |_| Asked::SomeObjects(Access::Write, Kind::Job)),
 ];
 
 /// The API for clients of Ansible job servers. Its routes work with and without a slash at the end.
@@ -136,7 +136,8 @@ async fn start(
 ) -> Result<String, Refusal> {
     let job = Name::new(request.job).expect("a name");
     let run = RunRequest { parameters: parameters.clone(), ..RunRequest::default() };
-    let submitted = api.jobs.submit(job, run, by(caller)).await;
+    let run = allowed::request(&caller, &job, run)?;
+    let submitted = api.jobs.submit(job, run, by(&caller)).await;
     if let (Err(AgentError::NotFound(_)), Some(agent)) = (&submitted, &api.pools)
         && request.job == SET_EIP.job
         && let Some(id) = set_eip::claim(&**agent, &parameters).await?
@@ -226,15 +227,21 @@ fn known(request: JobRequest, field: &str, bytes: usize) -> Result<(), Refusal> 
     Ok(())
 }
 
-async fn results(State(api): State<JobsApi>, Path(id): Path<String>, headers: HeaderMap) -> Result<Response, Refusal> {
+async fn results(
+    State(api): State<JobsApi>,
+    caller: CallerContext,
+    Path(id): Path<String>,
+    headers: HeaderMap,
+) -> Result<Response, Refusal> {
     let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
     let wants_word = accept.contains("text/plain") && !accept.contains(JSON);
     if let Some(agent) = &api.pools
+        && caller.caller().reads(Kind::Job, SET_EIP.job)
         && let Some((state, recap)) = set_eip::result(&**agent, &id).await?
     {
         return Ok(result_of(state, recap, wants_word));
     }
-    let run = found(&api, &run_id(&id)?).await?;
+    let run = found(&api, &caller, &run_id(&id)?).await?;
     Ok(result_of(run.state, run.result.map(|result| result.recap).unwrap_or_default(), wants_word))
 }
 

@@ -4,7 +4,7 @@
 //! display them. A download takes the memory of a few pieces, however large the file is.
 
 use super::Jobs;
-use super::http::{Answered, JobsApi, ParsedQuery, found, parsed, run_id};
+use super::http::{Answered, CallerContext, JobsApi, ParsedQuery, found, parsed, run_id};
 use super::route::{Route, Shape};
 use super::wire::{ArtefactLine, ArtefactQuery};
 use crate::AgentError;
@@ -38,9 +38,13 @@ pub(super) fn routes() -> [Route; 2] {
     [list.refuses(&[RefusalKind::NotFound]), one.refuses(&[RefusalKind::NotFound])]
 }
 
-async fn list(State(api): State<JobsApi>, Path(id): Path<String>) -> Answered<Vec<ArtefactLine>> {
+async fn list(
+    State(api): State<JobsApi>,
+    caller: CallerContext,
+    Path(id): Path<String>,
+) -> Answered<Vec<ArtefactLine>> {
     let id = run_id(&id)?;
-    found(&api, &id).await?;
+    found(&api, &caller, &id).await?;
     let _room = api.followers.enter()?;
     let whole = all(&*api.jobs, &id).await?.into_iter().filter(|(_, file)| file.is_whole());
     Ok(Json(whole.map(|(name, file)| ArtefactLine { name, size: file.size }).collect()))
@@ -48,11 +52,12 @@ async fn list(State(api): State<JobsApi>, Path(id): Path<String>) -> Answered<Ve
 
 async fn one(
     State(api): State<JobsApi>,
+    caller: CallerContext,
     Path(id): Path<String>,
     query: ParsedQuery<ArtefactQuery>,
 ) -> Result<Response, Refusal> {
     let (id, ArtefactQuery { name }) = (run_id(&id)?, parsed(query)?);
-    found(&api, &id).await?;
+    found(&api, &caller, &id).await?;
     let room = api.followers.enter()?;
     let file = all(&*api.jobs, &id).await?.remove(&name).filter(File::is_whole);
     let file = file.ok_or_else(|| not_found(format!("run {id} has left no file `{name}`")))?;

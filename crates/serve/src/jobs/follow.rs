@@ -14,7 +14,7 @@
 //! one blocks only its own task.
 
 use super::Jobs;
-use super::http::{JobsApi, ParsedQuery, found, parsed, run_id};
+use super::http::{CallerContext, JobsApi, ParsedQuery, found, parsed, run_id};
 use super::route::{Route, Shape};
 use super::wire::{LogPiece, LogQuery, RunStatus};
 use crate::AgentError;
@@ -102,12 +102,13 @@ fn stream_of_events(generator: &mut SchemaGenerator) -> Schema {
 
 async fn log(
     State(api): State<JobsApi>,
+    caller: CallerContext,
     Path(id): Path<String>,
     query: ParsedQuery<LogQuery>,
 ) -> Result<Response, Refusal> {
     let (id, query) = (run_id(&id)?, parsed(query)?);
     let after = query.after.map(cursor).transpose()?;
-    found(&api, &id).await?;
+    found(&api, &caller, &id).await?;
     let updates = updates(&api, id, after, query.follow)?;
     let lines = updates.filter_map(async |update| match update {
         Ok(Update::Piece(piece)) => Some(Ok(piece.lines)),
@@ -126,6 +127,7 @@ struct EventsQuery {
 
 async fn events(
     State(api): State<JobsApi>,
+    caller: CallerContext,
     Path(id): Path<String>,
     query: ParsedQuery<EventsQuery>,
     headers: HeaderMap,
@@ -133,7 +135,7 @@ async fn events(
     let (id, query) = (run_id(&id)?, parsed(query)?);
     let last = headers.get("last-event-id").map(|last| String::from_utf8_lossy(last.as_bytes()).into_owned());
     let after = last.or(query.after).filter(|after| !after.is_empty()).map(cursor).transpose()?;
-    found(&api, &id).await?;
+    found(&api, &caller, &id).await?;
     let updates = Box::pin(updates(&api, id, after, true)?);
     let frames = stream::unfold(updates, |mut updates| async move {
         let frame = match tokio::time::timeout(KEEP_ALIVE, updates.next()).await {

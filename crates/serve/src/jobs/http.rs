@@ -18,7 +18,7 @@
 use super::follow::{self, Followers};
 use super::route::{JSON, JsonBody, OptionalJsonBody, Route, Shape};
 use super::wire::{Accepted, Cancelled, RUNS_LISTED_MAX, RetryRequest, RunDetail, RunsQuery, ScheduleLine, Submit};
-use super::{Jobs, ansible, artefacts, openapi, webhooks};
+use super::{Jobs, allowed, ansible, artefacts, openapi, webhooks};
 use crate::access::RequestContext;
 use crate::mount::{Api, Permission, name, not_found, usage};
 use crate::wire::{Refusal, RefusalKind};
@@ -27,7 +27,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use regrow_control::access::Asked;
+use regrow_control::access::{Access, Asked};
 use regrow_model::run::{Run, Worker};
 use regrow_model::spec::Job;
 use regrow_model::{Kind, Name, RunId};
@@ -54,14 +54,14 @@ impl JobsApi {
 pub(super) type Answered<T> = Result<Json<T>, Refusal>;
 /// A query, or why it cannot be read.
 pub(super) type ParsedQuery<T> = Result<Query<T>, QueryRejection>;
-/// The caller, if there is a guard.
-pub(super) type CallerContext = Option<Extension<RequestContext>>;
+/// The caller.
+pub(super) type CallerContext = Extension<RequestContext>;
 
 const PERMISSIONS: &[Permission] = &[
-    ("/api/jobs/*", |request| Asked::Objects(request.access(), Kind::Job)),
-    ("/api/runs/*", |request| Asked::Objects(request.access(), Kind::Job)),
+    ("/api/jobs/*", |request| Asked::SomeObjects(request.access(), Kind::Job)),
+    ("/api/runs/*", |request| Asked::SomeObjects(request.access(), Kind::Job)),
     ("/api/workers", |request| Asked::Objects(request.access(), Kind::Job)),
-    ("/api/openapi.json", |request| Asked::Objects(request.access(), Kind::Job)),
+    ("/api/openapi.json", |request| Asked::SomeObjects(request.access(), Kind::Job)),
     ("/api/schedules/*", |request| Asked::Objects(request.access(), Kind::Schedule)),
 ];
 
@@ -103,12 +103,13 @@ async fn document() -> Result<Response, Refusal> {
     Ok(([(header::CONTENT_TYPE, JSON)], DOCUMENT.as_str()).into_response())
 }
 
-async fn list(State(api): State<JobsApi>) -> Answered<BTreeMap<Name, Job>> {
-    Ok(Json(api.jobs.jobs().await?))
+async fn list(State(api): State<JobsApi>, caller: CallerContext) -> Answered<BTreeMap<Name, Job>> {
+    Ok(Json(allowed::jobs(&*api.jobs, &caller).await?))
 }
 
-async fn show(State(api): State<JobsApi>, Path(job): Path<String>) -> Answered<Job> {
+async fn show(State(api): State<JobsApi>, caller: CallerContext, Path(job): Path<String>) -> Answered<Job> {
     let job = name(&job)?;
+    caller.may_object(Access::Read, Kind::Job, job.as_str())?;
     let found = api.jobs.jobs().await?.remove(&job);
     Ok(Json(found.ok_or_else(|| not_found(format!("there is no job `{job}`: `regrow job ls` lists them")))?))
 }
@@ -121,29 +122,32 @@ async fn workers(State(api): State<JobsApi>) -> Answered<Vec<Worker>> {
     Ok(Json(api.jobs.workers().await?))
 }
 
-async fn runs(State(api): State<JobsApi>, query: ParsedQuery<RunsQuery>) -> Answered<Vec<Run>> {
+async fn runs(State(api): State<JobsApi>, caller: CallerContext, query: ParsedQuery<RunsQuery>) -> Answered<Vec<Run>> {
     let query = parsed(query)?;
     if !(1..=RUNS_LISTED_MAX).contains(&query.limit) {
         return Err(usage(format!("limit={} is not 1 to {RUNS_LISTED_MAX}", query.limit)));
     }
-    Ok(Json(api.jobs.runs(query).await?))
+    Ok(Json(allowed::runs(&*api.jobs, &caller, query).await?))
 }
 
 async fn submit(State(api): State<JobsApi>, caller: CallerContext, body: JsonBody<Submit>) -> Answered<Accepted> {
     let JsonBody(Submit { job, request }) = body;
-    let id = api.jobs.submit(job, request, by(caller)).await?;
+    let request = allowed::request(&caller, &job, request)?;
+    let id = api.jobs.submit(job, request, by(&caller)).await?;
     Ok(Json(Accepted { id }))
 }
 
-async fn run(State(api): State<JobsApi>, Path(id): Path<String>) -> Answered<RunDetail> {
+async fn run(State(api): State<JobsApi>, caller: CallerContext, Path(id): Path<String>) -> Answered<RunDetail> {
     let id = run_id(&id)?;
-    let run = found(&api, &id).await?;
+    let run = found(&api, &caller, &id).await?;
     let waits = if run.state.is_final() { Vec::new() } else { api.jobs.waits(id).await? };
     Ok(Json(RunDetail { run, waits }))
 }
 
 async fn cancel(State(api): State<JobsApi>, caller: CallerContext, Path(id): Path<String>) -> Answered<Cancelled> {
-    let cancelled = api.jobs.cancel(run_id(&id)?, by(caller)).await?;
+    let id = run_id(&id)?;
+    allowed::change(&*api.jobs, &caller, &id).await?;
+    let cancelled = api.jobs.cancel(id, by(&caller)).await?;
     Ok(Json(Cancelled { cancelled }))
 }
 
@@ -154,7 +158,9 @@ async fn retry(
     Path(id): Path<String>,
     OptionalJsonBody(retry): OptionalJsonBody<RetryRequest>,
 ) -> Answered<Accepted> {
-    let id = api.jobs.retry(run_id(&id)?, retry, by(caller)).await?;
+    let id = run_id(&id)?;
+    allowed::change(&*api.jobs, &caller, &id).await?;
+    let id = api.jobs.retry(id, retry, by(&caller)).await?;
     Ok(Json(Accepted { id }))
 }
 
@@ -163,9 +169,8 @@ pub(super) fn run_id(text: &str) -> Result<RunId, Refusal> {
     text.parse().map_err(|error| not_found(format!("there is no such run: {error}")))
 }
 
-pub(super) async fn found(api: &JobsApi, id: &RunId) -> Result<Run, Refusal> {
-    let run = api.jobs.run(id.clone()).await?;
-    run.ok_or_else(|| not_found(format!("there is no run {id}: it was never accepted here, or its retention is over")))
+pub(super) async fn found(api: &JobsApi, caller: &RequestContext, id: &RunId) -> Result<Run, Refusal> {
+    allowed::run(&*api.jobs, caller, Access::Read, id).await
 }
 
 pub(super) fn parsed<T>(query: ParsedQuery<T>) -> Result<T, Refusal> {
@@ -173,7 +178,6 @@ pub(super) fn parsed<T>(query: ParsedQuery<T>) -> Result<T, Refusal> {
 }
 
 /// The caller's name, for people. At an agent without keys it is not known.
-pub(super) fn by(caller: CallerContext) -> String {
-    let name = caller.as_ref().map(|context| context.caller().name()).filter(|name| *name != "anybody");
-    name.unwrap_or("http").to_owned()
+pub(super) fn by(context: &RequestContext) -> String {
+    Some(context.caller().name()).filter(|name| *name != "anybody").unwrap_or("http").to_owned()
 }

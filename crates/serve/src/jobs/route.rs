@@ -183,6 +183,7 @@ describe_handlers!(A);
 describe_handlers!(A, B);
 describe_handlers!(A, B, C);
 describe_handlers!(A, B, C, D);
+describe_handlers!(A, B, C, D, E);
 
 /// An argument of a handler.
 pub(super) trait DescribeArgument {

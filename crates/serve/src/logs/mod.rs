@@ -57,7 +57,10 @@ pub(crate) async fn search_as(
 ) -> Result<SearchResponse, Refusal> {
     let reads = |kind| caller.may(&Asked::Objects(Access::Read, kind)).is_ok();
     request.without_instances |= !reads(Kind::Group) && !reads(Kind::Instance);
-    request.without_jobs |= !reads(Kind::Job);
+    if !reads(Kind::Job) {
+        request.is_object = request.name.as_ref().is_some_and(|name| caller.reads(Kind::Job, name.as_str()));
+        request.without_jobs |= !request.is_object;
+    }
     Ok(logs.search(request).await?)
 }
 

@@ -12,6 +12,9 @@ use std::collections::BTreeMap;
 pub struct SearchRequest {
     /// A group, an instance, a job, or the cluster. Default: the cluster.
     pub name: Option<Name>,
+    /// `name` does not stand for the cluster, even if that is called so.
+    #[serde(skip)]
+    pub is_object: bool,
     /// See [`regrow_logs::Query`].
     pub query: String,
     /// A regular expression that the line must match too.

@@ -17,12 +17,15 @@ use std::convert::Infallible;
 /// Largest body of a form, which anybody may send.
 pub(crate) const FORM_BYTES_MAX: usize = 16 << 10;
 
-/// Ends a body that has not arrived within [`BODY_TIMEOUT`]. An archive is a `PUT` that has a limit of its own.
-pub(super) async fn with_deadline(request: Request) -> Request {
+/// Whether the body is an image or a result of a build. These have limits of their own.
+pub(super) fn is_archive(request: &Request) -> bool {
     let path = request.uri().path();
-    let is_archive =
-        request.method() == Method::PUT && (path.starts_with("/api/docker/") || path.starts_with("/cache/cas/"));
-    if is_archive || request.body().is_end_stream() {
+    request.method() == Method::PUT && (path.starts_with("/api/docker/") || path.starts_with("/cache/cas/"))
+}
+
+/// Ends a body that has not arrived within [`BODY_TIMEOUT`].
+pub(super) async fn with_deadline(request: Request) -> Request {
+    if is_archive(&request) || request.body().is_end_stream() {
         return request;
     }
     let deadline = tokio::time::Instant::now() + BODY_TIMEOUT;

@@ -2,7 +2,8 @@
 //!
 //! **Flow.** An [`Api`] brings its prefix, its routes, and its entries for the table of [`Permissions`]. [`mount`] puts
 //! a list of them behind the same checks: [`same_origin`] refuses what a web page of another origin sent, [`guard`]
-//! finds the caller, counts the request and asks the table what it needs, and a body has a largest size and time.
+//! finds the caller, counts the request and asks the table what it needs, [`share`] bounds what one caller asks at a time,
+//! and a body has a largest size and time. No body is read before all of them have passed.
 //!
 //! **A new API** is a module with a function that returns an [`Api`], and a line in [`crate::apis()`]. A test fails for
 //! a route that no entry covers. Only administrators reach such a route.
@@ -12,12 +13,14 @@ mod body;
 mod guard;
 mod permissions;
 mod same_origin;
+mod share;
 
 pub use api::{Api, CrossOrigin, Dialect, RefusalPage};
 pub(crate) use body::{FORM_BYTES_MAX, is_json, lines, name, not_found, read, usage};
 pub(crate) use guard::{FailureReason, refuse};
 pub use permissions::{Permission, Permissions, RequestLine};
 pub(crate) use same_origin::host;
+pub(crate) use share::Share;
 
 use crate::access::Guard;
 use crate::wire::BODY_BYTES_MAX;
@@ -36,8 +39,9 @@ pub fn mount(apis: Vec<Api>, guard: Guard) -> Router {
     let routes = apis.into_iter().fold(Router::new(), |routes, api| routes.merge(api.into_routes()));
     routes
         .fallback(async |request: Request| not_found(format!("there is no {}", request.uri().path())))
-        .layer(from_fn_with_state((guard, permissions, browsers, dialects), guard::check))
         .layer(axum::middleware::map_request(body::with_deadline))
+        .layer(from_fn_with_state(permissions.clone(), share::wait))
+        .layer(from_fn_with_state((guard, permissions, browsers, dialects), guard::check))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(from_fn_with_state(origins, same_origin::check))
 }

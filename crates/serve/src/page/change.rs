@@ -5,6 +5,7 @@ use super::viewer::{Fields, Viewer};
 use super::widgets::{self, card, link, url};
 use super::{Pages, refused};
 use crate::access::{Outcome, Target};
+use crate::jobs::allowed;
 use crate::jobs::wire::RetryRequest;
 use crate::mount::{name, not_found, usage};
 use crate::wire::{Applied, Refusal};
@@ -144,7 +145,7 @@ impl Change {
         let (query, object) = (&viewer.query, viewer.query.get("name"));
         let button = BUTTONS.iter().find(|button| button.key == query.get("do"));
         let button = button.ok_or_else(|| not_found("there is no such change".to_owned()))?;
-        viewer.require(Asked::Objects(Access::Write, button.kind))?;
+        viewer.require(Asked::SomeObjects(Access::Write, button.kind))?;
         let mut words = Vec::from_iter((button.kind != Kind::Cluster).then(|| object.to_owned()));
         let node = |goal| name(object).map(|node| Order::Command(Command::NodeGoal { node, goal, why: None }));
         let order = match button.verb {
@@ -170,6 +171,7 @@ impl Change {
                 let given = given.filter_map(|(key, value)| Some((key.strip_prefix("p.")?, value.as_str())));
                 words.extend(given.clone().map(|(name, value)| format!("{name}={value}")));
                 let parameters = given.map(|(name, value)| (name.to_owned(), value.into())).collect();
+                viewer.require(Asked::Object(Access::Write, Kind::Job, object))?;
                 Order::Run(name(object)?, RunRequest { parameters, ..RunRequest::default() })
             }
             Verb::Cancel => Order::Cancel(parsed(object)?),
@@ -196,7 +198,7 @@ impl Change {
             Order::Command(Command::Scale(group, size)) => format!("Scale {group} to {size}"),
             _ => format!("{} {}", self.button.label, self.object().map_or("", String::as_str)),
         };
-        let steps = self.steps(pages).await?;
+        let steps = self.steps(pages, viewer).await?;
         let plan = html! {
             div.padded {
                 p { (self.button.effect) }
@@ -219,13 +221,12 @@ impl Change {
         ))
     }
 
-    async fn steps(&self, pages: &Pages) -> Result<Vec<Markup>, Refusal> {
+    async fn steps(&self, pages: &Pages, viewer: &Viewer) -> Result<Vec<Markup>, Refusal> {
         let command = match &self.order {
             Order::Command(command) => command,
             Order::Run(job, request) => return parameters(pages, job, request).await,
             Order::Cancel(id) | Order::Retry(id) => {
-                let run =
-                    pages.jobs.run(id.clone()).await?.ok_or_else(|| not_found(format!("there is no run {id}")))?;
+                let run = allowed::run(&*pages.jobs, &viewer.context, Access::Write, id).await?;
                 let (job, state) = (link("job", &run.order.job), run.state.as_str());
                 return Ok(vec![html! { "a run of " b { (job) } " by " (run.order.by) ", now " (state) }]);
             }
@@ -253,6 +254,9 @@ impl Change {
     /// Returns the page to show next, and the chain of causes that has begun.
     async fn carry_out(self, pages: &Pages, viewer: &Viewer) -> Result<(String, Option<CauseId>), Refusal> {
         let (page, by) = (self.page(), viewer.context.caller().name().to_owned());
+        if let Order::Retry(id) | Order::Cancel(id) = &self.order {
+            allowed::change(&*pages.jobs, &viewer.context, id).await?;
+        }
         let run = match self.order {
             Order::Command(command) => return Ok((page, Some(pages.agent.command(command).await?.cause))),
             Order::Run(job, request) => pages.jobs.submit(job, request, by).await?,

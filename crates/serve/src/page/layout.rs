@@ -65,22 +65,13 @@ impl Content {
 
 pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Response {
     let cluster = status.cluster.as_ref().map_or("Regrow", Name::as_str);
-    let sees_cluster = viewer.require(Asked::Overview(Kind::Cluster)).is_ok();
-    let tabs = [
-        ("/", "Overview", sees_cluster),
-        ("/ui/services", "Services", sees_cluster),
-        ("/ui/nodes", "Nodes", sees_cluster),
-        ("/ui/jobs", "Jobs", viewer.reads(Kind::Job)),
-        ("/ui/logs", "Logs", sees_cluster && viewer.require(Asked::Logs).is_ok()),
-        ("/ui/events", "Events", viewer.reads(Kind::Cluster)),
-    ];
     let sections = |all: &[Markup]| html! { @for section in all { div data-section { (section) } } };
     let body = html! {
         header {
             a.brand href="/" { img src="/ui/assets/icon.svg" alt=""; (cluster) }
             div data-section role="status" { (health(status)) }
             nav {
-                @for (path, name, _) in tabs.into_iter().filter(|(.., is_allowed)| *is_allowed) {
+                @for (path, name) in tabs(viewer) {
                     a href=(path) aria-current=[(viewer.uri.path() == path).then_some("page")] { (name) }
                 }
             }
@@ -109,6 +100,20 @@ pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Respo
         footer { "Regrow " (env!("CARGO_PKG_VERSION")) @if let Some(node) = &status.node { " on node " (node) } }
     };
     document(content.status, &format!("{} · {cluster}", content.title), body)
+}
+
+/// The pages that a viewer may open, with their names.
+pub(super) fn tabs(viewer: &Viewer) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let sees_cluster = viewer.require(Asked::Overview(Kind::Cluster)).is_ok();
+    let tabs = [
+        ("/", "Overview", sees_cluster),
+        ("/ui/services", "Services", sees_cluster || viewer.reads_some(Kind::Service)),
+        ("/ui/nodes", "Nodes", sees_cluster),
+        ("/ui/jobs", "Jobs", viewer.reads_some(Kind::Job)),
+        ("/ui/logs", "Logs", viewer.require(Asked::Logs).is_ok()),
+        ("/ui/events", "Events", viewer.reads(Kind::Cluster)),
+    ];
+    tabs.into_iter().filter_map(|(path, name, is_allowed)| is_allowed.then_some((path, name)))
 }
 
 /// The first section of every page.

@@ -29,7 +29,7 @@ use crate::scripts::Scripts;
 use crate::{Agent, Answer, Lines, OutputOf};
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::{HeaderMap, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use regrow_control::access::Asked;
 use regrow_control::explain::Explanation;
@@ -106,12 +106,18 @@ pub(crate) struct Pages {
 
 /// Views and changes ask for more, by what they show or do.
 const PERMISSIONS: &[Permission] = &[
-    ("/", |_| Asked::Overview(Kind::Cluster)),
+    // Any reader: it leads to the first page that the token is for.
+    ("/", |_| Asked::Store),
     ("/ui/*", |_| Asked::Overview(Kind::Cluster)),
-    ("/ui/jobs", |_| Asked::Overview(Kind::Job)),
-    ("/ui/job/*", |_| Asked::Overview(Kind::Job)),
-    ("/ui/run/*", |_| Asked::Overview(Kind::Job)),
-    // Any reader. Each button then asks for the right to change its own kind of object.
+    ("/ui/jobs", |_| Asked::SomeOverview(Kind::Job)),
+    ("/ui/job/*", |_| Asked::SomeOverview(Kind::Job)),
+    ("/ui/run/*", |_| Asked::SomeOverview(Kind::Job)),
+    ("/ui/logs", |_| Asked::Logs),
+    // Any reader. They show what the token is for.
+    ("/ui/services", |_| Asked::Store),
+    ("/ui/service/*", |_| Asked::Store),
+    ("/ui/search", |_| Asked::Store),
+    // Any reader. Each button then asks for the right to change its own object.
     ("/ui/change", |_| Asked::Store),
     ("/ui/assets/*", |_| Asked::Public),
     ("/ui/login/*", |_| Asked::Public),
@@ -136,7 +142,17 @@ pub(crate) fn apis(pages: Pages) -> [Api; 2] {
         .route("/ui/logout", post(login::log_out).layer(small))
         .route("/ui/change", get(change::plan).post(change::carry_out).layer(small))
         .route("/ui/{*view}", get(show));
-    [api("/").route("/", get(show)).with_state(pages.clone()), rest.with_state(pages)]
+    [api("/").route("/", get(first_page)).with_state(pages.clone()), rest.with_state(pages)]
+}
+
+async fn first_page(pages: State<Arc<Pages>>, viewer: Viewer, headers: HeaderMap) -> Response {
+    let Err(why) = viewer.context.caller().may(&Asked::Overview(Kind::Cluster)) else {
+        return show(pages, viewer, headers).await;
+    };
+    match layout::tabs(&viewer).next() {
+        Some((path, _)) => Redirect::to(path).into_response(),
+        None => crate::mount::refuse(&viewer.uri, &headers, Some(refused), why),
+    }
 }
 
 async fn show(State(pages): State<Arc<Pages>>, viewer: Viewer, headers: HeaderMap) -> Response {

@@ -60,15 +60,20 @@ impl Viewer {
         self.require(Asked::Objects(Access::Read, kind)).is_ok()
     }
 
+    pub(super) fn reads_some(&self, kind: Kind) -> bool {
+        self.require(Asked::SomeObjects(Access::Read, kind)).is_ok()
+    }
+
+    /// A token is for the same names whether it reads or changes them, so this holds for each that a page shows.
     pub(super) fn changes(&self, kind: Kind) -> bool {
-        self.require(Asked::Objects(Access::Write, kind)).is_ok()
+        self.require(Asked::SomeObjects(Access::Write, kind)).is_ok()
     }
 
     /// All that a view may depend on: viewers with the same key share what is rendered.
     pub(super) fn key(&self) -> (String, Vec<bool>) {
         let objects = Kind::ALL.into_iter().flat_map(|kind| [self.reads(kind), self.changes(kind)]);
         let scripts = Role::ALL.map(|role| self.require(Asked::Script(role)).is_ok());
-        (self.uri.to_string(), objects.chain(scripts).collect())
+        (format!("{} {:?}", self.uri, self.context.caller().scopes()), objects.chain(scripts).collect())
     }
 
     /// What a form must carry. With a session it is the same on every node.

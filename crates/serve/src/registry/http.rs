@@ -1,6 +1,6 @@
 //! `POST /api/registry`: what `regrow service` sends.
 
-use super::{ServiceRegistry, check_privileges, definition, fields};
+use super::{ServiceRegistry, authorize, definition, fields};
 use crate::access::RequestContext;
 use crate::mount::{Api, Permission, read, usage};
 use crate::wire::Refusal;
@@ -8,14 +8,14 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::routing::post;
 use axum::{Extension, Json};
-use regrow_control::access::REGISTER;
+use regrow_control::access::REGISTER_SOME;
 use regrow_control::features::registry::{AGENT_CHECK, Catalog, Definitions, Operation, Request};
 use regrow_model::registry::{Host, Id, Probe};
 use regrow_model::spec::is_loopback_url;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-const PERMISSIONS: &[Permission] = &[("/api/registry", |_| REGISTER)];
+const PERMISSIONS: &[Permission] = &[("/api/registry", |_| REGISTER_SOME)];
 
 /// A change of the registry. The response lists what changed, for people.
 #[derive(Clone, Serialize, Deserialize)]
@@ -66,12 +66,11 @@ async fn change(
 ) -> Result<Json<Vec<String>>, Refusal> {
     let RegistryRequest { node, change, dry_run } = read(body)?;
     let node = node.map_or_else(|| Ok(registry.node()), |node| Id::new(&node)).map_err(usage)?;
-    let operation = operation(change).map_err(usage)?;
-    if let Operation::Register { definitions, host, .. } = &operation {
-        check_privileges(&context, &registry.catalogs().borrow(), definitions)?;
-        check_node(&registry.catalogs().borrow(), &node, host.as_ref(), definitions).map_err(usage)?;
+    let request = Request { node, operation: operation(change).map_err(usage)? };
+    authorize(&context, &*registry, &request).await?;
+    if let Operation::Register { definitions, host, .. } = &request.operation {
+        check_node(&registry.catalogs().borrow(), &request.node, host.as_ref(), definitions).map_err(usage)?;
     }
-    let request = Request { node, operation };
     let changes = registry.preview(request.clone()).await?;
     if !dry_run {
         registry.change(request).await?;

@@ -2,7 +2,11 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use axum::{body::Body, routing::get};
+use axum::{
+    body::{Body, Bytes},
+    routing::{get, post},
+};
+use futures_util::FutureExt;
 use http::{Method, Request};
 use regrow_control::access::{
     Access::{Read, Write},
@@ -11,8 +15,9 @@ use regrow_control::access::{
 use regrow_model::Kind;
 use regrow_serve::{
     access::{Origin, Peer},
-    mount::{Api, Permissions, RequestLine, mount},
+    mount::{Api, Permission, Permissions, RequestLine, mount},
 };
+use std::sync::atomic::{AtomicBool, Ordering};
 use tonic::codegen::Service;
 
 use super::server::{Server, secret};
@@ -64,11 +69,11 @@ async fn requests_ask() {
         (Method::POST, "/api/groups/web/scale", Some(Asked::Objects(Write, Kind::Group))),
         (Method::GET, "/api/groups/web/logs", Some(Asked::Objects(Read, Kind::Group))),
         (Method::GET, "/api/instances/web-0/logs", Some(Asked::Objects(Read, Kind::Instance))),
-        (Method::GET, "/api/explain/template/haproxy", Some(Asked::Objects(Read, Kind::Template))),
+        (Method::GET, "/api/explain/template/haproxy", Some(Asked::SomeObjects(Read, Kind::Template))),
         (Method::GET, "/api/explain/%67roup/web", Some(Asked::Maintenance("explain an object of an unknown kind"))),
-        (Method::GET, "/api/events?object=group%2Fweb", Some(Asked::Objects(Read, Kind::Group))),
-        (Method::GET, "/api/events?last=3&object=job/x", Some(Asked::Objects(Read, Kind::Job))),
-        (Method::GET, "/api/events", Some(Asked::Objects(Read, Kind::Cluster))),
+        (Method::GET, "/api/events?object=group%2Fweb", Some(Asked::SomeObjects(Read, Kind::Group))),
+        (Method::GET, "/api/events?last=3&object=job/x", Some(Asked::SomeObjects(Read, Kind::Job))),
+        (Method::GET, "/api/events", Some(Asked::SomeObjects(Read, Kind::Cluster))),
         (Method::POST, "/api/docker/nodes/n1/layers", Some(Asked::Objects(Read, Kind::Cluster))),
         (Method::POST, "/api/docker/nodes/layers/find", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/docker/nodes/n1/prune", Some(Asked::Objects(Write, Kind::Cluster))),
@@ -76,18 +81,18 @@ async fn requests_ask() {
         (Method::GET, "/api/doctor/nodes/n1/findings", Some(Asked::Objects(Read, Kind::Cluster))),
         (Method::POST, "/api/gossip/event", Some(Asked::Objects(Write, Kind::Node))),
         (Method::POST, "/api/gossip/keys", Some(Asked::Members("read or change the keys of gossip"))),
-        (Method::POST, "/ansible/role/", Some(Asked::Objects(Write, Kind::Job))),
-        (Method::POST, "/ansible/set_eip", Some(Asked::Objects(Write, Kind::Job))),
-        (Method::GET, "/ansible/adhoc/?host=a", Some(Asked::Objects(Write, Kind::Job))),
-        (Method::HEAD, "/ansible/adhoc", Some(Asked::Objects(Write, Kind::Job))),
-        (Method::GET, "/ansible/unheard-of", Some(Asked::Objects(Write, Kind::Job))),
-        (Method::GET, "/ansible/results/0123456789abcdef", Some(Asked::Objects(Read, Kind::Job))),
-        (Method::GET, "/api/jobs/nightly", Some(Asked::Objects(Read, Kind::Job))),
-        (Method::POST, "/api/runs", Some(Asked::Objects(Write, Kind::Job))),
-        (Method::POST, "/api/runs/0123456789abcdef/cancel", Some(Asked::Objects(Write, Kind::Job))),
-        (Method::GET, "/api/runs/0123456789abcdef/events", Some(Asked::Objects(Read, Kind::Job))),
+        (Method::POST, "/ansible/role/", Some(Asked::SomeObjects(Write, Kind::Job))),
+        (Method::POST, "/ansible/set_eip", Some(Asked::SomeObjects(Write, Kind::Job))),
+        (Method::GET, "/ansible/adhoc/?host=a", Some(Asked::SomeObjects(Write, Kind::Job))),
+        (Method::HEAD, "/ansible/adhoc", Some(Asked::SomeObjects(Write, Kind::Job))),
+        (Method::GET, "/ansible/unheard-of", Some(Asked::SomeObjects(Write, Kind::Job))),
+        (Method::GET, "/ansible/results/0123456789abcdef", Some(Asked::SomeObjects(Read, Kind::Job))),
+        (Method::GET, "/api/jobs/nightly", Some(Asked::SomeObjects(Read, Kind::Job))),
+        (Method::POST, "/api/runs", Some(Asked::SomeObjects(Write, Kind::Job))),
+        (Method::POST, "/api/runs/0123456789abcdef/cancel", Some(Asked::SomeObjects(Write, Kind::Job))),
+        (Method::GET, "/api/runs/0123456789abcdef/events", Some(Asked::SomeObjects(Read, Kind::Job))),
         (Method::GET, "/api/workers", Some(Asked::Objects(Read, Kind::Job))),
-        (Method::GET, "/api/openapi.json", Some(Asked::Objects(Read, Kind::Job))),
+        (Method::GET, "/api/openapi.json", Some(Asked::SomeObjects(Read, Kind::Job))),
         (Method::GET, "/api/schedules", Some(Asked::Objects(Read, Kind::Schedule))),
         (Method::POST, "/api/chat/slack", Some(Asked::Signed)),
         (Method::POST, "/api/notify/ops/test", Some(Asked::Objects(Write, Kind::Cluster))),
@@ -102,4 +107,65 @@ async fn requests_ask() {
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         assert_eq!(permissions.asked(RequestLine { method: &method, path, query }), expect, "{method} {path}");
     }
+}
+
+/// No route reads the body of a request that it refuses to its caller.
+#[tokio::test]
+async fn rights_are_checked_before_the_body() {
+    let server = Server::start().await;
+    let paths: Vec<String> = apis(Arc::new(Unavailable)).iter().flat_map(Api::paths).cloned().collect();
+    let mut routes = mount(apis(Arc::new(Unavailable)), server.guard.clone());
+    let origin = Origin::Tcp { remote: SocketAddr::from(([10, 0, 0, 9], 4242)), tls: true, user: None };
+    let mut refused = 0;
+    // A signature covers the body, and a form has its token there.
+    let needs_body = |path: &str| ["hooks/", "/chat/", "/ui/change"].iter().any(|part| path.contains(part));
+    for path in paths.iter().filter(|path| !needs_body(path)) {
+        let parts = path.split('/').map(|part| if part.starts_with('{') { "a" } else { part });
+        let path = parts.collect::<Vec<_>>().join("/");
+        for (method, token) in [Method::POST, Method::PUT].iter().flat_map(|it| [(it, None), (it, Some("reader"))]) {
+            let was_read = Arc::new(AtomicBool::new(false));
+            let flag = was_read.clone();
+            let body = futures_util::stream::once(async move {
+                flag.store(true, Ordering::SeqCst);
+                Ok::<_, std::convert::Infallible>("{}")
+            });
+            let mut request = Request::builder().method(method).uri(&path).header("content-type", "application/json");
+            if let Some(token) = token {
+                request = request.header("token", secret(token));
+            }
+            let request = request.extension(Peer { origin, certificate: None }).body(Body::from_stream(body));
+            let status = routes.call(request.expect("a request")).await.expect("infallible").status();
+            if matches!(status.as_u16(), 401 | 403) {
+                refused += 1;
+                assert!(!was_read.load(Ordering::SeqCst), "{method} {path} as {token:?}");
+            }
+        }
+    }
+    assert!(refused > 500, "{refused}");
+}
+
+/// A reader's requests wait for each other, and for nobody else's.
+#[tokio::test]
+async fn a_caller_has_a_share() {
+    const PERMISSIONS: &[Permission] = &[("/search", |_| Asked::Logs)];
+    let server = Server::start().await;
+    let routes = Api::new("/search", PERMISSIONS).route("/search", post(async |_: Bytes| "found"));
+    let routes = mount(vec![routes], server.guard.clone());
+    let origin = Origin::Tcp { remote: SocketAddr::from(([10, 0, 0, 9], 4242)), tls: true, user: None };
+    let search = |caller: &str, body: Body| {
+        let request =
+            Request::post("/search").header("content-type", "application/json").header("token", secret(caller));
+        let request = request.extension(Peer { origin, certificate: None }).body(body).expect("a request");
+        routes.clone().call(request).map(|response| response.expect("infallible").status().as_u16()).boxed()
+    };
+    let endless = || Body::from_stream(futures_util::stream::pending::<Result<Bytes, std::io::Error>>());
+    let (mut first, mut of_operator) = (search("reader", endless()), search("operator", endless()));
+    assert_eq!(((&mut first).now_or_never(), (&mut of_operator).now_or_never()), (None, None));
+    let mut second = search("reader", Body::empty());
+    assert_eq!((&mut second).now_or_never(), None);
+    assert_eq!(search("operator", Body::empty()).await, 200);
+    drop(first);
+    assert_eq!(second.await, 200);
+    let large = || Body::from(vec![b' '; 9 << 20]);
+    assert_eq!((search("reader", large()).await, search("operator", large()).await), (413, 200));
 }

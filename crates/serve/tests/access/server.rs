@@ -36,7 +36,7 @@ pub(crate) fn callers() -> Vec<(&'static str, Option<Token>)> {
         grant: Grant {
             role,
             prefixes: prefixes.iter().map(|prefix| (*prefix).to_owned()).collect(),
-            kinds: kinds.to_vec(),
+            kinds: kinds.iter().copied().map(Into::into).collect(),
             secrets: Default::default(),
         },
         note: String::new(),

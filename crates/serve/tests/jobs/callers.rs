@@ -72,11 +72,21 @@ async fn roles() {
         ("operator", Grant::whole(Role::Operator)),
         (
             "jobs",
-            Grant { role: Role::Operator, prefixes: Vec::new(), kinds: vec![Kind::Job], secrets: Default::default() },
+            Grant {
+                role: Role::Operator,
+                prefixes: Vec::new(),
+                kinds: vec![Kind::Job.into()],
+                secrets: Default::default(),
+            },
         ),
         (
             "groups",
-            Grant { role: Role::Operator, prefixes: Vec::new(), kinds: vec![Kind::Group], secrets: Default::default() },
+            Grant {
+                role: Role::Operator,
+                prefixes: Vec::new(),
+                kinds: vec![Kind::Group.into()],
+                secrets: Default::default(),
+            },
         ),
     ];
     for (name, grant) in grants {

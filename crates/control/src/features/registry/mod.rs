@@ -16,6 +16,7 @@ mod edit;
 mod endpoint;
 mod node;
 mod query;
+mod reach;
 mod request;
 #[cfg(test)]
 mod tests;
@@ -25,4 +26,5 @@ pub use checks::{CheckRef, Streak, targets};
 pub use endpoint::{Endpoint, Origin, in_rotation, registered};
 pub use node::{AGENT_CHECK, Node};
 pub use query::template_pattern;
+pub use reach::Reach;
 pub use request::{Definitions, Operation, RegistryError, Request};

@@ -117,13 +117,15 @@ impl LoginsApi {
         if let Some(oidc) = self.settings().await?.0.oidc {
             let mut latest = BTreeMap::new();
             for record in self.tokens.sessions().await? {
-                if let Some(Login::Oidc { name, groups }) = record.token.login
+                if let Some(Login::Oidc { name, subject, groups }) = record.token.login
                     && wanted.as_ref().is_none_or(|it| *it == name)
                 {
-                    latest.insert(name, groups);
+                    latest.insert((name, subject), groups);
                 }
             }
-            people.extend(latest.iter().map(|(name, groups)| Person::of_claims(name, groups).with_roles(&oidc.groups)));
+            people.extend(latest.into_iter().map(|((name, subject), groups)| {
+                Person { subject, ..Person::of_claims(&name, &groups) }.with_roles(&oidc.groups)
+            }));
         }
         Ok(people)
     }
@@ -181,5 +183,6 @@ fn grant(person: &Person) -> Result<Grant, AgentError> {
 
 fn of_provider(person: Person) -> Result<(Login, Grant), AgentError> {
     let grant = grant(&person)?;
-    Ok((Login::Oidc { name: person.name, groups: person.groups.into_iter().map(|group| group.name).collect() }, grant))
+    let groups = person.groups.into_iter().map(|group| group.name).collect();
+    Ok((Login::Oidc { name: person.name, subject: person.subject, groups }, grant))
 }

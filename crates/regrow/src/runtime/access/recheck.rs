@@ -64,7 +64,7 @@ async fn role(
         None => None,
         // The guard ends it with its token.
         Some(Login::Token { .. }) => Some(token.grant.role),
-        Some(Login::Oidc { name, groups }) => {
+        Some(Login::Oidc { name, groups, .. }) => {
             access.oidc.and_then(|oidc| Person::of_claims(name, groups).with_roles(&oidc.groups).role)
         }
         Some(Login::Ldap { .. }) if access.ldap.is_none() => None,

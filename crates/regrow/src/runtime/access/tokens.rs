@@ -162,8 +162,10 @@ impl Registry for Tokens {
 
 fn check(request: &TokenRequest) -> Result<(), AgentError> {
     let refuse = |why: String| Err(AgentError::Refused(why));
-    if request.grant.prefixes.len() > TOKEN_PREFIXES_MAX {
-        return refuse(format!("a token is narrowed to at most {TOKEN_PREFIXES_MAX} prefixes"));
+    if request.grant.prefixes.len().max(request.grant.kinds.len()) > TOKEN_PREFIXES_MAX {
+        return refuse(format!(
+            "a token is narrowed to at most {TOKEN_PREFIXES_MAX} prefixes, and as many kinds or names"
+        ));
     }
     if request.grant.prefixes.iter().any(|prefix| prefix.is_empty() || prefix.len() > TOKEN_PREFIX_BYTES_MAX) {
         return refuse(format!("a prefix has 1 to {TOKEN_PREFIX_BYTES_MAX} bytes"));

@@ -6,7 +6,7 @@ use super::reply::Reply;
 use crate::runtime::json_key::{JsonKey, put};
 use crate::runtime::now;
 use regrow_control::features::chat::{Change, Choice, Preview, Proposal, Refusal, Request};
-use regrow_control::reconcile::Reconciler;
+use regrow_control::reconcile::Snapshot;
 use regrow_effects::slack::Message;
 use regrow_model::Digest;
 use regrow_serve::wire::Applied;
@@ -41,7 +41,7 @@ impl Bot {
         entry.line = proposal.line.clone();
         let (request, approver) = (proposal.request.clone(), click.clone());
         let decision = self.decide(move |settings, it| {
-            let change = proposal.authorize(settings, it.view(), &approver, now())?;
+            let change = proposal.authorize(settings, &it.view, &approver, now())?;
             if choice == Choice::Cancel {
                 return Ok(None);
             }
@@ -68,16 +68,15 @@ impl Bot {
 }
 
 /// The steps are those that the web page shows. The reasons of what is held back are left out: they change with time.
-fn preview(reconciler: &Reconciler, change: &Change) -> Result<Preview, Refusal> {
+fn preview(snapshot: &Snapshot, change: &Change) -> Result<Preview, Refusal> {
     let steps = match Order::of(change.clone(), "") {
         Order::Command(command) => {
-            let plan =
-                reconciler.preview().of_command(&command, now()).map_err(|error| Refusal::Usage(error.to_string()))?;
+            let plan = snapshot.of_command(&command, now()).map_err(|error| Refusal::Usage(error.to_string()))?;
             let plan = Applied::planned(Vec::new(), plan);
             let actions = plan.instance_actions().map(|step| format!("{}: {}", step.object, step.why));
             actions.chain(plan.held.iter().map(|held| format!("later: {}", held.what))).collect()
         }
         Order::Run(..) => Vec::new(),
     };
-    Preview::of(change, reconciler.view(), steps)
+    Preview::of(change, &snapshot.view, steps)
 }

@@ -5,7 +5,7 @@ use super::reply::Reply;
 use crate::runtime::now;
 use regrow_control::features::chat::{self, Change, Choice, Command, Input, Refusal, Request};
 use regrow_control::features::job::RunRequest;
-use regrow_control::reconcile::{self, Reconciler};
+use regrow_control::reconcile::{self, Snapshot};
 use regrow_control::status;
 use regrow_effects::slack::Message;
 use regrow_model::spec::Chat;
@@ -70,9 +70,9 @@ impl Bot {
     /// Decides with the current spec, not the bot's copy, so that a role ends with the apply that removes it.
     pub(super) async fn decide<T: Send + 'static>(
         &self,
-        decide: impl FnOnce(&Chat, &Reconciler) -> Result<T, Refusal> + Send + 'static,
+        decide: impl FnOnce(&Chat, &Snapshot) -> Result<T, Refusal> + Send + 'static,
     ) -> Result<T, Failure> {
-        let look = self.api.agent.look(|it| Some(decide(it.view().cluster.as_ref()?.chat.as_ref()?, it)));
+        let look = self.api.agent.report(|it| Some(decide(it.view.cluster.as_ref()?.chat.as_ref()?, it)));
         Ok(look.await?.ok_or_else(|| AgentError::Refused("the spec has no `chat` any more".to_owned()))??)
     }
 
@@ -102,14 +102,14 @@ impl Bot {
         entry.line = line.to_owned();
         let (sender, typed) = (request.clone(), line.to_owned());
         let decision = self.decide(move |settings, it| {
-            let command = chat::authorize(settings, it.view(), &sender, &typed, now())?;
+            let command = chat::authorize(settings, &it.view, &sender, &typed, now())?;
             Ok((matches!(&command, Command::Change(change) if change.needs_approval(settings)), command))
         });
         let (needs_approval, command) = decision.await?;
         let agent = &self.api.agent;
         let message = match command {
             Command::Help => {
-                Message::new("Commands", self.decide(|settings, it| Ok(chat::help(settings, it.view()))).await?)
+                Message::new("Commands", self.decide(|settings, it| Ok(chat::help(settings, &it.view))).await?)
             }
             Command::Status => Message::new("Status", status::render(&agent.status().await?, false)),
             Command::Explain(object) => Message::new(object.to_string(), agent.explain(object).await?.to_string()),

@@ -116,14 +116,14 @@ impl Dashboard for DashboardApi {
     fn explain(&self, object: Ref) -> Answer<'_, Explanation> {
         Box::pin(async move {
             let events = self.events.all().await;
-            self.agent.look(move |it| explain(it.view(), &events, it.held(), &object, now())).await
+            self.agent.report(move |it| explain(&it.view, &events, &it.held, &object, now())).await
         })
     }
 
     fn preview(&self, command: Command) -> Answer<'_, Plan> {
         Box::pin(async move {
             self.agent.check_store()?;
-            super::preview::run(&self.agent, move |preview| preview.of_command(&command, now())).await
+            self.agent.dry_run(move |it| it.of_command(&command, now())).await?.map_err(|it| super::agent::order(&it))
         })
     }
 

@@ -13,7 +13,7 @@ use regrow_text::Secret;
 
 impl Deploys for Context {
     fn list(&self) -> Answer<'_, Vec<DeployDetails>> {
-        Box::pin(self.agent.look(|it| Deploy::all(it.view()).map(|deploy| deploy.details(now())).collect()))
+        Box::pin(self.agent.report(|it| Deploy::all(&it.view).map(|deploy| deploy.details(now())).collect()))
     }
 
     fn diff(&self, name: Name, Revision { revision }: Revision) -> Answer<'_, Diff> {
@@ -66,7 +66,7 @@ impl Context {
         name: Name,
         look: impl FnOnce(Deploy<'_>) -> Result<T, DeployError> + Send + 'static,
     ) -> Result<T, AgentError> {
-        self.agent.look(move |it| Deploy::of(it.view(), &name).and_then(look)).await?.map_err(refusal)
+        self.agent.dry_run(move |it| Deploy::of(&it.view, &name).and_then(look)).await?.map_err(refusal)
     }
 
     async fn fetch(&self, deploy: Deploy<'_>, revision: Option<&str>) -> Result<CommitId, String> {

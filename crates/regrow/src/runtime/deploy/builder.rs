@@ -111,6 +111,6 @@ async fn publish(
     let no_image = |error| format!("{error}\n`regrow deploy retry {name}` tries again when the image is there");
     context.agent.docker().pin(&mut build.resolved).await.map_err(no_image)?;
     let release =
-        context.agent.look(move |it| build.release(Deploy::of(it.view(), &name).map_err(|error| error.to_string())?));
+        context.agent.report(move |it| build.release(Deploy::of(&it.view, &name).map_err(|error| error.to_string())?));
     Ok(release.await.map_err(|error| BuildError::Unavailable(error.to_string()))??)
 }

@@ -57,10 +57,10 @@ impl Exporter {
         // Another agent may lead as soon as this one's lease has ended, whether this one knows it or not.
         let has_lease = self.contact.has_lease();
         let tally = self.agent.tally();
-        let look = self.agent.look(move |reconciler| {
+        let look = self.agent.report(move |it| {
             let mut page = Page::default();
-            let leads = has_lease && reconciler.leads();
-            let (view, node, held) = (reconciler.view(), reconciler.node(), reconciler.held());
+            let leads = has_lease && it.leads;
+            let (view, node, held) = (&it.view, &it.node, &it.held);
             metrics::write(&mut page, Known { view, node, leads, held, tally: &tally, now: now() });
             (page, leads)
         });

@@ -6,10 +6,13 @@ pub(super) mod transaction;
 mod writes;
 
 use super::call::Call;
+use super::call::read_body;
 use super::error::{Error, Result};
+use crate::access::repeats;
 use crate::access::{self, Target};
 use crate::registry::fields::Fields;
 use axum::body::Bytes;
+use axum::extract::Request;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use base64::{Engine, prelude::BASE64_STANDARD};
@@ -58,7 +61,9 @@ fn folded<'a>(keys: impl Iterator<Item = &'a String>, prefix: usize, separator: 
     keys
 }
 
-pub(super) async fn put(call: Call, value: Bytes) -> Result {
+pub(super) async fn put(call: Call, request: Request) -> Result {
+    authorize(&call, &of_path(&call, Verb::Delete(Condition::Always)))?;
+    let value = read_body(request).await?;
     let only_if = match (call.number("cas")?, call.all("acquire").next(), call.all("release").next()) {
         (None, None, None) => Condition::Always,
         (Some(index), None, None) => Condition::Index(index),
@@ -149,6 +154,10 @@ async fn run(call: &Call, operations: &[Operation]) -> Result<Outcome> {
         if authorize(call, operation)? == Access::Write {
             written.extend(operation.values().into_iter().map(|range| (range.key, range.range_end)));
         }
+    }
+    if call.share.is_some() {
+        let reads = operations.iter().filter(|it| matches!(it.verb, Verb::Get { .. } | Verb::GetTree));
+        repeats::check(&Vec::from_iter(reads.flat_map(Operation::values)))?;
     }
     let outcome = transaction::run(&*call.consul.store, operations).await;
     if !written.is_empty() {

@@ -2,6 +2,7 @@
 
 use super::Sources;
 use super::object::heading;
+use crate::jobs::allowed;
 use crate::jobs::wire::RunsQuery;
 use crate::mount::not_found;
 use crate::page::LogSource;
@@ -16,11 +17,11 @@ use regrow_model::spec::{Parameter, ParameterType};
 use regrow_model::{Kind, Name, RunId};
 
 const RUNS_SHOWN: usize = 50;
-const READ: Asked<'static> = Asked::Objects(Access::Read, Kind::Job);
+const READ: Asked<'static> = Asked::SomeObjects(Access::Read, Kind::Job);
 
 pub(super) async fn all(from @ Sources { pages, viewer, .. }: Sources<'_>) -> Result<Content, Refusal> {
     viewer.require(READ)?;
-    let jobs = pages.jobs.jobs().await?;
+    let jobs = allowed::jobs(&*pages.jobs, &viewer.context).await?;
     let schedules = if viewer.reads(Kind::Schedule) { pages.jobs.schedules().await? } else { Vec::new() };
     let rows = html! {
         @for (name, job) in &jobs {
@@ -37,7 +38,7 @@ pub(super) async fn all(from @ Sources { pages, viewer, .. }: Sources<'_>) -> Re
 }
 
 pub(super) async fn job(from @ Sources { pages, viewer, .. }: Sources<'_>, name: Name) -> Result<Content, Refusal> {
-    viewer.require(READ)?;
+    viewer.require(Asked::Object(Access::Read, Kind::Job, name.as_str()))?;
     let job = pages.jobs.jobs().await?.remove(&name).ok_or_else(|| not_found(format!("there is no job `{name}`")))?;
     let fields = html! { @for (name, parameter) in &job.parameters { (field(name, parameter)) } };
     let about = html! {
@@ -53,8 +54,7 @@ pub(super) async fn job(from @ Sources { pages, viewer, .. }: Sources<'_>, name:
 
 pub(super) async fn run(Sources { pages, viewer, .. }: Sources<'_>, id: RunId) -> Result<Content, Refusal> {
     viewer.require(READ)?;
-    let run = pages.jobs.run(id.clone()).await?;
-    let run = run.ok_or_else(|| not_found(format!("there is no run {id}, or its retention is over")))?;
+    let run = allowed::run(&*pages.jobs, &viewer.context, Access::Read, &id).await?;
     let (verb, waits) = match run.state.is_final() {
         true => (Verb::Retry, Vec::new()),
         false => (Verb::Cancel, pages.jobs.waits(id.clone()).await?),
@@ -71,7 +71,8 @@ pub(super) async fn run(Sources { pages, viewer, .. }: Sources<'_>, id: RunId) -
 }
 
 async fn latest(from: Sources<'_>, job: Option<Name>) -> Result<Markup, Refusal> {
-    let all = from.pages.jobs.runs(RunsQuery { job, limit: RUNS_SHOWN, ..RunsQuery::default() }).await?;
+    let query = RunsQuery { job, limit: RUNS_SHOWN, ..RunsQuery::default() };
+    let all = allowed::runs(&*from.pages.jobs, &from.viewer.context, query).await?;
     Ok(if all.is_empty() { empty("No runs.") } else { runs("Latest runs", &all) })
 }
 

@@ -15,8 +15,10 @@ use super::layout::{Content, Refresh};
 use super::viewer::Viewer;
 use super::{Pages, Snapshot};
 use crate::AgentError;
+use crate::agent::http::as_seen_by;
 use crate::mount::not_found;
 use crate::wire::{Refusal, RefusalKind};
+use regrow_control::access::{Access, Asked};
 use regrow_model::Kind;
 use std::time::Duration;
 
@@ -33,12 +35,11 @@ struct Sources<'a> {
 
 /// The content for a viewer's address, or why there is none.
 pub(super) async fn render(pages: &Pages, viewer: &Viewer, snapshot: &Snapshot) -> Content {
-    let without_reasons = (!viewer.reads(Kind::Cluster)).then(|| {
-        let mut snapshot = snapshot.clone();
-        snapshot.status.hide_reasons();
-        snapshot
+    let visible = (!viewer.reads(Kind::Cluster)).then(|| {
+        let snapshot = snapshot.clone();
+        Snapshot { status: as_seen_by(snapshot.status, viewer.context.caller()), ..snapshot }
     });
-    let snapshot = without_reasons.as_ref().unwrap_or(snapshot);
+    let snapshot = visible.as_ref().unwrap_or(snapshot);
     let late = |_| Err(AgentError::Unavailable("the store or the queue does not answer".to_owned()).into());
     // A search has its own time limit, after which it shows what it has.
     let limit = if viewer.uri.path() == logs::PATH { Duration::MAX } else { RENDER_MAX };
@@ -53,7 +54,17 @@ pub(super) async fn render(pages: &Pages, viewer: &Viewer, snapshot: &Snapshot) 
 async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
     let path = from.viewer.uri.path().trim_start_matches("/ui").trim_matches('/');
     let unknown = || not_found("there is no such page".to_owned());
-    match path.split_once('/').unwrap_or((path, "")) {
+    let page = path.split_once('/').unwrap_or((path, ""));
+    if from.viewer.require(Asked::Overview(Kind::Cluster)).is_err() {
+        from.viewer.require(match page {
+            ("services", "") => Asked::SomeObjects(Access::Read, Kind::Service),
+            ("service", name) => Asked::Object(Access::Read, Kind::Service, name),
+            // These ask for each job or line themselves.
+            ("jobs" | "job" | "run" | "logs" | "search", _) => Asked::Store,
+            _ => Asked::Overview(Kind::Cluster),
+        })?;
+    }
+    match page {
         ("", "") => overview::view(from).await,
         ("services", "") => Ok(services::view(from)),
         ("nodes", "") => Ok(nodes::view(from)),

@@ -63,7 +63,7 @@ pub(super) async fn view(from: Sources<'_>, object: Ref) -> Result<Content, Refu
     explanation.now.retain(|line| object.kind != Kind::Group || !line.starts_with(&format!("{name}-")));
     let now =
         card("Now", html! { code { "regrow explain " (object) } }, html! { div.padded { (facts(&explanation)) } });
-    let all = html! { a href=(url("/ui/events", [("q", object.to_string().as_str())])) { "All events" } };
+    let all = html! { @if viewer.reads(Kind::Cluster) { a href=(url("/ui/events", [("q", object.to_string().as_str())])) { "All events" } } };
     Ok(Content {
         side: vec![card("What led to this", all, steps(&explanation, 20))],
         log: output.map(LogSource::Instances),
@@ -77,10 +77,12 @@ pub(super) fn heading(kind: &str, name: &str, buttons: Markup) -> Markup {
 
 /// `None`: the viewer may not read it.
 pub(super) async fn explanation(from: Sources<'_>, object: &Ref) -> Result<Option<Explanation>, Refusal> {
-    if !from.viewer.reads(object.kind) {
+    let caller = from.viewer.context.caller();
+    if !caller.reads(object.kind, object.name.as_str()) {
         return Ok(None);
     }
     let mut explanation = from.pages.dashboard.explain(object.clone()).await?;
+    crate::agent::http::hide_other_objects(&mut explanation, caller);
     // One apply is the cause of what happens in all groups, and each has a page of its own.
     let group =
         |it: &Ref| if it.kind == Kind::Group { Some(it.name.clone()) } else { it.instance_id().map(|id| id.group) };

@@ -1,6 +1,7 @@
 //! Finds objects by a part of their names.
 
 use super::{Sources, nodes};
+use crate::jobs::allowed;
 use crate::page::layout::{Content, Refresh};
 use crate::page::widgets::{card, count, url};
 use crate::wire::Refusal;
@@ -17,8 +18,8 @@ pub(super) async fn view(Sources { pages, viewer, snapshot }: Sources<'_>) -> Re
     all.extend(status.services.iter().map(|it| format!("service/{}", it.name)));
     all.extend(nodes::names(status).iter().map(|name| format!("node/{name}")));
     all.extend(status.templates.iter().map(|it| format!("template/{}", it.name)));
-    if viewer.reads(Kind::Job) {
-        all.extend(pages.jobs.jobs().await?.keys().map(|name| format!("job/{name}")));
+    if viewer.reads_some(Kind::Job) {
+        all.extend(allowed::jobs(&*pages.jobs, &viewer.context).await?.keys().map(|name| format!("job/{name}")));
     }
     all.extend(status.groups.iter().flat_map(|group| &group.instances).map(|it| format!("instance/{}", it.id)));
     all.dedup();

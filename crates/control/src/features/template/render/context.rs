@@ -1,6 +1,6 @@
 //! What a source may read, and the record of what it did read.
 
-use super::budget::Budget;
+use super::budget::{Budget, Limits};
 use super::error::hint;
 use super::keys::{Keys, Pair, literal};
 use super::words::Words;
@@ -140,16 +140,17 @@ pub(super) struct Context {
 impl Context {
     pub(super) fn new(world: Arc<World>, view: &View, template: &Entry<desired::Template>) -> Context {
         let words = Words::new(template);
+        let is_preview = view.local.previews_after.is_some_and(|real| template.revision > real);
         Context {
             world,
             keys: Arc::new(Keys::new(view, &template.spec, words.clone())),
             vars: Arc::new(template.spec.vars.clone()),
             #[expect(clippy::disallowed_types, reason = "see the import")]
             reads: Mutex::new(Reads::default()),
-            budget: Budget::new(),
+            budget: Budget::new(if is_preview { Limits::DRY_RUN } else { Limits::APPLIED }),
             words,
             root: template.root.clone(),
-            is_preview: view.local.previews_after.is_some_and(|real| template.revision > real),
+            is_preview,
         }
     }
 
@@ -167,7 +168,7 @@ impl Context {
             vars: self.vars.clone(),
             #[expect(clippy::disallowed_types, reason = "see the import")]
             reads: Mutex::new(Reads::default()),
-            budget: Budget::new(),
+            budget: Budget::new(self.budget.limits),
             words: self.words.clone(),
             root: self.root.clone(),
             is_preview: self.is_preview,

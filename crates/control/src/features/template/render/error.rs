@@ -1,6 +1,6 @@
 //! Why a source does not render.
 
-use regrow_model::{Name, limits};
+use regrow_model::Name;
 use std::fmt;
 
 /// Where in a source: `haproxy.cfg.j2:12:5`.
@@ -73,11 +73,13 @@ pub enum RenderError {
         /// What is wrong, and where it can be told what to do about it.
         message: String,
     },
-    /// The result is larger than [`limits::RENDERED_BYTES_MAX`].
-    #[error("{file}: renders to more than {} bytes", limits::RENDERED_BYTES_MAX)]
+    /// The result is larger than a file may be.
+    #[error("{file}: renders to more than {limit}")]
     TooLarge {
         /// The source.
         file: String,
+        /// The limit with its unit.
+        limit: String,
     },
     /// The record itself does not hold together: a mode that is not octal, fewer sources than files.
     #[error("{what}")]

@@ -27,7 +27,7 @@ pub(super) fn validate(name: &str, source: &str) -> Result<(), RenderError> {
 /// Renders one source.
 pub(super) fn render(name: &str, source: &str, context: &Arc<Context>) -> Result<String, RenderError> {
     let trees = parse(name, source, functions::known)?;
-    let mut page = BoundedText::default();
+    let mut page = BoundedText::new(context.budget.limits);
     let result = template(name, &trees, context, None).execute_template_fmt(&mut page, name, &Value::Nil);
     let result = result.map_err(|error| {
         let place = place_of_failure(name, source, &trees, context);
@@ -80,7 +80,7 @@ fn template(name: &str, trees: &Trees, context: &Arc<Context>, trace: Option<&Ar
 fn place_of_failure(name: &str, source: &str, trees: &Trees, context: &Arc<Context>) -> Position {
     let at = Arc::new(AtomicUsize::new(usize::MAX));
     let again = Arc::new(context.again());
-    let mut page = BoundedText::default();
+    let mut page = BoundedText::new(context.budget.limits);
     let failed = template(name, trees, &again, Some(&at)).execute_template_fmt(&mut page, name, &Value::Nil).is_err();
     match at.load(Ordering::Relaxed) {
         offset if failed && offset != usize::MAX => Position::at(name, source, offset),

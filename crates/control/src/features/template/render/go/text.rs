@@ -1,6 +1,7 @@
 //! Functions that make text of text, and the engine's own ones with a bound on what they build.
 
 use super::functions::{CALL_STEPS, Called, all, fault, from_json, int, list, paid, string, text};
+use crate::features::template::render::budget::{BUILT_FILES_MAX, Limits};
 use crate::features::template::render::context::Context;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -306,7 +307,7 @@ pub(super) fn printed(value: &Value) -> u64 {
             _ => {}
         }
     }
-    let most = 2 * super::super::budget::BUILT_BYTES_MAX;
+    let most = Limits::APPLIED.files(2 * BUILT_FILES_MAX);
     let mut left = most;
     count(value, 0, &mut left);
     most - left

@@ -1,19 +1,20 @@
 //! What one rendering of a Jinja source may build: asked before anything large is made, paid for when it is there.
 //!
 //! The engine counts steps; one step of it can take all memory. Every text or list that a source builds is at most as large
-//! as a file may be, all of them together [`BUILT_BYTES_MAX`], results thrown away included.
+//! as a file may be, all of them together as [`BUILT_FILES_MAX`] files, results thrown away included.
 
 use super::refused;
-use minijinja::value::{Rest, Value, ValueKind, ValueOrKwargs};
+use crate::features::template::render::budget::Limits;
+use minijinja::value::{Object, Rest, Value, ValueKind, ValueOrKwargs};
 use minijinja::{Environment, Error, Output, State, escape_formatter, filters, functions};
 use regrow_model::limits::RENDERED_BYTES_MAX;
 
-/// Most bytes that a source may build: sixteen full files. A text that grows by a piece for each of 10,000 endpoints
+/// A source may build as much as so many full files. A text that grows by a piece for each of 10,000 endpoints
 /// comes to some hundred MiB.
-const BUILT_BYTES_MAX: u64 = 16 * RENDERED_BYTES_MAX as u64;
+const BUILT_FILES_MAX: u64 = 16;
 
-/// Most bytes that a source may write, into the file and into what its macros and blocks give back.
-const WRITTEN_BYTES_MAX: u64 = 4 * RENDERED_BYTES_MAX as u64;
+/// The same for what it writes, into the file and into what its macros and blocks give back.
+const WRITTEN_FILES_MAX: u64 = 4;
 
 /// How deep values may hold each other: printing or dropping deeper ones takes the stack.
 const DEPTH_MAX: usize = 128;
@@ -44,9 +45,15 @@ pub(super) const WHOLE: &str = "\0whole";
 /// Looks at a value that holds others.
 pub(super) const NEST: &str = "\0nest";
 
+/// The global that has the [`Limits`].
+const LIMITS: &str = "\0limits";
+
+impl Object for Limits {}
+
 /// What has been used so far. It lives in the engine's state, as long as one rendering.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Meter {
+    limits: Limits,
     built: u64,
     written: u64,
     looks: u32,
@@ -57,12 +64,11 @@ struct Meter {
 impl Meter {
     /// Refuses what could build more than is left.
     fn room(&self, bytes: u64) -> Result<(), Error> {
-        if self.built.saturating_add(bytes) <= BUILT_BYTES_MAX {
+        let (most, unit) = (self.limits.files(BUILT_FILES_MAX), self.limits.unit);
+        if self.built.saturating_add(bytes) <= most {
             return Ok(());
         }
-        Err(refused(format!(
-            "it builds more than {BUILT_BYTES_MAX} bytes: the source does not end, or repeats too much"
-        )))
+        Err(refused(format!("it builds more than {most} {unit}: the source does not end, or repeats too much")))
     }
 
     fn pay(&mut self, bytes: u64) -> Result<(), Error> {
@@ -86,12 +92,18 @@ fn fits(bytes: u64) -> Result<(), Error> {
 }
 
 fn meter<'a>(state: &'a mut State<'_, '_>) -> &'a mut Meter {
-    state.get_or_insert_extension_with(Meter::default)
+    if state.get_extension::<Meter>().is_none() {
+        let limits = state.lookup(LIMITS).and_then(|limits| limits.downcast_object_ref().copied());
+        let limits = limits.expect("the meter is installed with its limits");
+        state.get_or_insert_extension(Meter { limits, built: 0, written: 0, looks: 0, left: Vec::new() });
+    }
+    state.get_extension_mut().expect("it was just inserted")
 }
 
 /// Puts the meter into an environment: functions for the operators, its own filters and functions around the engine's,
 /// and the formatter.
-pub(super) fn install(environment: &mut Environment<'_>) {
+pub(super) fn install(environment: &mut Environment<'_>, limits: Limits) {
+    environment.add_global(LIMITS, Value::from_object(limits));
     operators(environment);
     for (name, filter, growth) in table() {
         environment.add_filter(name, move |state: &mut State<'_, '_>, args: Rest<ValueOrKwargs>| {
@@ -127,9 +139,10 @@ pub(super) fn install(environment: &mut Environment<'_>) {
         let bytes = printed(value)?.saturating_mul(if plain { 1 } else { ESCAPED });
         let meter = meter(state);
         meter.written = meter.written.saturating_add(bytes);
-        if meter.written > WRITTEN_BYTES_MAX {
+        let (most, unit) = (meter.limits.files(WRITTEN_FILES_MAX), meter.limits.unit);
+        if meter.written > most {
             return Err(refused(format!(
-                "it writes more than {WRITTEN_BYTES_MAX} bytes, into the file and into what macros and blocks give back"
+                "it writes more than {most} {unit}, into the file and into what macros and blocks give back"
             )));
         }
         escape_formatter(out, state, value)

@@ -11,7 +11,6 @@ use minijinja::machinery::{self, CodeGenerator, eval, make_string_output};
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Enumerator, Object, ObjectRepr, Serde, Value};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior};
-use regrow_model::limits;
 use std::sync::{Arc, OnceLock};
 
 /// Names that a source finds without setting them.
@@ -27,7 +26,7 @@ pub(super) fn render(name: &str, text: &str, context: &Arc<Context>) -> Result<S
     let parsed = parse(name, text)?;
     let mut environment = environment();
     functions(&mut environment, context);
-    meter::install(&mut environment);
+    meter::install(&mut environment, context.budget.limits);
     let mut generator = CodeGenerator::new(name, text);
     generator.compile_stmt(&rewrite::metered(&parsed));
     let (instructions, blocks) = generator.finish();
@@ -35,8 +34,8 @@ pub(super) fn render(name: &str, text: &str, context: &Arc<Context>) -> Result<S
     let mut page = String::new();
     let output = &mut make_string_output(&mut page);
     let result = eval(&environment, &instructions, root, &blocks, output, AutoEscape::None).map(drop);
-    if page.len() > limits::RENDERED_BYTES_MAX {
-        return Err(RenderError::TooLarge { file: name.to_owned() });
+    if page.len() > context.budget.limits.file {
+        return Err(context.budget.limits.too_large(name));
     }
     let told = |message: &str| context.words.without_values(message, &WITH_VALUES);
     let fault = |place, message| RenderError::Evaluation { place, message };

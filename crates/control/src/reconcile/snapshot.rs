@@ -1,25 +1,41 @@
-//! Dry runs of a spec or a command. The caller chooses their cost, so they work on a copy of the view, outside the loop.
+//! A copy of what the reconciler knows, for reports and dry runs. Callers choose their cost, so they run outside the loop.
 
 use super::Command;
 use super::machine::Plans;
 use crate::apply::{self, Difference, OrderError, Resolved};
 use crate::features::template;
 use regrow_model::key::{Change, Record};
+use regrow_model::plan::Held;
 use regrow_model::{CauseId, Name, Plan, Recorded, Revision, Time, View};
 use std::collections::BTreeSet;
 
-/// Most new or changed templates that a preview renders. The others are among its differences, without a first step.
-const TEMPLATES_MAX: usize = 20;
+/// Most files of new or changed templates that a dry run renders. The others are among its differences, without a first step.
+const FILES_MAX: usize = 20;
 
-/// A copy of a reconciler's view.
+/// A reconciler at one moment.
 #[derive(Clone, Debug)]
-pub struct Preview {
-    pub(super) view: View,
-    pub(super) node: Name,
-    pub(super) leads: bool,
+pub struct Snapshot {
+    /// All records.
+    pub view: View,
+    /// Its node.
+    pub node: Name,
+    /// Whether it plans for the cluster.
+    pub leads: bool,
+    /// What its last plan held back.
+    pub held: Vec<Held>,
 }
 
-impl Preview {
+impl Snapshot {
+    /// What would be done now.
+    pub fn plan(&self, now: Time) -> Plan {
+        Plans::of(&self.view, &self.node, self.leads, now).merged()
+    }
+
+    /// What a template renders to now; `None` when there is no such template.
+    pub fn render(&self, name: &Name) -> Option<Result<template::RenderedSet, template::RenderError>> {
+        self.view.templates.contains_key(name).then(|| template::render(&self.view, &self.node, name))
+    }
+
     /// The differences that a spec would make, and the first actions after it.
     pub fn of_spec(&self, resolved: &Resolved, now: Time) -> Result<(Vec<Difference>, Plan), OrderError> {
         apply::check(&self.view, resolved)?;
@@ -41,11 +57,13 @@ impl Preview {
     fn plan_after(&self, recorded: Recorded, leads: bool, now: Time) -> Plan {
         let mut view = self.view.clone();
         view.local.previews_after = Some(view.revision);
-        let (revision, mut templates) = (Revision(view.revision.0 + 1), 0);
+        let (revision, mut files) = (Revision(view.revision.0 + 1), 0);
         for change in recorded.changes {
-            templates += usize::from(matches!(change, Change::Put(Record::DesiredTemplate(..))));
+            if let Change::Put(Record::DesiredTemplate(_, template)) = &change {
+                files += template.sources.len();
+            }
             match change {
-                Change::Put(Record::DesiredTemplate(..)) if templates > TEMPLATES_MAX => {}
+                Change::Put(Record::DesiredTemplate(..)) if files > FILES_MAX => {}
                 Change::Put(record) => view.put(record, revision),
                 Change::Delete(key) => view.delete(&key),
             }
