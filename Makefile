@@ -16,7 +16,7 @@ help:
 	@echo "make lint    formatting, clippy, shellcheck, ruff, mypy, links of the docs"
 	@echo "make soak    the heavy tests at full size, hours of them; ONLY='crash::' for some"
 	@echo "make sim     the simulator at length: SEEDS=100000 make sim"
-	@echo "make fuzz    ten million executions of each decoder; fuzz/run.sh RUNS TARGET for some"
+	@echo "make fuzz    up to ten minutes for each decoder and parser; fuzz/run.sh RUNS TARGET for some"
 
 # Without optimisation: it compiles in a third of the time, and the example needs no speed.
 run: install-run

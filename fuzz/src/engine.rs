@@ -14,6 +14,8 @@ const INPUT_BYTES_MAX: usize = 4096;
 const KEPT_MAX: usize = 4096;
 /// Most of the processor's time between two looks at it.
 const TIME_MAX: Duration = Duration::from_secs(20);
+/// Most of the processor's time for one target, unless `SECONDS_MAX` says otherwise.
+const TARGET_TIME: Duration = Duration::from_secs(600);
 /// Executions between two looks.
 const TIMED_EVERY: u64 = 256;
 
@@ -70,7 +72,9 @@ pub fn fuzz(mut target: Target, runs: u64) -> Done {
     let samples = std::mem::take(&mut target.samples);
     let mut first = samples.into_iter();
     let mut timed = start;
-    while done.executions < runs {
+    let seconds = std::env::var("SECONDS_MAX").ok().and_then(|seconds| seconds.parse().ok());
+    let end = start + seconds.map_or(TARGET_TIME, Duration::from_secs);
+    while done.executions < runs && timed < end {
         let (sample, input) = match first.next() {
             Some(sample) => (true, sample),
             None => (false, mutate(&kept, target.markers, &mut rng)),

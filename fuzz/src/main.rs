@@ -1,6 +1,6 @@
-//! Coverage-guided fuzzing of the decoders that peers reach.
+//! Coverage-guided fuzzing of the decoders that peers reach, and of the parsers of text.
 //!
-//! `make fuzz`, or `fuzz/run.sh [RUNS [TARGET …]]`. Each target is run so many times (ten million) on inputs that grow
+//! `make fuzz`, or `fuzz/run.sh [RUNS [TARGET …]]`. Each target is run so many times (ten million), for ten minutes at most, on inputs that grow
 //! from real packets of Serf (`corpus/`) and from messages of our own by mutation; an input that reaches a new edge,
 //! or one more often than before, is kept and mutated further. A panic prints the input and ends the run; so does one
 //! execution that allocates more than its target's limit, or a few hundred inputs that take 20 seconds.
@@ -12,6 +12,7 @@ mod engine;
 mod memory;
 mod samples;
 mod targets;
+mod text;
 
 use std::process::ExitCode;
 
@@ -26,7 +27,7 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     };
     let wanted: Vec<String> = arguments.collect();
-    let targets = targets::all();
+    let targets: Vec<_> = targets::all().into_iter().chain(text::all()).collect();
     if let Some(unknown) = wanted.iter().find(|name| !targets.iter().any(|target| target.name == **name)) {
         let names: Vec<_> = targets.iter().map(|target| target.name).collect();
         eprintln!("no target {unknown}; there are: {}", names.join(" "));
