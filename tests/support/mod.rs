@@ -80,6 +80,8 @@ impl Ports {
 pub struct Cluster {
     pub folder: TempDir,
     pub ports: Ports,
+    /// Today's binary, unless `REGROW_PROGRAM` names another one.
+    pub program: PathBuf,
     agent: Option<Child>,
 }
 
@@ -87,7 +89,8 @@ impl Cluster {
     /// A folder with nothing in it.
     pub fn empty() -> Cluster {
         let folder = tempfile::Builder::new().prefix("regrow-").tempdir().expect("a folder");
-        Cluster { folder, ports: Ports::take(), agent: None }
+        let program = std::env::var_os("REGROW_PROGRAM").map_or_else(|| program().into(), PathBuf::from);
+        Cluster { folder, ports: Ports::take(), program, agent: None }
     }
 
     /// A folder with a spec. `PORTS` in it becomes a range of ports, `ROOT` the folder.
@@ -140,10 +143,9 @@ impl Cluster {
         self.write(name, &text.replace(from, to));
     }
 
-    /// A command of the binary in the test's folder; `REGROW_PROGRAM` names another one than today's.
+    /// A command of the binary in the test's folder.
     pub fn command(&self, words: &[&str]) -> Command {
-        let program = std::env::var_os("REGROW_PROGRAM").unwrap_or_else(|| program().into());
-        let mut command = Command::new(program);
+        let mut command = Command::new(&self.program);
         command
             .args(words)
             .current_dir(self.folder.path())
@@ -208,7 +210,7 @@ impl Cluster {
         let mut command = hosts.command(host, "sh");
         // What is mounted there, nobody else sees (ip-netns(8)).
         command.args(["-c", "mount --bind \"$0\" \"$1\" && shift && exec \"$@\""]).arg(self.path("site")).arg(site);
-        command.arg(program());
+        command.arg(&self.program);
         self.start_by(command, words);
     }
 

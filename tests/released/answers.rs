@@ -1,13 +1,12 @@
-//! Programs written against the first release (commit 675ebbc) get the same answers: `tests/released/answers.json` holds
-//! what its command line (`--json`), its HTTP API and its records said, and each answer of today must have all of it.
+//! Programs written against an earlier release get the same answers. A recording holds what its command line (`--json`),
+//! its HTTP APIs and its records said, and each answer of today must have all of it.
 //!
-//! New fields may come. Texts for people may change; everything else that was the same in two recordings must be the same
-//! now. To record: `REGROW_PROGRAM=/path/of/that/regrow REGROW_UPDATE=1 make t T=released::`.
+//! New fields may come. Texts for people may change; everything else that was the same in two recordings must be the same now.
 
+use super::{FIRST, SECOND, is_recording, recording, set_secret};
 use crate::support::http::{ask, post};
 use crate::support::{Cluster, until};
 use serde_json::{Map, Value, json};
-use std::path::Path;
 
 const SPEC: &str = r#"
 cluster: shop
@@ -38,7 +37,7 @@ governor: {budget: {changes: 1000}}
 
 /// Fields that may have another value: texts for people, what depends on the order of events, and who started a run (`by`),
 /// which was `http` where the caller is known today.
-const FREE: [&str; 16] = [
+const FREE: [&str; 17] = [
     "by",
     "chain",
     "create_revision",
@@ -52,6 +51,7 @@ const FREE: [&str; 16] = [
     "reason",
     "revision",
     "rollout",
+    "settled",
     "summary",
     "version",
     "why",
@@ -67,14 +67,13 @@ struct Session {
 }
 
 impl Session {
-    fn start() -> Session {
-        let mut cluster = Cluster::empty();
+    fn start(mut cluster: Cluster, flags: &[&str]) -> Session {
         cluster.write("list.j2", "{% for e in services.web %}{{ e.id }} {% endfor %}{{ vars.colour }}\n");
         cluster.write_spec(SPEC);
         let port = |cluster: &mut Cluster| format!("127.0.0.1:{}", cluster.ports.one());
         let (http, etcd, gossip) = (port(&mut cluster), port(&mut cluster), port(&mut cluster));
         let addresses = ["--http", &http, "--etcd", &etcd, "--gossip", &gossip];
-        cluster.start(&[&["agent", "--node", "alpha", "--jobs", "2"], &addresses[..]].concat());
+        cluster.start(&[&["agent", "--node", "alpha", "--jobs", "2"], &addresses[..], flags].concat());
         until("the agent answers", || cluster.try_status());
         Session { cluster, http, answers: Map::new() }
     }
@@ -131,9 +130,9 @@ fn parsed(text: &str) -> Value {
         .unwrap_or_else(|_| Value::String(text.to_owned()))
 }
 
-/// Everything that is asked, in order.
-fn ask_all() -> Session {
-    let mut s = Session::start();
+/// Everything that the first release is asked, in order.
+fn ask_first() -> Session {
+    let mut s = Session::start(Cluster::empty(), &[]);
     s.cli(&["plan"]);
     s.cli(&["apply"]);
     s.cluster.until_healthy();
@@ -232,6 +231,77 @@ fn ask_all() -> Session {
     s
 }
 
+/// The same for the second release: what it has added to those answers, and what is new in it.
+fn ask_second() -> Session {
+    let first = ask_first().answers.clone();
+    let cluster = Cluster::empty();
+    cluster.ok(&["secret", "new-key", "master.key"]);
+    let mut s = Session::start(cluster, &["--master-key", "master.key", "--tag", "zone=a"]);
+    s.answers = first;
+    s.cluster.ok(&["apply", "--wait", "60s"]);
+    set_secret(s.cluster.command(&["secret", "set", "db"]), "swordfish");
+    s.cluster.until_shown(&["logs", "web-0", "hello"], "hello from");
+    let check = json!({"TTL": "1h", "Status": "passing"});
+    let service = json!({"Name": "mail", "Port": 25, "Tags": ["a"], "Meta": {"v": "1"}, "Check": check});
+    for (path, body) in [
+        ("/v1/agent/service/register", service),
+        ("/v1/catalog/register", json!({"Node": "far", "Address": "192.0.2.1", "Service": {"Service": "mail"}})),
+        ("/v1/agent/check/warn/service:mail?note=slow", Value::Null),
+        ("/v1/kv/app/a?flags=3", json!(1)),
+        ("/v1/kv/app/a?cas=1", json!(2)),
+        ("/v1/txn", json!([{"KV": {"Verb": "get", "Key": "app/a"}}, {"KV": {"Verb": "set", "Key": "app/b"}}])),
+        ("/v1/session/create", json!({"Name": "lock", "TTL": "600s"})),
+        ("/v1/agent/service/deregister/none", Value::Null),
+    ] {
+        let answer = ask(&s.http, "PUT", path, &body.to_string());
+        s.http_answer(&format!("PUT {path}"), answer.status, &answer.body);
+    }
+    for words in [
+        &["node", "ls"][..],
+        &["node", "drain", "alpha", "--dry-run"],
+        &["secret", "ls"],
+        &["deploy", "ls"],
+        &["notify", "ls"],
+        &["explain", "service/mail"],
+        &["explain", "node/none"],
+        &["logs", "web-0", "hello"],
+        &["token", "create", "ci", "--role", "operator", "--kind", "job", "--prefix", "app/", "--secret", "db*"],
+        &["token", "show", "ci"],
+    ] {
+        s.cli(words);
+    }
+    s.cli_as("service ls with registrations", &["service", "ls"]);
+    for path in [
+        "/api/secrets",
+        "/api/deploys",
+        "/api/pools",
+        "/api/nodes/alpha/drain",
+        "/v1/agent/services",
+        "/v1/agent/checks",
+        "/v1/agent/health/service/name/mail",
+        "/v1/catalog/datacenters",
+        "/v1/catalog/services",
+        "/v1/catalog/service/mail",
+        "/v1/catalog/node/far",
+        "/v1/health/service/web?passing",
+        "/v1/health/service/mail?filter=Service.Meta.v==1",
+        "/v1/health/state/warning",
+        "/v1/kv/app/?recurse",
+        "/v1/kv/app/?keys",
+        "/v1/kv/app/a?raw",
+        "/v1/kv/none",
+        "/v1/session/list",
+        "/v1/query",
+    ] {
+        s.get(path, path);
+    }
+    s.post("/api/logs/search", &json!({"name": "web-0"}));
+    let metrics = ask(&s.http, "GET", "/metrics", "").body;
+    let types = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
+    s.answers.insert("GET /metrics".to_owned(), types.collect());
+    s
+}
+
 /// One recording of two: what differs between them says nothing, and neither do times.
 fn common(one: &Value, other: &Value) -> Value {
     let is_time = |value: &Value| value.as_u64().is_some_and(|number| number > 1_000_000_000_000);
@@ -276,12 +346,11 @@ fn lacks(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
     }
 }
 
-#[test]
-fn programs_of_the_first_release_go_on_working() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/answers.json");
+fn check(commit: &str, ask_all: fn() -> Session) {
+    let path = recording(&format!("answers-{commit}.json"));
     let session = ask_all();
     let now = Value::Object(session.answers.clone());
-    if std::env::var_os("REGROW_UPDATE").is_some() && std::env::var_os("REGROW_PROGRAM").is_some() {
+    if is_recording(commit) {
         // While the first agent runs, so that the second has other ports.
         let recorded = common(&now, &Value::Object(ask_all().answers.clone()));
         let text = serde_json::to_string_pretty(&recorded).expect("JSON");
@@ -293,4 +362,14 @@ fn programs_of_the_first_release_go_on_working() {
     let mut found = Vec::new();
     lacks("", &recorded, &now, &mut found);
     assert!(found.is_empty(), "programs that rely on this would break:\n{}", found.join("\n"));
+}
+
+#[test]
+fn programs_of_the_first_release_go_on_working() {
+    check(FIRST, ask_first);
+}
+
+#[test]
+fn programs_of_the_second_release_go_on_working() {
+    check(SECOND, ask_second);
 }
