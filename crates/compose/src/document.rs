@@ -18,8 +18,14 @@ pub(crate) fn translate(input: &Input<'_>) -> Result<(Value, Vec<Note>), Error> 
     let project = Project { input, name, services: services(input, root, &variables)?, variables, root };
 
     let mut spec = json!({"cluster": project.name, "services": {}, "groups": {}});
+    let mut bytes = 0;
     for (name, service) in &project.services {
         let mut group = service::translate(&project, name, service)?;
+        // Each service has a copy of its `env_file`.
+        bytes += group.to_string().len();
+        if bytes > variables::EXPANDED_BYTES_MAX {
+            return Err(service.invalid(variables::TOO_LARGE));
+        }
         if let Some(check) = health::translate(&project, service, &mut group) {
             group["service"] = json!(name);
             spec["services"][name] = json!({"checks": [check]});

@@ -1,7 +1,7 @@
 //! The values of a Compose file. Each records whether it was read, and the notes about it.
 
 use crate::note::{self, Note, Severity};
-use crate::variables::interpolate;
+use crate::variables::{EXPANDED_BYTES_MAX, TOO_LARGE, interpolate};
 use crate::{Error, Variables};
 use serde_json::Value;
 use std::cell::{Cell, RefCell};
@@ -36,6 +36,17 @@ enum State {
 
 impl Node {
     pub(crate) fn new(value: &Value, path: String, key: &str, variables: &Variables) -> Result<Node, Error> {
+        Node::counted(value, path, key, variables, &mut 0)
+    }
+
+    /// `bytes`: of the texts and paths of all nodes so far.
+    fn counted(
+        value: &Value,
+        path: String,
+        key: &str,
+        variables: &Variables,
+        bytes: &mut usize,
+    ) -> Result<Node, Error> {
         let mut node = Node { path, key: key.to_owned(), is_null: value.is_null(), ..Node::default() };
         if let Some(text) = value.as_str() {
             let mut unset = Vec::new();
@@ -46,12 +57,17 @@ impl Node {
                 node.differs(&format!("The variable {which} is not set and counts as empty. Set it if it is needed."));
             }
         }
+        *bytes += node.path.len() + node.text.as_ref().map_or(0, String::len);
+        if *bytes > EXPANDED_BYTES_MAX {
+            return Err(node.invalid(TOO_LARGE));
+        }
         for (index, item) in value.as_array().into_iter().flatten().enumerate() {
-            node.items.push(Node::new(item, format!("{}[{index}]", node.path), "", variables)?);
+            node.items.push(Node::counted(item, format!("{}[{index}]", node.path), "", variables, bytes)?);
         }
         for (key, value) in value.as_object().into_iter().flatten() {
             let dot = if node.path.is_empty() { "" } else { "." };
-            node.entries.push(Node::new(value, format!("{}{dot}{}", node.path, key.escape_debug()), key, variables)?);
+            let path = format!("{}{dot}{}", node.path, key.escape_debug());
+            node.entries.push(Node::counted(value, path, key, variables, bytes)?);
         }
         Ok(node)
     }

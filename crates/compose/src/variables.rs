@@ -7,6 +7,11 @@ use std::collections::BTreeMap;
 /// Environment variables by name.
 pub type Variables = BTreeMap<String, String>;
 
+/// Most bytes of a file after interpolation.
+pub(crate) const EXPANDED_BYTES_MAX: usize = 4 * SPEC_BYTES_MAX;
+/// Why a larger one is refused.
+pub(crate) const TOO_LARGE: &str = "the file is too large, counting what variables repeat";
+
 /// Replaces `$NAME`, `${NAME…}` and `$$`. Earlier `scopes` win. Names without a value or default are added to `unset`.
 pub(crate) fn interpolate(text: &str, scopes: &[&Variables], unset: &mut Vec<String>) -> Result<String, String> {
     const MALFORMED: &str = "a `${…}` is not valid; write `$$` for a dollar sign";
@@ -48,7 +53,7 @@ pub(crate) fn interpolate(text: &str, scopes: &[&Variables], unset: &mut Vec<Str
 
 /// Adds the variables of an environment file to `own`, and returns a note for each line that may not be read as it was meant.
 pub fn read(file: &str, text: &str, outer: &Variables, own: &mut Variables) -> Result<Vec<String>, Error> {
-    let mut notes = Vec::new();
+    let (mut notes, mut bytes) = (Vec::new(), own.values().map(String::len).sum::<usize>());
     let mut lines = text.lines().zip(1..);
     while let Some((line, number)) = lines.next() {
         let invalid = |why: &str| Error::invalid(format!("{file}, line {number}"), why);
@@ -87,6 +92,10 @@ pub fn read(file: &str, text: &str, outer: &Variables, own: &mut Variables) -> R
         if !unset.is_empty() {
             // The unset name is left out: it may be the end of a password with a dollar sign.
             notes.push(format!("Line {number} uses a variable that is not set. Set it, or write `$$` for `$`."));
+        }
+        bytes += value.len();
+        if bytes > EXPANDED_BYTES_MAX {
+            return Err(invalid(TOO_LARGE));
         }
         own.insert(name.to_owned(), value);
     }

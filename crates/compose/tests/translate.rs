@@ -131,6 +131,20 @@ fn errors() {
     }
 }
 
+#[test]
+fn variables_that_repeat_too_much() {
+    let large = format!("A={}\n", "x".repeat(1 << 20));
+    let many = |line: &dyn Fn(usize) -> String| (0..5_000).map(line).collect::<String>();
+    for (text, env_file) in [
+        (service("user: a"), large.clone() + &many(&|n| format!("B{n}=$A\n"))),
+        (service(&format!("command: [{}]", "$A, ".repeat(5_000))), large.clone()),
+        (service("user: a") + &many(&|n| format!("  s{n}: {{image: a, env_file: .env}}\n")), large.clone()),
+    ] {
+        let error = translate(&Input { read: &|_| Ok(Some(env_file.clone())), ..input(&text) }).expect_err("too large");
+        assert!(error.to_string().ends_with("counting what variables repeat"), "{error}");
+    }
+}
+
 fn service(keys: &str) -> String {
     format!("services:\n  a:\n    image: a\n    {keys}\n")
 }

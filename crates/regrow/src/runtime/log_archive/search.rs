@@ -29,8 +29,7 @@ impl LogArchive {
         }
         let (name, at, after) = (request.name.take(), now().0, std::mem::take(&mut request.after));
         let (search, steps) = plan(&request, &self.node, at)?;
-        let is_object = request.is_object;
-        let (name, is_known) = self.agent.look(move |it| resolve(it.view(), name, is_object)).await?;
+        let (name, is_known) = self.agent.look(|it| resolve(it.view(), name)).await?;
         let mut all = SearchResponse { at, step_ms: search.step.map_or(0, NonZeroU64::get), ..Default::default() };
         all.found.histogram.extend(steps.into_iter().map(|start| (start, 0)));
         let ask = |node: Name, client: Option<Client>| {
@@ -98,12 +97,12 @@ fn plan(request: &SearchRequest, node: &Name, at: u64) -> Result<(Search, Vec<u6
 }
 
 /// The name to search for, `None` for the whole cluster; and whether the spec has it.
-fn resolve(view: &View, name: Option<Name>, must_be_object: bool) -> (Option<Name>, bool) {
+fn resolve(view: &View, name: Option<Name>) -> (Option<Name>, bool) {
     let Some(name) = name else { return (None, true) };
     let is_instance = name.as_str().parse().is_ok_and(|id: InstanceId| view.assignments.contains_key(&id));
     let is_object = is_instance || view.groups.contains_key(&name) || view.jobs.contains_key(&name);
     let is_cluster = view.cluster.as_ref().is_some_and(|cluster| cluster.name == name);
-    if is_cluster && !is_object && !must_be_object { (None, true) } else { (Some(name), is_object) }
+    if is_cluster && !is_object { (None, true) } else { (Some(name), is_object) }
 }
 
 fn is_wanted(request: &SearchRequest, source: &Source) -> bool {
