@@ -1,18 +1,22 @@
 """An SMTP server that requires the login `regrow` with the password `hunter2`.
 
 Run it in a folder with `smtp.pem` and `smtp.key`. It prints three ports: with STARTTLS, with implicit TLS, and without TLS. It
-appends each message to `mail.jsonl`, and exits when stdin closes.
+appends each message to `mail.jsonl`, and exits when stdin closes. It refuses subjects that contain the text of the file `refuse`.
 """
 
 import asyncio
 import email
 import email.policy
+import itertools
 import json
+import os
 import ssl
 import sys
 from typing import Any
 
 from aiosmtpd.smtp import SMTP, AuthResult, Envelope, LoginPassword, Session
+
+GREY_ATTEMPTS = itertools.count()
 
 
 class Mailbox:
@@ -21,14 +25,18 @@ class Mailbox:
             return "550 5.1.1 User unknown"
         if address.startswith("full@"):
             return "452 4.2.2 Mailbox full"
+        if address.startswith("grey@") and (attempt := next(GREY_ATTEMPTS)) < 2:
+            return f"450 4.2.0 Greylisted, attempt {attempt}"
         envelope.rcpt_tos.append(address)
         return "250 OK"
 
     async def handle_DATA(self, server: SMTP, session: Session, envelope: Envelope) -> str:
         message = email.message_from_bytes(envelope.original_content or b"", policy=email.policy.default)
+        if os.path.exists("refuse") and (word := open("refuse").read()) in str(message["subject"]):
+            return f"554 5.7.1 Refused: {word}"
         fields = {name.lower(): str(value).strip() for name, value in message.items()}
         with open("mail.jsonl", "a") as file:
-            print(json.dumps({**fields, "body": message.get_content()}), file=file)
+            print(json.dumps({**fields, "recipients": envelope.rcpt_tos, "body": message.get_content()}), file=file)
         return "250 OK"
 
 

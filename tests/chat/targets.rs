@@ -77,17 +77,60 @@ fn teams_gets_two_cards_and_its_url_stays_secret() {
     assert!(title(0) == "[shop] job/backup has failed" && has(title(1), "Resolved after"));
 }
 
-#[test]
-fn mail_is_threaded_and_never_falls_back_to_clear_text() {
-    needs!(PYTHON);
+/// A folder, and the mail server that writes into it.
+fn with_mail_server() -> (Cluster, Server) {
     let mut smtp = script("smtp_server.py");
-    let mut cluster = Cluster::empty();
+    let cluster = Cluster::empty();
     let keys = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
     cluster.write("smtp.pem", &keys.cert.pem());
     cluster.write("smtp.key", &keys.signing_key.serialize_pem());
     cluster.write("password", "hunter2\n");
     cluster.write("mail.jsonl", "");
     let server = Server::start(smtp.current_dir(cluster.path("")));
+    (cluster, server)
+}
+
+/// A running cluster whose target `t0` sends to these recipients.
+fn mailing(to: &str) -> (Cluster, Server) {
+    let (mut cluster, server) = with_mail_server();
+    let port = server.address.split(' ').next().expect("a port");
+    let sender = "from: regrow@example.com, login: {user: regrow, password: {file: password}}";
+    let target = format!("ca: smtp.pem, email: {{host: 127.0.0.1, port: {port}, to: [{to}], {sender}}}");
+    cluster.write_spec(&spec(&[&target]));
+    cluster.up_healthy();
+    (cluster, server)
+}
+
+#[test]
+fn a_refused_mail_is_not_lost_in_silence() {
+    needs!(PYTHON);
+    let (cluster, _server) = mailing("a@example.com");
+    let arrives = |recipient: &str, subject: &str| {
+        let is_it = |mail: Value| mail["recipients"].to_string().contains(recipient) && has(&mail["subject"], subject);
+        until(subject, || cluster.read("mail.jsonl").lines().flat_map(serde_json::from_str).any(is_it).then_some(()));
+    };
+    // The server refuses every mail, until it is repaired.
+    cluster.write("refuse", "");
+    cluster.run(&["job", "run", "backup"]);
+    cluster.until_shown(&["notify", "ls"], "Refused");
+    cluster.write("refuse", "Resolved");
+    arrives("a@", "job/backup has failed");
+    repair(&cluster);
+    arrives("a@", "A notification was refused");
+}
+
+#[test]
+fn a_greylisted_recipient_gets_the_mail_later() {
+    needs!(PYTHON);
+    let (cluster, _server) = mailing("a@example.com, grey@example.com");
+    cluster.ok(&["notify", "test", "t0"]);
+    until("it arrives", || cluster.read("mail.jsonl").contains(r#""recipients": ["grey@example.com"]"#).then_some(()));
+}
+
+#[test]
+fn mail_is_threaded_and_never_falls_back_to_clear_text() {
+    needs!(PYTHON);
+    let (mut cluster, server) = with_mail_server();
     let ports: Vec<&str> = server.address.split(' ').collect();
     let target = |n: usize, tls| {
         let sender = "from: Regrow <regrow@example.com>, login: {user: regrow, password: {file: password}}";
