@@ -98,8 +98,10 @@ impl Provider {
             );
         }
         let mut more = Value::Null;
-        if let (None, Ok(url), Some(token)) =
-            (groups(&claims, claim), self.url("userinfo_endpoint"), tokens["access_token"].as_str())
+        // Some providers say only in the user information whether an address is verified.
+        let is_complete = groups(&claims, claim).is_some() && (claim != "email" || !claims["email_verified"].is_null());
+        if let (false, Ok(url), Some(token)) =
+            (is_complete, self.url("userinfo_endpoint"), tokens["access_token"].as_str())
         {
             more = accepted(self.send(url, Some(format!("Bearer {token}")), None).await?)?;
             if more["sub"] != claims["sub"] {
