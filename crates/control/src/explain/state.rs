@@ -119,12 +119,14 @@ fn instance(view: &View, id: &InstanceId, now: Time) -> Option<State> {
     let member = roster.members(&id.group).iter().find(|member| member.id == id);
     let Some(member) = member else {
         let seen = view.instances.get(id)?;
-        return Some(State {
-            summary: format!("is not scheduled any more and {}", phase(seen, now)),
-            lines: Vec::new(),
-            parts: Vec::new(),
-            cause: Some(seen.cause.clone()),
-        });
+        let summary = match roster.parked.iter().any(|member| member.id == id) {
+            true => format!(
+                "waits for its node {}, which has failed; it counts again if that is back within a day",
+                seen.node
+            ),
+            false => format!("is not scheduled any more and {}", phase(seen, now)),
+        };
+        return Some(State { summary, lines: Vec::new(), parts: Vec::new(), cause: Some(seen.cause.clone()) });
     };
     let assignment = member.assignment;
     let goal = match assignment.goal {
@@ -409,7 +411,7 @@ fn member(view: &View, name: &Name, now: Time) -> Option<State> {
             "it was reported as failed before while it was running: next time its lease must expire first".to_owned(),
         );
     }
-    let mine = view.assignments.iter().filter(|(_, assignment)| assignment.node == *name);
+    let mine = view.active_assignments().filter(|(_, assignment)| assignment.node == *name);
     let parts: Vec<Ref> = mine.map(|(id, _)| Ref::instance(id)).collect();
     if !view.nodes.contains_key(name) {
         lines.push(format!("{} instances are assigned to it", parts.len()));

@@ -185,6 +185,7 @@ mod tests {
                 rollout: None,
                 settled: true,
                 watched: false,
+                on_trial: false,
                 refused: None,
                 instances: vec![instance("web-0", "alpha", 1)],
             }],

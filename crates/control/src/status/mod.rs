@@ -185,6 +185,9 @@ pub struct GroupStatus {
     /// An instance without checks, of a new version or after a crash, has run for less than 5 s. `--wait` waits for that too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub watched: bool,
+    /// Its version has not run for a minute without an exit yet, and is rolled back if it exits three times.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on_trial: bool,
     /// Why the wanted version was given up for the last good one.
     #[serde(default)]
     pub refused: Option<String>,
@@ -459,6 +462,7 @@ fn group_status(
         rollout: refused.or(rolling),
         settled: standing.settled,
         watched: standing.watched,
+        on_trial: standing.on_trial,
         refused: standing.refused,
         instances,
     }

@@ -100,6 +100,12 @@ pub(super) async fn until_healthy(target: &Target, since: Option<Revision>, wait
             let is_healthy = is_settled && matches!(status.health, Overall::Healthy | Overall::Empty);
             let watched: Vec<&GroupStatus> = status.groups.iter().filter(|group| group.watched).collect();
             if is_healthy && watched.is_empty() {
+                for group in status.groups.iter().filter(|group| group.on_trial) {
+                    say(format!(
+                        "group/{} is healthy. It is still rolled back if it crashes again and again in its first minute.",
+                        group.name
+                    ));
+                }
                 return Ok(());
             }
             if let Some(refused) = refused(&status).filter(|_| is_settled && !is_healthy) {

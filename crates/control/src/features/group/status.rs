@@ -41,10 +41,15 @@ pub(super) fn update(
     let short = version.short();
     let size = wanted.spec.size as usize;
     let kept = &all[..all.len().min(size)];
-    let good = next.good.as_ref().is_some_and(|good| good.version == version);
+    let is_good = |status: &observed::Group| status.good.as_ref().is_some_and(|good| good.version == version);
+    if !is_good(&next) && trial::is_doubtful(cluster.view, &next, all) {
+        next.good = next.previous.take();
+    }
+    trial::extend(&mut next, all);
+    let good = is_good(&next);
     let known_bad = next.bad.iter().any(|bad| bad.version == version);
     let mut cause = target.cause.clone();
-    let on_trial = good && target.refused.is_none() && wanted.spec.update.rollback;
+    let on_trial = good && wanted.spec.update.rollback;
     let late_failure = trial::failure(cluster.view, &next, all).filter(|_| on_trial);
     if late_failure.is_some() {
         next.good = next.previous.take();
@@ -74,8 +79,11 @@ pub(super) fn update(
     {
         cause = since;
         let bad = Bad { version, stage: Stage::Health, reason, since: cluster.now, cause: cause.clone() };
-        match next.good.as_ref().filter(|_| wanted.spec.update.rollback) {
+        match next.good.as_mut().filter(|_| wanted.spec.update.rollback) {
             Some(good) => {
+                if next.previous.is_some() {
+                    good.at = cluster.now;
+                }
                 let message = format!("version {short} failed: {}; back to {}", bad.reason, good.version.short());
                 tell(EventKind::RolledBack, message, &cause);
                 next.rollout = Some(Rollout { version: good.version, since: cluster.now, cause: cause.clone() });
@@ -99,7 +107,8 @@ pub(super) fn update(
     } else if kept.is_empty() && size == 0 {
         next.rollout = None;
     }
-    match trial::ends_at(&next) {
+    // A trial that another version has interrupted is not passed.
+    match trial::ends_at(&next).filter(|_| is_good(&next) || !wanted.spec.update.rollback) {
         Some(end) if end <= cluster.now => next.previous = None,
         Some(end) => cluster.plan.recheck(end),
         None => {}
@@ -148,6 +157,8 @@ pub(crate) struct Progress {
     pub(crate) settled: bool,
     /// An instance without checks has run too briefly to tell that it works.
     pub(crate) watched: bool,
+    /// Its version is rolled back if it goes on to crash.
+    pub(crate) on_trial: bool,
     /// Why the wanted version was given up for the last good one.
     pub(crate) refused: Option<String>,
 }
@@ -155,7 +166,7 @@ pub(crate) struct Progress {
 /// How far a group has come, for whoever waits for it.
 pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time) -> Progress {
     let Some(wanted) = view.groups.get(name) else {
-        return Progress { settled: roster.members(name).is_empty(), watched: false, refused: None };
+        return Progress { settled: roster.members(name).is_empty(), watched: false, on_trial: false, refused: None };
     };
     let status = view.group_status.get(name).map(|status| &*status.value);
     let target = Target::of(wanted, status);
@@ -175,6 +186,7 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
             && members.iter().all(has_come)
             && (is_good || wanted.spec.size == 0),
         watched: members.iter().any(|member| trial::is_watched(view, status, member, now)),
+        on_trial: is_good && wanted.spec.update.rollback && status.and_then(trial::ends_at).is_some(),
         refused: target.refused.map(|bad| bad.reason.clone()),
     }
 }

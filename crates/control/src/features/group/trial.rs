@@ -1,5 +1,5 @@
 //! The first minute of a version that is rolled out. A program can look healthy and crash as soon as it has loaded, so
-//! the version before it is kept until then.
+//! the version before it is kept until then. Each crash begins that minute again, and so does a rollback to the version.
 
 use super::status::{CRASHES_MAX, crashed};
 use crate::features::Member;
@@ -18,6 +18,22 @@ const WATCHED: Duration = Duration::from_secs(5);
 /// When the trial of the good version ends; `None`: there is none.
 pub(super) fn ends_at(status: &observed::Group) -> Option<Time> {
     status.previous.as_ref().and(status.good.as_ref()).map(|good| good.at.after(TRIAL))
+}
+
+/// Begins the trial again after a crash.
+pub(super) fn extend(status: &mut observed::Group, members: &[Member<'_>]) {
+    let Some(good) = status.good.as_mut().filter(|_| status.previous.is_some()) else { return };
+    let crashed = members.iter().map(|it| it.assignment).filter(|it| it.version == good.version && it.crashes > 0);
+    good.at = crashed.map(|assignment| assignment.at).fold(good.at, Time::max);
+}
+
+/// Whether the good version has crashed again and again in its trial. A fix that fails must not return to it.
+pub(super) fn is_doubtful(view: &View, status: &observed::Group, members: &[Member<'_>]) -> bool {
+    let loops = |member: &Member<'_>| {
+        status.good.as_ref().is_some_and(|good| good.version == member.assignment.version)
+            && member.assignment.crashes > 1
+    };
+    status.previous.as_ref().is_some_and(|previous| can_start(view, previous)) && members.iter().any(loops)
 }
 
 /// Why the good version has failed its trial, and the chain that showed it.

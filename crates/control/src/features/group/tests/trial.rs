@@ -32,8 +32,8 @@ fn programs(world: &World) -> Vec<String> {
 
 #[test]
 fn three_crashes_in_the_first_minute_roll_back() {
-    // The longer pause exceeds `backoff.reset`.
-    for every in [3 * SECOND, 20 * SECOND] {
+    // The longer pauses exceed `backoff.reset`. Each crash begins the minute again.
+    for every in [3 * SECOND, 20 * SECOND, 50 * SECOND] {
         let mut world = updated(json!({}));
         crash(&mut world, 3, every);
         assert_eq!(programs(&world), ["v1", "v1"]);
@@ -54,6 +54,23 @@ fn fewer_or_later_crashes_do_not() {
     let mut world = updated(json!({"rollback": false}));
     crash(&mut world, 4, 5 * SECOND);
     assert_eq!(programs(&world), ["v2", "v2"]);
+}
+
+/// Somebody sees `v2` crash and applies a fix, which is broken too.
+#[test]
+fn a_failed_fix_does_not_end_on_the_version_that_crashed() {
+    for crashes_before in [0, 2] {
+        let mut world = updated(json!({}));
+        crash(&mut world, crashes_before, 3 * SECOND);
+        world.crashing.insert("v3".to_owned());
+        world.group("web", json!({"service": null, "size": 2, "command": ["v3"]}));
+        world.pass(30 * SECOND);
+        if crashes_before == 0 {
+            assert_eq!(programs(&world), ["v2", "v2"]);
+            crash(&mut world, 3, 20 * SECOND);
+        }
+        assert_eq!(programs(&world), ["v1", "v1"], "{crashes_before}");
+    }
 }
 
 #[test]
