@@ -60,6 +60,11 @@ fails 'content <sensitive>.*virginia: us-east-1 ami-.*builder again: provisioner
         {type: "shell", script: "script.sh", environment_vars: "KEY={{user `aws_secret_key`}}"}]' build
 is '0 0 0 2' left
 
+# EC2 can list the tag of a build for a while after its removal. The clean-up of a complete build keeps the image all the same.
+ec2 us-east-1 "ec2.create_tags(Resources=['$image'], Tags=[{'Key': 'regrow:temporary', 'Value': 'regrow-packer-late'}])" >/dev/null
+regrow packer remove us-east-1 regrow-packer-late --keep-image
+is '0 0 0 2' left
+
 # The cleaner removes what a killed build leaves. If it is killed too, a later command does, with the build's variables.
 variant '.provisioners = [{type: "shell", inline: "exec sleep 7777", remote_folder: "/var/tmp"}]' validate
 build() {
