@@ -33,6 +33,12 @@ impl Holder<'_> {
         self.site.curl(path, if method == "GET" { &words[..4] } else { &words })
     }
 
+    fn regrow(&self, words: &[&str]) -> String {
+        self.site.cluster.write("token", &self.token);
+        self.site.sh("chmod 600 token");
+        self.site.cluster.ok(&[words, &["--agent", &self.site.url, "--token-file", "token"]].concat())
+    }
+
     fn get(&self, path: &str) -> Reply {
         self.ask(&format!("GET {path}"), Value::Null)
     }
@@ -73,10 +79,12 @@ fn a_token_for_some_jobs() {
     ci.get(&format!("/api/runs/{own}/log")).shows("of-deploy", &[]);
     ci.get("/api/explain/job/deploy-web").shows("deploy-web", &["backup"]);
     ci.ask("POST /api/logs/search", json!({"name": "deploy-web"})).shows("of-deploy", &["of-backup"]);
-    for name in [Value::Null, json!("backup"), json!("deploy-all")] {
-        let found = ci.ask("POST /api/logs/search", json!({"name": name}));
-        assert!(!found.body.contains("of-backup"), "{found:?}");
+    for search in [json!({}), json!({"name": "deploy-all"}), json!({"only_jobs": ["*"]})] {
+        ci.ask("POST /api/logs/search", search).shows("of-deploy", &["of-backup"]);
     }
+    assert!(!ci.ask("POST /api/logs/search", json!({"name": "backup"})).body.contains("of-backup"));
+    assert!(ci.regrow(&["logs", "deploy-web"]).contains("of-deploy"));
+    assert!(ci.regrow(&["job", "run", "deploy-web"]).contains("of-deploy"));
     ci.ask(&format!("POST /api/runs/{own}/retry"), json!({})).is(200, "id");
     ci.ask("POST /api/runs", json!({"job": "backup"})).is(403, "may not change job/backup");
     ci.ask("POST /ansible/role", json!({})).is(403, "may not");
@@ -118,7 +126,9 @@ fn a_token_for_some_services() {
     let service = |name: &str, id: &str| json!({"Name": name, "ID": id, "Port": 80, "Check": {"TTL": "1h"}});
     let far = |address: &str, name: &str| json!({"Node": "far", "Address": address, "Service": {"Service": name}});
     all.ask(register, service("mail", "mail-1")).is(200, "");
-    all.ask("PUT /v1/catalog/register", far("192.0.2.1", "mail")).is(200, "true");
+    let mut like_an_agent = far("192.0.2.1", "mail");
+    like_an_agent["Check"] = json!({"CheckID": "serfHealth", "Name": "alive", "Status": "passing"});
+    all.ask("PUT /v1/catalog/register", like_an_agent).is(200, "true");
     web.ask(register, service("Web", "web-1")).is(200, "");
     web.ask("PUT /v1/agent/check/pass/service:web-1", Value::Null).is(200, "");
     web.ask("PUT /v1/catalog/register", far("192.0.2.1", "web")).is(200, "true");
@@ -140,7 +150,8 @@ fn a_token_for_some_services() {
         ("PUT /v1/catalog/deregister", json!({"Node": "far", "ServiceID": "mail"})),
         ("POST /v1/query", json!({"Name": "mail", "Service": {"Service": "web"}})),
         ("POST /api/registry", json!({"node": null, "change": {"deregister": "mail-1"}})),
-        ("GET /v1/health/state/any", Value::Null),
+        (register, json!({"Name": "web", "Check": {"AliasService": "mail-1"}})),
+        ("GET /v1/catalog/nodes", Value::Null),
         ("GET /api/explain/service/db", Value::Null),
     ] {
         web.ask(line, body).is(403, "may not");
@@ -155,6 +166,9 @@ fn a_token_for_some_services() {
         all.get(path).is(200, "");
         web.get(path).shows("eb", &foreign);
     }
+    web.get("/v1/health/state/any").shows("web-1", &foreign);
+    web.get("/v1/status/leader").is(200, "127.0.0.1:");
+    assert!(web.regrow(&["service", "ls"]).contains("web-1"));
     web.get("/v1/health/service/db").shows("[]", &foreign);
     let session = site.log_in(&format!("token={}", web.token));
     site.curl("/", &["-b", &session]).is(303, "location: /ui/services");

@@ -43,6 +43,11 @@ impl Refusal {
                 "Regrow's own keys require the role admin, and credentials require it without --prefix or --kind"
                     .to_owned()
             }
+            (Identity::Token { grant, .. }, Asked::Overview(kind) | Asked::Objects(_, kind), None)
+                if grant.kinds.iter().any(|scope| scope.kind == *kind) =>
+            {
+                format!("this concerns all of them, and requires a token with `--kind {}`", kind.as_str())
+            }
             (_, _, Some(role)) => format!("this requires the role {role}"),
             (_, Asked::Secret(name), None) => {
                 format!("this requires the role admin, or a token with `--secret {name}`")

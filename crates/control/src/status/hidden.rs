@@ -7,11 +7,11 @@ use regrow_model::Name;
 pub const HIDDEN: &str = "(the reason is only shown to readers of the cluster)";
 
 impl Status {
-    /// Only some services, with the name and the health of the cluster.
+    /// Only some services, with the name of the cluster.
     pub fn of_services(self, is_shown: impl Fn(&Name) -> bool) -> Status {
-        let Status { cluster, revision, at, node, health, mut services, .. } = self;
+        let Status { cluster, revision, at, node, mut services, .. } = self;
         services.retain(|service| is_shown(&service.name));
-        Status { cluster, revision, at, node, health, services, ..super::status(&Default::default(), &[], at) }
+        Status { cluster, revision, at, node, services, ..super::status(&Default::default(), &[], at) }
     }
 
     /// Replaces the texts that can quote a command line, a file, or the output of a program.

@@ -1,75 +1,70 @@
 //! Bounds what one caller keeps the agent busy with.
 //!
-//! A limit on the rate is not enough: one request can take seconds and tens of megabytes. So each caller has [`UNITS`], a
-//! request holds some of them while it is answered, and further requests of that caller wait. Other callers do not notice.
+//! A limit on the rate is not enough: one request can take seconds and tens of megabytes. So each caller has a few places in each
+//! [`Lane`], a request holds one while it is answered, and further requests of that caller wait. Other callers do not notice, and
+//! neither do the caller's other lanes: a heartbeat never waits for a search.
 
 use super::RequestContext;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-const UNITS: u32 = 128;
+/// The places of the callers that have requests under way.
+static PLACES: Mutex<BTreeMap<(String, Lane), Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
 
-/// Bytes of a body that take one unit.
-const UNIT_BYTES: u64 = 128 << 10;
-
-/// Largest body of a caller with a share: half of its units.
-pub(crate) const BODY_BYTES_MAX: u64 = UNITS as u64 / 2 * UNIT_BYTES;
-
-/// The units of the callers that have requests under way.
-static CALLERS: Mutex<BTreeMap<String, Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
-
-/// What a request costs, beside its body.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Cost {
-    /// Little, or mostly waiting.
+/// Requests of a similar cost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Lane {
+    /// They cost little, and mostly wait.
     Small,
-    /// As much as the cluster or the store holds: eight at a time.
+    /// They cost as much as the cluster holds, and are answered from memory.
     Report,
-    /// What the caller chooses, as for a plan or a search: one at a time.
+    /// The same, but they wait while the store or another node is down.
+    Stored,
+    /// The caller chooses their cost, as for a plan or a search.
     Chosen,
+    /// A large body, beside the place of its request.
+    LargeBody,
 }
 
-/// The part of its caller's share that one request needs.
-#[derive(Clone)]
-pub(crate) struct Claim {
-    of_caller: Arc<Semaphore>,
-    units: u32,
+impl Lane {
+    fn places(self) -> usize {
+        match self {
+            Lane::Small => 512,
+            Lane::Report | Lane::Stored => 8,
+            Lane::LargeBody => 2,
+            Lane::Chosen => 1,
+        }
+    }
 }
+
+/// One lane of one caller.
+#[derive(Clone)]
+pub(crate) struct Claim(Arc<Semaphore>);
 
 impl Claim {
     /// `None`: the caller may apply a spec, and so could use up the machine anyway.
-    pub(crate) fn new(context: &RequestContext, cost: Cost, body_bytes: u64) -> Option<Claim> {
+    pub(crate) fn new(context: &RequestContext, lane: Lane) -> Option<Claim> {
         let caller = context.caller();
         if caller.may_apply() {
             return None;
         }
-        let units = match cost {
-            Cost::Small => 1,
-            Cost::Report => UNITS / 8,
-            Cost::Chosen => UNITS / 2 + 1,
-        };
-        let for_body = u32::try_from(body_bytes / UNIT_BYTES).unwrap_or(UNITS);
         let name = match context.from().remote {
             Some(remote) if caller.name() == "anonymous" => remote.ip().to_string(),
-            _ => caller.name().to_owned(),
+            _ => caller.account().unwrap_or(caller.name()).to_owned(),
         };
-        Some(Claim { of_caller: units_of(name), units: units.saturating_add(for_body).min(UNITS) })
+        let (key, mut all) = ((name, lane), PLACES.lock().unwrap_or_else(PoisonError::into_inner));
+        if let Some(places) = all.get(&key).and_then(Weak::upgrade) {
+            return Some(Claim(places));
+        }
+        all.retain(|_, places| places.strong_count() > 0);
+        let places = Arc::new(Semaphore::new(lane.places()));
+        all.insert(key, Arc::downgrade(&places));
+        Some(Claim(places))
     }
 
-    /// Waits for the units. They are free again when the result is dropped.
+    /// Waits for a place. It is free again when the result is dropped.
     pub(crate) async fn take(&self) -> OwnedSemaphorePermit {
-        self.of_caller.clone().acquire_many_owned(self.units).await.expect("it is never closed")
+        self.0.clone().acquire_owned().await.expect("it is never closed")
     }
-}
-
-fn units_of(caller: String) -> Arc<Semaphore> {
-    let mut all = CALLERS.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(units) = all.get(&caller).and_then(Weak::upgrade) {
-        return units;
-    }
-    all.retain(|_, units| units.strong_count() > 0);
-    let units = Arc::new(Semaphore::new(UNITS as usize));
-    all.insert(caller, Arc::downgrade(&units));
-    units
 }

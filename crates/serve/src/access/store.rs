@@ -22,7 +22,7 @@ use super::{
     RequestContext,
     audit::{Outcome, Target},
     filter, repeats,
-    share::{Claim, Cost},
+    share::{Claim, Lane},
 };
 
 /// See the module.
@@ -146,12 +146,12 @@ impl GuardedStore {
         let mut reads = Vec::new();
         reads_of(request, &mut reads);
         let ranges = reads.iter().filter(|read| !read.range_end.is_empty()).count();
-        let cost = match (ranges, reads.len()) {
+        let lane = match (ranges, reads.len()) {
             (0, ..=4) => return Ok(None),
-            (0 | 1, _) => Cost::Report,
-            _ => Cost::Chosen,
+            (0 | 1, _) => Lane::Stored,
+            _ => Lane::Chosen,
         };
-        let Some(claim) = Claim::new(&self.context, cost, 0) else { return Ok(None) };
+        let Some(claim) = Claim::new(&self.context, lane) else { return Ok(None) };
         repeats::check(reads).map_err(|reason| Error::Denied { reason })?;
         Ok(Some(claim))
     }
@@ -199,7 +199,7 @@ impl Store for GuardedStore {
             Ok(visibility) => visibility.hidden(),
             Err(error) => return refuse(error),
         };
-        let claim = if request.range_end.is_empty() { None } else { Claim::new(&self.context, Cost::Report, 0) };
+        let claim = if request.range_end.is_empty() { None } else { Claim::new(&self.context, Lane::Stored) };
         in_turn(claim, move || match hidden {
             None => self.inner.range(request),
             Some(hidden) => Box::pin(filter::range(&*self.inner, request, hidden)),

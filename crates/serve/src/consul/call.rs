@@ -13,7 +13,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::registry::{Catalog, Endpoint, Node};
+use regrow_control::features::registry::{Catalog, Endpoint, Node, SERVERS};
 use regrow_model::Kind;
 use regrow_model::registry::Id;
 use serde::Serialize;
@@ -104,7 +104,9 @@ impl Call {
     pub(super) fn catalog(&self) -> Arc<Catalog> {
         let mut catalog = self.consul.registry.catalogs().borrow().clone();
         if self.is_for_some_services() {
-            Arc::make_mut(&mut catalog).services.retain(|name, _| self.context.caller().reads(Kind::Service, name));
+            Arc::make_mut(&mut catalog)
+                .services
+                .retain(|name, _| **name == *SERVERS || self.context.caller().reads(Kind::Service, name));
         }
         catalog
     }

@@ -27,8 +27,11 @@ pub(super) async fn node(call: Call) -> Result {
 
 pub(super) async fn state(call: Call) -> Result {
     let (index, catalog) = call.block(|catalog| catalog.index).await?;
-    let of_nodes =
-        catalog.nodes.values().filter(|it| call.selects_node(it)).flat_map(|it| wire::node_checks(&call, it));
+    let of_nodes = catalog
+        .nodes
+        .values()
+        .filter(|it| call.selects_node(it) && !call.is_for_some_services())
+        .flat_map(|it| wire::node_checks(&call, it));
     let of_services =
         catalog.endpoints().filter(|it| call.selects_node(&it.node)).flat_map(|it| wire::service_checks(&call, it));
     let is_wanted = |check: &Value| call.subject == "any" || check["Status"] == call.subject;

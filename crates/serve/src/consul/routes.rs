@@ -14,6 +14,7 @@ use std::sync::Arc;
 const PERMISSIONS: &[Permission] = &[
     ("/v1/*", registry),
     // These also take a token for some services.
+    ("/v1/agent/self", some_services),
     ("/v1/agent/services", some_services),
     ("/v1/agent/service/*", some_services),
     ("/v1/agent/checks", some_services),
@@ -26,6 +27,7 @@ const PERMISSIONS: &[Permission] = &[
     ("/v1/catalog/service/*", some_services),
     ("/v1/health/service/*", some_services),
     ("/v1/health/checks/*", some_services),
+    ("/v1/health/state/*", some_services),
     // Their handlers ask for each key.
     ("/v1/kv/*", |_| Asked::Store),
     ("/v1/txn", |_| Asked::Store),

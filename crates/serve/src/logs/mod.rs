@@ -58,8 +58,9 @@ pub(crate) async fn search_as(
     let reads = |kind| caller.may(&Asked::Objects(Access::Read, kind)).is_ok();
     request.without_instances |= !reads(Kind::Group) && !reads(Kind::Instance);
     if !reads(Kind::Job) {
-        request.is_object = request.name.as_ref().is_some_and(|name| caller.reads(Kind::Job, name.as_str()));
-        request.without_jobs |= !request.is_object;
+        let of_jobs = caller.scopes().iter().filter(|scope| scope.kind == Kind::Job);
+        request.only_jobs = of_jobs.filter_map(|scope| scope.names.clone()).collect();
+        request.without_jobs |= request.only_jobs.is_empty();
     }
     Ok(logs.search(request).await?)
 }

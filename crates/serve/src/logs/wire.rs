@@ -12,9 +12,6 @@ use std::collections::BTreeMap;
 pub struct SearchRequest {
     /// A group, an instance, a job, or the cluster. Default: the cluster.
     pub name: Option<Name>,
-    /// `name` does not stand for the cluster, even if that is called so.
-    #[serde(skip)]
-    pub is_object: bool,
     /// See [`regrow_logs::Query`].
     pub query: String,
     /// A regular expression that the line must match too.
@@ -35,6 +32,9 @@ pub struct SearchRequest {
     pub without_instances: bool,
     /// Leaves out the output of jobs.
     pub without_jobs: bool,
+    /// Leaves out the output of other jobs than these: names, or their starts and `*`. Default: of none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub only_jobs: Vec<String>,
     /// Another agent asks `node` for its own lines. Durations count from this time.
     pub forwarded_at: Option<u64>,
 }

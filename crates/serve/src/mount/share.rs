@@ -3,21 +3,28 @@
 use super::body::is_archive;
 use super::{FailureReason, Permissions, RequestLine, usage};
 use crate::access::RequestContext;
-use crate::access::share::{BODY_BYTES_MAX, Claim, Cost};
+use crate::access::share::{Claim, Lane};
 use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::{Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use futures_util::StreamExt;
 use regrow_control::access::{Access, Asked};
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OnceCell, OwnedSemaphorePermit};
 
-/// A larger response keeps its units until the client has read it.
+/// Largest body of a caller with a share.
+const BODY_BYTES_MAX: usize = 8 << 20;
+
+/// A larger body needs a place in [`Lane::LargeBody`]. Bodies are counted as they arrive, because many clients name no length.
+const BODY_BYTES_FREE: usize = 64 << 10;
+
+/// A larger response keeps its place until the client has read it.
 const RESPONSE_BYTES_FREE: u64 = 4 << 20;
 
-/// The units that a request holds. It is among the extensions of the request, unless its caller has no share.
+/// The place that a request holds. It is among the extensions of the request, unless its caller has no share.
 #[derive(Clone)]
 pub(crate) struct Share {
     claim: Claim,
@@ -25,7 +32,7 @@ pub(crate) struct Share {
 }
 
 impl Share {
-    /// Frees the units while the request only waits.
+    /// Frees the place while the request only waits.
     pub(crate) async fn released<T>(&self, wait: impl Future<Output = T>) -> T {
         self.replace(None);
         let result = wait.await;
@@ -33,30 +40,27 @@ impl Share {
         result
     }
 
-    fn replace(&self, units: Option<OwnedSemaphorePermit>) -> Option<OwnedSemaphorePermit> {
-        std::mem::replace(&mut self.held.lock().unwrap_or_else(PoisonError::into_inner), units)
+    fn replace(&self, place: Option<OwnedSemaphorePermit>) -> Option<OwnedSemaphorePermit> {
+        std::mem::replace(&mut self.held.lock().unwrap_or_else(PoisonError::into_inner), place)
     }
 }
 
 pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Request, next: Next) -> Response {
     let (method, uri) = (request.method(), request.uri());
     let line = RequestLine { method, path: uri.path(), query: uri.query().unwrap_or("") };
-    let asked = permissions.asked(line);
-    // An archive goes to the disk piece by piece.
-    let is_kept = !is_archive(&request);
-    let body_bytes = if is_kept { request.body().size_hint().exact().unwrap_or(BODY_BYTES_MAX) } else { 0 };
     let context = request.extensions().get::<RequestContext>();
-    let claim = context.zip(asked).and_then(|(context, asked)| Claim::new(context, cost(line, asked), body_bytes));
-    let Some(claim) = claim else { return next.run(request).await };
-    if body_bytes > BODY_BYTES_MAX {
-        let most = BODY_BYTES_MAX >> 20;
-        let refusal =
-            usage(format!("the body is too large: without the right to apply a spec, it may have {most} MiB"));
-        let reason = Extension(FailureReason(refusal.error.clone()));
-        return (StatusCode::PAYLOAD_TOO_LARGE, reason, Json(refusal)).into_response();
-    }
-    if is_kept && !request.body().is_end_stream() {
-        request = request.map(|body| Body::new(http_body_util::Limited::new(body, BODY_BYTES_MAX as usize)));
+    let claims = context.zip(permissions.asked(line)).and_then(|(context, asked)| {
+        Some((Claim::new(context, lane(line, asked))?, Claim::new(context, Lane::LargeBody)?))
+    });
+    let Some((claim, for_body)) = claims else { return next.run(request).await };
+    let place_of_body = Arc::new(OnceCell::new());
+    // An archive goes to the disk piece by piece.
+    if !is_archive(&request) && !request.body().is_end_stream() {
+        let length = request.headers().get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
+        if length.is_some_and(|length: usize| length > BODY_BYTES_MAX) {
+            return too_large();
+        }
+        request = request.map(|body| counted(body, for_body, place_of_body.clone()));
     }
     let share = Share { held: Arc::new(Mutex::new(Some(claim.take().await))), claim };
     request.extensions_mut().insert(share.clone());
@@ -64,23 +68,43 @@ pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Re
     hold(response, share.replace(None)).await
 }
 
-fn cost(RequestLine { method, path, .. }: RequestLine<'_>, asked: Asked<'_>) -> Cost {
+fn lane(RequestLine { method, path, .. }: RequestLine<'_>, asked: Asked<'_>) -> Lane {
     match asked {
-        Asked::Logs => Cost::Chosen,
-        Asked::Objects(Access::Read, _) if method == Method::POST => Cost::Chosen,
-        Asked::Objects(Access::Read, _) | Asked::SomeObjects(Access::Read, _) => Cost::Report,
-        Asked::Overview(_) | Asked::SomeOverview(_) => Cost::Report,
-        Asked::Store if method == Method::GET || path == "/v1/txn" => Cost::Report,
-        Asked::Store => Cost::Small,
-        Asked::Objects(Access::Write, _) | Asked::SomeObjects(Access::Write, _) | Asked::Object(..) => Cost::Small,
-        Asked::Health | Asked::Public | Asked::Script(_) | Asked::Signed | Asked::Secret(_) => Cost::Small,
-        Asked::Keys(..) | Asked::Leases(_) | Asked::Maintenance(_) | Asked::Members(_) | Asked::Credentials(_) => {
-            Cost::Small
-        }
+        Asked::Logs => Lane::Chosen,
+        Asked::Objects(Access::Read, _) if method == Method::POST => Lane::Chosen,
+        Asked::Objects(Access::Read, _) | Asked::SomeObjects(Access::Read, _) => Lane::Stored,
+        Asked::Store if path == "/v1/txn" || path.starts_with("/v1/kv") && method == Method::GET => Lane::Stored,
+        Asked::Store if method == Method::GET => Lane::Report,
+        Asked::Overview(_) | Asked::SomeOverview(_) => Lane::Report,
+        Asked::Objects(Access::Write, _) | Asked::SomeObjects(Access::Write, _) | Asked::Object(..) => Lane::Small,
+        Asked::Health | Asked::Public | Asked::Script(_) | Asked::Signed | Asked::Secret(_) => Lane::Small,
+        Asked::Store | Asked::Keys(..) | Asked::Leases(_) => Lane::Small,
+        Asked::Maintenance(_) | Asked::Members(_) | Asked::Credentials(_) => Lane::Small,
     }
 }
 
-async fn hold(response: Response, units: Option<OwnedSemaphorePermit>) -> Response {
+fn too_large() -> Response {
+    let most = BODY_BYTES_MAX >> 20;
+    let refusal = usage(format!("the body is too large: without the right to apply a spec, it may have {most} MiB"));
+    (StatusCode::PAYLOAD_TOO_LARGE, Extension(FailureReason(refusal.error.clone())), Json(refusal)).into_response()
+}
+
+/// The body up to its limit. When it turns out to be large, it waits for a place and leaves that in `place`.
+fn counted(body: Body, claim: Claim, place: Arc<OnceCell<OwnedSemaphorePermit>>) -> Body {
+    let (chunks, mut bytes) = (Body::new(http_body_util::Limited::new(body, BODY_BYTES_MAX)).into_data_stream(), 0);
+    Body::from_stream(chunks.then(move |chunk| {
+        bytes += chunk.as_ref().map_or(0, Bytes::len);
+        let (claim, place) = (claim.clone(), place.clone());
+        async move {
+            if bytes > BODY_BYTES_FREE {
+                place.get_or_init(|| claim.take()).await;
+            }
+            chunk
+        }
+    }))
+}
+
+async fn hold(response: Response, place: Option<OwnedSemaphorePermit>) -> Response {
     struct Held(Bytes, #[expect(dead_code, reason = "held as long as the response")] Option<OwnedSemaphorePermit>);
     impl AsRef<[u8]> for Held {
         fn as_ref(&self) -> &[u8] {
@@ -93,7 +117,7 @@ async fn hold(response: Response, units: Option<OwnedSemaphorePermit>) -> Respon
     }
     let (parts, body) = response.into_parts();
     match axum::body::to_bytes(body, usize::MAX).await {
-        Ok(bytes) => Response::from_parts(parts, Bytes::from_owner(Held(bytes, units)).into()),
+        Ok(bytes) => Response::from_parts(parts, Bytes::from_owner(Held(bytes, place)).into()),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }

@@ -69,7 +69,7 @@ pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Respo
     let body = html! {
         header {
             a.brand href="/" { img src="/ui/assets/icon.svg" alt=""; (cluster) }
-            div data-section role="status" { (health(status)) }
+            div data-section role="status" { (health(viewer, status)) }
             nav {
                 @for (path, name) in tabs(viewer) {
                     a href=(path) aria-current=[(viewer.uri.path() == path).then_some("page")] { (name) }
@@ -117,8 +117,9 @@ pub(super) fn tabs(viewer: &Viewer) -> impl Iterator<Item = (&'static str, &'sta
 }
 
 /// The first section of every page.
-pub(super) fn health(status: &Status) -> Markup {
+pub(super) fn health(viewer: &Viewer, status: &Status) -> Markup {
     match status.health {
+        _ if viewer.require(Asked::Overview(Kind::Cluster)).is_err() => html! {},
         _ if status.store_outage.is_some() => badge(Tone::Bad, "store unreachable"),
         Overall::Degraded => badge(Tone::Bad, "degraded"),
         _ if status.paused.is_some() => badge(Tone::Warning, "paused"),

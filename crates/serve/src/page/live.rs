@@ -143,7 +143,7 @@ impl Follower {
             if content.refresh == Refresh::Never {
                 return None;
             }
-            let health = layout::health(&snapshot.status);
+            let health = layout::health(&self.viewer, &snapshot.status);
             let sections = [&health].into_iter().chain(&content.main).chain(&content.side).enumerate();
             *shared = Some(Arc::new(Rendered {
                 at: Instant::now(),

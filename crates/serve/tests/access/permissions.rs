@@ -147,23 +147,28 @@ async fn rights_are_checked_before_the_body() {
 /// A reader's requests wait for each other, and for nobody else's.
 #[tokio::test]
 async fn a_caller_has_a_share() {
-    const PERMISSIONS: &[Permission] = &[("/search", |_| Asked::Logs)];
+    const PERMISSIONS: &[Permission] = &[("/search", |_| Asked::Logs), ("/search/beat", |_| Asked::Store)];
     let server = Server::start().await;
     let routes = Api::new("/search", PERMISSIONS).route("/search", post(async |_: Bytes| "found"));
+    let routes = routes.route("/search/beat", post(async |_: Bytes| "alive"));
     let routes = mount(vec![routes], server.guard.clone());
     let origin = Origin::Tcp { remote: SocketAddr::from(([10, 0, 0, 9], 4242)), tls: true, user: None };
-    let search = |caller: &str, body: Body| {
-        let request =
-            Request::post("/search").header("content-type", "application/json").header("token", secret(caller));
+    let send = |path: &str, caller: &str, body: Body| {
+        let request = Request::post(path).header("content-type", "application/json").header("token", secret(caller));
         let request = request.extension(Peer { origin, certificate: None }).body(body).expect("a request");
         routes.clone().call(request).map(|response| response.expect("infallible").status().as_u16()).boxed()
     };
+    let search = |caller: &str, body: Body| send("/search", caller, body);
     let endless = || Body::from_stream(futures_util::stream::pending::<Result<Bytes, std::io::Error>>());
     let (mut first, mut of_operator) = (search("reader", endless()), search("operator", endless()));
     assert_eq!(((&mut first).now_or_never(), (&mut of_operator).now_or_never()), (None, None));
     let mut second = search("reader", Body::empty());
     assert_eq!((&mut second).now_or_never(), None);
     assert_eq!(search("operator", Body::empty()).await, 200);
+    // Neither the search nor slow bodies without a length hold up the caller's other requests.
+    let mut slow = [(); 9].map(|()| send("/search/beat", "reader", endless()));
+    assert!(slow.iter_mut().all(|request| request.now_or_never().is_none()));
+    assert_eq!(send("/search/beat", "reader", Body::from("{}")).await, 200);
     drop(first);
     assert_eq!(second.await, 200);
     let large = || Body::from(vec![b' '; 9 << 20]);

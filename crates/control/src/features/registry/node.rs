@@ -14,6 +14,8 @@ pub struct Node {
     pub name: Id,
     /// Its address; and its tags, as `meta`.
     pub host: Host,
+    /// Whether it is a node of the cluster. An external one can have a check called [`AGENT_CHECK`] too.
+    pub has_agent: bool,
     /// Its registered checks, and [`AGENT_CHECK`] if it has an agent.
     pub checks: Checks,
     /// See [`regrow_model::registry::RegisteredNode::coordinate`].
@@ -33,13 +35,13 @@ impl Node {
             None => record?.external.clone()?,
         };
         let coordinate = record.and_then(|record| record.coordinate.clone());
-        Some(Node { name: name.clone(), host, checks, coordinate })
+        Some(Node { name: name.clone(), host, has_agent: has_agent(view, name), checks, coordinate })
     }
 
     /// Stands in for a node that has left and still has endpoints.
     pub(super) fn left(name: &Id) -> Node {
         let checks = [(Id::derived(AGENT_CHECK), agent_check(Health::Critical, "the node has left"))].into();
-        Node { name: name.clone(), host: Host::default(), checks, coordinate: None }
+        Node { name: name.clone(), host: Host::default(), has_agent: false, checks, coordinate: None }
     }
 
     /// The worst status of its checks.

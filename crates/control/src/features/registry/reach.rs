@@ -1,7 +1,7 @@
 //! Which services a request concerns, for callers who may change only some.
 
-use super::{AGENT_CHECK, Catalog, Operation, RegistryError, Request};
-use regrow_model::registry::Id;
+use super::{Catalog, Operation, RegistryError, Request};
+use regrow_model::registry::{Id, Probe};
 use std::collections::BTreeSet;
 
 /// What a request can change.
@@ -28,16 +28,23 @@ impl Request {
         let mut services = Vec::new();
         match &self.operation {
             Operation::Register { definitions, host, .. } => {
-                let known = catalog.nodes.get(node).filter(|known| !known.checks.contains_key(AGENT_CHECK));
+                let known = catalog.nodes.get(node).filter(|known| !known.has_agent);
                 if known.zip(host.as_ref()).is_some_and(|(known, host)| known.host != *host) {
                     // The endpoints of a node move with it.
                     services.extend(here().map(|it| &it.record.service));
+                    if services.is_empty() {
+                        return Ok(Reach::Node);
+                    }
                 }
                 for (id, endpoint) in &definitions.endpoints {
                     services.extend(of_endpoint(id).into_iter().chain([&endpoint.service]));
                 }
-                for (endpoint, _) in definitions.checks.values() {
+                for (endpoint, check) in definitions.checks.values() {
                     match endpoint {
+                        // It would tell the health of whatever it names.
+                        _ if check.definition.as_ref().is_some_and(|it| matches!(it.probe, Probe::Alias { .. })) => {
+                            return Ok(Reach::Node);
+                        }
                         None => return Ok(Reach::Node),
                         Some(id) if definitions.endpoints.contains_key(id) => {}
                         Some(id) => services.push(of_endpoint(id).ok_or_else(|| unknown("service", id))?),

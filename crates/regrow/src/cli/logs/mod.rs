@@ -105,13 +105,15 @@ impl Logs {
             return self.print_search(client, name, self.search(client, name).await?).await;
         }
         match self.show_output(client, name).await {
-            // A job, the cluster, or a group that was removed.
-            Err(failure) if failure.code == Code::NotFound => match self.search(client, name).await {
-                Ok(first) if first.positions.values().any(|logs| !logs.is_empty()) => {
-                    self.print_search(client, name, first).await
+            // A job, the cluster, or a group that was removed. A token for jobs may not even ask for a group.
+            Err(failure) if matches!(failure.code, Code::NotFound | Code::Refused) => {
+                match self.search(client, name).await {
+                    Ok(first) if first.positions.values().any(|logs| !logs.is_empty()) => {
+                        self.print_search(client, name, first).await
+                    }
+                    _ => Err(failure),
                 }
-                _ => Err(failure),
-            },
+            }
             result => result,
         }
     }

@@ -5,6 +5,7 @@ use crate::client::Client;
 use crate::runtime::logs::parse_time;
 use crate::runtime::{now, other_agents};
 use regrow_logs::{Query, Search, Source, histogram};
+use regrow_model::secret::is_covered;
 use regrow_model::{InstanceId, Name, View};
 use regrow_serve::AgentError;
 use regrow_serve::logs::{SearchRequest, SearchResponse};
@@ -108,7 +109,9 @@ fn resolve(view: &View, name: Option<Name>) -> (Option<Name>, bool) {
 fn is_wanted(request: &SearchRequest, source: &Source) -> bool {
     let is_left_out = match source {
         Source::Instance(_) => request.without_instances,
-        Source::Job(_) => request.without_jobs,
+        Source::Job(_) => {
+            request.without_jobs || !request.only_jobs.is_empty() && !is_covered(&request.only_jobs, source.name())
+        }
     };
     !is_left_out && request.name.as_ref().is_none_or(|name| [source.name(), source.owner().1].contains(&name.as_str()))
 }
