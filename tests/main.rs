@@ -24,6 +24,7 @@ mod etcd3;
 mod etcd3_snapshot;
 mod etcd_clients;
 mod exec;
+mod expensive;
 mod faults;
 mod five_hosts;
 mod gossip;
