@@ -56,8 +56,9 @@ pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Re
     let place_of_body = Arc::new(OnceCell::new());
     // An archive goes to the disk piece by piece.
     if !is_archive(&request) && !request.body().is_end_stream() {
-        let length = request.headers().get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
-        if length.is_some_and(|length: usize| length > BODY_BYTES_MAX) {
+        // Over HTTP/2 only the header tells it.
+        let named = request.headers().get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
+        if named.unwrap_or(request.body().size_hint().lower()) > BODY_BYTES_MAX as u64 {
             return too_large();
         }
         request = request.map(|body| counted(body, for_body, place_of_body.clone()));
