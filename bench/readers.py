@@ -63,7 +63,8 @@ def measure(folder: Path, count: int) -> tuple[dict[str, list[float]], int]:
         for load in loads:
             load.kill()
         script = ROOT / "tests/python/expensive.py"
-        reader = [sys.executable, str(script), http, etcd, "data/keys/ca.pem", "stop"]
+        # A reader on another machine takes none of this one's processor time.
+        reader = ["chrt", "--idle", "0", sys.executable, str(script), http, etcd, "data/keys/ca.pem", "stop"]
         loads.append(subprocess.Popen(reader, cwd=folder, env=env, stdout=subprocess.PIPE))
         assert loads[-1].stdout and loads[-1].stdout.readline() == b"begun\n"
         pid, times["the reader"] = restarts(pipe, pid, count)
