@@ -150,7 +150,7 @@ impl Visibility {
     }
 }
 
-/// What any change of the service registry asks for.
+/// The permission for any change of the service registry.
 pub const REGISTER: Asked<'static> = Asked::Objects(Access::Write, Kind::Service);
 
 /// The same for at least some services.

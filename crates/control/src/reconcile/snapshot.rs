@@ -21,17 +21,17 @@ pub struct Snapshot {
     pub node: Name,
     /// Whether it plans for the cluster.
     pub leads: bool,
-    /// What its last plan held back.
+    /// The actions that its last plan held back.
     pub held: Vec<Held>,
 }
 
 impl Snapshot {
-    /// What would be done now.
+    /// The plan at this moment.
     pub fn plan(&self, now: Time) -> Plan {
         Plans::of(&self.view, &self.node, self.leads, now).merged()
     }
 
-    /// What a template renders to now; `None` when there is no such template.
+    /// The files of a template, rendered now; `None` when there is no such template.
     pub fn render(&self, name: &Name) -> Option<Result<template::RenderedSet, template::RenderError>> {
         self.view.templates.contains_key(name).then(|| template::render(&self.view, &self.node, name))
     }

@@ -4,7 +4,7 @@ use super::{Catalog, Operation, RegistryError, Request};
 use regrow_model::registry::{Id, Probe};
 use std::collections::BTreeSet;
 
-/// What a request can change.
+/// The part of the registry that a request can change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reach {
     /// The node, and so all services there.
@@ -14,7 +14,7 @@ pub enum Reach {
 }
 
 impl Request {
-    /// What it can change. An id that is taken counts for the service that has it now, too.
+    /// The services or the node that it can change. An id that is taken counts for the service that has it now, too.
     ///
     /// Errors: `NotFound`, it names an endpoint or a check that the catalog does not have.
     pub fn reach(&self, catalog: &Catalog) -> Result<Reach, RegistryError> {
