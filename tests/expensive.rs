@@ -14,9 +14,8 @@ groups:
   victim: {command: [sleep, '3000']}
 ";
 
-#[test]
-fn requests_of_a_reader_take_bounded_memory() {
-    needs!("python3");
+/// An agent, and a script of `tests/python` as a reader of it.
+fn agent_and_reader(script: &str) -> (Cluster, Command) {
     let mut cluster = Cluster::with_spec(SPEC);
     cluster.ok(&["init", "--node", "n1", "--address", "127.0.0.1"]);
     let [http, etcd] = [(); 2].map(|()| format!("127.0.0.1:{}", cluster.ports.one()));
@@ -25,10 +24,17 @@ fn requests_of_a_reader_take_bounded_memory() {
     let token = cluster.ok(&["token", "create", "reader", "--role", "reader"]);
 
     let mut reader = Command::new("python3");
-    reader.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/python/expensive.py")).args([&http, &etcd]);
-    reader.args([cluster.path("data/keys/ca.pem"), cluster.path("stop")]).env("TOKEN", token.trim());
-    reader.env("CLIENTS", if regrow_testing::full() { "8" } else { "1" });
-    let mut reader = reader.stdout(Stdio::piped()).spawn().expect("python runs");
+    reader.arg(format!("{}/python/{script}", env!("CARGO_MANIFEST_DIR"))).args([&http, &etcd]);
+    reader.arg(cluster.path("data/keys/ca.pem")).env("TOKEN", token.trim()).stdout(Stdio::piped());
+    (cluster, reader)
+}
+
+#[test]
+fn requests_of_a_reader_take_bounded_memory() {
+    needs!("python3");
+    let (cluster, mut reader) = agent_and_reader("expensive.py");
+    reader.arg(cluster.path("stop")).env("CLIENTS", if regrow_testing::full() { "8" } else { "1" });
+    let mut reader = reader.spawn().expect("python runs");
     let mut lines = BufReader::new(reader.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
     assert_eq!(lines.next().as_deref(), Some("begun"));
     let before = cluster.pids("victim");
@@ -52,9 +58,41 @@ fn requests_of_a_reader_take_bounded_memory() {
             "{request}: {found}"
         );
     }
+    assert_bounded_memory(&cluster);
+}
+
+#[test]
+fn answers_that_a_reader_leaves_unread_take_bounded_memory() {
+    needs!("python3");
+    let (cluster, mut reader) = agent_and_reader("unread.py");
+    let keys: Vec<String> = (0..8).map(|number| format!("/large/{number}")).collect();
+    for key in &keys {
+        cluster.ok(&["kv", "put", key, &"x".repeat(120_000)]);
+    }
+    let mut reader = reader.stdin(Stdio::piped()).spawn().expect("python runs");
+    let mut lines = BufReader::new(reader.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
+    assert_eq!(lines.next().as_deref(), Some("sent"));
+    let mut earlier = 0;
+    until("the agent has answered what it will", || {
+        assert!(cluster.ok(&["kv", "get", &keys[0]]).len() >= 120_000, "other callers are answered");
+        let peak = peak_kib(&cluster);
+        (std::mem::replace(&mut earlier, peak) == peak).then_some(())
+    });
+
+    drop(reader.stdin.take());
+    assert_eq!(lines.next(), Some(keys.join(" ")), "a watch that had to wait loses nothing");
+    assert!(reader.wait().expect("it ends").success());
+    assert_bounded_memory(&cluster);
+}
+
+fn peak_kib(cluster: &Cluster) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", cluster.agent_pid())).expect("the agent runs");
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB")?.parse().ok());
-    let peak: u64 = peak.expect("the kernel tells it");
+    peak.expect("the kernel tells it")
+}
+
+fn assert_bounded_memory(cluster: &Cluster) {
+    let peak = peak_kib(cluster);
     eprintln!("the agent took up to {} MB", peak * 1_024 / 1_000_000);
     assert!(peak < MEMORY_KIB_MAX, "{peak} KiB");
 }

@@ -22,6 +22,7 @@ mod request_context;
 pub(crate) mod share;
 mod store;
 pub mod tokens;
+pub(crate) mod unread;
 
 pub use audit::{Audit, Outcome, Source, Target};
 pub(crate) use caller::now;

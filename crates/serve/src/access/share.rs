@@ -7,10 +7,13 @@
 use super::RequestContext;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError};
 
 /// The places of the callers that have requests under way.
 static PLACES: Mutex<BTreeMap<(String, Lane), Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
+
+/// KiB of responses that one caller may leave [unread](super::unread).
+pub(super) const UNREAD_KIB_MAX: usize = 16 << 10;
 
 /// Requests of a similar cost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,13 +28,21 @@ pub(crate) enum Lane {
     Chosen,
     /// A large body, beside the place of its request.
     LargeBody,
+    /// A call of the etcd API that returns single keys, until its response is counted as unread.
+    KeyResponse,
+    /// The same for a call that may return many keys.
+    RangeResponse,
+    /// Not requests: each place is one KiB of an unread response.
+    UnreadKib,
 }
 
 impl Lane {
     fn places(self) -> usize {
         match self {
             Lane::Small => 512,
-            Lane::Report | Lane::Stored => 8,
+            Lane::UnreadKib => UNREAD_KIB_MAX,
+            Lane::KeyResponse => 16,
+            Lane::Report | Lane::Stored | Lane::RangeResponse => 8,
             Lane::LargeBody => 2,
             Lane::Chosen => 1,
         }
@@ -65,6 +76,14 @@ impl Claim {
 
     /// Waits for a place. It is free again when the result is dropped.
     pub(crate) async fn take(&self) -> OwnedSemaphorePermit {
-        self.0.clone().acquire_owned().await.expect("it is never closed")
+        self.take_many(1).await
+    }
+
+    pub(super) fn try_take_many(&self, places: u32) -> Result<OwnedSemaphorePermit, TryAcquireError> {
+        self.0.clone().try_acquire_many_owned(places)
+    }
+
+    pub(super) async fn take_many(&self, places: u32) -> OwnedSemaphorePermit {
+        self.0.clone().acquire_many_owned(places).await.expect("it is never closed")
     }
 }

@@ -31,6 +31,7 @@ mod lock;
 mod maintenance;
 mod plain_http;
 mod reflection;
+mod share;
 mod txn;
 mod v2;
 mod watch;
@@ -71,6 +72,8 @@ pub struct EtcdApi {
     guard: Guard,
     /// The caller; `None`: any, without checks.
     context: Option<RequestContext>,
+    /// `None`: the caller has no share.
+    share: Option<share::Share>,
     identity: Arc<Identity>,
     /// Watches that may still be opened, on all connections together.
     room: Arc<Semaphore>,
@@ -88,6 +91,7 @@ impl EtcdApi {
             store,
             guard,
             context: None,
+            share: None,
             identity: Arc::new(identity),
             room: Arc::new(Semaphore::new(limits::WATCHES_MAX)),
             response_bytes: Arc::default(),
@@ -99,7 +103,7 @@ impl EtcdApi {
     /// The API as one caller may use it.
     fn for_caller(&self, context: RequestContext) -> Self {
         let store = Arc::new(GuardedStore::new(self.behind.clone(), context.clone()));
-        Self { store, context: Some(context), ..self.clone() }
+        Self { store, share: share::Share::of(&context), context: Some(context), ..self.clone() }
     }
 
     /// Whether the caller may maintain the whole store.
@@ -137,7 +141,12 @@ fn routes(api: EtcdApi) -> Router {
         .route_service("/etcdserverpb.Auth/AuthStatus", auth);
     let services = routes.into_axum_router().merge(auth).merge(reflection::router());
     let services = services.fallback(fallback::unimplemented).layer(middleware::from_fn(txn::checked));
-    services.clone().merge(plain_http::router(api, services))
+    let share = api.share.clone();
+    let routes = services.clone().merge(plain_http::router(api, services));
+    match share {
+        Some(share) => routes.layer(middleware::from_fn_with_state(share, share::wait)),
+        None => routes,
+    }
 }
 
 /// Why a watch ends, in etcd's words. The code precedes the text when the caller's credentials are the reason.

@@ -4,6 +4,7 @@ use super::body::is_archive;
 use super::{FailureReason, Permissions, RequestLine, usage};
 use crate::access::RequestContext;
 use crate::access::share::{Claim, Lane};
+use crate::access::unread::Unread;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode, header};
@@ -20,9 +21,6 @@ const BODY_BYTES_MAX: usize = 8 << 20;
 
 /// A larger body needs a place in [`Lane::LargeBody`]. Bodies are counted as they arrive, because many clients name no length.
 const BODY_BYTES_FREE: usize = 64 << 10;
-
-/// A larger response keeps its place until the client has read it.
-const RESPONSE_BYTES_FREE: u64 = 4 << 20;
 
 /// The place that a request holds. It is among the extensions of the request, unless its caller has no share.
 #[derive(Clone)]
@@ -50,9 +48,9 @@ pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Re
     let line = RequestLine { method, path: uri.path(), query: uri.query().unwrap_or("") };
     let context = request.extensions().get::<RequestContext>();
     let claims = context.zip(permissions.asked(line)).and_then(|(context, asked)| {
-        Some((Claim::new(context, lane(line, asked))?, Claim::new(context, Lane::LargeBody)?))
+        Some((Claim::new(context, lane(line, asked))?, Claim::new(context, Lane::LargeBody)?, Unread::of(context)?))
     });
-    let Some((claim, for_body)) = claims else { return next.run(request).await };
+    let Some((claim, for_body, unread)) = claims else { return next.run(request).await };
     let place_of_body = Arc::new(OnceCell::new());
     // An archive goes to the disk piece by piece.
     if !is_archive(&request) && !request.body().is_end_stream() {
@@ -66,7 +64,8 @@ pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Re
     let share = Share { held: Arc::new(Mutex::new(Some(claim.take().await))), claim };
     request.extensions_mut().insert(share.clone());
     let response = next.run(request).await;
-    hold(response, share.replace(None)).await
+    let _place = share.replace(None);
+    unread.hold_response(response).await
 }
 
 fn lane(RequestLine { method, path, .. }: RequestLine<'_>, asked: Asked<'_>) -> Lane {
@@ -103,22 +102,4 @@ fn counted(body: Body, claim: Claim, place: Arc<OnceCell<OwnedSemaphorePermit>>)
             chunk
         }
     }))
-}
-
-async fn hold(response: Response, place: Option<OwnedSemaphorePermit>) -> Response {
-    struct Held(Bytes, #[expect(dead_code, reason = "held as long as the response")] Option<OwnedSemaphorePermit>);
-    impl AsRef<[u8]> for Held {
-        fn as_ref(&self) -> &[u8] {
-            &self.0
-        }
-    }
-    // A stream has no size, and is not in memory.
-    if response.body().size_hint().exact().is_none_or(|bytes| bytes <= RESPONSE_BYTES_FREE) {
-        return response;
-    }
-    let (parts, body) = response.into_parts();
-    match axum::body::to_bytes(body, usize::MAX).await {
-        Ok(bytes) => Response::from_parts(parts, Bytes::from_owner(Held(bytes, place)).into()),
-        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-    }
 }

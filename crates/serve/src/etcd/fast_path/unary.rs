@@ -64,22 +64,29 @@ async fn make(
     body: RecvStream,
 ) -> Result<Bytes, Status> {
     let message = Messages::new(body, MESSAGE_BYTES_MAX).only().await?;
-    let all = api.response_bytes.clone();
-    let reserved;
+    let (all, share) = (api.response_bytes.clone(), api.share.clone());
+    let reserve = async |bytes| {
+        let place = match &share {
+            Some(share) => share.place(bytes).await,
+            None => None,
+        };
+        Ok::<_, Status>((memory.reserve(bytes, &all).await?, place))
+    };
+    let (reserved, _place);
     let answer = match method {
         Method::Put => {
             let request: tonic::Request<pb::PutRequest> = read(message)?;
-            reserved = memory.reserve(response_memory::of_put(request.get_ref()), &all).await?;
+            (reserved, _place) = reserve(response_memory::of_put(request.get_ref())).await?;
             encoded(api.put(request).await)
         }
         Method::DeleteRange => {
             let request: tonic::Request<pb::DeleteRangeRequest> = read(message)?;
-            reserved = memory.reserve(response_memory::of_delete(request.get_ref()), &all).await?;
+            (reserved, _place) = reserve(response_memory::of_delete(request.get_ref())).await?;
             encoded(api.delete_range(request).await)
         }
         Method::Range => {
             let request: tonic::Request<pb::RangeRequest> = read(message)?;
-            reserved = memory.reserve(response_memory::of_range(request.get_ref()), &all).await?;
+            (reserved, _place) = reserve(response_memory::of_range(request.get_ref())).await?;
             if request.get_ref().range_end.is_empty() {
                 encoded(api.range(request).await)
             } else {
@@ -89,7 +96,7 @@ async fn make(
         Method::Txn => {
             txn::check(&message)?;
             let request: tonic::Request<pb::TxnRequest> = read(message)?;
-            reserved = memory.reserve(response_memory::of_txn(request.get_ref()), &all).await?;
+            (reserved, _place) = reserve(response_memory::of_txn(request.get_ref())).await?;
             if request.get_ref().success.len().max(request.get_ref().failure.len()) <= SMALL_TXN {
                 encoded(api.txn(request).await)
             } else {
@@ -97,6 +104,10 @@ async fn make(
             }
         }
     }?;
+    let answer = match &share {
+        Some(share) => share.unread.hold(answer).await,
+        None => answer,
+    };
     Ok(match reserved {
         Some(reserved) => reserved.hold(answer),
         None => answer,

@@ -3,6 +3,9 @@
 //! A stream is not a task: the code that sends its responses polls it. Then it reads requests of the client and updates
 //! of its watches, and makes the next responses when the earlier ones have been sent. While the client does not read,
 //! it makes none, and the store keeps bounded queues for the watches.
+//!
+//! Events count as [unread](crate::access::unread) until they have been sent. If the caller has too many unread bytes,
+//! a watch drops its events and reads them again when there is room, so that waiting watches hold none.
 
 mod progress;
 mod split;
@@ -19,7 +22,7 @@ use regrow_store::{
     Error, Revision, WatchItem, WatchRequest,
     proto::etcdserverpb::{self as pb, watch_request::RequestUnion},
 };
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, TryAcquireError};
 use tonic::{Request, Response, Status, Streaming, async_trait};
 
 use super::{EtcdApi, cancel_reason, limits::STREAM_WATCHES_MAX, refusal};
@@ -69,6 +72,8 @@ struct Session {
     telling: SelectAll<BoxStream<'static, Update>>,
     /// Responses to send before any further request or update is read.
     ready: VecDeque<pb::WatchResponse>,
+    /// Counts the events among them as unread.
+    unread: Option<OwnedSemaphorePermit>,
     next: i64,
     progress: Progress,
     /// The number of the latest watch. Clients may reuse an id; a number is never reused.
@@ -78,6 +83,7 @@ struct Session {
 /// A running watch. It ends when this is dropped.
 struct Running {
     mark: u64,
+    request: WatchRequest,
     control: Arc<WatchControl>,
     /// One revision may be split into several messages.
     fragment: bool,
@@ -100,6 +106,7 @@ impl Session {
             watches: BTreeMap::new(),
             telling: SelectAll::new(),
             ready: VecDeque::new(),
+            unread: None,
             next: 0,
             progress: Progress::default(),
             mark: 0,
@@ -112,6 +119,7 @@ impl Session {
             if let Some(answer) = self.ready.pop_front() {
                 return Ok(answer);
             }
+            self.unread = None;
             tokio::select! {
                 request = requests.next(), if self.asks => match request {
                     Some(request) => self.request(request?).await,
@@ -143,7 +151,7 @@ impl Session {
         };
         let (wanted, fragment, notify) = (request.watch_id, request.fragment, request.progress_notify);
         let request: WatchRequest = request.into();
-        let watch = match self.api.store.watch(request).await {
+        let watch = match self.api.store.watch(request.clone()).await {
             Ok(watch) => watch,
             // As in etcd, so that clients learn from which revision on they can watch: created, and then cancelled.
             Err(error @ Error::Compacted { compacted, .. }) => {
@@ -158,7 +166,7 @@ impl Session {
         self.mark += 1;
         let control = Arc::new(WatchControl::default());
         self.telling.push(updates((id, self.mark), watch, control.clone()));
-        self.watches.insert(id, Running { mark: self.mark, control, fragment, notify, _room: room });
+        self.watches.insert(id, Running { mark: self.mark, request, control, fragment, notify, _room: room });
     }
 
     /// Source of the texts: etcd's `mvcc` package.
@@ -212,10 +220,12 @@ impl Session {
     async fn told(&mut self, told: Update) -> Result<(), Status> {
         let id = told.id;
         // The update may be from before the watch was cancelled.
-        let Some(running) = self.watches.get(&id).filter(|running| running.mark == told.mark) else {
+        if self.watches.get(&id).is_none_or(|running| running.mark != told.mark) {
             return Ok(());
-        };
-        match told.item {
+        }
+        let item = self.counted(id, told.item).await;
+        let running = &self.watches[&id];
+        match item {
             Ok(WatchItem::Events { revision, events }) => {
                 let events = events.into_iter().map(Into::into).collect();
                 for (events, fragment) in split(events, running.fragment) {
@@ -234,6 +244,35 @@ impl Session {
             Err(error) => self.end(id, error).await,
         }
         Ok(())
+    }
+
+    /// The item, as soon as its events fit among the caller's unread bytes.
+    async fn counted(&mut self, id: i64, item: Result<WatchItem, Error>) -> Result<WatchItem, Error> {
+        let (Some(share), Ok(WatchItem::Events { events, .. })) = (&self.api.share, &item) else { return item };
+        let versions = events.iter().flat_map(|event| std::iter::once(&event.kv).chain(&event.prev_kv));
+        let bytes = versions.map(|kv| size_of_val(kv) + kv.key.len() + kv.value.len()).sum();
+        let waiting = match share.unread.try_count(bytes) {
+            Ok(counted) => {
+                self.unread = counted;
+                return item;
+            }
+            Err(TryAcquireError::NoPermits | TryAcquireError::Closed) => share.unread.count(bytes),
+        };
+        let running = self.watches.get_mut(&id).expect("the watch runs");
+        let request = running.request.clone().from(events[0].kv.mod_revision);
+        drop(item);
+        running.control.end();
+        // The stream of the ended watch goes when it is polled. It must not report under the new number.
+        self.mark += 1;
+        (running.mark, running.control) = (self.mark, Arc::default());
+        self.unread = waiting.await;
+        let mut watch = self.api.store.watch(request).await?;
+        let item = watch.next().await.expect("a watch ends only after an error");
+        if self.progress.awaits(id) {
+            running.control.ask();
+        }
+        self.telling.push(updates((id, self.mark), watch, running.control.clone()));
+        item
     }
 
     /// A watch ended by itself.

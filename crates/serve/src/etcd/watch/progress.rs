@@ -19,6 +19,11 @@ impl Progress {
         *self = Self { waiting: watches.collect(), lowest: None };
     }
 
+    /// Whether the response still waits for this watch.
+    pub(super) fn awaits(&self, watch: i64) -> bool {
+        self.waiting.contains(&watch)
+    }
+
     /// A watch reports its revision. `None`: it was not asked; `Some(Some(_))`: it was the last one.
     pub(super) fn tell(&mut self, watch: i64, revision: Revision) -> Option<Option<Revision>> {
         self.waiting.remove(&watch).then(|| {
