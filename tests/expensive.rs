@@ -49,7 +49,8 @@ fn requests_of_a_reader_take_bounded_memory() {
             "too large a body" => &["413", "closed"],
             "repeated ranges" => &["403"],
             "tree" => &["404"],
-            "largest body" | "many values" | "wrong spec" => &["400"],
+            "many values" => &["413"],
+            "largest body" | "many values in a plan" | "wrong spec" => &["400"],
             repeated if repeated.starts_with("repeated") => &["400"],
             _ => &["200"],
         };

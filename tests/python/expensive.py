@@ -71,6 +71,7 @@ def requests() -> dict[str, Request]:
         "largest body": post("/api/plan", {"root": "/", "files": [], "sources": {"a": "x" * (BODY_MAX - 99)}}),
         "too large a body": Request(API, "POST", "/api/plan", b" " * (BODY_MAX + 1)),
         "many values": post("/v1/txn", [[0] * 499_000], "PUT"),
+        "many values in a plan": post("/api/plan", {"root": "/", "files": [["", ""]] * 160_000}),
         "repeated trees": post("/v1/txn", [{"KV": {"Verb": "get-tree", "Key": ""}}] * 128, "PUT"),
         "tree": Request(API, "GET", "/v1/kv/?recurse"),
         "repeated ranges": reads(128),

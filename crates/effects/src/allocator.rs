@@ -17,3 +17,14 @@ pub fn keep_little() {
 /// Other allocators do that by themselves.
 #[cfg(not(target_env = "gnu"))]
 pub fn keep_little() {}
+
+/// Returns the free pages of all heaps to the system; takes a few milliseconds. Call it before work that needs much memory:
+/// what earlier work has freed may lie in the heap of another thread.
+pub fn trim() {
+    #[cfg(target_env = "gnu")]
+    #[expect(unsafe_code, reason = "no crate wraps `malloc_trim`")]
+    // SAFETY: it takes a number, and works under the allocator's locks.
+    unsafe {
+        nix::libc::malloc_trim(0);
+    }
+}

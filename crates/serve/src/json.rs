@@ -5,6 +5,11 @@ const VALUES_MAX: usize = 500_000;
 
 /// Refuses a text with too many values. Whether it is JSON is left to the parser.
 pub(crate) fn bounded(text: &[u8]) -> Result<&[u8], String> {
+    at_most(VALUES_MAX, text)
+}
+
+/// The same with a lower limit, for a request that never needs more.
+pub(crate) fn at_most(values_max: usize, text: &[u8]) -> Result<&[u8], String> {
     let (mut values, mut is_string, mut is_escaped) = (0, false, false);
     for byte in text {
         match byte {
@@ -14,8 +19,8 @@ pub(crate) fn bounded(text: &[u8]) -> Result<&[u8], String> {
             b',' | b'[' | b'{' | b':' if !is_string => values += 1,
             _ => {}
         }
-        if values > VALUES_MAX {
-            return Err(format!("the body is too large: it may have {VALUES_MAX} JSON values"));
+        if values > values_max {
+            return Err(format!("the body is too large: it may have {values_max} JSON values"));
         }
     }
     Ok(text)

@@ -23,7 +23,11 @@ impl Handle {
         &self,
         work: impl FnOnce(&Snapshot) -> T + Send + 'static,
     ) -> Result<T, AgentError> {
-        self.in_turn(&DRY_RUN, work).await
+        self.in_turn(&DRY_RUN, |snapshot| {
+            regrow_effects::allocator::trim();
+            work(snapshot)
+        })
+        .await
     }
 
     async fn in_turn<T: Send + 'static>(

@@ -44,16 +44,22 @@ impl Unread {
         }
     }
 
-    /// The same for a response. A stream has no size and is not in memory, so it is not counted.
-    pub(crate) async fn hold_response(&self, response: Response) -> Response {
+    /// The same for a response. One that is larger than it counts keeps the `place` of its request too. A stream has no size
+    /// and is not in memory, so it is not counted.
+    pub(crate) async fn hold_response(&self, response: Response, place: Option<OwnedSemaphorePermit>) -> Response {
         if response.body().size_hint().exact().is_none_or(|bytes| bytes <= FREE_BYTES as u64) {
             return response;
         }
         let (parts, body) = response.into_parts();
-        match axum::body::to_bytes(body, usize::MAX).await {
-            Ok(bytes) => Response::from_parts(parts, Body::from(self.hold(bytes).await)),
-            Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-        }
+        let Ok(bytes) = axum::body::to_bytes(body, usize::MAX).await else {
+            return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+        };
+        let bytes = self.hold(bytes).await;
+        let bytes = match place.filter(|_| bytes.len() > COUNTED_KIB_MAX << 10) {
+            Some(place) => Bytes::from_owner(Held(bytes, place)),
+            None => bytes,
+        };
+        Response::from_parts(parts, Body::from(bytes))
     }
 }
 

@@ -46,12 +46,12 @@ impl Share {
 /// For the calls that do not take the fast path.
 pub(super) async fn wait(State(share): State<Share>, request: Request, next: Next) -> Response {
     if !may_return_many_keys(&request) {
-        return share.unread.hold_response(next.run(request).await).await;
+        return share.unread.hold_response(next.run(request).await, None).await;
     }
-    let _place = share.ranges.take().await;
+    let place = share.ranges.take().await;
     let response = next.run(request).await;
     if response.body().size_hint().exact().is_some() {
-        return share.unread.hold_response(response).await;
+        return share.unread.hold_response(response, Some(place)).await;
     }
     // A response of gRPC has no size. Its message is the first frame.
     let (parts, mut body) = response.into_parts();

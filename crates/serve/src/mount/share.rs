@@ -64,8 +64,7 @@ pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Re
     let share = Share { held: Arc::new(Mutex::new(Some(claim.take().await))), claim };
     request.extensions_mut().insert(share.clone());
     let response = next.run(request).await;
-    let _place = share.replace(None);
-    unread.hold_response(response).await
+    unread.hold_response(response, share.replace(None)).await
 }
 
 fn lane(RequestLine { method, path, .. }: RequestLine<'_>, asked: Asked<'_>) -> Lane {

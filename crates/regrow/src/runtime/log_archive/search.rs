@@ -17,6 +17,8 @@ use tokio::sync::Semaphore;
 const SCAN_MAX: Duration = Duration::from_secs(20);
 const RESPONSE_MAX: Duration = Duration::from_secs(25);
 const DEFAULT_LIMIT: usize = 100;
+/// A search for more lines may take tens of megabytes.
+const LARGE_LIMIT: usize = 10_000;
 /// What a histogram without `since` covers.
 const HISTOGRAM_MS: u64 = 3_600_000;
 /// Further searches wait, so that instances keep their share of the node.
@@ -65,6 +67,9 @@ impl LogArchive {
         let (archive, node, permit) = (self.archive.clone(), self.node.clone(), SCANS.acquire().await);
         let scan = blocking(move || {
             let _permit = permit;
+            if search.limit > LARGE_LIMIT {
+                regrow_effects::allocator::trim();
+            }
             let mut positions = request.after.remove(&node).unwrap_or_default();
             let (found, problem) = search.run(&archive.logs(|source| is_wanted(&request, source)), &mut positions);
             let missing = problem.map(|why| (node.clone(), why)).into_iter().collect();

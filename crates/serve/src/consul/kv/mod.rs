@@ -91,7 +91,9 @@ async fn write(call: &Call, verb: Verb) -> Result {
 }
 
 pub(super) async fn txn(call: Call, body: Bytes) -> Result {
-    let body = crate::json::bounded(&body).map_err(|why| Error(StatusCode::PAYLOAD_TOO_LARGE, why))?;
+    // An operation has fewer than 20 values.
+    let body = crate::json::at_most(100 * OPERATIONS_MAX, &body);
+    let body = body.map_err(|why| Error(StatusCode::PAYLOAD_TOO_LARGE, why))?;
     let all: Vec<Value> = serde_json::from_slice(body).map_err(|_| Error::bad("the body must be a JSON list"))?;
     if all.len() > OPERATIONS_MAX {
         return Err(Error(
