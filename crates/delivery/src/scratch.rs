@@ -178,7 +178,7 @@ fn locked(folder: &Path) -> std::io::Result<File> {
 
 /// The folder stays if one of its leftovers does.
 fn remove(folder: &Path) -> Result<()> {
-    regrow_effects::end_marked(&format!("{MARK}={}", folder.display()));
+    regrow_node::end_marked(&format!("{MARK}={}", folder.display()));
     let undo = |record: fs::DirEntry| {
         let path = record.path();
         let leftover = fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)).cannot("read", &path)?;

@@ -173,8 +173,8 @@ pub(crate) fn main() -> ExitCode {
     // line is parsed, because the memory that parsing needs would stay allocated in each of them.
     let mut words = std::env::args_os().skip(1);
     match words.next().as_ref().and_then(|word| word.to_str()) {
-        Some("shim") => return regrow_effects::shim_main(words),
-        Some("supervisor") => return regrow_effects::supervisor_main(words),
+        Some("shim") => return regrow_node::shim_main(words),
+        Some("supervisor") => return regrow_node::supervisor_main(words),
         _ => {}
     }
     let words = template::with_two_dashes(std::env::args_os().collect());

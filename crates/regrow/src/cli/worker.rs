@@ -45,7 +45,7 @@ impl Worker {
         if self.jobs == 0 {
             return Err(Failure::usage("--jobs must be at least 1"));
         }
-        regrow_effects::raise_open_files();
+        regrow_node::raise_open_files();
         let data = data_folder(target.data.as_deref(), true);
         let access = target.access.clone().or_of(&data);
         let jobs = self.work.settle(Some(self.jobs), false)?;

@@ -24,7 +24,7 @@ impl Handle {
         work: impl FnOnce(&Snapshot) -> T + Send + 'static,
     ) -> Result<T, AgentError> {
         self.in_turn(&DRY_RUN, |snapshot| {
-            regrow_effects::allocator::trim();
+            regrow_node::allocator::trim();
             work(snapshot)
         })
         .await

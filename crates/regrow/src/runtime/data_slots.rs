@@ -1,7 +1,7 @@
 //! Saves the slots whose data is on this node, so that the next agent knows them without the store.
 
-use regrow_effects::World;
 use regrow_model::{InstanceId, observed};
+use regrow_node::World;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::watch;

@@ -4,9 +4,9 @@ use super::Handle;
 use super::driver::Message;
 use regrow_control::features::template;
 use regrow_control::reconcile::Input;
-use regrow_effects::lookup::Resolver;
 use regrow_model::plan::Rule;
 use regrow_model::{Kind, lookup};
+use regrow_node::lookup::Resolver;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 

@@ -68,9 +68,9 @@ use leadership::{Leadership, LeadershipError};
 use record_store::{Lease, RecordStore};
 use registry::RegistryApi;
 use regrow_control::reconcile::{Input, Reconciler};
-use regrow_effects::run::Runs;
-use regrow_effects::{ShimCommand, World};
 use regrow_model::observed::Node;
+use regrow_node::run::Runs;
+use regrow_node::{ShimCommand, World};
 use regrow_serve::membership::Membership;
 use regrow_store::Store;
 use service_manager::State;
@@ -136,7 +136,7 @@ impl Runtime {
     /// Starts an agent: opens its data folder, finds what still runs, binds its listeners.
     pub(crate) async fn start(mut settings: Settings) -> Result<Runtime, Failure> {
         logging::start(settings.node.clone());
-        regrow_effects::raise_open_files();
+        regrow_node::raise_open_files();
         let data = folder::open(&settings.data)?;
         folder::wait_for_previous(&data).await;
         let keychain = secrets::Keychain::new(settings.master_key.clone());
@@ -152,7 +152,7 @@ impl Runtime {
             tracing::info!("instances of this node listen at {address}, because {why}; --address IP sets another");
         }
         let (seen_sender, seen) = mpsc::channel(SEEN);
-        regrow_effects::allocator::keep_little();
+        regrow_node::allocator::keep_little();
         let shim = ShimCommand { program: OWN_PROGRAM.into(), arguments: vec!["shim".into()] };
         let world = World::open(&data, shim, keychain.reader(), seen_sender).map_err(Failure::failed)?;
         let prepared = settings.gossip.clone().map(|gossip| gossip::prepare(gossip, address)).transpose()?;
@@ -164,7 +164,7 @@ impl Runtime {
         let (address, version) = (address.to_string(), env!("CARGO_PKG_VERSION").to_owned());
         let tags = settings.gossip.as_ref().map(gossip::GossipSettings::tags).unwrap_or_default();
         let listeners::Urls { http, etcd } = listeners.urls.clone();
-        let (hosts_store, host_keys) = (switch.is_hosted(), regrow_effects::inventory::host_keys());
+        let (hosts_store, host_keys) = (switch.is_hosted(), regrow_node::inventory::host_keys());
         let features = regrow_model::feature::Feature::known();
         let record =
             Node { address, version, features, since: now(), away: false, tags, http, hosts_store, etcd, host_keys };

@@ -1,7 +1,7 @@
 //! Lets go of what is left of instances and templates that were removed.
 
 use super::Handle;
-use regrow_effects::World;
+use regrow_node::World;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use clap::Args;
 use regrow_control::exec::report::{Ending, HostResult, Tally};
 use regrow_control::exec::rollout::{Next, Pace, Rollout, Share};
 use regrow_control::exec::{Target as Host, labels, quoted};
-use regrow_effects::ssh::{Run, Settings, Ssh, Stream};
+use regrow_node::ssh::{Run, Settings, Ssh, Stream};
 use show::Show;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -6,8 +6,8 @@ use regrow_control::exec::Target;
 use regrow_control::exec::hosts::{HOSTS_MAX, HostsError, expand};
 use regrow_control::exec::inventory::InventoryError;
 use regrow_control::status::Status;
-use regrow_effects::ssh::inventory;
 use regrow_model::observed::WorldErrorKind;
+use regrow_node::ssh::inventory;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 

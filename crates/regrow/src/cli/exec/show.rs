@@ -4,7 +4,7 @@ use crate::exit::{Failure, colours, print, say};
 use regrow_control::exec::hosts::fold;
 use regrow_control::exec::report::{Ending, HostResult, Tally, grouped};
 use regrow_control::exec::{Target, labels};
-use regrow_effects::ssh::Stream;
+use regrow_node::ssh::Stream;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::time::{Duration, Instant};

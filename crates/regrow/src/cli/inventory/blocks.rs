@@ -4,9 +4,9 @@ use super::sources::Sources;
 use crate::cli::Target;
 use crate::exit::{Code, Failure, print, say};
 use clap::Args;
-use regrow_effects::inventory::SharedFile;
 use regrow_inventory::{Inventory, block, lines};
 use regrow_model::Name;
+use regrow_node::inventory::SharedFile;
 use std::path::{Path, PathBuf};
 
 /// Keep a block with your hosts in ~/.ssh/config

@@ -6,7 +6,7 @@ use crate::exit::Failure;
 use crate::store_target::StoreTarget;
 use regrow_confd::Settings;
 use regrow_confd::keys::{self, Values};
-use regrow_effects::confd::{etcd2, read_key_files, redis};
+use regrow_node::confd::{etcd2, read_key_files, redis};
 use regrow_store::{RangeRequest, Remote, Revision, Store, WatchItem, WatchRequest};
 use regrow_text::Secret;
 use std::collections::BTreeMap;

@@ -77,7 +77,7 @@ impl Run {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let settings = self.settings()?;
         let confdir = settings.confdir.clone().unwrap_or(CONFDIR.into());
-        regrow_effects::confd::resource_files(&confdir).map_err(Failure::usage)?;
+        regrow_node::confd::resource_files(&confdir).map_err(Failure::usage)?;
         crate::runtime::logging::start(
             crate::config::node_name(None).or_else(|_| crate::config::node_name(Some("local")))?,
         );

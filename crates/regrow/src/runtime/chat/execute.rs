@@ -7,9 +7,9 @@ use regrow_control::features::chat::{self, Change, Choice, Command, Input, Refus
 use regrow_control::features::job::RunRequest;
 use regrow_control::reconcile::{self, Snapshot};
 use regrow_control::status;
-use regrow_effects::slack::Message;
 use regrow_model::spec::Chat;
 use regrow_model::{CauseId, Name};
+use regrow_node::slack::Message;
 use regrow_serve::access::{Caller, Outcome, Source, Target};
 use regrow_serve::jobs::Jobs;
 use regrow_serve::{Agent, AgentError};

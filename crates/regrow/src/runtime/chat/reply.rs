@@ -3,9 +3,9 @@
 use super::{Bot, progress};
 use regrow_control::features::chat::{Input, Request};
 use regrow_control::features::notify::{MessageId, SendError};
-use regrow_effects::notify::Attempt;
-use regrow_effects::slack::{Message, Post, WebApi};
 use regrow_model::RunId;
+use regrow_node::notify::Attempt;
+use regrow_node::slack::{Message, Post, WebApi};
 use serde::{Deserialize, Serialize};
 
 /// Attempts for one message: about 5 min with the backoff.

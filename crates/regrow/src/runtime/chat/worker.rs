@@ -4,7 +4,7 @@ use super::Bot;
 use super::inbox::{Pending, REQUESTS};
 use crate::runtime::json_key::{self, JsonKey};
 use crate::runtime::task::TaskSet;
-use regrow_effects::notify::Attempt;
+use regrow_node::notify::Attempt;
 use regrow_store::{Error, WatchRequest};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -34,7 +34,7 @@ impl History {
                 true => tokio::time::timeout(STORE_WAIT_MAX, queue.length()).await.ok().and_then(Result::ok),
                 false => Some(0),
             };
-            self.add(Sample { at: now(), healthy, runs, load: regrow_effects::load().unwrap_or_default() });
+            self.add(Sample { at: now(), healthy, runs, load: regrow_node::load().unwrap_or_default() });
             tokio::time::sleep(EVERY).await;
         }
     }

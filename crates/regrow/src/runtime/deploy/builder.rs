@@ -5,9 +5,9 @@ use super::context::{Context, Task};
 use super::file_store::FileError;
 use regrow_control::features::deploy::build::Build;
 use regrow_control::features::deploy::{Deploy, Request, next_to_build};
-use regrow_effects::deploy::ReadError;
 use regrow_model::deploy::{CommitFile, CommitFiles, CommitId, Release};
 use regrow_model::{Key, Name};
+use regrow_node::deploy::ReadError;
 use std::collections::BTreeSet;
 use std::path::Path;
 

@@ -3,9 +3,9 @@
 use super::context::{Context, Task};
 use super::file_store::FileError;
 use regrow_control::features::deploy::{Deploy, Request};
-use regrow_effects::deploy::{DeployFolder, decrypt};
 use regrow_model::Digest;
 use regrow_model::deploy::{Checkout, TreeEntry};
+use regrow_node::deploy::{DeployFolder, decrypt};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;

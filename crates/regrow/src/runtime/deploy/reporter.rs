@@ -3,9 +3,9 @@
 use super::context::{Context, Task};
 use crate::runtime::now;
 use regrow_control::features::deploy::{Deploy, Request};
-use regrow_effects::deploy::forge::{StatusError, Statuses};
 use regrow_model::Name;
 use regrow_model::deploy::Commit;
+use regrow_node::deploy::forge::{StatusError, Statuses};
 use std::time::Duration;
 
 /// The first and the longest wait after a failure.

@@ -2,7 +2,7 @@
 
 use crate::runtime::now;
 use regrow_control::doctor::{Finding, clock, denials, resources};
-use regrow_effects::doctor::{audit_log, disk, is_clock_synchronised, memory, open_files};
+use regrow_node::doctor::{audit_log, disk, is_clock_synchronised, memory, open_files};
 use std::path::Path;
 
 pub(super) async fn check(data: &Path) -> Vec<Finding> {

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use regrow_control::doctor::Finding;
 use regrow_control::doctor::names::{Lookup, NameSource, judge};
 use regrow_control::doctor::peers::Peer;
-use regrow_effects::doctor::resolve;
+use regrow_node::doctor::resolve;
 use std::net::IpAddr;
 
 /// The host names in the agent's settings.

@@ -7,8 +7,8 @@ use crate::runtime::task::TaskSet;
 use regrow_control::doctor::clock::{FIX, Offset};
 use regrow_control::doctor::peers::{self, SAMPLE_SIZE};
 use regrow_control::metrics::{MetricKind, Page};
-use regrow_effects::World;
 use regrow_model::Name;
+use regrow_node::World;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 

@@ -68,7 +68,7 @@ impl LogArchive {
         let scan = blocking(move || {
             let _permit = permit;
             if search.limit > LARGE_LIMIT {
-                regrow_effects::allocator::trim();
+                regrow_node::allocator::trim();
             }
             let mut positions = request.after.remove(&node).unwrap_or_default();
             let (found, problem) = search.run(&archive.logs(|source| is_wanted(&request, source)), &mut positions);

@@ -3,8 +3,8 @@
 use super::super::Handle;
 use super::filter::Filter;
 use super::{BUSY, CAUGHT_UP, OutputOf, assigned, missing, time_of};
-use regrow_effects::{Reader, World};
 use regrow_model::{InstanceId, Name};
+use regrow_node::{Reader, World};
 use regrow_serve::AgentError;
 use regrow_serve::wire::LogsQuery;
 use std::collections::{BTreeMap, VecDeque};

@@ -3,11 +3,11 @@
 use crate::runtime::{Handle, now};
 use regrow_control::features::job::order::RunRequest;
 use regrow_control::features::machines::{Call, CloudError, CloudErrorKind, Reply, hook_parameters};
-use regrow_effects::ec2::Ec2;
-use regrow_effects::prometheus;
 use regrow_model::Name;
 use regrow_model::machines::MachineGroupState;
 use regrow_model::run::State;
+use regrow_node::ec2::Ec2;
+use regrow_node::prometheus;
 use regrow_serve::AgentError;
 use regrow_serve::jobs::Jobs;
 use std::sync::Arc;

@@ -3,8 +3,8 @@
 use crate::runtime::{Handle, now};
 use regrow_control::features::machines::{Request, watches_notices};
 use regrow_control::reconcile::Command;
-use regrow_effects::aws::Metadata;
 use regrow_model::machines::Notice;
+use regrow_node::aws::Metadata;
 use std::time::Duration;
 
 /// As AWS recommends.
@@ -15,7 +15,7 @@ pub(super) async fn run(agent: Handle) {
     while let Ok(node) = agent.look(|it| watches_notices(it.view(), it.node()).then(|| it.node().clone())).await {
         if let Some(node) = node {
             let result = match &mut metadata {
-                Some(metadata) => regrow_effects::ec2::notice(metadata, now()).await,
+                Some(metadata) => regrow_node::ec2::notice(metadata, now()).await,
                 None => Err("AWS_EC2_METADATA_DISABLED is set".to_owned()),
             };
             let result = match result {

@@ -12,7 +12,7 @@ pub(super) use publisher::Publisher;
 pub(crate) use settings::{DNS_DEFAULT, RegistryFlags, RegistrySettings};
 
 use super::task::TaskSet;
-use regrow_effects::{Prober, World};
+use regrow_node::{Prober, World};
 use regrow_serve::consul::{self, ConsulBackend};
 use regrow_serve::membership::Membership;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! A server process with its own folder and port, and assertions about checks of it.
 
 use crate::bench::WAIT_MAX;
-use regrow_effects::look_protocol;
+use regrow_node::look_protocol;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::fs::{self, File};

@@ -1,8 +1,8 @@
 //! HTTP checks with Consul's options: what the server receives.
 
 use crate::bench::WAIT_MAX;
-use regrow_effects::look_request;
 use regrow_model::spec::protocol::HttpRequest;
+use regrow_node::look_request;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;

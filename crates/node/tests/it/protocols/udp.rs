@@ -1,8 +1,8 @@
 //! The `udp` check.
 
 use crate::bench::WAIT_MAX;
-use regrow_effects::look_protocol;
 use regrow_model::spec::protocol::{Protocol, Udp};
+use regrow_node::look_protocol;
 use regrow_testing::needs;
 use std::net::SocketAddr;
 use std::time::Duration;

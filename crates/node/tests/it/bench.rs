@@ -1,9 +1,9 @@
 //! What every test stands on: a world in a folder of its own, and everything in it gone at the end.
 
-use regrow_effects::{ShimCommand, World};
 use regrow_model::process::{Exit, LogKeep, Process, ProcessId};
 use regrow_model::spec::Limits;
 use regrow_model::{Action, Handle, InstanceId, Observation, Outcome, Workload};
+use regrow_node::{ShimCommand, World};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};

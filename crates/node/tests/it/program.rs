@@ -1,8 +1,8 @@
 //! The program that tests run: as `shim …` and `supervisor …`, and as an agent and a worker that can be killed.
 
-use regrow_effects::run::Runs;
-use regrow_effects::{ShimCommand, World, shim_main, supervisor_main};
 use regrow_model::{Action, Workload, process::Process};
+use regrow_node::run::Runs;
+use regrow_node::{ShimCommand, World, shim_main, supervisor_main};
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;

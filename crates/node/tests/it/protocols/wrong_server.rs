@@ -1,8 +1,8 @@
 //! Protocol checks against a port where something else listens.
 
 use crate::bench::WAIT_MAX;
-use regrow_effects::look_protocol;
 use regrow_model::spec::protocol::Protocol;
+use regrow_node::look_protocol;
 use serde_json::json;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
