@@ -1,9 +1,9 @@
 //! Reads a spec and the template files that it refers to.
 
 use crate::exit::{Failure, say};
+use regrow_api::wire::Bundle;
 use regrow_model::limits;
 use regrow_model::spec::{self, SourceFile, Spec};
-use regrow_serve::wire::Bundle;
 use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::fs::MetadataExt;

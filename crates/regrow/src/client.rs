@@ -10,7 +10,7 @@ use hyper::body::{Frame, Incoming};
 use hyper::header::HeaderValue;
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
-use regrow_serve::wire::{Refusal, RefusalKind};
+use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_store::tls::Tls;
 use regrow_text::Secret;
 use serde::Serialize;

@@ -1,6 +1,6 @@
 //! The decoder of Serf's RPC requests, from the crate that it is part of.
 
-#[path = "../../../crates/serve/src/serf/request.rs"]
+#[path = "../../../crates/api/src/serf/request.rs"]
 #[allow(dead_code, reason = "here requests are read and never done")]
 mod request;
 

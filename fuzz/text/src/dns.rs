@@ -1,11 +1,11 @@
 //! The answers of DNS, from the crate that they are part of.
 
-#[path = "../../../crates/serve/src/dns/config.rs"]
+#[path = "../../../crates/api/src/dns/config.rs"]
 mod config;
-#[path = "../../../crates/serve/src/dns/responder.rs"]
+#[path = "../../../crates/api/src/dns/responder.rs"]
 #[allow(dead_code, reason = "here nothing is forwarded")]
 mod responder;
-#[path = "../../../crates/serve/src/dns/zone.rs"]
+#[path = "../../../crates/api/src/dns/zone.rs"]
 mod zone;
 
 use config::{AMPLIFICATION_MAX, DnsConfig, ZONES};

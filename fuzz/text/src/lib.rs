@@ -1,7 +1,7 @@
 //! The parsers of text that users and readers send. What parses is also used: planned, rendered or matched.
 
 pub mod dns;
-#[path = "../../../crates/serve/src/consul/filter.rs"]
+#[path = "../../../crates/api/src/consul/filter.rs"]
 mod filter;
 
 use regrow_control::apply::{SizeLimit, resolve_within};

@@ -5,10 +5,10 @@ use super::replace_cluster::ReplaceCluster;
 use crate::bundle;
 use crate::exit::{Code, Failure, print, print_json, say};
 use clap::Args;
+use regrow_api::wire::Applied;
 use regrow_control::features::deploy::Progress;
 use regrow_control::status::{GroupStatus, Overall, Status};
 use regrow_model::{Name, Revision};
-use regrow_serve::wire::Applied;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 

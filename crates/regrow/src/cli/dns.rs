@@ -3,7 +3,7 @@ use crate::config::data_folder;
 use crate::exit::{Code, Failure, print, say};
 use crate::runtime::registry::DNS_DEFAULT;
 use clap::{Args, Subcommand, ValueEnum};
-use regrow_serve::dns::ZONES;
+use regrow_api::dns::ZONES;
 use std::fs::{self, Permissions};
 use std::io::{self, Write};
 use std::net::SocketAddr;

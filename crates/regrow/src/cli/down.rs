@@ -3,9 +3,9 @@ use crate::config::data_folder;
 use crate::exit::{Code, Failure, say};
 use crate::runtime::is_in_use;
 use clap::Args;
+use regrow_api::wire::Applied;
 use regrow_control::status::Status;
 use regrow_model::Name;
-use regrow_serve::wire::Applied;
 use std::time::{Duration, Instant};
 
 /// Stop the services of this node, then its agent

@@ -1,7 +1,7 @@
 use super::Target;
 use crate::exit::Failure;
 use clap::Args;
-use regrow_serve::membership::wire::UserEvent;
+use regrow_api::membership::wire::UserEvent;
 use serde_json::{Map, Value};
 
 /// Send a user event to all members, whose event handlers run

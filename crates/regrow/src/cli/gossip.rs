@@ -1,7 +1,7 @@
 use super::Target;
 use crate::exit::{Code, Failure, print, print_json};
 use clap::{Args, Subcommand};
-use regrow_serve::membership::wire::{KeysRequest, KeysResponse};
+use regrow_api::membership::wire::{KeysRequest, KeysResponse};
 
 /// List and rotate the keys that encrypt gossip
 #[derive(Args)]

@@ -1,9 +1,9 @@
 use super::{Target, node};
 use crate::exit::{Code, Failure, print, say};
 use clap::Args;
+use regrow_api::membership::wire::{JoinRequest as Wanted, JoinResponse as Joined};
 use regrow_control::status::Status;
 use regrow_model::desired::NodeGoal;
-use regrow_serve::membership::wire::{JoinRequest as Wanted, JoinResponse as Joined};
 use serde_json::{Map, Value};
 use std::time::Duration;
 
@@ -88,7 +88,7 @@ pub(super) struct ForceLeave {
 
 impl ForceLeave {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        let wanted = regrow_serve::membership::wire::ForceLeave { name: self.name, prune: self.prune };
+        let wanted = regrow_api::membership::wire::ForceLeave { name: self.name, prune: self.prune };
         let client = target.client()?;
         match client.post::<Map<String, Value>>("/api/gossip/force-leave", &wanted).await {
             // After a restart, gossip does not know nodes that failed before. The store does.

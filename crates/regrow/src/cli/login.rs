@@ -4,7 +4,7 @@ use crate::client::Client;
 use crate::exit::{Code, Failure, plain, say};
 use crate::saved_login;
 use clap::Args;
-use regrow_serve::login::{Methods, Session};
+use regrow_api::login::{Methods, Session};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 

@@ -2,10 +2,10 @@ use super::Target;
 use crate::client::Client;
 use crate::exit::{Code, Failure, print, print_json, say};
 use clap::{Args, Subcommand};
+use regrow_api::wire::{Applied, NodeOrder};
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};
 use regrow_model::registry::Health;
 use regrow_model::{InstanceId, Name, Revision};
-use regrow_serve::wire::{Applied, NodeOrder};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -150,7 +150,7 @@ async fn remove(client: &Client, name: &Name, yes: bool, wait: Duration) -> Resu
 
 /// Tells the others that a node is gone for good.
 async fn remove_failed(client: &Client, name: &Name, wait: Duration) -> Result<(), Failure> {
-    let wanted = regrow_serve::membership::wire::ForceLeave { name: name.to_string(), prune: false };
+    let wanted = regrow_api::membership::wire::ForceLeave { name: name.to_string(), prune: false };
     match client.post::<serde_json::Value>("/api/gossip/force-leave", &wanted).await {
         // After a restart, gossip does not know nodes that failed before. The store does.
         Err(failure) if failure.code == Code::NotFound => {

@@ -2,9 +2,9 @@ use super::Target;
 use crate::exit::{Failure, plain, print, print_json, say};
 use crate::format::{at, columns};
 use clap::{Args, Subcommand};
+use regrow_api::notify::TargetStatus;
 use regrow_control::features::notify::Notice;
 use regrow_model::Name;
-use regrow_serve::notify::TargetStatus;
 
 /// List open incidents and test notification targets
 ///

@@ -1,7 +1,7 @@
 use super::Target;
 use crate::exit::{Failure, say};
 use clap::Args;
-use regrow_serve::wire::{self, Applied};
+use regrow_api::wire::{self, Applied};
 use std::time::Duration;
 
 /// Pause planned changes; failed instances are still replaced

@@ -3,8 +3,8 @@ use super::replace_cluster::ReplaceCluster;
 use crate::bundle;
 use crate::exit::{Failure, print, print_json, say};
 use clap::Args;
+use regrow_api::wire::Applied;
 use regrow_control::apply::Difference;
-use regrow_serve::wire::Applied;
 use std::fmt::Write;
 use std::path::PathBuf;
 

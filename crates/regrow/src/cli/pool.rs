@@ -3,10 +3,10 @@ use crate::client::Client;
 use crate::exit::{Code, Failure, print, print_json, say};
 use crate::format;
 use clap::{Args, Subcommand};
+use regrow_api::pools::Holder;
 use regrow_control::features::pool::{AddressStatus, PoolStatus};
 use regrow_model::Name;
 use regrow_model::pool::ClaimPhase;
-use regrow_serve::pools::Holder;
 use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(200);

@@ -4,10 +4,10 @@ use super::confirm::confirm;
 use crate::client::Client;
 use crate::exit::Failure;
 use clap::Args;
+use regrow_api::wire::Bundle;
 use regrow_control::apply::OrderError;
 use regrow_control::status::Status;
 use regrow_model::Name;
-use regrow_serve::wire::Bundle;
 
 /// The flag. Without it, `apply` and `up` ask on a terminal.
 #[derive(Args)]

@@ -2,7 +2,7 @@ use super::Target;
 use crate::client::escaped;
 use crate::exit::{Failure, print};
 use clap::Args;
-use regrow_serve::membership::wire::Rtt as Found;
+use regrow_api::membership::wire::Rtt as Found;
 
 /// Estimate the round-trip time between two members
 ///

@@ -1,9 +1,9 @@
 use super::Target;
 use crate::exit::{Code, Failure, plain, print, print_json, say};
 use clap::{Args, Subcommand};
+use regrow_api::registry::definition;
+use regrow_api::registry::http::{RegistryChange, RegistryRequest};
 use regrow_control::status::{ServiceStatus, Status};
-use regrow_serve::registry::definition;
-use regrow_serve::registry::http::{RegistryChange, RegistryRequest};
 use std::path::PathBuf;
 
 /// List services, and register endpoints that Regrow does not run

@@ -1,7 +1,7 @@
 use super::Target;
 use crate::exit::Failure;
 use clap::Args;
-use regrow_serve::membership::wire::TagsChange;
+use regrow_api::membership::wire::TagsChange;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
 use super::Target;
 use crate::exit::{Code, Failure, plain, print, print_json, say};
 use clap::{Args, Subcommand};
+use regrow_api::wire::{CreatedToken, TokenLine, TokenRequest, TokenState};
 use regrow_model::access::{Grant, Role, Scope};
 use regrow_model::{Name, Time};
-use regrow_serve::wire::{CreatedToken, TokenLine, TokenRequest, TokenState};
 use std::time::{Duration, SystemTime};
 
 /// Create, list and revoke API tokens for users and programs

@@ -6,9 +6,9 @@ use crate::exit::{Code, Failure, colours, print, say};
 use crate::runtime::{self, Ending, Runtime};
 use crate::{bundle, cli};
 use clap::Args;
+use regrow_api::{Agent as _, AgentError};
 use regrow_control::reconcile::Command;
 use regrow_control::status::{Overall, Status, render};
-use regrow_serve::{Agent as _, AgentError};
 use std::path::PathBuf;
 use std::time::Duration;
 

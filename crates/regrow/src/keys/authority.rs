@@ -10,7 +10,7 @@ use rcgen::{
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose, PublicKeyData, RevocationReason,
     RevokedCertParams, SerialNumber, date_time_ymd,
 };
-use regrow_serve::access::NODE;
+use regrow_api::access::NODE;
 use regrow_text::pem;
 use rustls::pki_types::CertificateDer;
 use std::net::IpAddr;

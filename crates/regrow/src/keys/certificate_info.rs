@@ -1,7 +1,7 @@
 //! The contents of certificates and revocation lists.
 
 use crate::exit::Failure;
-use regrow_serve::access::{Certificate, CertificateKind};
+use regrow_api::access::{Certificate, CertificateKind};
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, pem::PemObject};
 use std::net::IpAddr;
 use std::path::Path;
@@ -67,7 +67,7 @@ pub(crate) fn certificate_info(der: &CertificateDer<'_>) -> Result<CertificateIn
     let certificate = Certificate::read(der).map_err(Failure::failed)?;
     let (_, read) = x509_parser::parse_x509_certificate(der).map_err(Failure::failed)?;
     let unit = match certificate.kind {
-        CertificateKind::Node => regrow_serve::access::NODE.to_owned(),
+        CertificateKind::Node => regrow_api::access::NODE.to_owned(),
         CertificateKind::Client { role } => role,
     };
     let names = read.subject_alternative_name().map_err(Failure::failed)?;

@@ -1,7 +1,7 @@
 //! The files in `keys/`.
 
 use crate::exit::Failure;
-use regrow_serve::access::Material;
+use regrow_api::access::Material;
 use regrow_store::tls::Tls;
 use regrow_text::pem::{self, PemError};
 use std::fs::{DirBuilder, File, OpenOptions};

@@ -1,8 +1,8 @@
 //! Reports and dry runs work on a snapshot, beside the loop: any reader can ask for them, and repairs must not wait.
 
 use super::Handle;
+use regrow_api::AgentError;
 use regrow_control::reconcile::{Reconciler, Snapshot};
-use regrow_serve::AgentError;
 use tokio::sync::Semaphore;
 
 /// One of each kind runs at a time, so that `status` never waits for somebody's plan.

@@ -2,10 +2,10 @@
 
 use super::record_store::RecordStore;
 use super::task::spawn;
+use regrow_api::wire::EventsQuery;
+use regrow_api::{AgentError, Lines};
 use regrow_model::key::{EVENTS, Key, Record};
 use regrow_model::{Event, EventId, Ref};
-use regrow_serve::wire::EventsQuery;
-use regrow_serve::{AgentError, Lines};
 use regrow_store::{Error, EventKind, WatchItem};
 use std::time::Duration;
 use tokio::sync::mpsc;

@@ -10,11 +10,11 @@
 
 use super::Handle;
 use super::gossip::GossipHandle;
+use regrow_api::membership::{Membership, TimedEvent};
 use regrow_control::reconcile::Reconciler;
 use regrow_gossip::{Event, Member, Status};
 use regrow_model::observed::{self, Listing};
 use regrow_model::{Name, Standing};
-use regrow_serve::membership::{Membership, TimedEvent};
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, KeyValue, Op, OpResponse, PutRequest, RangeRequest,
     Revision, Store, TxnRequest,

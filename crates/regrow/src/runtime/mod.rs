@@ -67,11 +67,11 @@ use driver::{Driver, INBOX, Message, SEEN};
 use leadership::{Leadership, LeadershipError};
 use record_store::{Lease, RecordStore};
 use registry::RegistryApi;
+use regrow_api::membership::Membership;
 use regrow_control::reconcile::{Input, Reconciler};
 use regrow_model::observed::Node;
 use regrow_node::run::Runs;
 use regrow_node::{ShimCommand, World};
-use regrow_serve::membership::Membership;
 use regrow_store::Store;
 use service_manager::State;
 use staged_commits::StagedCommits;
@@ -298,7 +298,7 @@ impl Runtime {
         services.until_listed().await;
         let cache = regrow_cache::Cache::new(data.join("cache"));
         cache.remove_uploads();
-        let backends = regrow_serve::Backends {
+        let backends = regrow_api::Backends {
             agent: Arc::new(handle.clone()),
             membership,
             registry: access.registry,

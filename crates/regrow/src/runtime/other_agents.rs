@@ -3,8 +3,8 @@
 use crate::client::Client;
 use crate::config::Access;
 use crate::exit::{Code, Failure};
+use regrow_api::AgentError;
 use regrow_model::{Name, View};
-use regrow_serve::AgentError;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

@@ -3,10 +3,10 @@
 use super::driver::Message;
 use super::gossip::{GossipHandle, MemberHistory, reason};
 use super::{ClockSteps, Handle, clock_text, now};
+use regrow_api::membership::{Membership, TimedEvent};
 use regrow_control::reconcile::Input;
 use regrow_gossip::{Event, Member, Status};
 use regrow_model::{Name, Peer, Peers, Standing, Time, limits};
-use regrow_serve::membership::{Membership, TimedEvent};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! On the leader, keeps EC2's elastic IPs in line with the claims of pools. `control::features::pool` decides.
 
 use super::{Handle, leader_task};
+use regrow_api::{Agent, AgentError};
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
 use regrow_control::features::pool::{Request, Survey, steps};
 use regrow_control::reconcile::Command;
@@ -8,7 +9,6 @@ use regrow_model::Name;
 use regrow_model::desired::Cluster;
 use regrow_model::pool::{ClaimPhase, PoolState};
 use regrow_node::ec2::Ec2;
-use regrow_serve::{Agent, AgentError};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;

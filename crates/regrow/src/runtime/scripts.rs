@@ -2,11 +2,11 @@
 
 use super::{Handle, OWN_PROGRAM};
 use bytes::Bytes;
+use regrow_api::scripts::Scripts;
+use regrow_api::{Answer, BoxFuture};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::ScriptFolder;
 use regrow_node::cgi;
-use regrow_serve::scripts::Scripts;
-use regrow_serve::{Answer, BoxFuture};
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -10,11 +10,11 @@ use super::{TXN_OPS_MAX, unavailable};
 use crate::config::{Access, Endpoints};
 use crate::exit::{Code, Failure};
 use crate::quota::Quota;
+use regrow_api::access::{Audit, Guard};
+use regrow_api::etcd;
 use regrow_encryption::EncryptedDisk;
 use regrow_model::Name;
 use regrow_model::key::CLUSTER_ID;
-use regrow_serve::access::{Audit, Guard};
-use regrow_serve::etcd;
 use regrow_store::disk::RealDisk;
 use regrow_store::relocate::{COPY, MOVED, Origin, Standing, StoreAddress, Switch, Ways, is_store_of};
 use regrow_store::{

@@ -9,7 +9,7 @@
 use super::gossip::GossipHandle;
 use crate::exit::Failure;
 use crate::keys::{Folder, NODE, Stamp, certificate_info, certificates, day, now};
-use regrow_serve::access::Keys;
+use regrow_api::access::Keys;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 

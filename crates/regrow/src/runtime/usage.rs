@@ -3,11 +3,11 @@
 use super::Handle;
 use super::other_agents::{self, OtherAgents};
 use super::task::TaskSet;
+use regrow_api::AgentError;
+use regrow_api::wire::UsageQuery;
 use regrow_control::status::usage::{MissingUsage, NodeUsage, Usage};
 use regrow_model::Name;
 use regrow_node::World;
-use regrow_serve::AgentError;
-use regrow_serve::wire::UsageQuery;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

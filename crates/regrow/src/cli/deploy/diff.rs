@@ -3,8 +3,8 @@
 use crate::cli::plan::differences;
 use crate::client::Client;
 use crate::exit::{Code, Failure, plain, print, print_json};
+use regrow_api::deploy::{Diff, Revision};
 use regrow_control::features::deploy::DeployDetails;
-use regrow_serve::deploy::{Diff, Revision};
 use serde_json::json;
 
 pub(super) async fn run(

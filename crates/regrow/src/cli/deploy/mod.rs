@@ -6,10 +6,10 @@ use super::Target;
 use crate::client::Client;
 use crate::exit::{Code, Failure, say};
 use clap::{Args, Subcommand};
+use regrow_api::deploy::{Diff, Pause, Revision};
+use regrow_api::wire::Applied;
 use regrow_control::features::deploy::{DeployDetails, DeployError};
 use regrow_model::Name;
-use regrow_serve::deploy::{Diff, Pause, Revision};
-use regrow_serve::wire::Applied;
 use wait::Wait;
 
 /// Show, pause and roll back what is deployed from git

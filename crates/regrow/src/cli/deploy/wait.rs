@@ -3,9 +3,9 @@
 use crate::client::Client;
 use crate::exit::{Code, Failure, print_json, say};
 use clap::Args;
+use regrow_api::wire::Applied;
 use regrow_control::features::deploy::{DeployDetails, Progress};
 use regrow_model::deploy::CommitId;
-use regrow_serve::wire::Applied;
 use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(200);

@@ -6,9 +6,9 @@ use super::confirm::{can_ask, confirm};
 use crate::exit::{Code, Failure, print, print_json, say};
 use crate::format;
 use clap::{Args, Subcommand};
+use regrow_api::wire::{Applied, Move, Replace, Scale};
 use regrow_control::status::Status;
 use regrow_model::{InstanceId, Name};
-use regrow_serve::wire::{Applied, Move, Replace, Scale};
 use serde_json::{Value, json};
 use std::time::Duration;
 

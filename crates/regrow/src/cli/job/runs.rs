@@ -5,9 +5,9 @@ use crate::format::{at, between, plain};
 use crate::run_log;
 use crate::runtime::now;
 use clap::Args;
+use regrow_api::jobs::wire::{Accepted, Cancelled, RetryRequest, RunDetail};
 use regrow_model::run::{Line, Run, RunEvent};
 use regrow_model::{RunId, Time};
-use regrow_serve::jobs::wire::{Accepted, Cancelled, RetryRequest, RunDetail};
 
 /// Show the state of a run, why it waits, and its result on each host
 ///

@@ -3,10 +3,10 @@ use crate::exit::{Failure, print, print_json};
 use crate::format::{at, columns};
 use crate::runtime::now;
 use clap::Args;
+use regrow_api::jobs::wire::ScheduleLine;
 use regrow_control::features::job::schedule::next_after;
 use regrow_model::spec::Schedule as Spec;
 use regrow_model::{Name, RunId, Time};
-use regrow_serve::jobs::wire::ScheduleLine;
 use serde::Serialize;
 
 /// List schedules and when they run next

@@ -3,9 +3,9 @@
 use crate::client::Client;
 use crate::exit::{Code, Failure, plain, print, say};
 use crate::progress::Progress;
+use regrow_api::logs::{LoadRequest, LoadStep};
 use regrow_logs::ship::{Delivery, Document, Reply, Verdict};
 use regrow_model::{Digest, Name};
-use regrow_serve::logs::{LoadRequest, LoadStep};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::time::{Duration, Instant};

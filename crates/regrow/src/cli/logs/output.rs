@@ -3,9 +3,9 @@
 use super::Logs;
 use crate::client::Client;
 use crate::exit::{Code, Failure, plain, print, say};
+use regrow_api::OutputOf;
+use regrow_api::wire::LogsQuery;
 use regrow_model::{InstanceId, Name};
-use regrow_serve::OutputOf;
-use regrow_serve::wire::LogsQuery;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 

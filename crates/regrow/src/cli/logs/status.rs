@@ -3,10 +3,10 @@
 use crate::client::Client;
 use crate::exit::{Failure, plain, print, print_json, say};
 use crate::format::{columns, size};
+use regrow_api::logs::LogsStatus;
 use regrow_logs::Usage;
 use regrow_logs::ship::Counts;
 use regrow_model::Name;
-use regrow_serve::logs::LogsStatus;
 use std::fmt::Display;
 
 pub(super) async fn show(client: &Client, node: Option<Name>, json: bool) -> Result<(), Failure> {

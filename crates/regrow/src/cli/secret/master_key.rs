@@ -3,8 +3,8 @@
 use crate::client::Client;
 use crate::exit::{Failure, print_json, say};
 use clap::Args;
+use regrow_api::secrets::{self, Rotated};
 use regrow_encryption::{Key, MasterKeySource, MasterKeys};
-use regrow_serve::secrets::{self, Rotated};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};

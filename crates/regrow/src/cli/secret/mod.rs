@@ -6,9 +6,9 @@ use super::Target;
 use crate::exit::{Failure, print, print_json, say};
 use crate::format;
 use clap::{Args, Subcommand};
+use regrow_api::wire::Applied;
 use regrow_control::features::secret::{SecretStatus, SecretsStatus};
 use regrow_model::{Name, Ref};
-use regrow_serve::wire::Applied;
 
 /// Keep passwords and keys encrypted, for `{secret: NAME}`
 ///

@@ -3,9 +3,9 @@
 use crate::client::Client;
 use crate::exit::{Failure, print, print_json, say};
 use clap::Args;
+use regrow_api::secrets::SetSecret;
 use regrow_model::Name;
 use regrow_model::limits::SECRET_BYTES_MAX;
-use regrow_serve::secrets::SetSecret;
 use regrow_text::Secret;
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -7,9 +7,9 @@ pub(super) use run::{read_settings as read_confd_settings, with_two_dashes};
 use super::Target;
 use crate::exit::{Failure, print, print_json};
 use clap::{Args, Subcommand};
+use regrow_api::wire::RenderedTemplate;
 use regrow_control::status::Status;
 use regrow_model::Name;
-use regrow_serve::wire::RenderedTemplate;
 
 /// Show templates, or run those of confd
 ///

@@ -4,8 +4,8 @@
 //! as the store is back.
 
 use super::record;
+use regrow_api::access::Guard;
 use regrow_model::access::TOKENS;
-use regrow_serve::access::Guard;
 use regrow_store::Pages;
 use regrow_store::{Error, EventKind, Revision, Store, Watch, WatchItem, WatchRequest};
 use std::sync::Arc;

@@ -13,9 +13,9 @@
 
 use super::fair_share;
 use crate::runtime::task::spawn;
-use regrow_serve::access::audit::{self, Queue};
-use regrow_serve::wire::AuditQuery;
-use regrow_serve::{AgentError, Lines};
+use regrow_api::access::audit::{self, Queue};
+use regrow_api::wire::AuditQuery;
+use regrow_api::{AgentError, Lines};
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -254,8 +254,8 @@ fn read(parts: Vec<(File, u64)>, last: usize, wanted: &impl Fn(&str) -> bool) ->
 #[cfg(test)]
 mod tests {
     use super::*;
+    use regrow_api::access::{Audit, Caller, Outcome, Source, Target};
     use regrow_control::access::Identity;
-    use regrow_serve::access::{Audit, Caller, Outcome, Source, Target};
 
     const HERE: Source = Source { api: "etcd", remote: None };
 

@@ -3,12 +3,12 @@
 use super::tokens::Tokens;
 use crate::runtime::jobs::Secrets;
 use crate::runtime::{Handle, now};
+use regrow_api::login::{Logins, Methods, Proof, Session};
+use regrow_api::{AgentError, Answer};
 use regrow_control::access::Person;
 use regrow_model::access::{Grant, Login};
 use regrow_model::spec;
 use regrow_node::login::{Directory, Provider};
-use regrow_serve::login::{Logins, Methods, Proof, Session};
-use regrow_serve::{AgentError, Answer};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,11 +2,11 @@
 
 use super::tokens::{TokenRecord, Tokens, unavailable};
 use crate::runtime::now;
+use regrow_api::AgentError;
+use regrow_api::login::Session;
 use regrow_model::access::{Grant, Login, Seal, Token};
 use regrow_model::limits::{SESSIONS_MAX, SESSIONS_OF_ONE_MAX};
 use regrow_model::{Digest, Name, Time};
-use regrow_serve::AgentError;
-use regrow_serve::login::Session;
 use regrow_store::{Error, Revision};
 use regrow_text::Secret;
 use std::time::Duration;

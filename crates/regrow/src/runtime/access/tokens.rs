@@ -2,12 +2,12 @@
 
 use super::{Journal, record};
 use crate::runtime::now;
+use regrow_api::access::{Guard, tokens::Registry};
+use regrow_api::wire::{AuditQuery, CreatedToken, TokenLine, TokenRequest, TokenState};
+use regrow_api::{AgentError, BoxFuture, Lines};
 use regrow_model::access::{Revoked, Seal, TOKENS, Token};
 use regrow_model::limits::{TOKEN_NOTE_BYTES_MAX, TOKEN_PREFIX_BYTES_MAX, TOKEN_PREFIXES_MAX, TOKENS_MAX};
 use regrow_model::{Name, Time};
-use regrow_serve::access::{Guard, tokens::Registry};
-use regrow_serve::wire::{AuditQuery, CreatedToken, TokenLine, TokenRequest, TokenState};
-use regrow_serve::{AgentError, BoxFuture, Lines};
 use regrow_store::Pages;
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, Op, PutRequest, RangeRequest, Revision, Store,

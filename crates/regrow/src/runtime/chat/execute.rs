@@ -3,6 +3,9 @@
 use super::Bot;
 use super::reply::Reply;
 use crate::runtime::now;
+use regrow_api::access::{Caller, Outcome, Source, Target};
+use regrow_api::jobs::Jobs;
+use regrow_api::{Agent, AgentError};
 use regrow_control::features::chat::{self, Change, Choice, Command, Input, Refusal, Request};
 use regrow_control::features::job::RunRequest;
 use regrow_control::reconcile::{self, Snapshot};
@@ -10,9 +13,6 @@ use regrow_control::status;
 use regrow_model::spec::Chat;
 use regrow_model::{CauseId, Name};
 use regrow_node::slack::Message;
-use regrow_serve::access::{Caller, Outcome, Source, Target};
-use regrow_serve::jobs::Jobs;
-use regrow_serve::{Agent, AgentError};
 use std::sync::Arc;
 
 /// Why a request was not carried out.

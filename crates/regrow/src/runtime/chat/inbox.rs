@@ -3,9 +3,9 @@
 use super::ChatApi;
 use super::reply::Reply;
 use crate::runtime::json_key::put;
+use regrow_api::chat::ChatInbox;
+use regrow_api::{AgentError, Answer};
 use regrow_control::features::chat::Request;
-use regrow_serve::chat::ChatInbox;
-use regrow_serve::{AgentError, Answer};
 use regrow_store::{Compare, CompareOp, CompareTarget, Error, LeaseGrantRequest, LeaseId, Op, PutRequest, TxnRequest};
 use regrow_text::Secret;
 use serde::{Deserialize, Serialize};

@@ -3,12 +3,12 @@
 use super::Bot;
 use crate::exit::plain;
 use crate::run_log;
+use regrow_api::AgentError;
+use regrow_api::jobs::Jobs;
 use regrow_control::features::notify::MessageId;
 use regrow_model::RunId;
 use regrow_model::run::{HostOutcome, Line, Play, Run, RunEvent, Task};
 use regrow_node::slack::Message;
-use regrow_serve::AgentError;
-use regrow_serve::jobs::Jobs;
 use std::time::Duration;
 
 /// Slack allows about 50 edits a minute.

@@ -2,11 +2,11 @@
 
 use super::Bot;
 use crate::runtime::now;
+use regrow_api::chat::ChatInbox;
 use regrow_control::features::chat::slack;
 use regrow_control::features::notify::SendError;
 use regrow_model::spec::Secret;
 use regrow_node::slack::{Socket, WebApi};
-use regrow_serve::chat::ChatInbox;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 

@@ -2,8 +2,8 @@
 
 use super::STORE_WAIT_MAX;
 use crate::runtime::{Handle, now};
+use regrow_api::page::Sample;
 use regrow_jobs::Queue;
-use regrow_serve::page::Sample;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

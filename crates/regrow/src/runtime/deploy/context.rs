@@ -2,11 +2,11 @@
 
 use super::file_store::FileStore;
 use crate::runtime::Handle;
+use regrow_api::{Agent, AgentError};
 use regrow_control::features::deploy::Request;
 use regrow_control::reconcile::{Command, Reconciler};
 use regrow_model::{Name, View, desired, spec};
 use regrow_node::deploy::{Mirror, Remote};
-use regrow_serve::{Agent, AgentError};
 use regrow_store::Store;
 use regrow_text::Secret;
 use std::collections::BTreeMap;

@@ -40,7 +40,7 @@ pub(super) fn start(
     store: Arc<dyn Store>,
     data: &Path,
     tasks: &mut TaskSet,
-) -> Arc<dyn regrow_serve::deploy::Deploys> {
+) -> Arc<dyn regrow_api::deploy::Deploys> {
     let context = Arc::new(Context::new(agent, store, data.join("git")));
     tasks.spawn(supervise(context.clone()));
     context

@@ -6,6 +6,8 @@ use super::Handle;
 use super::jobs::Secrets;
 use super::other_agents::{self, OtherAgents, refused};
 use crate::client::{Client, escaped};
+use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
+use regrow_api::{AgentError, Answer};
 use regrow_control::doctor::{self, Finding};
 use regrow_control::features::image::push_targets;
 use regrow_control::features::image::unused::{Resource, is_unused};
@@ -13,8 +15,6 @@ use regrow_model::Name;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::Registry;
 use regrow_node::{LocalImage, Login, World};
-use regrow_serve::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
-use regrow_serve::{AgentError, Answer};
 use std::collections::BTreeSet;
 
 /// Answers requests about the Docker of any node.

@@ -5,12 +5,12 @@
 
 use super::DockerApi;
 use futures_util::StreamExt;
+use regrow_api::AgentError;
+use regrow_api::docker::{Addressee, Docker, FindImage, FoundImage};
 use regrow_control::apply::{self, Resolved};
 use regrow_model::Name;
 use regrow_model::image::{ImageName, is_id};
 use regrow_model::spec::Registry;
-use regrow_serve::AgentError;
-use regrow_serve::docker::{Addressee, Docker, FindImage, FoundImage};
 use std::time::Duration;
 
 /// Nodes that are asked for an image at the same time.

@@ -3,12 +3,12 @@
 use crate::runtime::Handle;
 use crate::runtime::gossip::{GossipHandle, Pinger};
 use futures_util::future::join_all;
+use regrow_api::AgentError;
+use regrow_api::membership::Membership;
 use regrow_control::doctor::links::{Link, Mtu, Udp};
 use regrow_control::doctor::peers::{self, Peer, Service};
 use regrow_gossip::Status;
 use regrow_node::doctor::connect;
-use regrow_serve::AgentError;
-use regrow_serve::membership::Membership;
 use tokio::net::TcpStream;
 
 /// The largest jumbo frame. Loopback allows more than a datagram can hold.

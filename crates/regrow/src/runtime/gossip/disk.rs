@@ -9,9 +9,9 @@
 //! that is full (a disk that hangs) loses what comes, counted.
 
 use super::keys;
+use regrow_api::membership::TimedEvent;
 use regrow_gossip::Snapshot;
 use regrow_gossip::wire::{Key, Keyring};
-use regrow_serve::membership::TimedEvent;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions};
 use std::io::Write;

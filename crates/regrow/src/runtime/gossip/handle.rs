@@ -9,11 +9,11 @@ use super::settings::GossipSettings;
 use crate::exit::Failure;
 use crate::runtime::handlers;
 use crate::runtime::task::spawn;
-use regrow_gossip::{Config, Coordinate, Event, Gossip, Input, KeyOp, KeyReport, QueryRequest};
-use regrow_serve::BoxFuture;
-use regrow_serve::membership::{
+use regrow_api::BoxFuture;
+use regrow_api::membership::{
     EVENTS_KEPT, JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent,
 };
+use regrow_gossip::{Config, Coordinate, Event, Gossip, Input, KeyOp, KeyReport, QueryRequest};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};

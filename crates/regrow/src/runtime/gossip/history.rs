@@ -1,8 +1,8 @@
 //! What became of each member and why, for `explain node/NAME`: the newest happenings about it.
 
+use regrow_api::membership::TimedEvent;
 use regrow_gossip::{Event, Evidence};
 use regrow_model::Time;
-use regrow_serve::membership::TimedEvent;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::UNIX_EPOCH;

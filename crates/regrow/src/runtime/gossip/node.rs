@@ -4,11 +4,11 @@ use super::disk::Disk;
 use super::join::Joins;
 use super::stream::{self, Note, Writes};
 use crate::exit::Failure;
+use regrow_api::membership::{JoinResult, QueryAnswer, TimedEvent};
 use regrow_gossip::{
     CommandError, Config, ConfigError, Event, Gossip, Input, KeyOp, KeyReport, Output, QueryRequest, Rng, Snapshot,
     StreamEnd, StreamId, Time,
 };
-use regrow_serve::membership::{JoinResult, QueryAnswer, TimedEvent};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

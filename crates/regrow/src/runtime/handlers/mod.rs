@@ -21,7 +21,7 @@ use super::task::spawn;
 use case::Case;
 use journal::Journal;
 use pool::{Job, Line};
-use regrow_serve::membership::TimedEvent;
+use regrow_api::membership::TimedEvent;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 

@@ -2,6 +2,9 @@
 
 use super::{Secrets, cluster, told};
 use crate::runtime::{Handle, now};
+use regrow_api::jobs::Jobs;
+use regrow_api::jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
+use regrow_api::{AgentError, BoxFuture};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
 use regrow_control::features::job::schedule::next_after;
 use regrow_control::features::job::why::{Around, waits};
@@ -10,9 +13,6 @@ use regrow_jobs::{Error, Queue, Submission, tend};
 use regrow_model::run::{Order, Run, State, Worker};
 use regrow_model::spec::Job;
 use regrow_model::{Name, RunId, View};
-use regrow_serve::jobs::Jobs;
-use regrow_serve::jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
-use regrow_serve::{AgentError, BoxFuture};
 use regrow_text::Secret;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -6,13 +6,13 @@
 
 use super::{LastError, LogArchive};
 use crate::runtime::json_key::JsonKey;
+use regrow_api::AgentError::{self, NotFound, Refused, Unavailable};
+use regrow_api::logs::{LoadRequest, LoadStep};
 use regrow_logs::ship::{Document, Reply, Verdict};
 use regrow_model::Name;
 use regrow_model::desired::Cluster;
 use regrow_model::spec::{LogProtocol, LogTarget};
 use regrow_node::log_server::IndexSettings;
-use regrow_serve::AgentError::{self, NotFound, Refused, Unavailable};
-use regrow_serve::logs::{LoadRequest, LoadStep};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -5,8 +5,8 @@ use crate::client::Client;
 use crate::runtime::other_agents;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use regrow_api::AgentError;
 use regrow_model::{Name, Standing};
-use regrow_serve::AgentError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

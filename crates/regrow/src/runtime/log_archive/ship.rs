@@ -1,11 +1,11 @@
 //! One task for each target, so that a target that is down delays no other. Each holds one batch in memory.
 
 use super::{LastError, LogArchive, blocking};
+use regrow_api::logs::Shipping;
 use regrow_logs::ship::{Delivery, Encoder, Outbox};
 use regrow_model::Name;
 use regrow_model::desired::Cluster;
 use regrow_node::log_server;
-use regrow_serve::logs::Shipping;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};

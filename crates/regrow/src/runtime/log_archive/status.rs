@@ -3,9 +3,9 @@
 use super::{LogArchive, blocking};
 use crate::client::Client;
 use crate::runtime::other_agents;
+use regrow_api::AgentError;
+use regrow_api::logs::{LogsStatus, NodeLogs, StatusQuery};
 use regrow_model::Name;
-use regrow_serve::AgentError;
-use regrow_serve::logs::{LogsStatus, NodeLogs, StatusQuery};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -3,10 +3,10 @@
 use super::super::Handle;
 use super::filter::Filter;
 use super::{BUSY, CAUGHT_UP, OutputOf, assigned, missing, time_of};
+use regrow_api::AgentError;
+use regrow_api::wire::LogsQuery;
 use regrow_model::{InstanceId, Name};
 use regrow_node::{Reader, World};
-use regrow_serve::AgentError;
-use regrow_serve::wire::LogsQuery;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::{Duration, Instant};

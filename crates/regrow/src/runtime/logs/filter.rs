@@ -1,8 +1,8 @@
 //! Which lines of an instance's output are wanted.
 
 use regex::{Regex, RegexBuilder};
-use regrow_serve::AgentError;
-use regrow_serve::wire::LogsQuery;
+use regrow_api::AgentError;
+use regrow_api::wire::LogsQuery;
 use serde::Deserialize;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};

@@ -1,6 +1,8 @@
 //! Carries out the calls of a controller.
 
 use crate::runtime::{Handle, now};
+use regrow_api::AgentError;
+use regrow_api::jobs::Jobs;
 use regrow_control::features::job::order::RunRequest;
 use regrow_control::features::machines::{Call, CloudError, CloudErrorKind, Reply, hook_parameters};
 use regrow_model::Name;
@@ -8,8 +10,6 @@ use regrow_model::machines::MachineGroupState;
 use regrow_model::run::State;
 use regrow_node::ec2::Ec2;
 use regrow_node::prometheus;
-use regrow_serve::AgentError;
-use regrow_serve::jobs::Jobs;
 use std::sync::Arc;
 
 /// What the calls for one committed state need.

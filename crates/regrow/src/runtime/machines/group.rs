@@ -3,12 +3,12 @@
 use super::calls::Caller;
 use crate::runtime::task::TaskSet;
 use crate::runtime::{Handle, now};
+use regrow_api::Agent;
+use regrow_api::jobs::Jobs;
 use regrow_control::features::machines::{Controller, GroupView, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
 use regrow_node::ec2::Ec2;
-use regrow_serve::Agent;
-use regrow_serve::jobs::Jobs;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

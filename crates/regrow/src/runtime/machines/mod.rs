@@ -8,9 +8,9 @@ mod notices;
 
 use super::Handle;
 use super::task::TaskSet;
+use regrow_api::jobs::Jobs;
 use regrow_control::reconcile::Reconciler;
 use regrow_model::Name;
-use regrow_serve::jobs::Jobs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

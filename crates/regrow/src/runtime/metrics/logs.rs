@@ -1,9 +1,9 @@
 //! The metrics of this node's archive of logs, and of its shippers.
 
+use regrow_api::logs::{NodeLogs, Shipping};
 use regrow_control::metrics::MetricKind::{Counter, Gauge};
 use regrow_control::metrics::Page;
 use regrow_logs::Usage;
-use regrow_serve::logs::{NodeLogs, Shipping};
 
 pub(super) fn write(page: &mut Page, logs: &NodeLogs) {
     let mut kept = |name, kind, help, value: fn(&Usage) -> u64| {

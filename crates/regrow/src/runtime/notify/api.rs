@@ -3,12 +3,12 @@
 use super::{LEDGERS, Notifier};
 use crate::runtime::json_key::JsonKey;
 use crate::runtime::now;
+use regrow_api::notify::{Notifications, TargetStatus};
+use regrow_api::{AgentError, Answer};
 use regrow_control::features::notify::{Delivery, Ledger, Notice};
 use regrow_model::Name;
 use regrow_model::spec::Destination;
 use regrow_node::notify::Attempt;
-use regrow_serve::notify::{Notifications, TargetStatus};
-use regrow_serve::{AgentError, Answer};
 
 impl Notifications for Notifier {
     fn targets(&self) -> Answer<'_, Vec<TargetStatus>> {

@@ -2,14 +2,14 @@
 
 use super::Notifier;
 use crate::runtime::Handle;
+use regrow_api::Agent;
+use regrow_api::wire::UsageQuery;
 use regrow_control::doctor::resources::Capacity;
 use regrow_control::features::notify::Readings;
 use regrow_jobs::limits::LISTED_MAX;
 use regrow_jobs::{Error, Queue};
 use regrow_model::RunId;
 use regrow_model::run::Run;
-use regrow_serve::Agent;
-use regrow_serve::wire::UsageQuery;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,12 +3,12 @@
 use super::{LEDGERS, Notifier};
 use crate::runtime::json_key::JsonKey;
 use crate::runtime::{events, now};
+use regrow_api::AgentError;
 use regrow_control::features::notify::{Facts, Ledger, Readings, SendError};
 use regrow_model::desired::Cluster;
 use regrow_model::key::EVENTS;
 use regrow_model::{Event, EventId, Name, Revision};
 use regrow_node::notify::Attempt;
-use regrow_serve::AgentError;
 use regrow_store::{Error, RangeRequest};
 use std::convert::Infallible;
 use std::sync::Arc;

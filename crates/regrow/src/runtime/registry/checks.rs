@@ -2,11 +2,11 @@
 
 use super::RegistryApi;
 use crate::runtime::task::TaskSet;
+use regrow_api::registry::ServiceRegistry;
 use regrow_control::features::registry::{Catalog, CheckRef, Operation, Request, Streak, targets};
 use regrow_model::Digest;
 use regrow_model::registry::{Definition, Health, Id, Probe};
 use regrow_node::Prober;
-use regrow_serve::registry::ServiceRegistry;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,10 +4,10 @@
 //! a reload. A file that is wrong keeps what it had registered.
 
 use super::RegistryApi;
+use regrow_api::AgentError;
+use regrow_api::registry::{ServiceRegistry, definition};
 use regrow_control::features::registry::{Definitions, Operation, Request};
 use regrow_model::Key;
-use regrow_serve::AgentError;
-use regrow_serve::registry::{ServiceRegistry, definition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

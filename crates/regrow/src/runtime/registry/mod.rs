@@ -12,9 +12,9 @@ pub(super) use publisher::Publisher;
 pub(crate) use settings::{DNS_DEFAULT, RegistryFlags, RegistrySettings};
 
 use super::task::TaskSet;
+use regrow_api::consul::{self, ConsulBackend};
+use regrow_api::membership::Membership;
 use regrow_node::{Prober, World};
-use regrow_serve::consul::{self, ConsulBackend};
-use regrow_serve::membership::Membership;
 use std::sync::Arc;
 
 /// Starts the tasks of a registry.

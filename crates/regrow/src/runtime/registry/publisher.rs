@@ -1,9 +1,9 @@
 //! Keeps the catalog in step with the view, inside the agent's loop.
 
+use regrow_api::registry::Catalogs;
 use regrow_control::features::registry::{Catalog, Stale};
 use regrow_control::reconcile::{Input, Reconciler};
 use regrow_model::{Key, Revision, Time};
-use regrow_serve::registry::Catalogs;
 use std::sync::Arc;
 use tokio::sync::watch;
 

@@ -3,9 +3,9 @@
 use crate::config::{ListenAddress, comma_list, span};
 use crate::exit::Failure;
 use clap::Args;
+use regrow_api::dns::DnsConfig;
 use regrow_model::Name;
 use regrow_model::duration::Span;
-use regrow_serve::dns::DnsConfig;
 use serde::Deserialize;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;

@@ -3,13 +3,13 @@
 use super::{rotation, submit};
 use crate::runtime::Handle;
 use crate::runtime::agent::order;
+use regrow_api::secrets::{Rotate, Rotated, Secrets, SetSecret, SetSecrets};
+use regrow_api::{AgentError, Answer};
 use regrow_control::features::secret::{self, Request, SecretError, SecretsStatus};
 use regrow_encryption::Key;
 use regrow_model::limits::SECRET_BYTES_MAX;
 use regrow_model::secret::{Keyring, SealedValue};
 use regrow_model::{CauseId, Name};
-use regrow_serve::secrets::{Rotate, Rotated, Secrets, SetSecret, SetSecrets};
-use regrow_serve::{AgentError, Answer};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
 

@@ -11,10 +11,10 @@ pub(crate) use keychain::Keychain;
 pub(super) use node::run as follow_keyring;
 
 use super::Handle;
+use regrow_api::AgentError;
 use regrow_control::features::secret::Request;
 use regrow_control::reconcile::Command;
 use regrow_model::{CauseId, View};
-use regrow_serve::AgentError;
 use std::time::Duration;
 
 /// Time between two looks at the view, and the longest wait: a node's command for its master key may take 20 s.

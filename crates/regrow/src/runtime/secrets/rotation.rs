@@ -9,11 +9,11 @@
 use super::api::stored;
 use super::{submit, wait_while};
 use crate::runtime::Handle;
+use regrow_api::AgentError;
+use regrow_api::secrets::{Rotate, Rotated};
 use regrow_control::features::secret::{Request, rotation};
 use regrow_encryption::Key;
 use regrow_model::secret::Keyring;
-use regrow_serve::AgentError;
-use regrow_serve::secrets::{Rotate, Rotated};
 
 pub(super) async fn rotate(agent: &Handle, Rotate { data_key, dry_run }: Rotate) -> Result<Rotated, AgentError> {
     agent.check_store()?;

@@ -3,10 +3,10 @@
 use super::super::{Handle, now};
 use super::addresses;
 use crate::config::{Access, Endpoints};
+use regrow_api::Agent;
 use regrow_control::features::store::{Listed, Step, next, restored};
 use regrow_control::reconcile::Command;
 use regrow_model::desired::StoreMembers;
-use regrow_serve::Agent;
 use regrow_store::Remote;
 use regrow_store::relocate::{Mover, StoreAddress, Switch};
 use std::collections::BTreeSet;

@@ -8,15 +8,15 @@ use axum::{
 };
 use futures_util::FutureExt;
 use http::{Method, Request};
+use regrow_api::{
+    access::{Origin, Peer},
+    mount::{Api, Permission, Permissions, RequestLine, mount},
+};
 use regrow_control::access::{
     Access::{Read, Write},
     Asked,
 };
 use regrow_model::Kind;
-use regrow_serve::{
-    access::{Origin, Peer},
-    mount::{Api, Permission, Permissions, RequestLine, mount},
-};
 use std::sync::atomic::{AtomicBool, Ordering};
 use tonic::codegen::Service;
 

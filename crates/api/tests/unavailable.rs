@@ -2,6 +2,29 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use regrow_api::consul::ConsulBackend;
+use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
+use regrow_api::registry::{Catalogs, ServiceRegistry};
+use regrow_api::{
+    Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf,
+    access::tokens::Registry,
+    jobs::{
+        Jobs,
+        wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine},
+    },
+    membership::{JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent},
+    mount::Api,
+    wire::{AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery},
+};
+use regrow_api::{
+    chat::ChatInbox,
+    login::{Logins, Methods, Proof, Session},
+    logs,
+    notify::{Notifications, TargetStatus},
+    page::{Dashboard, LogSource, Snapshot},
+    scripts::Scripts,
+};
+use regrow_api::{deploy, secrets};
 use regrow_control::features::{chat, notify::Notice, registry};
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::{
@@ -22,29 +45,6 @@ use regrow_model::{
     spec::Job,
 };
 use regrow_model::{observed::WorldError, spec::ScriptFolder};
-use regrow_serve::consul::ConsulBackend;
-use regrow_serve::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
-use regrow_serve::registry::{Catalogs, ServiceRegistry};
-use regrow_serve::{
-    Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf,
-    access::tokens::Registry,
-    jobs::{
-        Jobs,
-        wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine},
-    },
-    membership::{JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent},
-    mount::Api,
-    wire::{AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery},
-};
-use regrow_serve::{
-    chat::ChatInbox,
-    login::{Logins, Methods, Proof, Session},
-    logs,
-    notify::{Notifications, TargetStatus},
-    page::{Dashboard, LogSource, Snapshot},
-    scripts::Scripts,
-};
-use regrow_serve::{deploy, secrets};
 use regrow_text::Secret;
 use tokio::sync::{broadcast, mpsc};
 
@@ -188,115 +188,115 @@ impl Jobs for Unavailable {
     }
 }
 
-impl regrow_serve::Doctor for Unavailable {
-    fn findings(&self, _: Addressee) -> regrow_serve::Answer<'_, Vec<Finding>> {
+impl regrow_api::Doctor for Unavailable {
+    fn findings(&self, _: Addressee) -> regrow_api::Answer<'_, Vec<Finding>> {
         unavailable()
     }
 }
 
 impl deploy::Deploys for Unavailable {
-    fn list(&self) -> regrow_serve::Answer<'_, Vec<regrow_control::features::deploy::DeployDetails>> {
+    fn list(&self) -> regrow_api::Answer<'_, Vec<regrow_control::features::deploy::DeployDetails>> {
         unavailable()
     }
 
-    fn diff(&self, _: Name, _: deploy::Revision) -> regrow_serve::Answer<'_, deploy::Diff> {
+    fn diff(&self, _: Name, _: deploy::Revision) -> regrow_api::Answer<'_, deploy::Diff> {
         unavailable()
     }
 
-    fn plan_back(&self, _: Name, _: deploy::Revision) -> regrow_serve::Answer<'_, deploy::Diff> {
+    fn plan_back(&self, _: Name, _: deploy::Revision) -> regrow_api::Answer<'_, deploy::Diff> {
         unavailable()
     }
 
-    fn webhook(&self, _: Name) -> regrow_serve::Answer<'_, Option<regrow_text::Secret>> {
+    fn webhook(&self, _: Name) -> regrow_api::Answer<'_, Option<regrow_text::Secret>> {
         unavailable()
     }
 }
 
 impl secrets::Secrets for Unavailable {
-    fn status(&self) -> regrow_serve::Answer<'_, regrow_control::features::secret::SecretsStatus> {
+    fn status(&self) -> regrow_api::Answer<'_, regrow_control::features::secret::SecretsStatus> {
         unavailable()
     }
 
     fn set(
         &self,
         _: secrets::SetSecrets,
-    ) -> regrow_serve::Answer<'_, (Vec<secrets::SetSecret>, Option<regrow_model::CauseId>)> {
+    ) -> regrow_api::Answer<'_, (Vec<secrets::SetSecret>, Option<regrow_model::CauseId>)> {
         unavailable()
     }
 
-    fn rotate(&self, _: secrets::Rotate) -> regrow_serve::Answer<'_, secrets::Rotated> {
+    fn rotate(&self, _: secrets::Rotate) -> regrow_api::Answer<'_, secrets::Rotated> {
         unavailable()
     }
 }
 
 impl Docker for Unavailable {
-    fn nodes(&self, _: Option<String>) -> regrow_serve::Answer<'_, Vec<Name>> {
+    fn nodes(&self, _: Option<String>) -> regrow_api::Answer<'_, Vec<Name>> {
         unavailable()
     }
-    fn findings(&self, _: Addressee) -> regrow_serve::Answer<'_, Vec<Finding>> {
+    fn findings(&self, _: Addressee) -> regrow_api::Answer<'_, Vec<Finding>> {
         unavailable()
     }
-    fn unused(&self, _: Addressee) -> regrow_serve::Answer<'_, Vec<Resource>> {
+    fn unused(&self, _: Addressee) -> regrow_api::Answer<'_, Vec<Resource>> {
         unavailable()
     }
-    fn prune(&self, _: Addressee, _: Resource) -> regrow_serve::Answer<'_, ()> {
+    fn prune(&self, _: Addressee, _: Resource) -> regrow_api::Answer<'_, ()> {
         unavailable()
     }
-    fn find(&self, _: Addressee, _: FindImage) -> regrow_serve::Answer<'_, Option<FoundImage>> {
+    fn find(&self, _: Addressee, _: FindImage) -> regrow_api::Answer<'_, Option<FoundImage>> {
         unavailable()
     }
-    fn layers(&self, _: Addressee, _: Vec<String>) -> regrow_serve::Answer<'_, usize> {
+    fn layers(&self, _: Addressee, _: Vec<String>) -> regrow_api::Answer<'_, usize> {
         unavailable()
     }
-    fn load(&self, _: Addressee, _: PushedImage, _: Archive) -> regrow_serve::Answer<'_, ()> {
+    fn load(&self, _: Addressee, _: PushedImage, _: Archive) -> regrow_api::Answer<'_, ()> {
         unavailable()
     }
 }
 
 impl Dashboard for Unavailable {
-    fn snapshot(&self) -> regrow_serve::Answer<'_, Arc<Snapshot>> {
+    fn snapshot(&self) -> regrow_api::Answer<'_, Arc<Snapshot>> {
         unavailable()
     }
-    fn explain(&self, _: Ref) -> regrow_serve::Answer<'_, Explanation> {
+    fn explain(&self, _: Ref) -> regrow_api::Answer<'_, Explanation> {
         unavailable()
     }
-    fn preview(&self, _: Command) -> regrow_serve::Answer<'_, Plan> {
+    fn preview(&self, _: Command) -> regrow_api::Answer<'_, Plan> {
         unavailable()
     }
-    fn check_run(&self, _: Name, _: RunRequest) -> regrow_serve::Answer<'_, ()> {
+    fn check_run(&self, _: Name, _: RunRequest) -> regrow_api::Answer<'_, ()> {
         unavailable()
     }
-    fn output(&self, _: LogSource) -> regrow_serve::Answer<'_, Lines> {
+    fn output(&self, _: LogSource) -> regrow_api::Answer<'_, Lines> {
         unavailable()
     }
 }
 
 impl Logins for Unavailable {
-    fn methods(&self) -> regrow_serve::Answer<'_, Methods> {
+    fn methods(&self) -> regrow_api::Answer<'_, Methods> {
         unavailable()
     }
-    fn log_in(&self, _: Proof) -> regrow_serve::Answer<'_, Option<Session>> {
+    fn log_in(&self, _: Proof) -> regrow_api::Answer<'_, Option<Session>> {
         unavailable()
     }
-    fn log_out(&self, _: Secret) -> regrow_serve::Answer<'_, ()> {
+    fn log_out(&self, _: Secret) -> regrow_api::Answer<'_, ()> {
         unavailable()
     }
-    fn authorization_url(&self, _: String, _: String, _: Secret) -> regrow_serve::Answer<'_, String> {
+    fn authorization_url(&self, _: String, _: String, _: Secret) -> regrow_api::Answer<'_, String> {
         unavailable()
     }
-    fn device_code(&self) -> regrow_serve::Answer<'_, serde_json::Value> {
+    fn device_code(&self) -> regrow_api::Answer<'_, serde_json::Value> {
         unavailable()
     }
-    fn people(&self, _: Option<String>) -> regrow_serve::Answer<'_, Vec<regrow_control::access::Person>> {
+    fn people(&self, _: Option<String>) -> regrow_api::Answer<'_, Vec<regrow_control::access::Person>> {
         unavailable()
     }
 }
 
 impl Scripts for Unavailable {
-    fn folders(&self) -> regrow_serve::Answer<'_, BTreeMap<String, ScriptFolder>> {
+    fn folders(&self) -> regrow_api::Answer<'_, BTreeMap<String, ScriptFolder>> {
         unavailable()
     }
-    fn list(&self, _: ScriptFolder) -> regrow_serve::Answer<'_, Vec<String>> {
+    fn list(&self, _: ScriptFolder) -> regrow_api::Answer<'_, Vec<String>> {
         unavailable()
     }
     fn run(
@@ -311,31 +311,31 @@ impl Scripts for Unavailable {
 }
 
 impl Notifications for Unavailable {
-    fn targets(&self) -> regrow_serve::Answer<'_, Vec<TargetStatus>> {
+    fn targets(&self) -> regrow_api::Answer<'_, Vec<TargetStatus>> {
         unavailable()
     }
-    fn test(&self, _: Name, _: String) -> regrow_serve::Answer<'_, Notice> {
+    fn test(&self, _: Name, _: String) -> regrow_api::Answer<'_, Notice> {
         unavailable()
     }
 }
 
 impl logs::Logs for Unavailable {
-    fn search(&self, _: logs::SearchRequest) -> regrow_serve::Answer<'_, logs::SearchResponse> {
+    fn search(&self, _: logs::SearchRequest) -> regrow_api::Answer<'_, logs::SearchResponse> {
         unavailable()
     }
-    fn status(&self, _: logs::StatusQuery) -> regrow_serve::Answer<'_, logs::LogsStatus> {
+    fn status(&self, _: logs::StatusQuery) -> regrow_api::Answer<'_, logs::LogsStatus> {
         unavailable()
     }
-    fn load(&self, _: logs::LoadRequest) -> regrow_serve::Answer<'_, regrow_logs::ship::Reply> {
+    fn load(&self, _: logs::LoadRequest) -> regrow_api::Answer<'_, regrow_logs::ship::Reply> {
         unavailable()
     }
 }
 
 impl ChatInbox for Unavailable {
-    fn signing_secret(&self) -> regrow_serve::Answer<'_, Option<Secret>> {
+    fn signing_secret(&self) -> regrow_api::Answer<'_, Option<Secret>> {
         unavailable()
     }
-    fn accept(&self, _: chat::Request) -> regrow_serve::Answer<'_, ()> {
+    fn accept(&self, _: chat::Request) -> regrow_api::Answer<'_, ()> {
         unavailable()
     }
 }
@@ -347,16 +347,16 @@ impl ServiceRegistry for Unavailable {
     fn catalogs(&self) -> Catalogs {
         tokio::sync::watch::channel(Arc::default()).1
     }
-    fn change(&self, _: registry::Request) -> regrow_serve::Answer<'_, ()> {
+    fn change(&self, _: registry::Request) -> regrow_api::Answer<'_, ()> {
         unavailable()
     }
-    fn preview(&self, _: registry::Request) -> regrow_serve::Answer<'_, Vec<String>> {
+    fn preview(&self, _: registry::Request) -> regrow_api::Answer<'_, Vec<String>> {
         unavailable()
     }
-    fn catch_up(&self) -> regrow_serve::Answer<'_, regrow_model::Revision> {
+    fn catch_up(&self) -> regrow_api::Answer<'_, regrow_model::Revision> {
         unavailable()
     }
-    fn reload(&self) -> regrow_serve::Answer<'_, ()> {
+    fn reload(&self) -> regrow_api::Answer<'_, ()> {
         unavailable()
     }
     fn store_silence(&self) -> Option<std::time::Duration> {
@@ -370,7 +370,7 @@ pub(crate) fn apis(jobs: Arc<dyn Jobs>) -> Vec<Api> {
     let (membership, registry) = (Some(agent.clone() as Arc<dyn Membership>), agent.clone());
     let store =
         regrow_store::Remote::with_options(&["http://127.0.0.1:1".to_owned()], &Default::default()).expect("a URL");
-    regrow_serve::apis(Backends {
+    regrow_api::apis(Backends {
         agent: agent.clone(),
         membership,
         registry,

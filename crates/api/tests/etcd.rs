@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::stream::poll_fn;
-use regrow_serve::access::{Audit, Guard};
-use regrow_serve::etcd::{EtcdApi, Identity, limits, serve};
+use regrow_api::access::{Audit, Guard};
+use regrow_api::etcd::{EtcdApi, Identity, limits, serve};
 use regrow_store::{
     BoxFuture, Engine, LeaseGrantRequest, LeaseId, Options, PutRequest, RangeRequest, Remote, Store,
     clock::ManualClock,

@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 
-use regrow_serve::access::{Audit, Guard};
-use regrow_serve::etcd::{EtcdApi, Identity, serve};
+use regrow_api::access::{Audit, Guard};
+use regrow_api::etcd::{EtcdApi, Identity, serve};
 use regrow_store::{
     BoxFuture, Compare, CompareOp, CompareTarget, Engine, Error, LeaseGrantRequest, LeaseId, LeaseTimeToLiveRequest,
     Op, Options, PutRequest, RangeRequest, Remote, Revision, Store, TxnRequest, WatchItem, WatchRequest,

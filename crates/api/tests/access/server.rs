@@ -2,16 +2,16 @@
 
 use std::{sync::Arc, time::SystemTime};
 
-use regrow_model::{
-    Kind, Time,
-    access::{Grant, Revoked, Role, Seal, Token},
-};
-use regrow_serve::{
+use regrow_api::{
     access::{Audit, Guard, audit::Queue},
     etcd::{EtcdApi, Identity, serve},
     http,
     mount::mount,
     serf,
+};
+use regrow_model::{
+    Kind, Time,
+    access::{Grant, Revoked, Role, Seal, Token},
 };
 use regrow_store::{Engine, Options, PutRequest, Store};
 use tempfile::TempDir;

@@ -1,5 +1,9 @@
 //! A queue in memory that keeps runs, and has them go on as a test says.
 
+use regrow_api::AgentError;
+use regrow_api::BoxFuture;
+use regrow_api::jobs::Jobs;
+use regrow_api::jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use regrow_control::features::job::OrderError;
 use regrow_control::features::job::order::{RunRequest, due, order};
 use regrow_control::features::job::schedule::next_after;
@@ -7,10 +11,6 @@ use regrow_model::key::Record;
 use regrow_model::run::{Line, Run, RunResult, State, Worker};
 use regrow_model::spec::{Job, Schedule};
 use regrow_model::{CauseId, Name, Revision, RunId, Time, View, desired};
-use regrow_serve::AgentError;
-use regrow_serve::BoxFuture;
-use regrow_serve::jobs::Jobs;
-use regrow_serve::jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use regrow_text::Secret;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -244,7 +244,7 @@ impl Jobs for MemoryQueue {
         Box::pin(async move {
             tokio::select! {
                 () = notified => {}
-                () = tokio::time::sleep(regrow_serve::jobs::POLL_INTERVAL) => {}
+                () = tokio::time::sleep(regrow_api::jobs::POLL_INTERVAL) => {}
             }
         })
     }

@@ -435,7 +435,7 @@ async fn the_audit_log_tells() {
     server.ask(&server.http, "operator", "POST /api/resume", "").await;
     let (entries, lost) = server.queue.take_now();
     let mut text = String::new();
-    entries.iter().for_each(|entry| regrow_serve::access::audit::write(entry, &mut text));
+    entries.iter().for_each(|entry| regrow_api::access::audit::write(entry, &mut text));
     let short: Vec<String> = text
         .lines()
         .map(|line| {

@@ -4,10 +4,10 @@ use super::memory_queue::{MemoryQueue, SECRET};
 use super::{request, router, send, sign};
 use axum::body::Body;
 use axum::http::Request;
+use regrow_api::access::{Audit, Guard, Origin, Peer};
+use regrow_api::mount::mount;
 use regrow_model::access::{Grant, Role, Seal, Token};
 use regrow_model::{Kind, Time};
-use regrow_serve::access::{Audit, Guard, Origin, Peer};
-use regrow_serve::mount::mount;
 use std::net::SocketAddr;
 
 /// A page of another origin can start nothing: neither by a form, nor by what it has a browser load; `curl` and pages

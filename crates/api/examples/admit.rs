@@ -1,7 +1,7 @@
 //! What it costs a put to be let in: the same puts at an open API and, with a token and the audit log, at one that
 //! asks for credentials. Rounds alternate; the median of each is told.
 //!
-//!     cargo run --release -p regrow-serve --example admit
+//!     cargo run --release -p regrow-api --example admit
 
 #![allow(clippy::print_stdout, reason = "it is a program")]
 
@@ -10,13 +10,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use regrow_api::{
+    access::{Audit, Guard, audit::Queue},
+    etcd::{EtcdApi, Identity, serve},
+};
 use regrow_model::{
     Time,
     access::{Grant, Role, Seal, Token},
-};
-use regrow_serve::{
-    access::{Audit, Guard, audit::Queue},
-    etcd::{EtcdApi, Identity, serve},
 };
 use regrow_store::{Engine, Options, Store, proto::etcdserverpb as pb, proto::etcdserverpb::kv_client::KvClient};
 use tokio::{net::TcpListener, task::JoinSet};
@@ -56,7 +56,7 @@ async fn main() {
         loop {
             let (entries, _) = queue.take().await;
             let mut text = String::new();
-            entries.iter().for_each(|entry| regrow_serve::access::audit::write(entry, &mut text));
+            entries.iter().for_each(|entry| regrow_api::access::audit::write(entry, &mut text));
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     });
