@@ -1,7 +1,7 @@
 //! Keys of the store that are Regrow's own, and the writes of a transaction.
 //!
 //! Records have [`Key`]s by the table in [`crate::records`]. The queue of runs has records of its own under [`JOBS`]; its
-//! protocol is `regrow-jobs`. Living members are listed at a prefix that users choose ([`Key::Listing`]).
+//! protocol is `regrow-queue`. Living members are listed at a prefix that users choose ([`Key::Listing`]).
 //!
 //! Agents keep these beside the records; no view has them:
 //!

@@ -27,7 +27,7 @@ pub(crate) const HOLD: &str = "hold";
 pub(crate) const LAUNCH: &str = "launch";
 
 /// How long a run lives after the beginning of its worker's last good beat: a second less than the worker's lease, and
-/// two more than a worker waits before it gives up by itself (`regrow_jobs::limits`).
+/// two more than a worker waits before it gives up by itself (`regrow_queue::limits`).
 pub(crate) const LIFE: Duration = Duration::from_secs(7);
 
 /// What a program that was killed by the supervisor is told to have ended with, as shells have it: 128 and SIGKILL.

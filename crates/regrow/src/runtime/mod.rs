@@ -446,14 +446,14 @@ async fn work(
     settings: jobs::JobSettings,
     secrets: jobs::Secrets,
     logs: log_archive::LogArchive,
-) -> Result<Option<(regrow_jobs::worker::Settings, Arc<jobs::JobRunner>)>, Failure> {
+) -> Result<Option<(regrow_queue::worker::Settings, Arc<jobs::JobRunner>)>, Failure> {
     let runs = Runs::open(data.join("runs"), OWN_PROGRAM.into()).map_err(Failure::failed)?;
     runs.clean().await;
     let jobs::JobSettings { room, labels, drain, .. } = settings;
     if room == 0 {
         return Ok(None);
     }
-    let settings = regrow_jobs::worker::Settings { node: node.clone(), labels, room, drain };
+    let settings = regrow_queue::worker::Settings { node: node.clone(), labels, room, drain };
     Ok(Some((settings, Arc::new(jobs::JobRunner::new(runs, secrets, Some(logs))))))
 }
 

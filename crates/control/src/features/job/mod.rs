@@ -1,7 +1,7 @@
 //! Jobs and their runs: every decision about them, and no way to carry one out.
 //!
 //! **Flow.** [`order`] turns a job and what a run is given into an [`Order`](regrow_model::run::Order): parameters
-//! checked, every `${…}` in place as data. A queue (the crate `regrow-jobs`) keeps runs durably and asks here what is
+//! checked, every `${…}` in place as data. A queue (the crate `regrow-queue`) keeps runs durably and asks here what is
 //! next: [`queue::next`] who runs what, [`policy`] what follows an end, a loss or a deadline, [`schedule::due`] which
 //! times of a schedule have come, [`why::waits`] what a run waits for.
 //!

@@ -3,7 +3,7 @@
 use super::STORE_WAIT_MAX;
 use crate::runtime::{Handle, now};
 use regrow_api::page::Sample;
-use regrow_jobs::Queue;
+use regrow_queue::Queue;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

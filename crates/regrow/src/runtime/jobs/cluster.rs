@@ -2,10 +2,10 @@
 
 use crate::runtime::Handle;
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
-use regrow_jobs::BoxFuture;
-use regrow_jobs::tend::Cluster;
 use regrow_model::run::Order;
 use regrow_model::{Entry, Name, Standing, View, desired};
+use regrow_queue::BoxFuture;
+use regrow_queue::tend::Cluster;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Hosts that gossip says are dead: members by their names, and by their addresses where nobody alive has the same one.

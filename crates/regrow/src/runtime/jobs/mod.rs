@@ -4,7 +4,7 @@
 //! works: a [`JobRunner`] reads a run's secrets and has it carried out. [`JobsApi`] turns requests to the API into
 //! orders on the cluster as the loop sees it. [`alone`] is a worker without an agent.
 //!
-//! **Guarantees.** Those of `regrow_jobs`; what a run is given as a secret is read when it starts and is in no message.
+//! **Guarantees.** Those of `regrow_queue`; what a run is given as a secret is read when it starts and is in no message.
 //!
 //! **Assumptions.** A run needs no agent: where the agent's lease is lost the queue goes on by itself.
 //!
@@ -27,10 +27,10 @@ pub(crate) use settings::{JobSettings, QueueLocation};
 pub(crate) use standalone::{Standalone, tell_drain, work_alone};
 pub(super) use workers::Workers;
 
-use regrow_jobs::{Clock, Error, Queue, RedisQueue, StoreQueue};
 use regrow_model::duration::Span;
 use regrow_model::run::Run;
 use regrow_model::{Name, Time};
+use regrow_queue::{Clock, Error, Queue, RedisQueue, StoreQueue};
 use regrow_store::Store;
 use std::sync::Arc;
 use tokio::sync::watch;

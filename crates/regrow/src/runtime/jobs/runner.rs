@@ -3,10 +3,10 @@
 use super::Secrets;
 use crate::runtime::log_archive::LogArchive;
 use regrow_control::features::job::policy::End;
-use regrow_jobs::{BoxFuture, Output, Runner, Stop};
 use regrow_model::run::{Line, Run, RunEvent, RunResult, State, StepState, Task};
 use regrow_model::{Name, RunId};
 use regrow_node::run::Runs;
+use regrow_queue::{BoxFuture, Output, Runner, Stop};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

@@ -2,9 +2,9 @@
 
 use crate::config::WorkerFlags;
 use crate::exit::Failure;
-use regrow_jobs::RedisQueue;
-use regrow_jobs::limits::ROOM_MAX;
 use regrow_model::Name;
+use regrow_queue::RedisQueue;
+use regrow_queue::limits::ROOM_MAX;
 use regrow_text::Secret;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,10 +3,10 @@
 use super::JobRunner;
 use super::clock;
 use crate::runtime::task::spawn;
-use regrow_jobs::tend::{self, Cluster};
-use regrow_jobs::worker::{self, Call};
-use regrow_jobs::{Queue, Runner};
 use regrow_model::{Name, RunId};
+use regrow_queue::tend::{self, Cluster};
+use regrow_queue::worker::{self, Call};
+use regrow_queue::{Queue, Runner};
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;

@@ -3,10 +3,10 @@
 use super::{LastError, LogArchive, blocking};
 use crate::run_log;
 use crate::runtime::now;
-use regrow_jobs::Output;
 use regrow_logs::{Line, Lines, Retention, Source, Stream};
 use regrow_model::View;
 use regrow_model::run::{self, Run};
+use regrow_queue::Output;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;

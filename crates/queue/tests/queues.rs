@@ -1,8 +1,8 @@
 //! Every queue passes the one suite: on the embedded store, on a real etcd, on a real Redis.
 
-use regrow_jobs::suite::{self, ManualClock};
-use regrow_jobs::{Queue, RedisQueue, StoreQueue, Submission};
 use regrow_model::{RunId, Time};
+use regrow_queue::suite::{self, ManualClock};
+use regrow_queue::{Queue, RedisQueue, StoreQueue, Submission};
 use regrow_store::{Engine, Options, Remote, Store};
 use regrow_testing::needs;
 use serde_json::json;
@@ -91,7 +91,7 @@ async fn the_history_is_bounded() {
         });
         Submission { run: serde_json::from_value(run).expect("a run"), key: None }
     };
-    let third = regrow_jobs::limits::HISTORY_BYTES_MAX / 3;
+    let third = regrow_queue::limits::HISTORY_BYTES_MAX / 3;
     let sizes = [Some(20_000), Some(third), Some(third), None, Some(third - 10_000)];
     let runs = sizes.iter().zip((0..5).rev()).map(|(size, age)| ended(age, *size));
     let ids = queue.submit(runs.collect()).await.expect("accepted");
