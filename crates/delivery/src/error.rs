@@ -1,5 +1,6 @@
 //! Why something was not built.
 
+use regrow_client::exit::Failure;
 use std::io;
 use std::path::Path;
 
@@ -47,5 +48,14 @@ pub(crate) trait Cannot<T> {
 impl<T> Cannot<T> for io::Result<T> {
     fn cannot(self, verb: &str, path: &Path) -> Result<T> {
         self.map_err(|source| Error::Failed(format!("cannot {verb} {}: {source}", path.display())))
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        match error {
+            Error::Input(text) => Failure::usage(text),
+            Error::Failed(text) => Failure::failed(text),
+        }
     }
 }

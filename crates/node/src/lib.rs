@@ -16,6 +16,7 @@ pub mod allocator;
 pub mod aws;
 pub mod cgi;
 mod checks;
+pub mod clock;
 pub mod confd;
 pub mod deploy;
 pub mod doctor;

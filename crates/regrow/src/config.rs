@@ -1,19 +1,18 @@
 //! The agent's settings, from flags, environment variables and the settings file, in this order of precedence.
 
-use crate::exit::Failure;
-use crate::keys::Folder;
 use crate::quota::Quota;
 use crate::runtime::gossip::{self, GossipFlags, GossipSettings};
 use crate::runtime::jobs::JobSettings;
 use crate::runtime::registry::{RegistryFlags, RegistrySettings};
 use clap::Args;
 use regrow_api::access::Rates;
+use regrow_client::credentials::{Access, Endpoints, without_password};
+use regrow_client::exit::Failure;
+use regrow_client::keys::Folder;
 use regrow_encryption::MasterKeySource;
 use regrow_model::Name;
 use regrow_model::access::LocalUsers;
 use regrow_model::duration::Span;
-use regrow_store::tls::Tls;
-use regrow_store::{Remote, RemoteOptions};
 use regrow_text::Secret;
 use serde::{Deserialize, Deserializer};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -41,7 +40,7 @@ const MEMBER_PREFIX_BYTES_MAX: usize = 256;
 /// The agent's flags. All are also keys of the settings file (`--config`), and most are `REGROW_…` variables.
 #[derive(Args, Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default, rename_all = "kebab-case")]
-pub(crate) struct Flags {
+pub struct Flags {
     /// Name of this node. Default: the host's name
     #[arg(long, env = "REGROW_NODE", value_name = "NAME")]
     pub(crate) node: Option<String>,
@@ -266,105 +265,6 @@ impl TryFrom<String> for ListenAddress {
     }
 }
 
-/// A URL without its user and password: they are not used here, and URLs are printed and logged.
-pub(crate) fn without_password(url: &str) -> String {
-    let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
-    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    match host.rsplit_once('@') {
-        Some((_, host)) if !scheme.is_empty() => format!("{scheme}://{host}{path}"),
-        _ => url.to_owned(),
-    }
-}
-
-/// URLs of an external store: the members of one cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "String")]
-pub(crate) struct Endpoints(pub(crate) Vec<String>);
-
-impl FromStr for Endpoints {
-    type Err = String;
-    fn from_str(text: &str) -> Result<Endpoints, String> {
-        let urls: Vec<String> = text.split(',').map(|url| without_password(url.trim())).collect();
-        match urls.iter().find(|url| url.is_empty()) {
-            Some(_) => Err(format!("`{}` has an empty URL: write URL[,URL]", urls.join(","))),
-            None => Ok(Endpoints(urls)),
-        }
-    }
-}
-
-impl TryFrom<String> for Endpoints {
-    type Error = String;
-    fn try_from(text: String) -> Result<Endpoints, String> {
-        text.parse()
-    }
-}
-
-/// Credentials for an external store or another agent.
-// Not `deny_unknown_fields`: these are keys among those of `Flags`, which refuses what neither knows.
-#[derive(Args, Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub(crate) struct Access {
-    /// Certificate authority that signed the server's certificate, PEM. Default: keys/ca.pem in the data folder
-    #[arg(long, env = "REGROW_TLS_CA", value_name = "FILE", global = true)]
-    pub(crate) tls_ca: Option<PathBuf>,
-    /// Client certificate for https URLs, PEM
-    #[arg(long, env = "REGROW_TLS_CERT", value_name = "FILE", global = true)]
-    pub(crate) tls_cert: Option<PathBuf>,
-    /// Private key of the client certificate, PEM
-    #[arg(long, env = "REGROW_TLS_KEY", value_name = "FILE", global = true)]
-    pub(crate) tls_key: Option<PathBuf>,
-    /// File with an API token for https URLs
-    #[arg(long, env = "REGROW_TOKEN_FILE", value_name = "FILE", global = true)]
-    pub(crate) token_file: Option<PathBuf>,
-}
-
-impl Access {
-    /// Connects to an external store. `flag`: the flag with its URLs, for errors.
-    pub(crate) fn open(&self, endpoints: &Endpoints, flag: &str) -> Result<Remote, Failure> {
-        // The store refuses a token for other URLs than https.
-        let options = RemoteOptions { tls: self.tls(), token: self.token()? };
-        Remote::with_options(&endpoints.0, &options).map_err(|error| Failure::usage(format!("{flag}: {error}")))
-    }
-
-    /// Fills missing values from the keys in a data folder, if it has some.
-    pub(crate) fn or_of(mut self, data: &Path) -> Access {
-        let Some(folder) = Folder::found(data).filter(|_| self.tls_ca.is_none()) else { return self };
-        let tls = folder.tls();
-        self.tls_ca = tls.ca;
-        if self.tls_cert.is_none() && self.tls_key.is_none() && self.token_file.is_none() {
-            (self.tls_cert, self.tls_key) = (tls.cert, tls.key);
-        }
-        self
-    }
-
-    /// The files for TLS.
-    pub(crate) fn tls(&self) -> Tls {
-        Tls { ca: self.tls_ca.clone(), cert: self.tls_cert.clone(), key: self.tls_key.clone() }
-    }
-
-    /// The token, if a file is given.
-    pub(crate) fn token(&self) -> Result<Option<Secret>, Failure> {
-        let read = |path: &PathBuf| {
-            let token = Secret::read(path).map_err(|error| Failure::usage(format!("--token-file: {error}")))?.trimmed();
-            if token.is_empty() {
-                return Err(Failure::usage(format!("--token-file: {} is empty", path.display())));
-            }
-            Ok(token)
-        };
-        self.token_file.as_ref().map(read).transpose()
-    }
-
-    /// Fills missing values from `other`.
-    fn or(self, other: Access) -> Access {
-        Access {
-            tls_ca: self.tls_ca.or(other.tls_ca),
-            tls_cert: self.tls_cert.or(other.tls_cert),
-            tls_key: self.tls_key.or(other.tls_key),
-            token_file: self.token_file.or(other.token_file),
-        }
-    }
-}
-
 /// The settings that an agent runs with.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
@@ -505,7 +405,7 @@ fn member_prefix(said: Option<String>) -> Result<Option<String>, Failure> {
     Ok(Some(prefix))
 }
 
-fn read(path: &Path) -> Result<Flags, Failure> {
+pub fn read(path: &Path) -> Result<Flags, Failure> {
     let text = regrow_text::read(path).map_err(|error| Failure::usage(format!("--config: {error}")))?;
     // The message does not quote the lines around the error, because they can contain secrets.
     serde_saphyr::from_str(&text)
@@ -520,7 +420,7 @@ pub(crate) fn node_name(given: Option<&str>) -> Result<Name, Failure> {
     }
 }
 
-fn host() -> String {
+pub fn host() -> String {
     rustix::system::uname().nodename().to_string_lossy().to_lowercase()
 }
 
@@ -531,17 +431,6 @@ fn host_name() -> Name {
     let clean: String =
         label.chars().map(|c| if c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' { c } else { '-' }).collect();
     Name::new(clean.trim_matches('-')).unwrap_or_else(|_| Name::new("node").expect("a name"))
-}
-
-/// The data folder: `--data` or `REGROW_DATA`, else `.regrow` if it exists or an agent is being started, else the
-/// system's.
-pub(crate) fn data_folder(given: Option<&Path>, starting: bool) -> PathBuf {
-    let here = Path::new(".regrow");
-    match given {
-        Some(path) => path.to_path_buf(),
-        None if starting || here.exists() => here.to_path_buf(),
-        None => PathBuf::from("/var/lib/regrow"),
-    }
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ impl SecretReader {
     }
 
     /// Blocks.
-    pub(crate) fn read(&self, secret: &SecretVersion) -> Result<Secret, WorldError> {
+    pub fn read(&self, secret: &SecretVersion) -> Result<Secret, WorldError> {
         (self.0)(secret).map_err(|why| error(WorldErrorKind::Other, why))
     }
 

@@ -1,8 +1,8 @@
-use super::Target;
-use crate::client::escaped;
-use crate::exit::{Code, Failure, plain, print, print_json};
-use crate::format::columns;
 use clap::{Args, Subcommand};
+use regrow_client::connection::escaped;
+use regrow_client::exit::{Code, Failure, plain, print, print_json};
+use regrow_client::format::columns;
+use regrow_client::target::Target;
 use regrow_control::access::{Membership, Person};
 use regrow_model::access::Role;
 

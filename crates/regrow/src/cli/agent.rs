@@ -1,8 +1,9 @@
-use super::Target;
-use crate::config::{Flags, data_folder};
-use crate::exit::{Code, Failure, say};
+use crate::config::Flags;
 use crate::runtime::{Ending, Runtime, has_service_manager};
 use clap::Args;
+use regrow_client::credentials::data_folder;
+use regrow_client::exit::{Code, Failure, say};
+use regrow_client::target::Target;
 
 /// Run the agent as a daemon, for example under systemd
 ///

@@ -1,11 +1,11 @@
-use super::Target;
-use super::confirm::can_ask;
 use super::plan::{differences, print_plan};
 use super::replace_cluster::ReplaceCluster;
-use crate::bundle;
-use crate::exit::{Code, Failure, print, print_json, say};
 use clap::Args;
 use regrow_api::wire::Applied;
+use regrow_client::bundle;
+use regrow_client::confirm::can_ask;
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::target::Target;
 use regrow_control::features::deploy::Progress;
 use regrow_control::status::{GroupStatus, Overall, Status};
 use regrow_model::{Name, Revision};

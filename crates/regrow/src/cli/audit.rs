@@ -1,7 +1,7 @@
-use super::Target;
-use crate::client::escaped;
-use crate::exit::{Failure, plain, print};
 use clap::Args;
+use regrow_client::connection::escaped;
+use regrow_client::exit::{Failure, plain, print};
+use regrow_client::target::Target;
 use serde_json::Value;
 use std::time::{Duration, SystemTime};
 

@@ -1,6 +1,6 @@
-use crate::exit::{Failure, print};
 use clap::Args;
 use clap_complete::Shell;
+use regrow_client::exit::{Failure, print};
 
 /// Print the completion script for a shell
 ///

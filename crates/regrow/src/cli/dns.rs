@@ -1,9 +1,9 @@
-use super::Target;
-use crate::config::data_folder;
-use crate::exit::{Code, Failure, print, say};
 use crate::runtime::registry::DNS_DEFAULT;
 use clap::{Args, Subcommand, ValueEnum};
 use regrow_api::dns::ZONES;
+use regrow_client::credentials::data_folder;
+use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::target::Target;
 use std::fs::{self, Permissions};
 use std::io::{self, Write};
 use std::net::SocketAddr;

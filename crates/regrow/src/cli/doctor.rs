@@ -1,8 +1,8 @@
-use super::Target;
-use super::each_node::Nodes;
-use crate::client::Client;
-use crate::exit::{Code, Failure, plain, print, print_json};
 use clap::Args;
+use regrow_client::connection::Client;
+use regrow_client::each_node::Nodes;
+use regrow_client::exit::{Code, Failure, plain, print, print_json};
+use regrow_client::target::Target;
 use regrow_control::doctor::{Finding, Severity};
 use regrow_model::Name;
 use serde::Serialize;

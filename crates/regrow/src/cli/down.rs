@@ -1,9 +1,10 @@
-use super::{Target, node};
-use crate::config::data_folder;
-use crate::exit::{Code, Failure, say};
+use super::node;
 use crate::runtime::is_in_use;
 use clap::Args;
 use regrow_api::wire::Applied;
+use regrow_client::credentials::data_folder;
+use regrow_client::exit::{Code, Failure, say};
+use regrow_client::target::Target;
 use regrow_control::status::Status;
 use regrow_model::Name;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
-use super::Target;
-use crate::exit::{Failure, plain, print};
 use clap::Args;
+use regrow_client::exit::{Failure, plain, print};
+use regrow_client::target::Target;
 use regrow_model::{Event, Ref};
 
 /// Show past events, oldest first
@@ -60,7 +60,7 @@ impl Events {
 }
 
 fn text(event: &Event) -> String {
-    let (at, kind, object) = (crate::runtime::clock_text(event.at), event.kind, event.object.to_string());
+    let (at, kind, object) = (regrow_node::clock::text(event.at), event.kind, event.object.to_string());
     let mut line = format!("{at}Z  {object:<20}  {kind:<15}  {}  [{}]\n", plain(&event.message), event.cause);
     for detail in event.detail.iter().flat_map(|detail| detail.trim_end().lines()) {
         line.push_str(&format!("{:15}{}\n", "", plain(detail)));

@@ -1,5 +1,5 @@
-use crate::exit::{Code, Failure, print, say};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print, say};
 use std::fs::{DirBuilder, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};

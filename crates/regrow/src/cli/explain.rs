@@ -1,6 +1,6 @@
-use super::Target;
-use crate::exit::{Failure, print, print_json};
 use clap::Args;
+use regrow_client::exit::{Failure, print, print_json};
+use regrow_client::target::Target;
 use regrow_control::explain::Explanation;
 use regrow_model::Ref;
 

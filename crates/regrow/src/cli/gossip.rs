@@ -1,7 +1,7 @@
-use super::Target;
-use crate::exit::{Code, Failure, print, print_json};
 use clap::{Args, Subcommand};
 use regrow_api::membership::wire::{KeysRequest, KeysResponse};
+use regrow_client::exit::{Code, Failure, print, print_json};
+use regrow_client::target::Target;
 
 /// List and rotate the keys that encrypt gossip
 #[derive(Args)]

@@ -1,11 +1,11 @@
-use super::Target;
-use super::each_node::{self, Nodes};
-use crate::client::{Client, escaped};
-use crate::exit::{Code, Failure, print, print_json, say};
-use crate::format::size;
-use crate::progress::Progress;
 use clap::{Args, Subcommand};
 use futures_util::{StreamExt, stream};
+use regrow_client::connection::{Client, escaped};
+use regrow_client::each_node::{self, Nodes};
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::format::size;
+use regrow_client::progress::Progress;
+use regrow_client::target::Target;
 use regrow_model::Name;
 use regrow_model::image::ImageName;
 use regrow_model::observed::WorldErrorKind;

@@ -1,9 +1,10 @@
-use super::Target;
-use crate::config::{data_folder, node_name};
-use crate::exit::{Code, Failure, print, say};
-use crate::keys::{self, Authority, CertificateRequest, Folder, day};
+use crate::config::node_name;
 use base64::Engine as _;
 use clap::Args;
+use regrow_client::credentials::data_folder;
+use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::keys::{self, Authority, CertificateRequest, Folder, day};
+use regrow_client::target::Target;
 use std::net::IpAddr;
 
 /// Create a cluster's certificates, gossip key and admin token

@@ -1,7 +1,8 @@
-use super::{Target, node};
-use crate::exit::{Code, Failure, print, say};
+use super::node;
 use clap::Args;
 use regrow_api::membership::wire::{JoinRequest as Wanted, JoinResponse as Joined};
+use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::target::Target;
 use regrow_control::status::Status;
 use regrow_model::desired::NodeGoal;
 use serde_json::{Map, Value};

@@ -1,10 +1,10 @@
-use super::Target;
-use super::confirm::ask_hidden;
-use crate::client::Client;
-use crate::exit::{Code, Failure, plain, say};
-use crate::saved_login;
 use clap::Args;
 use regrow_api::login::{Methods, Session};
+use regrow_client::confirm::ask_hidden;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, plain, say};
+use regrow_client::saved_login;
+use regrow_client::target::Target;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
@@ -63,7 +63,7 @@ impl Login {
             "Logged in as {} ({}) until {}.",
             plain(&session.name),
             session.role,
-            crate::format::at(session.expires)
+            regrow_client::format::at(session.expires)
         ));
         Ok(())
     }

@@ -1,5 +1,5 @@
-use crate::exit::Failure;
 use clap::Args;
+use regrow_client::exit::Failure;
 use std::path::PathBuf;
 
 /// Write the man pages, one for each command, into a folder

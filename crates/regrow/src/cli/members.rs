@@ -1,7 +1,7 @@
-use super::Target;
-use crate::exit::{Failure, plain, print, print_json};
 use clap::Args;
 use regrow_api::membership::wire::MemberLine;
+use regrow_client::exit::{Failure, plain, print, print_json};
+use regrow_client::target::Target;
 
 /// List the members of the cluster as this node sees them
 ///

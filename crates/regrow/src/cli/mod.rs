@@ -5,13 +5,11 @@ mod agent;
 mod apply;
 mod audit;
 mod completions;
-mod confirm;
 mod delivery;
 mod deploy;
 mod dns;
 mod doctor;
 mod down;
-mod each_node;
 mod event;
 mod events;
 mod example;
@@ -54,11 +52,9 @@ mod token;
 mod up;
 mod worker;
 
-use crate::client::Client;
-use crate::config::{Access, data_folder};
-use crate::exit::{Failure, report};
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
-use std::path::PathBuf;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use regrow_client::exit::{Failure, report};
+use regrow_client::target::Target;
 use std::process::ExitCode;
 
 /// Run services on plain Linux servers and keep them running.
@@ -73,32 +69,6 @@ struct Cli {
     target: Target,
     #[command(subcommand)]
     command: Command,
-}
-
-/// The agent that a command talks to, and the credentials for it.
-#[derive(Args, Clone, Debug)]
-#[command(next_help_heading = "Connection to the agent")]
-pub(crate) struct Target {
-    /// The agent's data folder. Default: ./.regrow. If it does not exist, `up`, `agent`, `init` and `worker` create it; other commands use /var/lib/regrow
-    #[arg(long, env = "REGROW_DATA", value_name = "DIR", global = true)]
-    pub(crate) data: Option<PathBuf>,
-    /// URL of the agent: https://10.0.0.11:8500, http://127.0.0.1:8500 or unix:PATH. Default: the socket in the data folder
-    #[arg(long, env = "REGROW_AGENT", value_name = "URL", global = true)]
-    pub(crate) agent: Option<String>,
-    #[command(flatten)]
-    pub(crate) access: Access,
-}
-
-impl Target {
-    pub(crate) fn client(&self) -> Result<Client, Failure> {
-        let mut client = Client::find(self.agent.as_deref(), &data_folder(self.data.as_deref(), false), &self.access)?;
-        if let Client::Tcp { address, tls: Some(_), token: token @ None } = &mut client
-            && self.access.tls_cert.is_none()
-        {
-            *token = crate::saved_login::token(address);
-        }
-        Ok(client)
-    }
 }
 
 /// The order is that of `regrow --help`; `grouped_help` puts headings between.

@@ -1,6 +1,6 @@
-use super::Target;
-use crate::exit::{Failure, print};
 use clap::Args;
+use regrow_client::exit::{Failure, print};
+use regrow_client::target::Target;
 
 /// Follow the agent's log until Ctrl-C
 ///

@@ -1,8 +1,8 @@
-use super::Target;
-use crate::client::Client;
-use crate::exit::{Code, Failure, print, print_json, say};
 use clap::{Args, Subcommand};
 use regrow_api::wire::{Applied, NodeOrder};
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::target::Target;
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};
 use regrow_model::registry::Health;
 use regrow_model::{InstanceId, Name, Revision};

@@ -1,8 +1,8 @@
-use super::Target;
-use crate::exit::{Failure, plain, print, print_json, say};
-use crate::format::{at, columns};
 use clap::{Args, Subcommand};
 use regrow_api::notify::TargetStatus;
+use regrow_client::exit::{Failure, plain, print, print_json, say};
+use regrow_client::format::{at, columns};
+use regrow_client::target::Target;
 use regrow_control::features::notify::Notice;
 use regrow_model::Name;
 

@@ -1,7 +1,7 @@
-use super::Target;
-use crate::exit::{Failure, say};
 use clap::Args;
 use regrow_api::wire::{self, Applied};
+use regrow_client::exit::{Failure, say};
+use regrow_client::target::Target;
 use std::time::Duration;
 
 /// Pause planned changes; failed instances are still replaced

@@ -1,9 +1,9 @@
-use super::Target;
 use super::replace_cluster::ReplaceCluster;
-use crate::bundle;
-use crate::exit::{Failure, print, print_json, say};
 use clap::Args;
 use regrow_api::wire::Applied;
+use regrow_client::bundle;
+use regrow_client::exit::{Failure, print, print_json, say};
+use regrow_client::target::Target;
 use regrow_control::apply::Difference;
 use std::fmt::Write;
 use std::path::PathBuf;

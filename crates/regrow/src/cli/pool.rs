@@ -1,9 +1,9 @@
-use super::Target;
-use crate::client::Client;
-use crate::exit::{Code, Failure, print, print_json, say};
-use crate::format;
 use clap::{Args, Subcommand};
 use regrow_api::pools::Holder;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::format;
+use regrow_client::target::Target;
 use regrow_control::features::pool::{AddressStatus, PoolStatus};
 use regrow_model::Name;
 use regrow_model::pool::ClaimPhase;

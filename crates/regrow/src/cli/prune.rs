@@ -1,9 +1,9 @@
-use super::Target;
-use super::confirm::{can_ask, confirm};
-use super::each_node::{self, Nodes};
-use crate::exit::{Code, Failure, plain, print, print_json, say};
-use crate::format::{columns, size};
 use clap::Args;
+use regrow_client::confirm::{can_ask, confirm};
+use regrow_client::each_node::{self, Nodes};
+use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
+use regrow_client::format::{columns, size};
+use regrow_client::target::Target;
 use regrow_control::features::image::unused::{Resource, ResourceKind};
 use regrow_model::Name;
 use serde::Serialize;

@@ -1,7 +1,7 @@
-use super::Target;
-use crate::exit::{Code, Failure, print, say};
 use clap::Args;
 use regrow_api::membership::wire::{ClusterQuery as Ask, MemberLine, QueryLine as Told};
+use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::target::Target;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -1,10 +1,10 @@
 //! `--replace-cluster`: whether a spec can replace that of a cluster with another name.
 
-use super::confirm::confirm;
-use crate::client::Client;
-use crate::exit::Failure;
 use clap::Args;
 use regrow_api::wire::Bundle;
+use regrow_client::confirm::confirm;
+use regrow_client::connection::Client;
+use regrow_client::exit::Failure;
 use regrow_control::apply::OrderError;
 use regrow_control::status::Status;
 use regrow_model::Name;

@@ -1,8 +1,8 @@
-use super::Target;
-use crate::client::escaped;
-use crate::exit::{Failure, print};
 use clap::Args;
 use regrow_api::membership::wire::Rtt as Found;
+use regrow_client::connection::escaped;
+use regrow_client::exit::{Failure, print};
+use regrow_client::target::Target;
 
 /// Estimate the round-trip time between two members
 ///

@@ -1,5 +1,5 @@
-use crate::exit::{Failure, print_json};
 use clap::Args;
+use regrow_client::exit::{Failure, print_json};
 
 /// Print the JSON Schema of the spec, for editors
 ///

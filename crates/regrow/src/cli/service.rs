@@ -1,8 +1,8 @@
-use super::Target;
-use crate::exit::{Code, Failure, plain, print, print_json, say};
 use clap::{Args, Subcommand};
 use regrow_api::registry::definition;
 use regrow_api::registry::http::{RegistryChange, RegistryRequest};
+use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
+use regrow_client::target::Target;
 use regrow_control::status::{ServiceStatus, Status};
 use std::path::PathBuf;
 

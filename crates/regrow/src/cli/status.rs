@@ -1,7 +1,8 @@
-use super::{Target, apply};
-use crate::client::Client;
-use crate::exit::{Code, Failure, colours, print, print_json};
+use super::apply;
 use clap::Args;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, colours, print, print_json};
+use regrow_client::target::Target;
 use regrow_control::status::usage::Usage;
 use regrow_control::status::{self, StoreOutage, render, render_wide};
 use std::time::Duration;

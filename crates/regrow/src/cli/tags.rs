@@ -1,7 +1,7 @@
-use super::Target;
-use crate::exit::Failure;
 use clap::Args;
 use regrow_api::membership::wire::TagsChange;
+use regrow_client::exit::Failure;
+use regrow_client::target::Target;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 

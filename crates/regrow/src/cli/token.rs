@@ -1,7 +1,7 @@
-use super::Target;
-use crate::exit::{Code, Failure, plain, print, print_json, say};
 use clap::{Args, Subcommand};
 use regrow_api::wire::{CreatedToken, TokenLine, TokenRequest, TokenState};
+use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
+use regrow_client::target::Target;
 use regrow_model::access::{Grant, Role, Scope};
 use regrow_model::{Name, Time};
 use std::time::{Duration, SystemTime};

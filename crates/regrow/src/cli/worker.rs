@@ -1,8 +1,9 @@
-use super::Target;
-use crate::config::{Endpoints, WorkerFlags, data_folder, node_name};
-use crate::exit::Failure;
+use crate::config::{WorkerFlags, node_name};
 use crate::runtime::jobs::{Standalone, work_alone};
 use clap::Args;
+use regrow_client::credentials::{Endpoints, data_folder};
+use regrow_client::exit::Failure;
+use regrow_client::target::Target;
 use regrow_encryption::MasterKeySource;
 
 /// Default for `--jobs`.

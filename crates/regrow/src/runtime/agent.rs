@@ -10,7 +10,7 @@ use super::record_store::RecordStore;
 use super::secrets::{self, Keychain};
 use super::store_contact::StoreContact;
 use super::usage::UsageGatherer;
-use super::{events, jobs, now};
+use super::{events, jobs};
 use regrow_api::wire::{EventsQuery, LogsQuery, RenderedFile, RenderedTemplate, UsageQuery};
 use regrow_api::{Agent, AgentError, BoxFuture, Lines, OutputOf};
 use regrow_control::apply::{self, Difference, Replication, Resolved};
@@ -30,6 +30,7 @@ use regrow_model::secret::Placeholder;
 use regrow_model::spec::Encrypt;
 use regrow_model::{Kind, Name, Plan, Ref, Standing};
 use regrow_node::World;
+use regrow_node::clock::now;
 use regrow_queue::Queue;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
@@ -236,7 +237,9 @@ impl Agent for Handle {
             if let Some(queue) = self.queue.get().filter(|_| is_job) {
                 explanation.now.extend(jobs::last_runs(&**queue, &job, now()).await);
             }
-            explanation.now.extend(history.into_iter().map(|(at, what)| format!("{}  {what}", super::clock_text(at))));
+            explanation
+                .now
+                .extend(history.into_iter().map(|(at, what)| format!("{}  {what}", regrow_node::clock::text(at))));
             if explanation.is_unknown() {
                 return Err(AgentError::NotFound(format!("there is no {name}: `regrow status` lists all objects")));
             }

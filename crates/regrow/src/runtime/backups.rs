@@ -2,13 +2,14 @@
 //!
 //! `control::features::backup` decides when and where. The result goes to the loop, which records it.
 
+use super::Handle;
 use super::driver::Message;
-use super::{Handle, now};
-use crate::snapshot_file;
+use regrow_client::snapshot_file;
 use regrow_control::features::backup::{self, Order};
 use regrow_control::reconcile::Input;
 use regrow_model::observed::BackupFile;
 use regrow_model::{Observation, Revision, Time};
+use regrow_node::clock::now;
 use regrow_store::Store;
 use std::path::Path;
 use std::sync::Arc;

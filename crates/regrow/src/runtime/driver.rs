@@ -1,5 +1,6 @@
 //! The loop: feed the reconciler all that has arrived, poll it once, do what it says.
 
+use super::Ending;
 use super::data_slots::{self, DataSlots};
 use super::follower::Follower;
 use super::jobs::Secrets;
@@ -7,7 +8,6 @@ use super::record_store::{NODES, RecordStore};
 use super::registry::Publisher;
 use super::staged_commits::StagedCommits;
 use super::task::spawn;
-use super::{ClockSteps, Ending, now};
 use regrow_api::etcd;
 use regrow_control::features::template;
 use regrow_control::reconcile::{Answer, Command, CommandError, Input, Output, Reconciler, StoreChange, Ticket};
@@ -16,6 +16,7 @@ use regrow_model::key::ROOT;
 use regrow_model::view::SetContents;
 use regrow_model::{Action, Name, Observation, Revision, Time, View};
 use regrow_node::World;
+use regrow_node::clock::{ClockSteps, now};
 use regrow_store::Watch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -175,7 +176,8 @@ impl Driver {
                 return Ending::Removed;
             }
             let longest = if unread { READ_PAUSE } else { SLEEP_MAX };
-            let sleep = self.reconciler.wake_at().map_or(longest, |at| at.since(super::now()).min(longest));
+            let sleep =
+                self.reconciler.wake_at().map_or(longest, |at| at.since(regrow_node::clock::now()).min(longest));
             let first = tokio::select! {
                 message = self.messages.recv() => message,
                 () = tokio::time::sleep(sleep) => continue,

@@ -1,6 +1,6 @@
 //! The data folder: whose it is.
 
-use crate::exit::Failure;
+use regrow_client::exit::Failure;
 use std::fs::{File, TryLockError};
 use std::io::Write;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};

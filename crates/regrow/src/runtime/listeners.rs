@@ -3,12 +3,12 @@
 use super::registry::DNS_DEFAULT;
 use super::task::{TaskSet, spawn};
 use crate::config::{ListenAddress, Settings};
-use crate::exit::Failure;
 use regrow_api::access::{Guard, Keys};
 use regrow_api::dns::{DnsConfig, DnsListener};
 use regrow_api::mount::mount;
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_api::{Backends, Listener, apis, etcd, http, serf};
+use regrow_client::exit::Failure;
 use regrow_model::Name;
 use regrow_store::Store;
 use std::convert::Infallible;

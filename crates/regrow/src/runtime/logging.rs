@@ -1,7 +1,7 @@
 //! The log, on standard error: text on a terminal, JSON lines (`ts level msg node cause …`) elsewhere.
 
-use super::clock;
 use regrow_model::Name;
+use regrow_node::clock;
 use serde_json::{Map, Value};
 use std::fmt::{Debug, Write as _};
 use std::io::Write as _;

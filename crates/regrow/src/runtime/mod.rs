@@ -7,7 +7,6 @@ mod agent;
 mod backups;
 mod beside_loop;
 mod chat;
-mod clock;
 mod dashboard;
 mod data_slots;
 mod deploy;
@@ -54,20 +53,20 @@ mod tls_reload;
 mod usage;
 
 pub(crate) use agent::Handle;
-pub(crate) use clock::{ClockSteps, now, text as clock_text};
 pub(crate) use folder::is_in_use;
+use regrow_node::clock::now;
 pub(crate) use service_manager::{NOTIFY_SOCKET, is_there as has_service_manager};
 pub(crate) use store_location::{SOCKET as STORE_SOCKET, record_cluster_id};
 
 use access::{Access, Journal};
 
 use crate::config::Settings;
-use crate::exit::{Code, Failure};
 use driver::{Driver, INBOX, Message, SEEN};
 use leadership::{Leadership, LeadershipError};
 use record_store::{Lease, RecordStore};
 use registry::RegistryApi;
 use regrow_api::membership::Membership;
+use regrow_client::exit::{Code, Failure};
 use regrow_control::reconcile::{Input, Reconciler};
 use regrow_model::observed::Node;
 use regrow_node::run::Runs;
@@ -382,7 +381,7 @@ impl Runtime {
             }
             if signalled && halts && !std::mem::replace(&mut asked, true) {
                 let others = self.handle.others().await;
-                crate::exit::say(match others {
+                regrow_client::exit::say(match others {
                     0 => "Stopping all services in order. Press Ctrl-C again to exit and leave the rest running.",
                     _ => {
                         "Moving the services of this node to the other nodes. Press Ctrl-C again to exit and leave the \

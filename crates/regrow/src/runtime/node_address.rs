@@ -4,8 +4,8 @@
 
 use super::gossip::source_address;
 use crate::config::Settings;
-use crate::exit::Failure;
-use crate::keys::{self, Folder, certificate_info, certificates};
+use regrow_client::exit::Failure;
+use regrow_client::keys::{self, Folder, certificate_info, certificates};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! The agents of other nodes, over their HTTP APIs.
 
-use crate::client::Client;
-use crate::config::Access;
-use crate::exit::{Code, Failure};
 use regrow_api::AgentError;
+use regrow_client::connection::Client;
+use regrow_client::credentials::Access;
+use regrow_client::exit::{Code, Failure};
 use regrow_model::{Name, View};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

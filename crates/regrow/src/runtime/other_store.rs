@@ -1,7 +1,8 @@
 //! Warns in the log about members whose agents do not use this agent's store.
 
-use super::{Handle, now};
+use super::Handle;
 use regrow_control::features::member::on_other_store;
+use regrow_node::clock::now;
 use std::time::Duration;
 
 /// Time between two looks.

@@ -1,12 +1,13 @@
 //! Gossip and the loop: what gossip sees becomes an input of the reconciler, and whom the store lists is met by gossip.
 
+use super::Handle;
 use super::driver::Message;
 use super::gossip::{GossipHandle, MemberHistory, reason};
-use super::{ClockSteps, Handle, clock_text, now};
 use regrow_api::membership::{Membership, TimedEvent};
 use regrow_control::reconcile::Input;
 use regrow_gossip::{Event, Member, Status};
 use regrow_model::{Name, Peer, Peers, Standing, Time, limits};
+use regrow_node::clock::{ClockSteps, now, text as clock_text};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,13 +1,14 @@
 //! The store as the reconciler uses it: load, watch, commit.
 
+use super::TXN_OPS_MAX;
 use super::staged_commits::{self, Staged};
-use super::{TXN_OPS_MAX, now};
 use bytes::Bytes;
 use regrow_control::metrics::Tally;
 use regrow_control::reconcile::{CommitError, StoreChange, Transaction};
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::{Change, FILES, JOBS, LEADER, REMOVED, ROOT, Record};
 use regrow_model::{Key, Name, Revision};
+use regrow_node::clock::now;
 use regrow_store::relocate::Switch;
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, EventKind, KeyValue, LeaseId, Op, PutRequest,

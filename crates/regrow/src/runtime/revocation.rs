@@ -6,8 +6,8 @@
 //! **Guarantees.** A list is taken only if an authority that this node believes has signed it, and only if its number is
 //! higher than that of the node's own: who can write to the store can neither revoke nor bring back.
 
-use crate::exit::Failure;
-use crate::keys::{CA, CRL, Folder, RevocationLists};
+use regrow_client::exit::Failure;
+use regrow_client::keys::{CA, CRL, Folder, RevocationLists};
 use regrow_store::{PutRequest, RangeRequest, Store, WatchRequest};
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,7 +61,7 @@ async fn spread(folder: &Folder, store: &dyn Store) -> Result<(), String> {
 /// Takes what the store has, if it is newer; returns our own if that is.
 fn compare(folder: &Folder, theirs: &[u8]) -> Result<Option<String>, Failure> {
     let ours = folder.read_if_there(CRL)?.unwrap_or_default();
-    let believed = crate::keys::certificates(&folder.path(CA))?;
+    let believed = regrow_client::keys::certificates(&folder.path(CA))?;
     let own = RevocationLists::read(ours.as_bytes()).map(|lists| lists.number()).unwrap_or(0);
     let new = if theirs.len() > LIST_BYTES_MAX { None } else { RevocationLists::read(theirs).ok() };
     let new = new.filter(|lists| !lists.is_empty()).map(|lists| lists.signed_by(&believed));

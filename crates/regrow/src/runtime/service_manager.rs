@@ -28,7 +28,7 @@ impl State<'_> {
         match self {
             State::Serving => "READY=1\nSTATUS=Serving\n".to_owned(),
             State::WaitingForStore { error } => {
-                format!("READY=1\nSTATUS=Waiting for the store: {}\n", crate::exit::plain(error))
+                format!("READY=1\nSTATUS=Waiting for the store: {}\n", regrow_client::exit::plain(error))
             }
             State::Stopping { drain } => {
                 let longest = (drain + END_MAX).as_micros();

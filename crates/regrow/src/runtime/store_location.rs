@@ -7,11 +7,11 @@
 use super::secrets::Keychain;
 use super::task::TaskSet;
 use super::{TXN_OPS_MAX, unavailable};
-use crate::config::{Access, Endpoints};
-use crate::exit::{Code, Failure};
 use crate::quota::Quota;
 use regrow_api::access::{Audit, Guard};
 use regrow_api::etcd;
+use regrow_client::credentials::{Access, Endpoints};
+use regrow_client::exit::{Code, Failure};
 use regrow_encryption::EncryptedDisk;
 use regrow_model::Name;
 use regrow_model::key::CLUSTER_ID;

@@ -7,9 +7,9 @@
 //! stay in use, with one warning. Connections stay open, except for those whose certificate is no longer valid.
 
 use super::gossip::GossipHandle;
-use crate::exit::Failure;
-use crate::keys::{Folder, NODE, Stamp, certificate_info, certificates, day, now};
 use regrow_api::access::Keys;
+use regrow_client::exit::Failure;
+use regrow_client::keys::{Folder, NODE, Stamp, certificate_info, certificates, day, now};
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 

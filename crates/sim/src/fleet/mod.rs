@@ -7,7 +7,7 @@
 //! What must hold is in [`Rule`]; a run is its seed.
 
 mod host;
-mod judge;
+pub mod judge;
 mod network;
 mod trouble;
 

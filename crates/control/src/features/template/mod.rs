@@ -23,7 +23,7 @@ mod haproxy;
 mod inputs;
 mod lookups;
 mod outcome;
-mod plan;
+pub(crate) mod plan;
 mod render;
 
 pub use lookups::{lookups, render_with_lookups};

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 
 /// The container of a slot, or the last one that it had.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct State {
+pub struct State {
     /// Which incarnation.
     pub(super) incarnation: u64,
     /// The container; `None` while it is being created.

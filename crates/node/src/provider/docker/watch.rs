@@ -40,7 +40,7 @@ struct Streams {
 
 impl Containers {
     /// Watches a container until its end, which may have come already.
-    pub(super) fn watch(self: &Arc<Self>, instance: &InstanceId, state: State, container: RunningContainer) {
+    pub fn watch(self: &Arc<Self>, instance: &InstanceId, state: State, container: RunningContainer) {
         let (paused, stopping) = Default::default();
         let watched = Arc::new(Watched { state, container, paused, exit: channel::Sender::new(None), stopping });
         self.watched.lock().unwrap_or_else(PoisonError::into_inner).insert(instance.clone(), watched.clone());
@@ -48,7 +48,7 @@ impl Containers {
     }
 
     /// How a container ended that was not watched. Copies its output, and removes it.
-    pub(super) async fn collect(&self, instance: &InstanceId, state: &State) -> Exit {
+    pub async fn collect(&self, instance: &InstanceId, state: &State) -> Exit {
         self.finish(instance, state, self.streams(instance, state, Arc::default())).await
     }
 

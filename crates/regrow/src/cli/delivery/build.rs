@@ -1,8 +1,8 @@
 use super::{CacheFolder, SpecFile};
-use crate::cli::Target;
-use crate::config::data_folder;
-use crate::exit::{Failure, print, print_json};
 use clap::Args;
+use regrow_client::credentials::data_folder;
+use regrow_client::exit::{Failure, print, print_json};
+use regrow_client::target::Target;
 use regrow_delivery::Credentials;
 use regrow_delivery::build::{Builder, Mode, RemoteCache, Report, State};
 use regrow_model::Name;

@@ -1,6 +1,6 @@
 use super::{AppFlags, CacheFolder, described};
-use crate::exit::{Failure, print, print_json};
 use clap::Args;
+use regrow_client::exit::{Failure, print, print_json};
 use regrow_delivery::image::{self, Destination};
 use std::path::PathBuf;
 

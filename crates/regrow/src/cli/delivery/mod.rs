@@ -16,11 +16,11 @@ pub(super) use packer::Packer;
 pub(super) use replica::Replica;
 pub(super) use run::Run;
 
-use crate::bundle;
-use crate::exit::Failure;
 use clap::Args;
+use regrow_client::bundle;
+use regrow_client::exit::Failure;
+use regrow_delivery::Scratch;
 use regrow_delivery::app::{self, App};
-use regrow_delivery::{Error, Scratch};
 use regrow_model::spec::Spec;
 use std::path::{Path, PathBuf};
 
@@ -113,13 +113,4 @@ fn size(text: &str) -> Result<u64, String> {
     let (number, unit) = unit.unwrap_or((text, 1));
     let bytes = number.trim().parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
     bytes.filter(|bytes| *bytes >= 1 << 20).ok_or_else(|| "write 1MiB or more, with MiB, GiB or TiB".to_owned())
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Failure {
-        match error {
-            Error::Input(text) => Failure::usage(text),
-            Error::Failed(text) => Failure::failed(text),
-        }
-    }
 }

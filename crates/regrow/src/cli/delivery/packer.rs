@@ -1,6 +1,6 @@
 use super::CacheFolder;
-use crate::exit::{Failure, print, print_json, say};
 use clap::{Args, Subcommand};
+use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_delivery::packer::{self, Plan, Template};
 use std::path::PathBuf;
 use tokio::runtime::Handle;

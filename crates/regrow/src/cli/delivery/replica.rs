@@ -1,14 +1,15 @@
 //! `regrow up --as`: the spec in a replica, with its tests.
 
 use super::{CacheFolder, read_spec};
-use crate::bundle;
-use crate::cli::Target;
 use crate::cli::apply::until_healthy;
-use crate::config::{Flags, data_folder};
-use crate::exit::{Code, Failure, print, print_json, say};
+use crate::config::Flags;
 use crate::runtime::{Handle, Runtime};
 use clap::Args;
 use regrow_api::Agent as _;
+use regrow_client::bundle;
+use regrow_client::credentials::data_folder;
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::target::Target;
 use regrow_control::apply::Resolved;
 use regrow_control::reconcile::Command;
 use regrow_control::status::render;

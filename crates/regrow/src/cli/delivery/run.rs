@@ -1,6 +1,6 @@
 use super::{CacheFolder, SpecFile};
-use crate::exit::{Code, Failure, print};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print};
 use regrow_model::Name;
 use std::ffi::OsString;
 

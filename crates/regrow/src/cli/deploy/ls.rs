@@ -1,7 +1,7 @@
 //! `regrow deploy ls`.
 
-use crate::exit::{Failure, print, print_json, say};
-use crate::format;
+use regrow_client::exit::{Failure, print, print_json, say};
+use regrow_client::format;
 use regrow_control::features::deploy::DeployDetails;
 use regrow_model::deploy::{Commit, Verdict};
 

@@ -2,12 +2,12 @@ mod diff;
 mod ls;
 mod wait;
 
-use super::Target;
-use crate::client::Client;
-use crate::exit::{Code, Failure, say};
 use clap::{Args, Subcommand};
 use regrow_api::deploy::{Diff, Pause, Revision};
 use regrow_api::wire::Applied;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, say};
+use regrow_client::target::Target;
 use regrow_control::features::deploy::{DeployDetails, DeployError};
 use regrow_model::Name;
 use wait::Wait;

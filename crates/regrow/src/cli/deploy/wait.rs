@@ -1,9 +1,9 @@
 //! `--wait` of the commands that change a deploy.
 
-use crate::client::Client;
-use crate::exit::{Code, Failure, print_json, say};
 use clap::Args;
 use regrow_api::wire::Applied;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, print_json, say};
 use regrow_control::features::deploy::{DeployDetails, Progress};
 use regrow_model::deploy::CommitId;
 use std::time::{Duration, Instant};

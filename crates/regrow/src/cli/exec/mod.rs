@@ -3,9 +3,9 @@
 mod select;
 mod show;
 
-use super::Target;
-use crate::exit::{Code, Failure};
 use clap::Args;
+use regrow_client::exit::{Code, Failure};
+use regrow_client::target::Target;
 use regrow_control::exec::report::{Ending, HostResult, Tally};
 use regrow_control::exec::rollout::{Next, Pace, Rollout, Share};
 use regrow_control::exec::{Target as Host, labels, quoted};

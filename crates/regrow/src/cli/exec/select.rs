@@ -1,7 +1,7 @@
 //! Selects the hosts that a command names.
 
-use crate::cli::Target as Agent;
-use crate::exit::{Code, Failure, say};
+use regrow_client::exit::{Code, Failure, say};
+use regrow_client::target::Target as Agent;
 use regrow_control::exec::Target;
 use regrow_control::exec::hosts::{HOSTS_MAX, HostsError, expand};
 use regrow_control::exec::inventory::InventoryError;

@@ -1,6 +1,6 @@
 //! The output: progress while hosts run, equal results grouped at the end.
 
-use crate::exit::{Failure, colours, print, say};
+use regrow_client::exit::{Failure, colours, print, say};
 use regrow_control::exec::hosts::fold;
 use regrow_control::exec::report::{Ending, HostResult, Tally, grouped};
 use regrow_control::exec::{Target, labels};
@@ -152,7 +152,9 @@ pub(super) fn dry_run(hosts: &[Target], line: &str, json: bool) -> Result<(), Fa
             serde_json::json!({"host": name, "address": address, "port": host.port, "user": host.user})
         };
         let targets: Vec<_> = names.iter().zip(hosts).map(reached).collect();
-        return crate::exit::print_json(&serde_json::json!({ "hosts": names, "command": line, "targets": targets }));
+        return regrow_client::exit::print_json(
+            &serde_json::json!({ "hosts": names, "command": line, "targets": targets }),
+        );
     }
     let folded = fold(names.iter().map(String::as_str));
     let line = if line.is_empty() { String::new() } else { format!("  {line}\n") };

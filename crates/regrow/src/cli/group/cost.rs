@@ -1,7 +1,7 @@
-use crate::client::Client;
-use crate::exit::{Code, Failure, print, print_json, say};
-use crate::format;
 use clap::Args;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::format;
 use regrow_control::features::machines::MachineGroupStatus;
 use regrow_control::status::Status;
 use regrow_model::{Name, machines};

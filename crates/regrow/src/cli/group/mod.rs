@@ -1,12 +1,12 @@
 mod cost;
 
-use super::Target;
 use super::apply::until_healthy;
-use super::confirm::{can_ask, confirm};
-use crate::exit::{Code, Failure, print, print_json, say};
-use crate::format;
 use clap::{Args, Subcommand};
 use regrow_api::wire::{Applied, Move, Replace, Scale};
+use regrow_client::confirm::{can_ask, confirm};
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::format;
+use regrow_client::target::Target;
 use regrow_control::status::Status;
 use regrow_model::{InstanceId, Name};
 use serde_json::{Value, json};

@@ -1,8 +1,8 @@
 //! `regrow import compose`.
 
 use super::{absolute, folder_of, write_new};
-use crate::exit::{Code, Failure, plain, print, say};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_compose::{FILE_NAMES, Input, Severity};
 use std::path::{Path, PathBuf};
 

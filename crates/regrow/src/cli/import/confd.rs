@@ -2,8 +2,8 @@
 
 use super::{absolute, write_new};
 use crate::cli::template::read_confd_settings;
-use crate::exit::{Failure, plain, print, say};
 use clap::Args;
+use regrow_client::exit::{Failure, plain, print, say};
 use regrow_model::Name;
 use regrow_node::confd::{read_resource, resource_files};
 use std::path::PathBuf;

@@ -1,8 +1,8 @@
 mod compose;
 mod confd;
 
-use crate::exit::{Code, Failure};
 use clap::{Args, Subcommand};
+use regrow_client::exit::{Code, Failure};
 use std::fs::File;
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;

@@ -1,9 +1,9 @@
 //! `regrow ssh-config` and `regrow hosts`.
 
 use super::sources::Sources;
-use crate::cli::Target;
-use crate::exit::{Code, Failure, print, say};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::target::Target;
 use regrow_inventory::{Inventory, block, lines};
 use regrow_model::Name;
 use regrow_node::inventory::SharedFile;

@@ -3,9 +3,9 @@ mod sources;
 
 pub(super) use blocks::{Hosts, SshConfig};
 
-use super::Target;
-use crate::exit::{Code, Failure, print, print_json};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print, print_json};
+use regrow_client::target::Target;
 use regrow_inventory::ansible;
 use sources::Sources;
 

@@ -1,11 +1,11 @@
 //! Reads all sources side by side, and merges them in their order.
 
-use crate::cli::Target;
-use crate::client::Client;
-use crate::config::data_folder;
-use crate::exit::{Code, Failure, say};
 use clap::Args;
 use regrow_api::membership::wire::MemberLine;
+use regrow_client::connection::Client;
+use regrow_client::credentials::data_folder;
+use regrow_client::exit::{Code, Failure, say};
+use regrow_client::target::Target;
 use regrow_control::status::hosts::{ClusterHost, ClusterHosts};
 use regrow_inventory::{Host, HostList, Inventory, Settings, Source, cluster, table, terraform};
 use regrow_model::{Digest, Name};

@@ -1,9 +1,8 @@
-use crate::cli::store::size;
-use crate::client::{Client, escaped};
-use crate::exit::{Failure, print, print_bytes, print_json, say};
-use crate::format::{columns, plain};
 use clap::Args;
 use regrow_api::jobs::wire::ArtefactLine;
+use regrow_client::connection::{Client, escaped};
+use regrow_client::exit::{Failure, print, print_bytes, print_json, say};
+use regrow_client::format::{columns, plain, size};
 use regrow_model::RunId;
 use std::fs::File;
 use std::io::Write;

@@ -1,11 +1,11 @@
 //! Maps the result of a run to the exit code of the command.
 
-use crate::exit::{Code, Failure};
+use regrow_client::exit::{Code, Failure};
 use regrow_model::run::{Run, State};
 
 /// Success if the run succeeded; else exit code 6 if it timed out or missed its deadline, or 1.
 pub(super) fn of(run: &Run) -> Result<(), Failure> {
-    let why = if run.why.is_empty() { String::new() } else { format!(": {}", crate::format::plain(&run.why)) };
+    let why = if run.why.is_empty() { String::new() } else { format!(": {}", regrow_client::format::plain(&run.why)) };
     let text = format!("run {} of {} {}{why}", run.id, run.order.job, words(run.state));
     match run.state {
         State::Succeeded => Ok(()),

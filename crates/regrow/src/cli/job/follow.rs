@@ -1,10 +1,10 @@
 //! Follows a run through its server-sent events.
 
-use crate::client::{Client, escaped};
-use crate::exit::{Code, Failure, colours, print};
-use crate::progress::Progress;
-use crate::run_log;
 use regrow_api::jobs::wire::{RunDetail, RunStatus};
+use regrow_client::connection::{Client, escaped};
+use regrow_client::exit::{Code, Failure, colours, print};
+use regrow_client::progress::Progress;
+use regrow_client::run_log;
 use regrow_model::RunId;
 use regrow_model::run::{HostOutcome, Line, Play, Run, RunEvent, State, Stream, Task};
 use serde::de::DeserializeOwned;
@@ -204,7 +204,7 @@ impl Follower {
             Some(RunEvent::Step { step, .. }) => {
                 self.in_playbook = self.playbooks.iter().any(|(name, is)| *is && name == step.as_str());
             }
-            Some(RunEvent::Task { task }) => self.task = crate::format::plain(task).chars().take(40).collect(),
+            Some(RunEvent::Task { task }) => self.task = regrow_client::format::plain(task).chars().take(40).collect(),
             Some(RunEvent::Host { outcome, .. }) => {
                 let at = match outcome {
                     HostOutcome::Ok | HostOutcome::Ignored => 0,

@@ -9,9 +9,9 @@ mod runs;
 mod schedule;
 mod show;
 
-use super::Target;
-use crate::exit::Failure;
 use clap::{Args, Subcommand};
+use regrow_client::exit::Failure;
+use regrow_client::target::Target;
 
 /// Run jobs, follow their runs and list schedules
 ///

@@ -1,9 +1,9 @@
 use super::{exit_code, follow};
-use crate::client::Client;
-use crate::exit::{Failure, print, print_json, say};
-use crate::format;
 use clap::Args;
 use regrow_api::jobs::wire::{Accepted, Submit};
+use regrow_client::connection::Client;
+use regrow_client::exit::{Failure, print, print_json, say};
+use regrow_client::format;
 use regrow_control::features::job::RunRequest;
 use regrow_model::spec::Job;
 use regrow_model::{Name, RunId, Time};

@@ -1,12 +1,12 @@
-use crate::client::Client;
-use crate::exit::{Failure, print, print_json};
-use crate::format::{at, columns};
-use crate::runtime::now;
 use clap::Args;
 use regrow_api::jobs::wire::ScheduleLine;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Failure, print, print_json};
+use regrow_client::format::{at, columns};
 use regrow_control::features::job::schedule::next_after;
 use regrow_model::spec::Schedule as Spec;
 use regrow_model::{Name, RunId, Time};
+use regrow_node::clock::now;
 use serde::Serialize;
 
 /// List schedules and when they run next
@@ -41,7 +41,7 @@ impl Schedule {
             all.retain(|line| line.name == *name);
             if all.is_empty() {
                 let text = format!("there is no schedule `{name}`; `regrow job schedule` lists them");
-                return Err(Failure::new(crate::exit::Code::NotFound, text));
+                return Err(Failure::new(regrow_client::exit::Code::NotFound, text));
             }
         }
         if let Some(count) = self.next {

@@ -1,7 +1,7 @@
-use crate::client::Client;
-use crate::exit::{Failure, print, print_json};
-use crate::format::columns;
 use clap::Args;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Failure, print, print_json};
+use regrow_client::format::columns;
 use regrow_model::Name;
 use regrow_model::spec::{Job, JobKind, Parameter, ParameterType};
 

@@ -1,7 +1,7 @@
-use super::super::Target;
-use crate::exit::{Failure, print, print_json};
-use crate::keys::{self, CertificateInfo, Folder, certificate_info, certificates, day, now, revoked_serials};
 use clap::Args;
+use regrow_client::exit::{Failure, print, print_json};
+use regrow_client::keys::{self, CertificateInfo, Folder, certificate_info, certificates, day, now, revoked_serials};
+use regrow_client::target::Target;
 use serde::Serialize;
 use std::collections::BTreeSet;
 

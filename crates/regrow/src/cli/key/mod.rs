@@ -5,10 +5,10 @@ mod revoke;
 mod rotate;
 mod sign;
 
-use super::Target;
-use crate::exit::Failure;
 use clap::builder::RangedI64ValueParser;
 use clap::{Args, Subcommand};
+use regrow_client::exit::Failure;
+use regrow_client::target::Target;
 
 /// Default validity of a certificate in days.
 pub(super) const DAYS: u32 = 365;
@@ -53,13 +53,13 @@ impl Key {
 }
 
 /// The keys of the data folder.
-fn folder(target: &Target) -> Result<crate::keys::Folder, Failure> {
-    let data = crate::config::data_folder(target.data.as_deref(), false);
-    crate::keys::Folder::found(&data).ok_or_else(|| {
-        let path = crate::keys::Folder::of(&data).path(crate::keys::CA);
+fn folder(target: &Target) -> Result<regrow_client::keys::Folder, Failure> {
+    let data = regrow_client::credentials::data_folder(target.data.as_deref(), false);
+    regrow_client::keys::Folder::found(&data).ok_or_else(|| {
+        let path = regrow_client::keys::Folder::of(&data).path(regrow_client::keys::CA);
         let hint = "to create them, run `regrow init`; to use another data folder, add --data DIR";
         Failure::new(
-            crate::exit::Code::NotFound,
+            regrow_client::exit::Code::NotFound,
             format!("there are no keys: {} does not exist\n  {hint}", path.display()),
         )
     })

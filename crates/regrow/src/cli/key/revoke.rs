@@ -1,7 +1,7 @@
-use super::super::Target;
-use crate::exit::{Code, Failure, print};
-use crate::keys::{self, Authority, CertificateInfo, Folder, certificate_info, certificates, revoked_serials};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print};
+use regrow_client::keys::{self, Authority, CertificateInfo, Folder, certificate_info, certificates, revoked_serials};
+use regrow_client::target::Target;
 
 /// Revoke certificates by serial number or by name
 ///

@@ -1,11 +1,11 @@
-use super::super::Target;
 use super::revoke::authorities;
 use super::{DAYS, days};
-use crate::exit::{Code, Failure, print, say};
-use crate::keys::{
+use clap::{Args, Subcommand};
+use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::keys::{
     self, Authority, CertificateRequest, Folder, certificate_info, certificates, day, pem, revoked_serials,
 };
-use clap::{Args, Subcommand};
+use regrow_client::target::Target;
 
 /// Replace this node's certificate, or the certificate authority
 ///

@@ -1,8 +1,8 @@
-use super::super::Target;
 use super::{DAYS, days};
-use crate::exit::{Code, Failure, print, say};
-use crate::keys::{self, Authority, CertificateRequest, Folder, IssuedCertificate, Role, day};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::keys::{self, Authority, CertificateRequest, Folder, IssuedCertificate, Role, day};
+use regrow_client::target::Target;
 use regrow_model::Name;
 use std::net::IpAddr;
 use std::path::PathBuf;

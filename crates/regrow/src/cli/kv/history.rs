@@ -1,13 +1,14 @@
 //! `kv history` and `kv diff`: older values in the store.
 
 use super::show;
-use crate::exit::{Code, Failure, print};
-use crate::runtime::clock_text;
-use crate::store_target::{StoreTarget, failed};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print};
+use regrow_client::store_target::{StoreTarget, failed};
 use regrow_model::Time;
-use regrow_store::Pages;
-use regrow_store::{Error, Event, EventKind, KeyValue, RangeRequest, Remote, Revision, Store, WatchItem, WatchRequest};
+use regrow_node::clock::text as clock_text;
+use regrow_store::{
+    Error, Event, EventKind, KeyValue, Pages, RangeRequest, Remote, Revision, Store, WatchItem, WatchRequest,
+};
 use serde_json::{Map, Value};
 use std::cmp::Ordering;
 

@@ -6,10 +6,10 @@ mod show;
 mod txn;
 mod write;
 
-use super::Target;
-use crate::exit::Failure;
-use crate::store_target::StoreTarget;
 use clap::{Args, Subcommand};
+use regrow_client::exit::Failure;
+use regrow_client::store_target::StoreTarget;
+use regrow_client::target::Target;
 
 /// Read, write, watch and restore keys in the store
 ///

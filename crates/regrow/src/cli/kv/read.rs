@@ -1,11 +1,10 @@
 //! `kv get`, `ls` and `watch`.
 
 use super::show;
-use crate::exit::{Code, Failure, print, print_bytes, print_json};
-use crate::store_target::{StoreTarget, failed};
 use clap::Args;
-use regrow_store::Pages;
-use regrow_store::{KeyValue, RangeRequest, Remote, Revision, Store, WatchItem, WatchRequest};
+use regrow_client::exit::{Code, Failure, print, print_bytes, print_json};
+use regrow_client::store_target::{StoreTarget, failed};
+use regrow_store::{KeyValue, Pages, RangeRequest, Remote, Revision, Store, WatchItem, WatchRequest};
 use serde_json::{Map, Value};
 
 /// Print the value of a key

@@ -1,12 +1,12 @@
 //! `kv txn`: a transaction from JSON.
 
 use super::show;
-use crate::exit::{Code, Failure, print, print_json};
-use crate::store_target::{StoreTarget, failed};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print, print_json};
+use regrow_client::store_target::{StoreTarget, failed};
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Op, OpResponse, PutRequest, RangeRequest, Remote, Revision,
     Store, TxnRequest, limits,

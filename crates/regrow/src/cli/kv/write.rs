@@ -1,13 +1,12 @@
 //! `kv put`, `del` and `restore`.
 
 use super::show;
-use crate::exit::{Code, Failure, print, print_json, say};
-use crate::store_target::{StoreTarget, failed};
 use clap::Args;
-use regrow_store::Pages;
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::store_target::{StoreTarget, failed};
 use regrow_store::{
-    Compare, CompareOp, CompareTarget, DeleteRangeRequest, KeyValue, LeaseId, Op, PutRequest, RangeRequest, Remote,
-    Revision, Store, TxnRequest, limits,
+    Compare, CompareOp, CompareTarget, DeleteRangeRequest, KeyValue, LeaseId, Op, Pages, PutRequest, RangeRequest,
+    Remote, Revision, Store, TxnRequest, limits,
 };
 use serde_json::json;
 use std::collections::BTreeMap;

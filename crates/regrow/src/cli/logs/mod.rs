@@ -5,9 +5,9 @@ mod output;
 mod search;
 mod status;
 
-use super::Target;
-use crate::exit::{Code, Failure, plain};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, plain};
+use regrow_client::target::Target;
 use regrow_model::Name;
 use std::collections::BTreeMap;
 
@@ -100,7 +100,7 @@ impl Logs {
         })
     }
 
-    async fn show(&self, client: &crate::client::Client, name: &Name) -> Result<(), Failure> {
+    async fn show(&self, client: &regrow_client::connection::Client, name: &Name) -> Result<(), Failure> {
         if !self.query.is_empty() || self.until.is_some() || self.limit.is_some() || self.histogram {
             return self.print_search(client, name, self.search(client, name).await?).await;
         }

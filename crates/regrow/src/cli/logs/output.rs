@@ -1,10 +1,10 @@
 //! The latest output of an instance or a group, from their output files, the oldest first.
 
 use super::Logs;
-use crate::client::Client;
-use crate::exit::{Code, Failure, plain, print, say};
 use regrow_api::OutputOf;
 use regrow_api::wire::LogsQuery;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_model::{InstanceId, Name};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;

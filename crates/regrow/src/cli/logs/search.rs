@@ -1,10 +1,10 @@
 //! Searches the archives, and prints matches or their counts.
 
 use super::{Logs, check_complete};
-use crate::client::Client;
-use crate::exit::{Code, Failure, plain, print, say};
-use crate::format;
 use regrow_api::logs::{SearchRequest, SearchResponse, without_colours};
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, plain, print, say};
+use regrow_client::format;
 use regrow_logs::{Hit, Stream, rfc3339};
 use regrow_model::{Name, Time};
 use serde_json::json;

@@ -1,9 +1,9 @@
 //! `regrow logs --status`.
 
-use crate::client::Client;
-use crate::exit::{Failure, plain, print, print_json, say};
-use crate::format::{columns, size};
 use regrow_api::logs::LogsStatus;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Failure, plain, print, print_json, say};
+use regrow_client::format::{columns, size};
 use regrow_logs::Usage;
 use regrow_logs::ship::Counts;
 use regrow_model::Name;

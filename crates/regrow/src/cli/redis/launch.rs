@@ -1,10 +1,10 @@
 //! `regrow redis create --launch`: starts the servers of a Redis cluster as a group of the agent.
 
-use super::super::Target;
 use super::super::plan::differences;
-use crate::bundle;
-use crate::exit::{Code, Failure, print, say};
 use regrow_api::wire::Applied;
+use regrow_client::bundle;
+use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::target::Target;
 use regrow_control::apply::Verb;
 use regrow_control::status::Status;
 use regrow_model::Name;

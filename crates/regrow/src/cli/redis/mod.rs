@@ -1,6 +1,6 @@
-use super::Target;
-use crate::exit::say;
 use clap::Args;
+use regrow_client::exit::say;
+use regrow_client::target::Target;
 use regrow_redis::cli::{Command, Io};
 use std::process::ExitCode;
 
@@ -20,7 +20,7 @@ impl Redis {
             match launch::launch(target, wanted, yes, dry_run).await {
                 Ok(Some(servers)) => verb = verb.launched(servers),
                 Ok(None) => return ExitCode::SUCCESS,
-                Err(failure) => return crate::exit::report(Err(failure)),
+                Err(failure) => return regrow_client::exit::report(Err(failure)),
             }
         }
         let exit = match regrow_redis::cli::run(verb, &mut Io::standard()).await {

@@ -1,9 +1,9 @@
 //! `regrow secret import`. No error quotes the file.
 
 use super::set::Options;
-use crate::client::Client;
-use crate::exit::{Failure, say};
 use clap::Args;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Failure, say};
 use regrow_compose::Variables;
 use regrow_model::Name;
 use regrow_text::Secret;

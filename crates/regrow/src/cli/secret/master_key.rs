@@ -1,9 +1,9 @@
 //! `regrow secret new-key` and `regrow secret rotate`.
 
-use crate::client::Client;
-use crate::exit::{Failure, print_json, say};
 use clap::Args;
 use regrow_api::secrets::{self, Rotated};
+use regrow_client::connection::Client;
+use regrow_client::exit::{Failure, print_json, say};
 use regrow_encryption::{Key, MasterKeySource, MasterKeys};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, fchown};
@@ -43,7 +43,7 @@ impl NewKey {
             MasterKeys::new(MasterKeySource::File(path.clone())).read().map_err(Failure::usage)?;
             old = regrow_text::read(&path).map_err(Failure::usage)?;
         }
-        let (id, at) = (key.id(), crate::format::at(crate::runtime::now()));
+        let (id, at) = (key.id(), regrow_client::format::at(regrow_node::clock::now()));
         let text = format!("# {id}, created {at}\n{}\n{old}", key.to_text().expose());
         replace(&path, &text).map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))?;
         let next =

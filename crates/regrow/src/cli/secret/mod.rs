@@ -2,11 +2,11 @@ mod import;
 mod master_key;
 mod set;
 
-use super::Target;
-use crate::exit::{Failure, print, print_json, say};
-use crate::format;
 use clap::{Args, Subcommand};
 use regrow_api::wire::Applied;
+use regrow_client::exit::{Failure, print, print_json, say};
+use regrow_client::format;
+use regrow_client::target::Target;
 use regrow_control::features::secret::{SecretStatus, SecretsStatus};
 use regrow_model::{Name, Ref};
 

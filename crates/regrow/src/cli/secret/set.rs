@@ -1,9 +1,9 @@
 //! `regrow secret set`.
 
-use crate::client::Client;
-use crate::exit::{Failure, print, print_json, say};
 use clap::Args;
 use regrow_api::secrets::SetSecret;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_model::Name;
 use regrow_model::limits::SECRET_BYTES_MAX;
 use regrow_text::Secret;
@@ -73,7 +73,7 @@ impl Options {
 
 async fn read(name: &Name) -> Result<Secret, Failure> {
     if std::io::stdin().is_terminal() {
-        return crate::cli::confirm::ask_hidden(&format!("Value of {name}")).await;
+        return regrow_client::confirm::ask_hidden(&format!("Value of {name}")).await;
     }
     let (mut bytes, most) = (Vec::new(), 2 * SECRET_BYTES_MAX as u64);
     std::io::stdin()

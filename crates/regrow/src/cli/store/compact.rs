@@ -1,8 +1,8 @@
 //! `store compact`.
 
-use crate::exit::{Failure, print_json, say};
-use crate::store_target::{StoreTarget, failed};
 use clap::Args;
+use regrow_client::exit::{Failure, print_json, say};
+use regrow_client::store_target::{StoreTarget, failed};
 use regrow_store::{CompactRequest, Error, Remote, Revision, Store};
 use serde_json::json;
 

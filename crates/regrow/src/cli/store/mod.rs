@@ -7,10 +7,9 @@ mod restore;
 mod snapshot;
 mod status;
 
-use super::Target;
-use crate::exit::Failure;
-pub(in crate::cli) use crate::format::size;
 use clap::{Args, Subcommand};
+use regrow_client::exit::Failure;
+use regrow_client::target::Target;
 
 /// Show, back up, restore, compact, move and replicate the store
 #[derive(Args)]

@@ -1,12 +1,12 @@
 //! `store move`.
 
-use super::size;
-use crate::config::{Endpoints, data_folder};
-use crate::exit::{Code, Failure, print_json, say};
-use crate::progress;
 use crate::runtime::{STORE_SOCKET, record_cluster_id};
-use crate::store_target::{StoreTarget, failed};
 use clap::Args;
+use regrow_client::credentials::{Endpoints, data_folder};
+use regrow_client::exit::{Code, Failure, print_json, say};
+use regrow_client::format::size;
+use regrow_client::progress;
+use regrow_client::store_target::{StoreTarget, failed};
 use regrow_store::Remote;
 use regrow_store::relocate::{MoveError, Mover, Progress, StoreAddress};
 use serde_json::json;

@@ -1,13 +1,13 @@
 //! `store replicate`.
 
 use super::relocate::Move;
-use crate::cli::Target;
-use crate::config::{Access, Endpoints, data_folder};
-use crate::exit::{Code, Failure, print, print_json, say};
-use crate::keys::Folder;
-use crate::store_target::{StoreTarget, failed};
 use clap::Args;
 use regrow_api::wire::{Applied, Replicate as Order};
+use regrow_client::credentials::{Access, Endpoints, data_folder};
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::keys::Folder;
+use regrow_client::store_target::{StoreTarget, failed};
+use regrow_client::target::Target;
 use regrow_model::desired::StoreMember;
 use regrow_model::key::STORE_MEMBERS;
 use regrow_model::{Name, observed};

@@ -1,10 +1,11 @@
 //! `store restore`.
 
-use super::{Target, size};
-use crate::exit::{Code, Failure, print_json, say};
-use crate::progress::Progress;
 use crate::runtime::is_in_use;
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print_json, say};
+use regrow_client::format::size;
+use regrow_client::progress::Progress;
+use regrow_client::target::Target;
 use regrow_encryption::{EncryptedDisk, MasterKeySource, MasterKeys};
 use regrow_model::Key;
 use regrow_model::key::STORE_MEMBERS;
@@ -57,7 +58,8 @@ impl Restore {
         // It says where the store of this folder was moved to, and counts more than a store in the folder. What the folder
         // has of a store is from before the move.
         let moved = data.join("store.json");
-        let (own, aside) = (data.join("store"), data.join(format!("store-before-{}", crate::runtime::now().0 / 1000)));
+        let (own, aside) =
+            (data.join("store"), data.join(format!("store-before-{}", regrow_node::clock::now().0 / 1000)));
         let had_store = was_moved && own.exists();
         if had_store {
             std::fs::rename(&own, &aside)
@@ -81,7 +83,7 @@ impl Restore {
                 return Err(failure);
             }
         };
-        forget_places(&data.join("store"), &masters).await.map_err(crate::store_target::failed)?;
+        forget_places(&data.join("store"), &masters).await.map_err(regrow_client::store_target::failed)?;
         if was_moved {
             std::fs::remove_file(&moved)
                 .map_err(|error| Failure::failed(format!("cannot remove {}: {error}", moved.display())))?;
@@ -119,7 +121,7 @@ impl Restore {
 fn restore(file: &Path, folder: &Path, checksum: Checksum, masters: &MasterKeys) -> Result<Summary, BackupError> {
     let mut bar = Progress::new();
     let progress = |done, of| bar.at(done, of, &size(done));
-    let Some(snapshot) = crate::snapshot_file::encrypted(file)? else {
+    let Some(snapshot) = regrow_client::snapshot_file::encrypted(file)? else {
         return backup::restore(file, folder, checksum, progress);
     };
     let encrypt = |plain| {

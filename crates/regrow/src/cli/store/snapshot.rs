@@ -1,11 +1,11 @@
 //! `store snapshot`.
 
-use super::size;
-use crate::exit::{Code, Failure, print_json, say};
-use crate::progress::Progress;
-use crate::snapshot_file::{Content, Saved, SnapshotError, save};
-use crate::store_target::{StoreTarget, failed};
 use clap::Args;
+use regrow_client::exit::{Code, Failure, print_json, say};
+use regrow_client::format::size;
+use regrow_client::progress::Progress;
+use regrow_client::snapshot_file::{Content, Saved, SnapshotError, save};
+use regrow_client::store_target::{StoreTarget, failed};
 use regrow_store::Remote;
 use serde_json::json;
 use std::path::{Path, PathBuf};

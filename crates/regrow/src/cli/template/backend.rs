@@ -1,9 +1,9 @@
 //! Where `regrow template run` gets its keys.
 
-use crate::cli::Target;
-use crate::config::Access;
-use crate::exit::Failure;
-use crate::store_target::StoreTarget;
+use regrow_client::credentials::Access;
+use regrow_client::exit::Failure;
+use regrow_client::store_target::StoreTarget;
+use regrow_client::target::Target;
 use regrow_confd::Settings;
 use regrow_confd::keys::{self, Values};
 use regrow_node::confd::{etcd2, read_key_files, redis};

@@ -4,10 +4,10 @@ mod runner;
 
 pub(super) use run::{read_settings as read_confd_settings, with_two_dashes};
 
-use super::Target;
-use crate::exit::{Failure, print, print_json};
 use clap::{Args, Subcommand};
 use regrow_api::wire::RenderedTemplate;
+use regrow_client::exit::{Failure, print, print_json};
+use regrow_client::target::Target;
 use regrow_control::status::Status;
 use regrow_model::Name;
 

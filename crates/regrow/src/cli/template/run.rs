@@ -2,9 +2,9 @@
 
 use super::backend::Backend;
 use super::runner::Runner;
-use crate::cli::Target;
-use crate::exit::{Failure, plain, say};
 use clap::Args;
+use regrow_client::exit::{Failure, plain, say};
+use regrow_client::target::Target;
 use regrow_confd::Settings;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

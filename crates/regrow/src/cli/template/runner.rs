@@ -1,7 +1,7 @@
 //! The loop of `regrow template run`. Each round reads the tree and the keys again. A resource that fails holds up no other.
 
 use super::backend::Backend;
-use crate::exit::{Failure, print};
+use regrow_client::exit::{Failure, print};
 use regrow_confd::keys::Values;
 use regrow_confd::{Resource, Settings};
 use regrow_model::action::File;
@@ -62,7 +62,7 @@ impl Runner {
             backend,
             directory: directory.to_string_lossy().into_owned(),
             environment: variables.collect(),
-            started: crate::runtime::now(),
+            started: regrow_node::clock::now(),
             resolver: Resolver::with_keyring(settings.secret_keyring.clone()),
             settings,
             prefixes: Vec::new(),

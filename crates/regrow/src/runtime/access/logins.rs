@@ -1,13 +1,14 @@
 //! Checks what somebody logs in with, as the spec's `access` says.
 
 use super::tokens::Tokens;
+use crate::runtime::Handle;
 use crate::runtime::jobs::Secrets;
-use crate::runtime::{Handle, now};
 use regrow_api::login::{Logins, Methods, Proof, Session};
 use regrow_api::{AgentError, Answer};
 use regrow_control::access::Person;
 use regrow_model::access::{Grant, Login};
 use regrow_model::spec;
+use regrow_node::clock::now;
 use regrow_node::login::{Directory, Provider};
 use regrow_text::Secret;
 use std::collections::BTreeMap;

@@ -10,13 +10,13 @@ mod tokens;
 
 pub(super) use journal::Journal;
 
-use super::now;
 use super::task::spawn;
 use crate::config::Settings;
-use crate::exit::Failure;
-use crate::keys::ADMIN_TOKEN;
 use regrow_api::access::{Audit, Guard, tokens::Registry};
+use regrow_client::exit::Failure;
+use regrow_client::keys::ADMIN_TOKEN;
 use regrow_model::access::{FIRST_TOKEN, Grant, Role, Seal, TOKENS, Token, is_token};
+use regrow_node::clock::now;
 use regrow_store::{Compare, CompareOp, CompareTarget, Error, Op, PutRequest, Revision, Store, TxnRequest};
 use regrow_text::Secret;
 use std::path::Path;

@@ -2,10 +2,10 @@
 
 use super::logins::LoginsApi;
 use super::tokens::{TokenRecord, unavailable};
-use crate::runtime::now;
 use regrow_api::AgentError;
 use regrow_control::access::Person;
 use regrow_model::access::{Grant, Login, Role, Token};
+use regrow_node::clock::now;
 use regrow_node::login::Directory;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

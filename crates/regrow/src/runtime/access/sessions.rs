@@ -1,12 +1,12 @@
 //! Sessions are tokens that expire and say whose login they are. So every node knows them, and `regrow token revoke` ends one.
 
 use super::tokens::{TokenRecord, Tokens, unavailable};
-use crate::runtime::now;
 use regrow_api::AgentError;
 use regrow_api::login::Session;
 use regrow_model::access::{Grant, Login, Seal, Token};
 use regrow_model::limits::{SESSIONS_MAX, SESSIONS_OF_ONE_MAX};
 use regrow_model::{Digest, Name, Time};
+use regrow_node::clock::now;
 use regrow_store::{Error, Revision};
 use regrow_text::Secret;
 use std::time::Duration;
@@ -27,7 +27,7 @@ impl Tokens {
 
     /// While the store is away, which is when people need the page, the session is short and only this node knows it.
     pub(super) async fn begin_session(&self, login: Login, grant: Grant, expires: Time) -> Result<Session, AgentError> {
-        let secret = crate::keys::token().map_err(|failure| AgentError::Unavailable(failure.message))?;
+        let secret = regrow_client::keys::token().map_err(|failure| AgentError::Unavailable(failure.message))?;
         let id =
             Name::new(&format!("login-{:.16}", Digest::of([secret.as_bytes()]).to_string())).expect("hex digits fit");
         let mut session = Session { token: secret, name: login.caller(), role: grant.role, expires };

@@ -1,16 +1,15 @@
 //! The registry of tokens, in the store.
 
 use super::{Journal, record};
-use crate::runtime::now;
 use regrow_api::access::{Guard, tokens::Registry};
 use regrow_api::wire::{AuditQuery, CreatedToken, TokenLine, TokenRequest, TokenState};
 use regrow_api::{AgentError, BoxFuture, Lines};
 use regrow_model::access::{Revoked, Seal, TOKENS, Token};
 use regrow_model::limits::{TOKEN_NOTE_BYTES_MAX, TOKEN_PREFIX_BYTES_MAX, TOKEN_PREFIXES_MAX, TOKENS_MAX};
 use regrow_model::{Name, Time};
-use regrow_store::Pages;
+use regrow_node::clock::now;
 use regrow_store::{
-    Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, Op, PutRequest, RangeRequest, Revision, Store,
+    Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, Op, Pages, PutRequest, RangeRequest, Revision, Store,
     TxnRequest,
 };
 use std::sync::Arc;
@@ -61,7 +60,7 @@ impl Tokens {
             self.make_room(&all).await?;
         }
         let created = now();
-        let secret = crate::keys::token().map_err(|failure| AgentError::Unavailable(failure.message))?;
+        let secret = regrow_client::keys::token().map_err(|failure| AgentError::Unavailable(failure.message))?;
         let token = Token {
             seal: Seal::of(&secret),
             grant: request.grant,

@@ -4,11 +4,11 @@ use super::Bot;
 use super::execute::{AuditEntry, Failure, Order};
 use super::reply::Reply;
 use crate::runtime::json_key::{JsonKey, put};
-use crate::runtime::now;
 use regrow_api::wire::Applied;
 use regrow_control::features::chat::{Change, Choice, Preview, Proposal, Refusal, Request};
 use regrow_control::reconcile::Snapshot;
 use regrow_model::Digest;
+use regrow_node::clock::now;
 use regrow_node::slack::Message;
 
 const PLANS: &str = "/regrow/chat/plan/";

@@ -2,7 +2,6 @@
 
 use super::Bot;
 use super::reply::Reply;
-use crate::runtime::now;
 use regrow_api::access::{Caller, Outcome, Source, Target};
 use regrow_api::jobs::Jobs;
 use regrow_api::{Agent, AgentError};
@@ -12,6 +11,7 @@ use regrow_control::reconcile::{self, Snapshot};
 use regrow_control::status;
 use regrow_model::spec::Chat;
 use regrow_model::{CauseId, Name};
+use regrow_node::clock::now;
 use regrow_node::slack::Message;
 use std::sync::Arc;
 

@@ -1,10 +1,10 @@
 //! Shows a run in one message: its state, and the end of its output.
 
 use super::Bot;
-use crate::exit::plain;
-use crate::run_log;
 use regrow_api::AgentError;
 use regrow_api::jobs::Jobs;
+use regrow_client::exit::plain;
+use regrow_client::run_log;
 use regrow_control::features::notify::MessageId;
 use regrow_model::RunId;
 use regrow_model::run::{HostOutcome, Line, Play, Run, RunEvent, Task};

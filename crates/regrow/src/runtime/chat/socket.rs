@@ -1,11 +1,11 @@
 //! Keeps a connection of Socket Mode open.
 
 use super::Bot;
-use crate::runtime::now;
 use regrow_api::chat::ChatInbox;
 use regrow_control::features::chat::slack;
 use regrow_control::features::notify::SendError;
 use regrow_model::spec::Secret;
+use regrow_node::clock::now;
 use regrow_node::slack::{Socket, WebApi};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};

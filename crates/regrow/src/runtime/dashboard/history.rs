@@ -1,8 +1,9 @@
 //! The last hour of a few figures, in memory, for the charts. Longer histories are for Prometheus.
 
 use super::STORE_WAIT_MAX;
-use crate::runtime::{Handle, now};
+use crate::runtime::Handle;
 use regrow_api::page::Sample;
+use regrow_node::clock::now;
 use regrow_queue::Queue;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -6,9 +6,9 @@ mod output;
 
 pub(super) use history::History;
 
+use super::Handle;
 use super::record_store::RecordStore;
 use super::task::spawn;
-use super::{Handle, now};
 use events::EventCache;
 use regrow_api::jobs::Jobs;
 use regrow_api::jobs::wire::RunsQuery;
@@ -20,6 +20,7 @@ use regrow_control::features::job::order::{self, RunRequest};
 use regrow_control::reconcile::Command;
 use regrow_control::status::usage::Usage;
 use regrow_model::{Name, Plan, Ref};
+use regrow_node::clock::now;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};

@@ -1,7 +1,5 @@
 //! The output of instances and runs as lines of text.
 
-use crate::exit::plain;
-use crate::run_log;
 use crate::runtime::Handle;
 use crate::runtime::task::spawn;
 use regrow_api::jobs::Jobs;
@@ -10,6 +8,8 @@ use regrow_api::logs::without_colours;
 use regrow_api::page::LogSource;
 use regrow_api::wire::LogsQuery;
 use regrow_api::{Agent, AgentError, Lines, OutputOf};
+use regrow_client::exit::plain;
+use regrow_client::run_log;
 use regrow_model::RunId;
 use regrow_model::run::Line;
 use serde_json::Value;

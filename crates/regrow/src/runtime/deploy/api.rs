@@ -3,12 +3,12 @@
 use super::builder::{self, BuildError};
 use super::context::Context;
 use crate::runtime::agent::order;
-use crate::runtime::now;
 use regrow_api::deploy::{Deploys, Diff, Revision};
 use regrow_api::{AgentError, Answer};
 use regrow_control::features::deploy::{Deploy, DeployDetails, DeployError};
 use regrow_model::Name;
 use regrow_model::deploy::{CommitId, is_ref_name};
+use regrow_node::clock::now;
 use regrow_text::Secret;
 
 impl Deploys for Context {

@@ -1,10 +1,10 @@
 //! Sends verdicts to the forge, until it has taken them.
 
 use super::context::{Context, Task};
-use crate::runtime::now;
 use regrow_control::features::deploy::{Deploy, Request};
 use regrow_model::Name;
 use regrow_model::deploy::Commit;
+use regrow_node::clock::now;
 use regrow_node::deploy::forge::{StatusError, Statuses};
 use std::time::Duration;
 

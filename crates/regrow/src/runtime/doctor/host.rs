@@ -1,7 +1,7 @@
 //! Checks this machine.
 
-use crate::runtime::now;
 use regrow_control::doctor::{Finding, clock, denials, resources};
+use regrow_node::clock::now;
 use regrow_node::doctor::{audit_log, disk, is_clock_synchronised, memory, open_files};
 use std::path::Path;
 

@@ -1,7 +1,6 @@
 //! Measures this node's clock against the cluster's, for the log, the metrics and `clock` checks.
 
 use super::prober::Prober;
-use crate::runtime::ClockSteps;
 use crate::runtime::gossip::GossipHandle;
 use crate::runtime::task::TaskSet;
 use regrow_control::doctor::clock::{FIX, Offset};
@@ -9,6 +8,7 @@ use regrow_control::doctor::peers::{self, SAMPLE_SIZE};
 use regrow_control::metrics::{MetricKind, Page};
 use regrow_model::Name;
 use regrow_node::World;
+use regrow_node::clock::ClockSteps;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 

@@ -1,7 +1,7 @@
 //! Addresses: what we tell others, and what people write.
 
 use super::settings::PORT;
-use crate::exit::Failure;
+use regrow_client::exit::Failure;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 /// An address that no machine has, so that only the default route leads there: TEST-NET-1 (RFC 5737).

@@ -3,7 +3,7 @@
 //! Shape: a key in base64 (of 16, 24 or 32 bytes) a line, the first of which seals; empty lines and those that begin
 //! with `#` are passed over. Mode 600.
 
-use crate::exit::Failure;
+use regrow_client::exit::Failure;
 use regrow_gossip::wire::{Key, Keyring};
 use std::fs::{File, OpenOptions};
 use std::io::Write;

@@ -26,8 +26,8 @@ pub(crate) use history::{MemberHistory, reason};
 pub(super) use ping::Pinger;
 pub(crate) use settings::{DEFAULT, GossipFlags, GossipSettings, MessageLimits};
 
-use crate::exit::Failure;
 use node::Bound;
+use regrow_client::exit::Failure;
 use std::net::IpAddr;
 use std::path::Path;
 

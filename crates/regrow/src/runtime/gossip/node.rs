@@ -3,8 +3,8 @@
 use super::disk::Disk;
 use super::join::Joins;
 use super::stream::{self, Note, Writes};
-use crate::exit::Failure;
 use regrow_api::membership::{JoinResult, QueryAnswer, TimedEvent};
+use regrow_client::exit::Failure;
 use regrow_gossip::{
     CommandError, Config, ConfigError, Event, Gossip, Input, KeyOp, KeyReport, Output, QueryRequest, Rng, Snapshot,
     StreamEnd, StreamId, Time,
@@ -235,7 +235,7 @@ impl Node {
 
     /// Feeds the machine and does what it says. The error is the machine's refusal of this input.
     fn feed(&mut self, input: Input) -> Option<CommandError> {
-        self.gossip.set_wall_clock(crate::runtime::now().0);
+        self.gossip.set_wall_clock(regrow_node::clock::now().0);
         let outputs = self.gossip.handle(input, self.now());
         self.carry_out(outputs)
     }

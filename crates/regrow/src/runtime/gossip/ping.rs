@@ -4,9 +4,9 @@
 //! the next ping, and the ack does not depend on this node's gossip port being open.
 
 use super::{node, stream};
-use crate::runtime::now;
 use regrow_gossip::Rng;
 use regrow_gossip::wire::{Ack, Diagnosis, Envelope, Feed, Ping, StreamBuffer, StreamMessage, swim_type};
+use regrow_node::clock::now;
 use rustix::net::sockopt;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

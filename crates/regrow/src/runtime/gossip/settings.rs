@@ -2,9 +2,9 @@
 
 use super::{address, keys};
 use crate::config::ListenPolicy;
-use crate::exit::Failure;
 use crate::runtime::handlers::Handler;
 use clap::Args;
+use regrow_client::exit::Failure;
 use regrow_gossip::Config;
 use regrow_gossip::wire::{Keyring, Tags};
 use serde::Deserialize;

@@ -1,7 +1,7 @@
 //! The queue of runs as the API of jobs uses it.
 
 use super::{Secrets, cluster, told};
-use crate::runtime::{Handle, now};
+use crate::runtime::Handle;
 use regrow_api::jobs::Jobs;
 use regrow_api::jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use regrow_api::{AgentError, BoxFuture};
@@ -11,6 +11,7 @@ use regrow_control::features::job::why::{Around, waits};
 use regrow_model::run::{Order, Run, State, Worker};
 use regrow_model::spec::Job;
 use regrow_model::{Name, RunId, View};
+use regrow_node::clock::now;
 use regrow_queue::limits::LISTED_MAX;
 use regrow_queue::{Error, Queue, Submission, tend};
 use regrow_text::Secret;

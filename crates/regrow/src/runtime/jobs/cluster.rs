@@ -47,7 +47,7 @@ impl Cluster for Handle {
 
     fn order(&self, job: Name, request: RunRequest, by: String) -> BoxFuture<'_, Option<Result<Order, OrderError>>> {
         Box::pin(async move {
-            let now = crate::runtime::now();
+            let now = regrow_node::clock::now();
             self.look(move |reconciler| order::order(reconciler.view(), &job, &request, &by, now)).await.ok()
         })
     }

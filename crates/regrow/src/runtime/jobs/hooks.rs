@@ -3,13 +3,14 @@
 //! A run is submitted under a word of the life's own, so that an agent which starts anew finds the one that is there.
 
 use super::{cluster, told};
+use crate::runtime::Handle;
 use crate::runtime::driver::Message;
-use crate::runtime::{Handle, now};
 use regrow_control::features::instance::{Wanted, wanted};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
 use regrow_control::reconcile::Input;
 use regrow_model::run::{Order, State};
 use regrow_model::{Observation, RunId, Time, View};
+use regrow_node::clock::now;
 use regrow_queue::{Error, Queue, Submission, tend};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -37,7 +37,7 @@ use tokio::sync::watch;
 
 /// The clock of queues and workers.
 fn clock() -> Clock {
-    Arc::new(super::now)
+    Arc::new(regrow_node::clock::now)
 }
 
 /// Opens a queue. `store`: where it is if it is in a store; `moved`: told when that has gone to another place.

@@ -1,7 +1,7 @@
 //! The settings of the queue and the worker.
 
 use crate::config::WorkerFlags;
-use crate::exit::Failure;
+use regrow_client::exit::Failure;
 use regrow_model::Name;
 use regrow_queue::RedisQueue;
 use regrow_queue::limits::ROOM_MAX;
@@ -91,7 +91,7 @@ impl WorkerFlags {
                  only you can read and name it with --queue-file, or set the variable REGROW_QUEUE",
             ));
         }
-        match RedisQueue::new(&said, Arc::new(crate::runtime::now)) {
+        match RedisQueue::new(&said, Arc::new(regrow_node::clock::now)) {
             Ok(_) => Ok(QueueLocation::Redis(Secret::new(said))),
             Err(error) => Err(Failure::usage(format!("--queue: {error}; write `store` or redis://HOST:PORT[/DB]"))),
         }

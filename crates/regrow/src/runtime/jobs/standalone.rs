@@ -1,10 +1,10 @@
 //! A worker without an agent.
 
 use super::{JobRunner, JobSettings, QueueLocation, Secrets, Workers, open, told};
-use crate::config::{Access, Endpoints};
-use crate::exit::{Code, Failure, say};
 use crate::runtime::secrets::Keychain;
 use crate::runtime::{OWN_PROGRAM, folder, logging, store_location};
+use regrow_client::credentials::{Access, Endpoints};
+use regrow_client::exit::{Code, Failure, say};
 use regrow_encryption::MasterKeySource;
 use regrow_model::Name;
 use regrow_node::run::Runs;

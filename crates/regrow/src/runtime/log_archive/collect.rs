@@ -1,11 +1,11 @@
 //! Lines go into the archive, and leave it by the limits of their group.
 
 use super::{LastError, LogArchive, blocking};
-use crate::run_log;
-use crate::runtime::now;
+use regrow_client::run_log;
 use regrow_logs::{Line, Lines, Retention, Source, Stream};
 use regrow_model::View;
 use regrow_model::run::{self, Run};
+use regrow_node::clock::now;
 use regrow_queue::Output;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -1,11 +1,11 @@
 //! Asks all nodes at once.
 
 use super::LogArchive;
-use crate::client::Client;
 use crate::runtime::other_agents;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use regrow_api::AgentError;
+use regrow_client::connection::Client;
 use regrow_model::{Name, Standing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,14 +1,15 @@
 //! A search of all nodes. Each scans its own archive, and the agent that was asked merges what they found.
 
 use super::{LogArchive, blocking};
-use crate::client::Client;
 use crate::runtime::logs::parse_time;
-use crate::runtime::{now, other_agents};
+use crate::runtime::other_agents;
 use regrow_api::AgentError;
 use regrow_api::logs::{SearchRequest, SearchResponse};
+use regrow_client::connection::Client;
 use regrow_logs::{Query, Search, Source, histogram};
 use regrow_model::secret::is_covered;
 use regrow_model::{InstanceId, Name, View};
+use regrow_node::clock::now;
 use std::num::NonZeroU64;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use tokio::sync::Semaphore;

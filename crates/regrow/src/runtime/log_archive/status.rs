@@ -1,10 +1,10 @@
 //! What the nodes keep and have shipped.
 
 use super::{LogArchive, blocking};
-use crate::client::Client;
 use crate::runtime::other_agents;
 use regrow_api::AgentError;
 use regrow_api::logs::{LogsStatus, NodeLogs, StatusQuery};
+use regrow_client::connection::Client;
 use regrow_model::Name;
 use std::collections::BTreeMap;
 use std::time::Duration;

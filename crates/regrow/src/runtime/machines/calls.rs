@@ -1,6 +1,6 @@
 //! Carries out the calls of a controller.
 
-use crate::runtime::{Handle, now};
+use crate::runtime::Handle;
 use regrow_api::AgentError;
 use regrow_api::jobs::Jobs;
 use regrow_control::features::job::order::RunRequest;
@@ -8,6 +8,7 @@ use regrow_control::features::machines::{Call, CloudError, CloudErrorKind, Reply
 use regrow_model::Name;
 use regrow_model::machines::MachineGroupState;
 use regrow_model::run::State;
+use regrow_node::clock::now;
 use regrow_node::ec2::Ec2;
 use regrow_node::prometheus;
 use std::sync::Arc;

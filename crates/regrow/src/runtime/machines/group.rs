@@ -1,13 +1,14 @@
 //! Drives the controller of one group: decide, commit, call.
 
 use super::calls::Caller;
+use crate::runtime::Handle;
 use crate::runtime::task::TaskSet;
-use crate::runtime::{Handle, now};
 use regrow_api::Agent;
 use regrow_api::jobs::Jobs;
 use regrow_control::features::machines::{Controller, GroupView, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
+use regrow_node::clock::now;
 use regrow_node::ec2::Ec2;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,10 +1,11 @@
 //! On a spot instance, reads EC2's notices and records them for the leader.
 
-use crate::runtime::{Handle, now};
+use crate::runtime::Handle;
 use regrow_control::features::machines::{Request, watches_notices};
 use regrow_control::reconcile::Command;
 use regrow_model::machines::Notice;
 use regrow_node::aws::Metadata;
+use regrow_node::clock::now;
 use std::time::Duration;
 
 /// As AWS recommends.

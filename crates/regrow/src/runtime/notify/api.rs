@@ -2,12 +2,12 @@
 
 use super::{LEDGERS, Notifier};
 use crate::runtime::json_key::JsonKey;
-use crate::runtime::now;
 use regrow_api::notify::{Notifications, TargetStatus};
 use regrow_api::{AgentError, Answer};
 use regrow_control::features::notify::{Delivery, Ledger, Notice};
 use regrow_model::Name;
 use regrow_model::spec::Destination;
+use regrow_node::clock::now;
 use regrow_node::notify::Attempt;
 
 impl Notifications for Notifier {

@@ -1,13 +1,14 @@
 //! The task of one target: observe, save the intent, send, save the result.
 
 use super::{LEDGERS, Notifier};
+use crate::runtime::events;
 use crate::runtime::json_key::JsonKey;
-use crate::runtime::{events, now};
 use regrow_api::AgentError;
 use regrow_control::features::notify::{Facts, Ledger, Readings, SendError};
 use regrow_model::desired::Cluster;
 use regrow_model::key::EVENTS;
 use regrow_model::{Event, EventId, Name, Revision};
+use regrow_node::clock::now;
 use regrow_node::notify::Attempt;
 use regrow_store::{Error, RangeRequest};
 use std::convert::Infallible;

@@ -2,9 +2,9 @@
 
 use super::files;
 use super::publisher::Published;
+use crate::runtime::Handle;
 use crate::runtime::agent::order;
 use crate::runtime::store_contact::StoreContact;
-use crate::runtime::{Handle, now};
 use regrow_api::registry::{Catalogs, ServiceRegistry};
 use regrow_api::{Agent, AgentError, Answer};
 use regrow_control::features::registry::{Operation, Request};
@@ -12,6 +12,7 @@ use regrow_control::reconcile::Command;
 use regrow_model::key::LEADER;
 use regrow_model::registry::Id;
 use regrow_model::{CauseId, Revision};
+use regrow_node::clock::now;
 use regrow_store::{RangeRequest, Store};
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,9 +1,9 @@
 //! The agent's flags for DNS and the service registry.
 
 use crate::config::{ListenAddress, comma_list, span};
-use crate::exit::Failure;
 use clap::Args;
 use regrow_api::dns::DnsConfig;
+use regrow_client::exit::Failure;
 use regrow_model::Name;
 use regrow_model::duration::Span;
 use serde::Deserialize;

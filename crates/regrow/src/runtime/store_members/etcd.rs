@@ -1,8 +1,8 @@
 //! What etcd is started with, and the files that it needs.
 
-use crate::exit::Failure;
-use crate::keys::{CA, CRL, Folder, NODE, NODE_KEY};
 use crate::quota::Quota;
+use regrow_client::exit::Failure;
+use regrow_client::keys::{CA, CRL, Folder, NODE, NODE_KEY};
 use regrow_model::desired::StoreMember;
 use regrow_model::process::{LogKeep, Process};
 use serde::{Deserialize, Serialize};

@@ -18,7 +18,7 @@ pub(super) use space::keep_space;
 
 use super::Handle;
 use super::record_store::Lease;
-use crate::config::{Access, Endpoints};
+use regrow_client::credentials::{Access, Endpoints};
 use regrow_model::Name;
 use regrow_model::desired::StoreMembers;
 use regrow_model::key::Record;

@@ -2,8 +2,8 @@
 
 use super::super::{Ending, OWN_PROGRAM};
 use super::etcd::{self, FOLDER, MemberOrder};
-use crate::exit::Failure;
 use crate::quota::Quota;
+use regrow_client::exit::Failure;
 use regrow_model::desired::StoreMember;
 use regrow_model::{Action, InstanceId, Name, Observation, Outcome, Workload, observed};
 use regrow_node::{ShimCommand, World};

@@ -1,12 +1,13 @@
 //! The leader's part: members whose nodes are gone for good are replaced.
 
-use super::super::{Handle, now};
+use super::super::Handle;
 use super::addresses;
-use crate::config::{Access, Endpoints};
 use regrow_api::Agent;
+use regrow_client::credentials::{Access, Endpoints};
 use regrow_control::features::store::{Listed, Step, next, restored};
 use regrow_control::reconcile::Command;
 use regrow_model::desired::StoreMembers;
+use regrow_node::clock::now;
 use regrow_store::Remote;
 use regrow_store::relocate::{Mover, StoreAddress, Switch};
 use std::collections::BTreeSet;

@@ -4,8 +4,8 @@
 //! members: a full store takes no election, and an agent that starts cannot join it. So this runs before it has.
 
 use super::MemberProcess;
-use crate::config::{Access, Endpoints};
 use crate::quota::Quota;
+use regrow_client::credentials::{Access, Endpoints};
 use regrow_store::{CompactRequest, Error, Remote, Revision, Store};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

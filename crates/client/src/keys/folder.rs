@@ -10,64 +10,64 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// Certificates of the trusted authorities.
-pub(crate) const CA: &str = "ca.pem";
+pub const CA: &str = "ca.pem";
 /// Private key of the current authority.
-pub(crate) const CA_KEY: &str = "ca.key";
+pub const CA_KEY: &str = "ca.key";
 /// Private key of the previous authority.
-pub(crate) const CA_OLD_KEY: &str = "ca-old.key";
+pub const CA_OLD_KEY: &str = "ca-old.key";
 /// Revocation lists.
-pub(crate) const CRL: &str = "ca.crl";
+pub const CRL: &str = "ca.crl";
 /// Certificate of the node.
-pub(crate) const NODE: &str = "node.pem";
+pub const NODE: &str = "node.pem";
 /// Private key of the node.
-pub(crate) const NODE_KEY: &str = "node.key";
+pub const NODE_KEY: &str = "node.key";
 /// Certificate of a client.
-pub(crate) const CLIENT: &str = "client.pem";
+pub const CLIENT: &str = "client.pem";
 /// Private key of the client.
-pub(crate) const CLIENT_KEY: &str = "client.key";
+pub const CLIENT_KEY: &str = "client.key";
 /// Gossip encryption keys.
-pub(crate) const GOSSIP: &str = "gossip.key";
+pub const GOSSIP: &str = "gossip.key";
 /// Token of the first administrator.
-pub(crate) const ADMIN_TOKEN: &str = "admin.token";
+pub const ADMIN_TOKEN: &str = "admin.token";
 /// Folder with copies of all issued certificates.
 const ISSUED: &str = "issued";
 
 /// A folder with keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Folder(PathBuf);
+pub struct Folder(PathBuf);
 
 /// Changes whenever one of the files changes: inode, time and size of each.
-pub(crate) type Stamp = Vec<Option<(u64, i64, i64, u64)>>;
+pub type Stamp = Vec<Option<(u64, i64, i64, u64)>>;
 
 impl Folder {
     /// The folder at a path.
-    pub(crate) fn at(path: PathBuf) -> Folder {
+    pub fn at(path: PathBuf) -> Folder {
         Folder(path)
     }
 
     /// `keys/` in a data folder.
-    pub(crate) fn of(data: &Path) -> Folder {
+    pub fn of(data: &Path) -> Folder {
         Folder(data.join("keys"))
     }
 
     /// `keys/` in a data folder, if it has keys.
-    pub(crate) fn found(data: &Path) -> Option<Folder> {
+    pub fn found(data: &Path) -> Option<Folder> {
         let folder = Folder::of(data);
         folder.path(CA).exists().then_some(folder)
     }
 
     /// The path of a file in it.
-    pub(crate) fn path(&self, file: &str) -> PathBuf {
+    pub fn path(&self, file: &str) -> PathBuf {
         self.0.join(file)
     }
 
     /// The path of the folder.
-    pub(crate) fn as_path(&self) -> &Path {
+    pub fn as_path(&self) -> &Path {
         &self.0
     }
 
     /// Creates the folder, accessible only to its owner.
-    pub(crate) fn create(&self) -> Result<(), Failure> {
+    pub fn create(&self) -> Result<(), Failure> {
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&self.0);
         made.map_err(|error| Failure::failed(format!("cannot create {}: {error}", self.0.display())))?;
         // It may already exist for the gossip key alone.
@@ -78,7 +78,7 @@ impl Folder {
     }
 
     /// Writes a file atomically, readable only by its owner.
-    pub(crate) fn write(&self, file: &str, text: &str) -> Result<(), Failure> {
+    pub fn write(&self, file: &str, text: &str) -> Result<(), Failure> {
         let path = self.path(file);
         let staged = path.with_extension("new");
         let write = || {
@@ -92,21 +92,21 @@ impl Folder {
     }
 
     /// Removes a file.
-    pub(crate) fn remove(&self, file: &str) -> Result<(), Failure> {
+    pub fn remove(&self, file: &str) -> Result<(), Failure> {
         let path = self.path(file);
         std::fs::remove_file(&path)
             .map_err(|error| Failure::failed(format!("cannot remove {}: {error}", path.display())))
     }
 
     /// Saves a copy of an issued certificate.
-    pub(crate) fn keep(&self, serial: &str, certificate: &str) -> Result<(), Failure> {
+    pub fn keep(&self, serial: &str, certificate: &str) -> Result<(), Failure> {
         let kept = Folder(self.path(ISSUED));
         kept.create()?;
         kept.write(&format!("{serial}.pem"), certificate)
     }
 
     /// The files of all certificates issued here.
-    pub(crate) fn issued(&self) -> Vec<PathBuf> {
+    pub fn issued(&self) -> Vec<PathBuf> {
         let entries = std::fs::read_dir(self.path(ISSUED)).into_iter().flatten().flatten();
         let mut paths: Vec<PathBuf> =
             entries.map(|entry| entry.path()).filter(|path| path.extension().is_some_and(|end| end == "pem")).collect();
@@ -115,7 +115,7 @@ impl Folder {
     }
 
     /// The text of a file, if it exists.
-    pub(crate) fn read_if_there(&self, file: &str) -> Result<Option<String>, Failure> {
+    pub fn read_if_there(&self, file: &str) -> Result<Option<String>, Failure> {
         let path = self.path(file);
         match regrow_text::read(&path) {
             Ok(text) => Ok(Some(text)),
@@ -125,14 +125,14 @@ impl Folder {
     }
 
     /// The TLS files for this node as a client.
-    pub(crate) fn tls(&self) -> Tls {
+    pub fn tls(&self) -> Tls {
         let own = (self.path(NODE).exists(), self.path(NODE), self.path(NODE_KEY));
         let (cert, key) = if own.0 { (Some(own.1), Some(own.2)) } else { (None, None) };
         Tls { ca: Some(self.path(CA)), cert, key }
     }
 
     /// The TLS files for this node's listeners.
-    pub(crate) fn material(&self) -> Result<Material, Failure> {
+    pub fn material(&self) -> Result<Material, Failure> {
         let hint = "`regrow key ls` lists the certificates; to create a new one, run `regrow key rotate node` on the machine with the authority's key";
         let unread = |error: PemError| Failure::failed(format!("{error}\n  {hint}"));
         let chain = pem::certificates(&self.path(NODE)).map_err(unread)?;
@@ -147,7 +147,7 @@ impl Folder {
     }
 
     /// The stamp of the files that an agent uses.
-    pub(crate) fn stamp(&self) -> Stamp {
+    pub fn stamp(&self) -> Stamp {
         let of = |file: &&str| {
             let found = std::fs::metadata(self.path(file)).ok()?;
             Some((found.ino(), found.mtime(), found.mtime_nsec(), found.len()))
@@ -157,7 +157,7 @@ impl Folder {
 }
 
 /// Random bytes from the system.
-pub(crate) fn random<const BYTES: usize>() -> Result<[u8; BYTES], Failure> {
+pub fn random<const BYTES: usize>() -> Result<[u8; BYTES], Failure> {
     let mut bytes = [0; BYTES];
     match rustix::rand::getrandom(&mut bytes, rustix::rand::GetRandomFlags::empty()) {
         Ok(read) if read == BYTES => Ok(bytes),
@@ -167,7 +167,7 @@ pub(crate) fn random<const BYTES: usize>() -> Result<[u8; BYTES], Failure> {
 }
 
 /// A new token of 256 random bits.
-pub(crate) fn token() -> Result<String, Failure> {
+pub fn token() -> Result<String, Failure> {
     use base64::Engine as _;
     Ok(format!("rgw_{}", base64::prelude::BASE64_URL_SAFE_NO_PAD.encode(random::<32>()?)))
 }

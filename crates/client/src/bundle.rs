@@ -10,14 +10,14 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 /// Default file of a spec.
-pub(crate) const DEFAULT: &str = "regrow.yaml";
+pub const DEFAULT: &str = "regrow.yaml";
 
 /// Maximum number of files in a spec folder.
 const FILES_MAX: usize = 1_000;
 
 /// Reads the spec at `path`: a file, or a folder with `*.yaml`, `*.yml` and `*.json` files. Validates it here, so that
 /// errors point to the user's own files.
-pub(crate) fn read(path: &Path) -> Result<Bundle, Failure> {
+pub fn read(path: &Path) -> Result<Bundle, Failure> {
     let root = if path.is_dir() { path } else { path.parent().unwrap_or(Path::new("")) };
     // A spec from a pipe, such as `<(…)` in a shell, has no folder.
     let root = if root.starts_with("/dev") || root.starts_with("/proc") { Path::new("") } else { root };

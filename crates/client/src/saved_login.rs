@@ -6,7 +6,7 @@ use regrow_text::Secret;
 use std::path::PathBuf;
 
 /// `$XDG_STATE_HOME/regrow/logins`, by default in `~/.local/state`. The files are named `HOST:PORT`.
-pub(crate) fn folder() -> Result<Folder, Failure> {
+pub fn folder() -> Result<Folder, Failure> {
     let named = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
     let state = named.or_else(|| Some(std::env::home_dir()?.join(".local/state")));
     state
@@ -15,6 +15,6 @@ pub(crate) fn folder() -> Result<Folder, Failure> {
 }
 
 /// The token for the agent at an address, if this user has logged in there.
-pub(crate) fn token(address: &str) -> Option<Secret> {
+pub fn token(address: &str) -> Option<Secret> {
     Secret::read(&folder().ok()?.path(address)).ok().map(Secret::trimmed)
 }

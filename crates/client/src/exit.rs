@@ -7,16 +7,16 @@ use std::process::ExitCode;
 /// A failed command: its exit code and its message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub(crate) struct Failure {
-    pub(crate) code: Code,
+pub struct Failure {
+    pub code: Code,
     /// What failed, for which object, why, and what to do.
-    pub(crate) message: String,
+    pub message: String,
 }
 
 /// Exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Code {
+pub enum Code {
     /// The operation failed.
     Failed = 1,
     /// The command line, the spec or another input is not valid.
@@ -34,21 +34,21 @@ pub(crate) enum Code {
 }
 
 impl Failure {
-    pub(crate) fn new(code: Code, message: impl Display) -> Failure {
+    pub fn new(code: Code, message: impl Display) -> Failure {
         Failure { code, message: message.to_string() }
     }
 
-    pub(crate) fn failed(message: impl Display) -> Failure {
+    pub fn failed(message: impl Display) -> Failure {
         Failure::new(Code::Failed, message)
     }
 
-    pub(crate) fn usage(message: impl Display) -> Failure {
+    pub fn usage(message: impl Display) -> Failure {
         Failure::new(Code::Usage, message)
     }
 }
 
 /// Prints the message of a failure and returns the exit code.
-pub(crate) fn report(result: Result<(), Failure>) -> ExitCode {
+pub fn report(result: Result<(), Failure>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -59,12 +59,12 @@ pub(crate) fn report(result: Result<(), Failure>) -> ExitCode {
 }
 
 /// Writes to standard output. A closed pipe counts as success, because the reader needs no more.
-pub(crate) fn print(text: &str) -> Result<(), Failure> {
+pub fn print(text: &str) -> Result<(), Failure> {
     print_bytes(text.as_bytes())
 }
 
 /// Writes bytes unchanged to standard output.
-pub(crate) fn print_bytes(bytes: &[u8]) -> Result<(), Failure> {
+pub fn print_bytes(bytes: &[u8]) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();
     match out.write_all(bytes).and_then(|()| out.flush()) {
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => std::process::exit(0),
@@ -74,7 +74,7 @@ pub(crate) fn print_bytes(bytes: &[u8]) -> Result<(), Failure> {
 }
 
 /// Writes a value as indented JSON to standard output.
-pub(crate) fn print_json(value: &impl serde::Serialize) -> Result<(), Failure> {
+pub fn print_json(value: &impl serde::Serialize) -> Result<(), Failure> {
     let text =
         serde_json::to_string_pretty(value).map_err(|error| Failure::failed(format!("cannot write JSON: {error}")))?;
     print(&(text + "\n"))
@@ -82,16 +82,16 @@ pub(crate) fn print_json(value: &impl serde::Serialize) -> Result<(), Failure> {
 
 /// Makes text from others safe to print on one line: replaces control characters, which could change the terminal or
 /// fake another line.
-pub(crate) fn plain(text: &str) -> String {
+pub fn plain(text: &str) -> String {
     text.chars().map(|c| if c.is_control() && c != '\t' { '\u{fffd}' } else { c }).collect()
 }
 
 /// Prints a message to standard error.
-pub(crate) fn say(text: impl Display) {
+pub fn say(text: impl Display) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
 /// Whether to use colours on standard output: it is a terminal, and `NO_COLOR` is not set.
-pub(crate) fn colours() -> bool {
+pub fn colours() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) && rustix::termios::isatty(std::io::stdout())
 }

@@ -1,6 +1,6 @@
 //! HTTP client for the agent's API, over its Unix socket or TCP.
 
-use crate::config::{Access, without_password};
+use crate::credentials::{Access, without_password};
 use crate::exit::{Code, Failure, plain};
 use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt};
@@ -39,7 +39,7 @@ struct Body {
 
 /// The address of an agent, with credentials.
 #[derive(Clone, Debug)]
-pub(crate) enum Client {
+pub enum Client {
     /// Path of its Unix socket.
     Unix(PathBuf),
     /// TCP, with TLS for https.
@@ -55,7 +55,7 @@ pub(crate) enum Client {
 
 impl Client {
     /// Finds the agent: `--agent` or `REGROW_AGENT`, else the socket of the data folder.
-    pub(crate) fn find(agent: Option<&str>, data: &std::path::Path, access: &Access) -> Result<Client, Failure> {
+    pub fn find(agent: Option<&str>, data: &std::path::Path, access: &Access) -> Result<Client, Failure> {
         let Some(url) = agent else { return Ok(Client::Unix(data.join("regrow.sock"))) };
         let url = without_password(url);
         if let Some(path) = url.strip_prefix("unix:") {
@@ -86,24 +86,24 @@ impl Client {
     }
 
     /// Sends a GET request and returns the JSON response.
-    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
         self.whole(Method::GET, path, Bytes::new()).await
     }
 
     /// Sends a POST request with a JSON body and returns the JSON response.
-    pub(crate) async fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T, Failure> {
+    pub async fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T, Failure> {
         let body = serde_json::to_vec(body).map_err(|error| Failure::failed(format!("cannot write JSON: {error}")))?;
         self.whole(Method::POST, path, body.into()).await
     }
 
     /// The same as [`Client::get`] for a response that can take minutes.
-    pub(crate) async fn get_slow<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
+    pub async fn get_slow<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
         let body = Body { content: UnsyncBoxBody::default(), content_type: "application/json" };
         self.json(self.send_within(SLOW_TIMEOUT, Method::GET, path, body).await?).await
     }
 
     /// Sends a PUT request with a tar archive.
-    pub(crate) async fn upload(
+    pub async fn upload(
         &self,
         path: &str,
         archive: impl Stream<Item = std::io::Result<Bytes>> + Send + 'static,
@@ -116,23 +116,19 @@ impl Client {
     }
 
     /// Sends a GET request and calls `each` for every line of the response.
-    pub(crate) async fn lines(&self, path: &str, each: impl FnMut(&str) -> Result<(), Failure>) -> Result<(), Failure> {
+    pub async fn lines(&self, path: &str, each: impl FnMut(&str) -> Result<(), Failure>) -> Result<(), Failure> {
         let response = self.send(Method::GET, path, Bytes::new()).await?;
         self.each_line(response, each).await
     }
 
     /// Sends a GET request and returns the lines of the response as they arrive.
-    pub(crate) async fn stream(&self, path: &str) -> Result<ResponseLines, Failure> {
+    pub async fn stream(&self, path: &str) -> Result<ResponseLines, Failure> {
         let response = self.send(Method::GET, path, Bytes::new()).await?;
         Ok(ResponseLines { client: self.clone(), response, rest: Vec::new() })
     }
 
     /// Sends a GET request and calls `each` for every part of the response.
-    pub(crate) async fn bytes(
-        &self,
-        path: &str,
-        mut each: impl FnMut(&[u8]) -> Result<(), Failure>,
-    ) -> Result<(), Failure> {
+    pub async fn bytes(&self, path: &str, mut each: impl FnMut(&[u8]) -> Result<(), Failure>) -> Result<(), Failure> {
         let mut response = self.send(Method::GET, path, Bytes::new()).await?;
         while let Some(frame) = response.body_mut().frame().await {
             let Ok(data) = frame.map_err(|error| self.broken(&error))?.into_data() else { continue };
@@ -142,7 +138,7 @@ impl Client {
     }
 
     /// Sends a POST request with a JSON body and calls `each` for every line of the response.
-    pub(crate) async fn post_lines(
+    pub async fn post_lines(
         &self,
         path: &str,
         body: &impl Serialize,
@@ -301,7 +297,7 @@ impl Client {
 }
 
 /// The lines of a response.
-pub(crate) struct ResponseLines {
+pub struct ResponseLines {
     client: Client,
     response: Response<Incoming>,
     /// A line whose end has not arrived.
@@ -310,7 +306,7 @@ pub(crate) struct ResponseLines {
 
 impl ResponseLines {
     /// The next lines, with their ends; `None` at the end of the response.
-    pub(crate) async fn more(&mut self) -> Result<Option<String>, Failure> {
+    pub async fn more(&mut self) -> Result<Option<String>, Failure> {
         while let Some(frame) = self.response.body_mut().frame().await {
             let Ok(data) = frame.map_err(|error| self.client.broken(&error))?.into_data() else { continue };
             let before = self.rest.len();
@@ -343,7 +339,7 @@ fn said(body: &[u8]) -> String {
 }
 
 /// Escapes a value for a URL's query (RFC 3986 §2.1).
-pub(crate) fn escaped(text: &str) -> String {
+pub fn escaped(text: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~' | b'/');
     text.bytes().map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }

@@ -21,7 +21,7 @@ fn painted(text: &str, colour: &str, colours: bool) -> String {
 }
 
 /// The line with its line end; empty for an event that is not shown.
-pub(crate) fn shown(line: &Line, colours: bool) -> String {
+pub fn shown(line: &Line, colours: bool) -> String {
     let Some(event) = &line.event else {
         let text = plain(line.line.as_deref().unwrap_or_default());
         let mark = match line.stream {
@@ -73,7 +73,7 @@ pub(crate) fn shown(line: &Line, colours: bool) -> String {
 }
 
 /// The results of each host at the end; empty if there are no hosts.
-pub(crate) fn recap(result: &RunResult, colours: bool) -> String {
+pub fn recap(result: &RunResult, colours: bool) -> String {
     if result.recap.is_empty() {
         return String::new();
     }

@@ -6,7 +6,7 @@ use rustix::termios::{self, LocalModes, OptionalActions};
 use std::io::{BufRead, Write};
 
 /// Whether there is a terminal to ask on.
-pub(super) fn can_ask() -> bool {
+pub fn can_ask() -> bool {
     termios::isatty(std::io::stdin()) && termios::isatty(std::io::stderr())
 }
 
@@ -14,7 +14,7 @@ pub(super) fn can_ask() -> bool {
 ///
 /// # Errors
 /// The answer was not `yes`. Nothing was changed.
-pub(super) fn confirm(question: &str) -> Result<(), Failure> {
+pub fn confirm(question: &str) -> Result<(), Failure> {
     let mut answer = String::new();
     let question = format!("{question} (yes/no) ");
     let asked = std::io::stderr().write_all(question.as_bytes()).and_then(|()| std::io::stdin().read_line(&mut answer));
@@ -25,7 +25,7 @@ pub(super) fn confirm(question: &str) -> Result<(), Failure> {
 }
 
 /// One line of standard input, which a terminal does not show.
-pub(super) async fn ask_hidden(what: &str) -> Result<Secret, Failure> {
+pub async fn ask_hidden(what: &str) -> Result<Secret, Failure> {
     let terminal = termios::tcgetattr(std::io::stdin()).ok();
     if let Some(mut silent) = terminal.clone() {
         silent.local_modes = (silent.local_modes - LocalModes::ECHO) | LocalModes::ECHONL;

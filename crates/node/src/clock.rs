@@ -5,7 +5,7 @@ use rustix::time::{ClockId, clock_gettime};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Now.
-pub(crate) fn now() -> Time {
+pub fn now() -> Time {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Time(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
@@ -19,7 +19,7 @@ const LOOKS_MAX: usize = 5;
 
 /// Notices that the wall clock was set: it then differs from the clock that nobody can set. Slewing, as by a time server's
 /// daemon, changes both, and a machine that slept has slept in both.
-pub(crate) struct ClockSteps {
+pub struct ClockSteps {
     difference: i64,
 }
 
@@ -31,7 +31,7 @@ impl Default for ClockSteps {
 
 impl ClockSteps {
     /// By how many milliseconds the clock was set since the last look; `None` when it was not.
-    pub(crate) fn look(&mut self) -> Option<i64> {
+    pub fn look(&mut self) -> Option<i64> {
         let difference = difference();
         let by = difference - self.difference;
         if by.abs() < STEP_MIN {
@@ -59,7 +59,7 @@ fn difference() -> i64 {
 }
 
 /// The time of day with milliseconds, UTC: `03:12:44.120`.
-pub(crate) fn text(time: Time) -> String {
+pub fn text(time: Time) -> String {
     let (ms, s) = (time.0 % 1000, time.0 / 1000);
     format!("{:02}:{:02}:{:02}.{ms:03}", s / 3600 % 24, s / 60 % 60, s % 60)
 }

@@ -25,11 +25,11 @@ const EARLIER: Duration = Duration::from_secs(3600);
 const DAY: u64 = 86_400;
 
 /// The organizational unit of an authority's own certificate.
-pub(crate) const AUTHORITY: &str = "authority";
+pub const AUTHORITY: &str = "authority";
 
 /// What a client is allowed to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Role {
+pub enum Role {
     /// All operations
     Admin,
     /// View, change services and run jobs
@@ -39,7 +39,7 @@ pub(crate) enum Role {
 }
 
 impl Role {
-    pub(crate) fn as_str(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Role::Admin => "admin",
             Role::Operator => "operator",
@@ -53,30 +53,30 @@ pub(crate) type Names = Vec<String>;
 
 /// A certificate to issue.
 #[derive(Clone, Debug)]
-pub(crate) struct CertificateRequest {
-    pub(crate) subject: String,
+pub struct CertificateRequest {
+    pub subject: String,
     /// `None`: a certificate of a node.
-    pub(crate) role: Option<Role>,
-    pub(crate) names: Names,
-    pub(crate) days: u32,
+    pub role: Option<Role>,
+    pub names: Names,
+    pub days: u32,
 }
 
 /// A certificate and its private key, as PEM.
-pub(crate) struct IssuedCertificate {
-    pub(crate) certificate: String,
-    pub(crate) key: String,
-    pub(crate) info: CertificateInfo,
+pub struct IssuedCertificate {
+    pub certificate: String,
+    pub key: String,
+    pub info: CertificateInfo,
 }
 
 /// An authority and its private key.
-pub(crate) struct Authority {
+pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     certificate: CertificateDer<'static>,
 }
 
 impl Authority {
     /// Creates an authority; returns its certificate and key as PEM, too.
-    pub(crate) fn create() -> Result<(Authority, IssuedCertificate), Failure> {
+    pub fn create() -> Result<(Authority, IssuedCertificate), Failure> {
         let key = KeyPair::generate().map_err(unsigned)?;
         let mut params = CertificateParams::default();
         let mark: String = super::random::<4>()?.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -96,7 +96,7 @@ impl Authority {
     }
 
     /// Opens the authority that currently issues certificates.
-    pub(crate) fn open(folder: &Folder) -> Result<Authority, Failure> {
+    pub fn open(folder: &Folder) -> Result<Authority, Failure> {
         Authority::of(folder, CA_KEY)?.ok_or_else(|| {
             let hint = "run this command where `regrow init` was run, or give that data folder with --data";
             let path = folder.path(CA_KEY);
@@ -108,7 +108,7 @@ impl Authority {
     }
 
     /// Opens the authority of a private key file, if the file exists.
-    pub(crate) fn of(folder: &Folder, file: &str) -> Result<Option<Authority>, Failure> {
+    pub fn of(folder: &Folder, file: &str) -> Result<Option<Authority>, Failure> {
         let path = folder.path(file);
         if !path.exists() {
             return Ok(None);
@@ -126,12 +126,12 @@ impl Authority {
     }
 
     /// Its certificate.
-    pub(crate) fn certificate(&self) -> &CertificateDer<'static> {
+    pub fn certificate(&self) -> &CertificateDer<'static> {
         &self.certificate
     }
 
     /// Creates a key and issues a certificate for it.
-    pub(crate) fn sign(&self, wanted: &CertificateRequest) -> Result<IssuedCertificate, Failure> {
+    pub fn sign(&self, wanted: &CertificateRequest) -> Result<IssuedCertificate, Failure> {
         let key = KeyPair::generate().map_err(unsigned)?;
         let mut params = CertificateParams::new(wanted.names.clone())
             .map_err(|error| Failure::usage(format!("--address: {error}")))?;
@@ -148,7 +148,7 @@ impl Authority {
     }
 
     /// Issues a revocation list, as PEM.
-    pub(crate) fn revoke(&self, serials: &[Vec<u8>], number: u64) -> Result<String, Failure> {
+    pub fn revoke(&self, serials: &[Vec<u8>], number: u64) -> Result<String, Failure> {
         let time = date_time_ymd(1970, 1, 1) + Duration::from_secs(u64::try_from(now()).unwrap_or(0));
         let revoked = serials.iter().map(|serial| RevokedCertParams {
             serial_number: SerialNumber::from_slice(serial),
@@ -169,19 +169,19 @@ impl Authority {
 }
 
 /// The certificates of a PEM file; at least one.
-pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Failure> {
+pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Failure> {
     pem::certificates(path).map_err(Failure::failed)
 }
 
 /// A certificate or revocation list as PEM. Source: RFC 7468.
-pub(crate) fn pem(label: &str, der: &[u8]) -> String {
+pub fn pem(label: &str, der: &[u8]) -> String {
     let text = base64::prelude::BASE64_STANDARD.encode(der);
     let lines: String = text.as_bytes().chunks(64).map(|line| format!("{}\n", String::from_utf8_lossy(line))).collect();
     format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
 }
 
 /// All names of a node: its own, those of this machine, and the given ones.
-pub(crate) fn names(node: &str, given: &[String]) -> Result<Names, Failure> {
+pub fn names(node: &str, given: &[String]) -> Result<Names, Failure> {
     let own = [node, "localhost", "127.0.0.1", "::1"].map(str::to_owned);
     let mut names: Names = Vec::new();
     for name in own.into_iter().chain(given.iter().cloned()) {

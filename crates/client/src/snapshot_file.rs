@@ -11,7 +11,7 @@ use tokio::io::AsyncWriteExt;
 
 /// Why there is no snapshot. No part of it is left; a file of an earlier snapshot is unchanged.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum SnapshotError {
+pub enum SnapshotError {
     /// The file or its folder cannot be written.
     #[error("cannot {what} {}: {error}", path.display())]
     File { what: &'static str, path: PathBuf, error: io::Error },
@@ -27,15 +27,15 @@ pub(crate) enum SnapshotError {
 }
 
 /// A snapshot that was written and verified.
-pub(crate) struct Saved {
-    pub(crate) revision: Revision,
-    pub(crate) bytes: u64,
-    pub(crate) sha256: String,
-    pub(crate) content: Content,
+pub struct Saved {
+    pub revision: Revision,
+    pub bytes: u64,
+    pub sha256: String,
+    pub content: Content,
 }
 
 /// What is known of a snapshot without a key.
-pub(crate) enum Content {
+pub enum Content {
     Plain(Summary),
     /// With the id of its master key.
     Encrypted(String),
@@ -52,7 +52,7 @@ impl Drop for Unfinished<'_> {
 
 /// Writes a snapshot to `part`, which must not exist, verifies it, and renames it to `file`. `mode`: its permissions, less
 /// those that the umask takes away; it has all secrets of the store. `progress` is called with the bytes written and the size.
-pub(crate) async fn save(
+pub async fn save(
     store: &dyn Store,
     file: &Path,
     part: &Path,
@@ -93,7 +93,7 @@ pub(crate) async fn save(
 }
 
 /// Verifies an encrypted snapshot. `None`: the file is not one.
-pub(crate) fn encrypted(path: &Path) -> Result<Option<EncryptedSnapshot>, BackupError> {
+pub fn encrypted(path: &Path) -> Result<Option<EncryptedSnapshot>, BackupError> {
     std::fs::File::open(path).and_then(|file| EncryptedSnapshot::verify(Arc::new(file))).map_err(|error| {
         match error.kind() {
             io::ErrorKind::InvalidData => BackupError::Damaged(error.to_string()),

@@ -1,6 +1,6 @@
 //! Connects a command to the store through its etcd API, for hosted and external stores alike.
 
-use crate::config::{Access, Endpoints, data_folder};
+use crate::credentials::{Access, Endpoints, data_folder};
 use crate::exit::{Code, Failure};
 use clap::Args;
 use regrow_store::{Error, Remote};
@@ -9,17 +9,17 @@ use std::path::{Path, PathBuf};
 
 /// The store that a command uses.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct StoreTarget {
+pub struct StoreTarget {
     /// URLs of the store, as https://IP:PORT[,…]. Default: the store of the agent whose data folder is used
     #[arg(long, env = "REGROW_STORE", value_name = "URL[,URL]")]
-    pub(crate) store: Option<Endpoints>,
+    pub store: Option<Endpoints>,
     #[command(flatten)]
-    pub(crate) access: Access,
+    pub access: Access,
 }
 
 impl StoreTarget {
     /// Connects to the store: `--store`, else the one in the agent's `doors.json`.
-    pub(crate) fn open(&self, data: Option<&Path>) -> Result<Remote, Failure> {
+    pub fn open(&self, data: Option<&Path>) -> Result<Remote, Failure> {
         let data = data_folder(data, false);
         let endpoints = match &self.store {
             Some(endpoints) => endpoints.clone(),
@@ -60,7 +60,7 @@ fn near(door: &str) -> String {
 }
 
 /// Converts an error of the store to a failed command.
-pub(crate) fn failed(error: Error) -> Failure {
+pub fn failed(error: Error) -> Failure {
     let code = match &error {
         Error::Unavailable { .. } | Error::Closed | Error::Fenced => Code::Unreachable,
         Error::Compacted { .. } | Error::FutureRevision { .. } | Error::LeaseNotFound(_) | Error::KeyNotFound => {

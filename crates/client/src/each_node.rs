@@ -1,6 +1,6 @@
 //! Commands that ask each node.
 
-use crate::client::{Client, escaped};
+use crate::connection::{Client, escaped};
 use crate::exit::{Code, Failure};
 use clap::Args;
 use futures_util::StreamExt;
@@ -12,7 +12,7 @@ const AT_ONCE: usize = 16;
 
 /// Selects nodes.
 #[derive(Args)]
-pub(super) struct Nodes {
+pub struct Nodes {
     /// Only this node. Can be given several times
     #[arg(long = "node", value_name = "NAME")]
     only: Vec<Name>,
@@ -20,7 +20,7 @@ pub(super) struct Nodes {
 
 impl Nodes {
     /// Those of `--node`; else those that may need `image`, or all.
-    pub(super) async fn names(&self, client: &Client, image: Option<&str>) -> Result<Vec<Name>, Failure> {
+    pub async fn names(&self, client: &Client, image: Option<&str>) -> Result<Vec<Name>, Failure> {
         let query = image.filter(|_| self.only.is_empty()).map(|image| format!("?image={}", escaped(image)));
         let mut names: Vec<Name> = client.get(&format!("/api/docker/nodes{}", query.unwrap_or_default())).await?;
         if let Some(unknown) = self.only.iter().find(|node| !names.contains(node)) {
@@ -32,7 +32,7 @@ impl Nodes {
     }
 
     /// What each answers to a GET of `/api/docker/nodes/NAME/ROUTE`, in the order of their names.
-    pub(super) async fn ask<T: DeserializeOwned>(
+    pub async fn ask<T: DeserializeOwned>(
         &self,
         client: &Client,
         route: &str,
@@ -41,11 +41,7 @@ impl Nodes {
     }
 
     /// The result of `request` for each, in the order of their names.
-    pub(super) async fn each<T>(
-        &self,
-        client: &Client,
-        request: impl AsyncFn(&Name) -> T,
-    ) -> Result<Vec<(Name, T)>, Failure> {
+    pub async fn each<T>(&self, client: &Client, request: impl AsyncFn(&Name) -> T) -> Result<Vec<(Name, T)>, Failure> {
         let ask = async |node: Name| {
             let answer = request(&node).await;
             (node, answer)
@@ -55,7 +51,7 @@ impl Nodes {
 }
 
 /// One failure for those of several nodes, with the exit code of the first. `what`: its first line.
-pub(super) fn failures(what: &str, failures: &[(Name, Failure)]) -> Result<(), Failure> {
+pub fn failures(what: &str, failures: &[(Name, Failure)]) -> Result<(), Failure> {
     let Some((_, first)) = failures.first() else { return Ok(()) };
     let lines: String = failures.iter().map(|(node, failure)| format!("\n  {node}: {failure}")).collect();
     Err(Failure::new(first.code, format!("{what}{lines}")))

@@ -10,19 +10,19 @@ const REDRAW: Duration = Duration::from_millis(100);
 const BAR: usize = 24;
 
 /// A progress bar. Prints nothing if standard error is not a terminal.
-pub(crate) struct Progress {
+pub struct Progress {
     shown: bool,
     drawn: Option<Instant>,
 }
 
 impl Progress {
     /// Creates a bar without drawing it.
-    pub(crate) fn new() -> Progress {
+    pub fn new() -> Progress {
         Progress { shown: rustix::termios::isatty(std::io::stderr()), drawn: None }
     }
 
     /// Draws the bar: `done` of `of` (0: the total is unknown), followed by `rest`.
-    pub(crate) fn at(&mut self, done: u64, of: u64, rest: &str) {
+    pub fn at(&mut self, done: u64, of: u64, rest: &str) {
         if self.shown && self.drawn.is_none_or(|drawn| drawn.elapsed() >= REDRAW) {
             self.drawn = Some(Instant::now());
             let _ = write!(std::io::stderr(), "\r\x1b[K{}", line(done, of, rest));
@@ -31,7 +31,7 @@ impl Progress {
     }
 
     /// Removes the bar from the terminal.
-    pub(crate) fn clear(&mut self) {
+    pub fn clear(&mut self) {
         if self.drawn.take().is_some() {
             let _ = write!(std::io::stderr(), "\r\x1b[K");
         }

@@ -13,22 +13,22 @@ const SOON_SECONDS: i64 = 30 * 86_400;
 
 /// The fields of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CertificateInfo {
-    pub(crate) subject: String,
+pub struct CertificateInfo {
+    pub subject: String,
     /// `authority`, `node`, or a client's role.
-    pub(crate) unit: String,
-    pub(crate) serial: String,
-    pub(crate) raw_serial: Vec<u8>,
-    pub(crate) names: Vec<String>,
-    pub(crate) issuer: String,
-    pub(crate) from: i64,
-    pub(crate) until: i64,
+    pub unit: String,
+    pub serial: String,
+    pub raw_serial: Vec<u8>,
+    pub names: Vec<String>,
+    pub issuer: String,
+    pub from: i64,
+    pub until: i64,
     pub(crate) public_key: Vec<u8>,
 }
 
 /// Whether a certificate can be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+pub enum State {
     Valid,
     /// It expires within a month.
     Ending,
@@ -37,7 +37,7 @@ pub(crate) enum State {
 }
 
 impl State {
-    pub(crate) fn as_str(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             State::Valid => "valid",
             State::Ending => "ending soon",
@@ -49,7 +49,7 @@ impl State {
 
 impl CertificateInfo {
     /// The state at a time, given the revoked serial numbers.
-    pub(crate) fn state(&self, now: i64, revoked: &[Vec<u8>]) -> State {
+    pub fn state(&self, now: i64, revoked: &[Vec<u8>]) -> State {
         if revoked.contains(&self.raw_serial) {
             State::Revoked
         } else if now > self.until {
@@ -63,7 +63,7 @@ impl CertificateInfo {
 }
 
 /// Parses a certificate.
-pub(crate) fn certificate_info(der: &CertificateDer<'_>) -> Result<CertificateInfo, Failure> {
+pub fn certificate_info(der: &CertificateDer<'_>) -> Result<CertificateInfo, Failure> {
     let certificate = Certificate::read(der).map_err(Failure::failed)?;
     let (_, read) = x509_parser::parse_x509_certificate(der).map_err(Failure::failed)?;
     let unit = match certificate.kind {
@@ -93,11 +93,11 @@ pub(crate) fn certificate_info(der: &CertificateDer<'_>) -> Result<CertificateIn
 }
 
 /// Certificate revocation lists.
-pub(crate) struct RevocationLists(Vec<CertificateRevocationListDer<'static>>);
+pub struct RevocationLists(Vec<CertificateRevocationListDer<'static>>);
 
 impl RevocationLists {
     /// Parses the lists of a PEM text.
-    pub(crate) fn read(text: &[u8]) -> Result<RevocationLists, String> {
+    pub fn read(text: &[u8]) -> Result<RevocationLists, String> {
         let lists = CertificateRevocationListDer::pem_slice_iter(text).collect::<Result<Vec<_>, _>>();
         let lists = lists.map_err(|error| error.to_string())?;
         for list in &lists {
@@ -110,12 +110,12 @@ impl RevocationLists {
         self.0.iter().filter_map(|list| x509_parser::parse_x509_crl(list).ok()).map(|(_, list)| list)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// The highest number of a list; 0 if there is none.
-    pub(crate) fn number(&self) -> u64 {
+    pub fn number(&self) -> u64 {
         let number = |list: CertificateRevocationList<'_>| u64::try_from(list.crl_number()?).ok();
         self.parsed().filter_map(number).max().unwrap_or(0)
     }
@@ -135,7 +135,7 @@ impl RevocationLists {
     }
 
     /// Only the lists that one of these authorities has signed.
-    pub(crate) fn signed_by(self, authorities: &[CertificateDer<'_>]) -> RevocationLists {
+    pub fn signed_by(self, authorities: &[CertificateDer<'_>]) -> RevocationLists {
         let signed = |list: &CertificateRevocationListDer<'_>| {
             let Ok((_, list)) = x509_parser::parse_x509_crl(list) else { return false };
             authorities.iter().any(|authority| {
@@ -147,13 +147,13 @@ impl RevocationLists {
     }
 
     /// As PEM.
-    pub(crate) fn pem(&self) -> String {
+    pub fn pem(&self) -> String {
         self.0.iter().map(|list| super::pem("X509 CRL", list)).collect()
     }
 }
 
 /// The revoked serial numbers of a file, and the highest number of a list.
-pub(crate) fn revoked_serials(path: &Path) -> Result<(Vec<Vec<u8>>, u64), Failure> {
+pub fn revoked_serials(path: &Path) -> Result<(Vec<Vec<u8>>, u64), Failure> {
     let refuse = |why: &dyn std::fmt::Display| Failure::failed(format!("{}: {why}", path.display()));
     if !path.exists() {
         return Ok((Vec::new(), 0));

@@ -16,24 +16,43 @@ mod authority;
 mod certificate_info;
 mod folder;
 
-pub(crate) use authority::{
-    AUTHORITY, Authority, CertificateRequest, IssuedCertificate, Role, certificates, names, pem,
-};
-pub(crate) use certificate_info::{CertificateInfo, RevocationLists, certificate_info, revoked_serials};
-pub(crate) use folder::{
-    ADMIN_TOKEN, CA, CA_KEY, CA_OLD_KEY, CLIENT, CLIENT_KEY, CRL, Folder, GOSSIP, NODE, NODE_KEY, Stamp, random, token,
-};
+pub use authority::AUTHORITY;
+pub use authority::Authority;
+pub use authority::CertificateRequest;
+pub use authority::IssuedCertificate;
+pub use authority::Role;
+pub use authority::certificates;
+pub use authority::names;
+pub use authority::pem;
+pub use certificate_info::CertificateInfo;
+pub use certificate_info::RevocationLists;
+pub use certificate_info::certificate_info;
+pub use certificate_info::revoked_serials;
+pub use folder::ADMIN_TOKEN;
+pub use folder::CA;
+pub use folder::CA_KEY;
+pub use folder::CA_OLD_KEY;
+pub use folder::CLIENT;
+pub use folder::CLIENT_KEY;
+pub use folder::CRL;
+pub use folder::Folder;
+pub use folder::GOSSIP;
+pub use folder::NODE;
+pub use folder::NODE_KEY;
+pub use folder::Stamp;
+pub use folder::random;
+pub use folder::token;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The current time in seconds since 1970.
-pub(crate) fn now() -> i64 {
+pub fn now() -> i64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(now.as_secs()).unwrap_or(i64::MAX)
 }
 
 /// A time to the minute, UTC, as `2026-01-31 12:00`.
-pub(crate) fn day(seconds: i64) -> String {
+pub fn day(seconds: i64) -> String {
     let time = UNIX_EPOCH + std::time::Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
     humantime::format_rfc3339_seconds(time).to_string().replace('T', " ").chars().take(16).collect()
 }

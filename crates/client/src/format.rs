@@ -1,11 +1,11 @@
 //! Tables, times and sizes, as several commands print them.
 
-pub(crate) use crate::exit::plain;
+pub use crate::exit::plain;
 use regrow_model::Time;
 use std::time::{Duration, SystemTime};
 
 /// A table with a heading. Each column is as wide as its longest cell.
-pub(crate) fn columns(heads: &[&str], rows: &[Vec<String>]) -> String {
+pub fn columns(heads: &[&str], rows: &[Vec<String>]) -> String {
     let width = |column: usize| {
         let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count());
         cells.max().unwrap_or(0).max(heads[column].len())
@@ -23,17 +23,17 @@ pub(crate) fn columns(heads: &[&str], rows: &[Vec<String>]) -> String {
 }
 
 /// A time as `2026-01-31T12:00:00Z`.
-pub(crate) fn at(time: Time) -> String {
+pub fn at(time: Time) -> String {
     humantime::format_rfc3339_seconds(SystemTime::UNIX_EPOCH + Duration::from_millis(time.0)).to_string()
 }
 
 /// Time between two moments, in whole seconds.
-pub(crate) fn between(from: Time, to: Time) -> String {
+pub fn between(from: Time, to: Time) -> String {
     humantime::format_duration(Duration::from_secs(to.0.saturating_sub(from.0) / 1_000)).to_string()
 }
 
 /// Bytes for people: three figures and a binary unit.
-pub(crate) fn size(bytes: u64) -> String {
+pub fn size(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut value = bytes as f64;
     let mut unit = 0;

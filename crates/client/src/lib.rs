@@ -1,0 +1,18 @@
+//! The client of an agent's API, and what all commands share: their connection flags, exit codes and output.
+//!
+//! Agents use the same client to ask each other.
+
+pub mod bundle;
+pub mod confirm;
+pub mod connection;
+pub mod credentials;
+pub mod each_node;
+pub mod exit;
+pub mod format;
+pub mod keys;
+pub mod progress;
+pub mod run_log;
+pub mod saved_login;
+pub mod snapshot_file;
+pub mod store_target;
+pub mod target;
