@@ -1,6 +1,6 @@
-use crate::config::Flags;
-use crate::runtime::{Ending, Runtime, has_service_manager};
 use clap::Args;
+use regrow_agent::config::Flags;
+use regrow_agent::{Ending, Runtime, has_service_manager};
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::target::Target;

@@ -1,5 +1,5 @@
-use crate::runtime::registry::DNS_DEFAULT;
 use clap::{Args, Subcommand, ValueEnum};
+use regrow_agent::registry::DNS_DEFAULT;
 use regrow_api::dns::ZONES;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, print, say};

@@ -1,6 +1,6 @@
 use super::node;
-use crate::runtime::is_in_use;
 use clap::Args;
+use regrow_agent::is_in_use;
 use regrow_api::wire::Applied;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, say};

@@ -1,6 +1,6 @@
-use crate::config::node_name;
 use base64::Engine as _;
 use clap::Args;
+use regrow_agent::config::node_name;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::keys::{self, Authority, CertificateRequest, Folder, day};

@@ -152,7 +152,7 @@ pub(crate) fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => error.exit(),
     };
-    let runtime = match crate::runtime::task::runtime() {
+    let runtime = match regrow_agent::task::runtime() {
         Ok(runtime) => runtime,
         Err(error) => return report(Err(Failure::failed(format!("cannot start the async runtime: {error}")))),
     };

@@ -1,8 +1,8 @@
 use super::replace_cluster::ReplaceCluster;
 use crate::cli;
-use crate::config::Flags;
-use crate::runtime::{self, Ending, Runtime};
 use clap::Args;
+use regrow_agent::config::Flags;
+use regrow_agent::{Ending, Runtime};
 use regrow_api::{Agent as _, AgentError};
 use regrow_client::bundle;
 use regrow_client::confirm::can_ask;
@@ -81,7 +81,7 @@ impl Up {
 }
 
 /// Prints the status once everything is healthy.
-async fn show_when_ready(agent: runtime::Handle) -> Result<(), Failure> {
+async fn show_when_ready(agent: regrow_agent::Handle) -> Result<(), Failure> {
     loop {
         let status: Status = agent.status().await.map_err(Failure::failed)?;
         if status.health == Overall::Healthy {

@@ -1,6 +1,6 @@
-use crate::config::{WorkerFlags, node_name};
-use crate::runtime::jobs::{Standalone, work_alone};
 use clap::Args;
+use regrow_agent::config::{WorkerFlags, node_name};
+use regrow_agent::jobs::{Standalone, work_alone};
 use regrow_client::credentials::{Endpoints, data_folder};
 use regrow_client::exit::Failure;
 use regrow_client::target::Target;

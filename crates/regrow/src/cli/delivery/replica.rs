@@ -2,9 +2,9 @@
 
 use super::{CacheFolder, read_spec};
 use crate::cli::apply::until_healthy;
-use crate::config::Flags;
-use crate::runtime::{Handle, Runtime};
 use clap::Args;
+use regrow_agent::config::Flags;
+use regrow_agent::{Handle, Runtime};
 use regrow_api::Agent as _;
 use regrow_client::bundle;
 use regrow_client::credentials::data_folder;

@@ -1,7 +1,7 @@
 //! `store move`.
 
-use crate::runtime::{STORE_SOCKET, record_cluster_id};
 use clap::Args;
+use regrow_agent::{STORE_SOCKET, record_cluster_id};
 use regrow_client::credentials::{Endpoints, data_folder};
 use regrow_client::exit::{Code, Failure, print_json, say};
 use regrow_client::format::size;

@@ -1,7 +1,7 @@
 //! `store restore`.
 
-use crate::runtime::is_in_use;
 use clap::Args;
+use regrow_agent::is_in_use;
 use regrow_client::exit::{Code, Failure, print_json, say};
 use regrow_client::format::size;
 use regrow_client::progress::Progress;

@@ -78,8 +78,8 @@ impl Run {
         let settings = self.settings()?;
         let confdir = settings.confdir.clone().unwrap_or(CONFDIR.into());
         regrow_node::confd::resource_files(&confdir).map_err(Failure::usage)?;
-        crate::runtime::logging::start(
-            crate::config::node_name(None).or_else(|_| crate::config::node_name(Some("local")))?,
+        regrow_agent::logging::start(
+            regrow_agent::config::node_name(None).or_else(|_| regrow_agent::config::node_name(Some("local")))?,
         );
         Runner::new(confdir, Backend::of(&settings, target)?, settings)?.run().await
     }

@@ -1,0 +1,189 @@
+//! Checks what somebody logs in with, as the spec's `access` says.
+
+use super::tokens::Tokens;
+use crate::Handle;
+use crate::jobs::Secrets;
+use regrow_api::login::{Logins, Methods, Proof, Session};
+use regrow_api::{AgentError, Answer};
+use regrow_control::access::Person;
+use regrow_model::access::{Grant, Login};
+use regrow_model::spec;
+use regrow_node::clock::now;
+use regrow_node::login::{Directory, Provider};
+use regrow_text::Secret;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A wrong password is answered after this time, so that the time does not tell whether the name exists.
+const REFUSAL_TAKES: Duration = Duration::from_secs(1);
+
+pub(crate) struct LoginsApi {
+    pub(super) agent: Handle,
+    pub(super) tokens: Arc<Tokens>,
+    pub(super) secrets: Secrets,
+}
+
+impl LoginsApi {
+    /// The settings, and the spec's folder.
+    pub(super) async fn settings(&self) -> Result<(spec::Access, String), AgentError> {
+        let look = self.agent.look(|it| it.view().cluster.as_ref().map(|it| (it.access.clone(), it.root.clone())));
+        Ok(look.await?.unwrap_or_default())
+    }
+
+    pub(super) async fn directory(&self) -> Result<Directory, AgentError> {
+        let (access, root) = self.settings().await?;
+        let ldap = access.ldap.ok_or_else(|| AgentError::Usage("the spec has no `access.ldap`".to_owned()))?;
+        let password =
+            self.secret("access.ldap.bind.password", ldap.bind.as_ref().map(|bind| &bind.password), &root).await?;
+        Directory::connect(&ldap, &root, password).await.map_err(AgentError::Unavailable)
+    }
+
+    async fn provider(&self) -> Result<Provider, AgentError> {
+        let (access, root) = self.settings().await?;
+        let oidc = access.oidc.ok_or_else(|| AgentError::Usage("the spec has no `access.oidc`".to_owned()))?;
+        let secret = self.secret("access.oidc.client_secret", oidc.client_secret.as_ref(), &root).await?;
+        Provider::discover(&oidc, &root, secret).await.map_err(AgentError::Unavailable)
+    }
+
+    async fn secret(&self, name: &str, place: Option<&spec::Secret>, root: &str) -> Result<Option<Secret>, AgentError> {
+        let Some(place) = place else { return Ok(None) };
+        self.secrets.one(name, place, root).await.map(Some).map_err(AgentError::Unavailable)
+    }
+
+    async fn by_password(&self, account: &str, password: &Secret) -> Result<(Login, Grant), AgentError> {
+        let delay = tokio::time::sleep(REFUSAL_TAKES);
+        let verified = async {
+            let mut directory = self.directory().await?;
+            let Some(person) = directory.person(account).await.map_err(AgentError::Unavailable)? else {
+                return Ok(None);
+            };
+            let is_right = directory.verify(&person, password).await.map_err(AgentError::Unavailable)?;
+            if !is_right {
+                tracing::info!("the directory has refused a password for {:?}", person.name);
+            }
+            Ok(is_right.then_some(person))
+        };
+        // The reason can name entries of the directory, and the caller is not known yet.
+        let hide = |why: &str| {
+            tracing::warn!("a login has failed: {why}");
+            "the directory cannot check this login. `regrow access who NAME` on a node shows why".to_owned()
+        };
+        match verified.await.map_err(|error: AgentError| error.map(hide))? {
+            Some(person) => {
+                let (grant, account) = (grant(&person)?, account.to_owned());
+                Ok((Login::Ldap { name: person.name, account, dn: person.dn.unwrap_or_default() }, grant))
+            }
+            None => {
+                delay.await;
+                Err(AgentError::Refused("the name or the password is wrong".to_owned()))
+            }
+        }
+    }
+
+    async fn begin(&self, proof: Proof) -> Result<Option<Session>, AgentError> {
+        self.methods().await?;
+        let mut expires = now().after(self.settings().await?.0.session.0);
+        let (login, grant) = match proof {
+            Proof::Token(secret) => {
+                // A session cannot be extended by logging in with it.
+                let found = self.tokens.guard.valid_token(secret.expose()).filter(|(_, token)| token.login.is_none());
+                let (id, token) =
+                    found.ok_or_else(|| AgentError::Refused("the token is wrong, expired or revoked".to_owned()))?;
+                expires = expires.min(token.expires.unwrap_or(expires));
+                (Login::Token { id, seal: token.seal }, token.grant)
+            }
+            Proof::Password(name, password) => self.by_password(name.trim(), &password).await?,
+            Proof::Code { code, redirect, verifier } => of_provider(
+                self.provider().await?.by_code(&code, &redirect, &verifier).await.map_err(AgentError::Refused)?,
+            )?,
+            Proof::Device(code) => {
+                match self.provider().await?.by_device_code(&code).await.map_err(AgentError::Refused)? {
+                    Some(person) => of_provider(person)?,
+                    None => return Ok(None),
+                }
+            }
+        };
+        self.tokens.begin_session(login, grant, expires).await.map(Some)
+    }
+
+    /// An OpenID provider cannot be asked about somebody, so those who are logged in stand for it.
+    async fn find(&self, wanted: Option<String>) -> Result<Vec<Person>, AgentError> {
+        let mut people = match (self.settings().await?.0, &wanted) {
+            (spec::Access { ldap: None, oidc: Some(_), .. }, _) => Ok(Vec::new()),
+            (_, Some(name)) => self.directory().await?.person(name).await.map(Vec::from_iter),
+            (_, None) => self.directory().await?.people().await,
+        }
+        .map_err(AgentError::Unavailable)?;
+        if let Some(oidc) = self.settings().await?.0.oidc {
+            let mut latest = BTreeMap::new();
+            for record in self.tokens.sessions().await? {
+                if let Some(Login::Oidc { name, subject, groups }) = record.token.login
+                    && wanted.as_ref().is_none_or(|it| *it == name)
+                {
+                    latest.insert((name, subject), groups);
+                }
+            }
+            people.extend(latest.into_iter().map(|((name, subject), groups)| {
+                Person { subject, ..Person::of_claims(&name, &groups) }.with_roles(&oidc.groups)
+            }));
+        }
+        Ok(people)
+    }
+}
+
+impl Logins for LoginsApi {
+    fn methods(&self) -> Answer<'_, Methods> {
+        Box::pin(async {
+            if !self.tokens.guard.asks_for_credentials() {
+                return Err(AgentError::Refused(
+                    "this agent has no keys, and so no logins: `regrow init` makes them".to_owned(),
+                ));
+            }
+            let (access, _) = self.settings().await?;
+            Ok(Methods { ldap: access.ldap.is_some(), oidc: access.oidc.is_some() })
+        })
+    }
+
+    fn log_in(&self, proof: Proof) -> Answer<'_, Option<Session>> {
+        Box::pin(self.begin(proof))
+    }
+
+    fn log_out(&self, token: Secret) -> Answer<'_, ()> {
+        Box::pin(async move { self.tokens.end_session(&token).await })
+    }
+
+    fn authorization_url(&self, redirect: String, state: String, verifier: Secret) -> Answer<'_, String> {
+        Box::pin(async move {
+            self.provider().await?.authorization_url(&redirect, &state, &verifier).map_err(AgentError::Unavailable)
+        })
+    }
+
+    fn device_code(&self) -> Answer<'_, serde_json::Value> {
+        Box::pin(async { self.provider().await?.device_code().await.map_err(AgentError::Refused) })
+    }
+
+    fn people(&self, name: Option<String>) -> Answer<'_, Vec<Person>> {
+        Box::pin(self.find(name))
+    }
+}
+
+fn grant(person: &Person) -> Result<Grant, AgentError> {
+    let groups: Vec<&str> = person.groups.iter().map(|group| group.name.as_str()).collect();
+    person.role.map(Grant::whole).ok_or_else(|| {
+        AgentError::Refused(match person.disabled {
+            true => format!("the account of {} is disabled", person.name),
+            false => format!(
+                "no group of {} has a role in the spec's `access`; the groups are: [{:.300}]",
+                person.name,
+                groups.join(", ")
+            ),
+        })
+    })
+}
+
+fn of_provider(person: Person) -> Result<(Login, Grant), AgentError> {
+    let grant = grant(&person)?;
+    let groups = person.groups.into_iter().map(|group| group.name).collect();
+    Ok((Login::Oidc { name: person.name, subject: person.subject, groups }, grant))
+}

@@ -1,0 +1,535 @@
+//! The agent's settings, from flags, environment variables and the settings file, in this order of precedence.
+
+use crate::gossip::{self, GossipFlags, GossipSettings};
+use crate::jobs::JobSettings;
+use crate::quota::Quota;
+use crate::registry::{RegistryFlags, RegistrySettings};
+use clap::Args;
+use regrow_api::access::Rates;
+use regrow_client::credentials::{Access, Endpoints, without_password};
+use regrow_client::exit::Failure;
+use regrow_client::keys::Folder;
+use regrow_encryption::MasterKeySource;
+use regrow_model::Name;
+use regrow_model::access::LocalUsers;
+use regrow_model::duration::Span;
+use regrow_text::Secret;
+use serde::{Deserialize, Deserializer};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+
+/// Default of `--http`.
+const HTTP_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8500);
+
+/// Default of `--http-rate`: far above what people and scripts send.
+const HTTP_RATE_DEFAULT: u32 = 1_000;
+
+/// Default of `--etcd`: etcd's own port.
+const ETCD_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 2379);
+
+/// Default of `--rpc`: the port of Serf's RPC.
+const RPC_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7373);
+
+/// Default of `--member-prefix`.
+const MEMBER_PREFIX_DEFAULT: &str = "/members/";
+/// Longest prefix: with the name of a member, it must fit into a key of etcd.
+const MEMBER_PREFIX_BYTES_MAX: usize = 256;
+
+/// The agent's flags. All are also keys of the settings file (`--config`), and most are `REGROW_…` variables.
+#[derive(Args, Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default, rename_all = "kebab-case")]
+pub struct Flags {
+    /// Name of this node. Default: the host's name
+    #[arg(long, env = "REGROW_NODE", value_name = "NAME")]
+    pub node: Option<String>,
+    /// IP address at which instances listen and are checked. Default: 127.0.0.1 if only this machine reaches the agent, else the address that this node uses towards the others
+    #[arg(long, env = "REGROW_ADDRESS", value_name = "IP")]
+    pub address: Option<IpAddr>,
+    /// Address of the HTTP API and web page as IP:PORT, or `off`. Port 0 picks a free port. Default: 127.0.0.1:8500
+    #[arg(long, env = "REGROW_HTTP", value_name = "IP:PORT")]
+    pub http: Option<ListenAddress>,
+    /// Address of the etcd API as IP:PORT, or `off`. Port 0 picks a free port. Default: 127.0.0.1:2379, or `off` with --store
+    #[arg(long, env = "REGROW_ETCD", value_name = "IP:PORT")]
+    pub etcd: Option<ListenAddress>,
+    /// Second address of the etcd API, for etcd 2 clients that expect 127.0.0.1:4001. Default: off
+    #[arg(long, env = "REGROW_ETCD_LEGACY", value_name = "IP:PORT")]
+    pub etcd_legacy: Option<ListenAddress>,
+    /// Use an external store: URLs of an etcd cluster, or of another agent's etcd API, as http://IP:PORT[,…]. Default: host the store in this agent
+    #[arg(long, env = "REGROW_STORE", value_name = "URL[,URL]")]
+    pub store: Option<Endpoints>,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub access: Access,
+    /// Host the store in this agent, which is the default without --store
+    #[arg(long, env = "REGROW_SERVER", conflicts_with = "store")]
+    pub server: bool,
+    /// Size limit of the hosted store, from 1MiB to 64GiB. Above it, users' writes are refused. Default: 2GiB
+    #[arg(long, env = "REGROW_QUOTA_BACKEND_BYTES", value_name = "SIZE")]
+    #[serde(rename = "quota-backend-bytes")]
+    pub quota_backend_bytes: Option<Quota>,
+    /// The master key of secrets: a file, `command:COMMAND`, or `credential:NAME` of systemd. Without it, the credential regrow-master-key or /etc/regrow/master.key
+    #[arg(long, env = "REGROW_MASTER_KEY_FROM", value_name = "SOURCE", hide_env_values = true)]
+    #[serde(rename = "master-key")]
+    pub master_key: Option<MasterKeySource>,
+    /// Address for gossip as IP:PORT, UDP and TCP, or `off`. Port 0 picks a free port. Default: 127.0.0.1:7946
+    #[arg(long, env = "REGROW_GOSSIP", value_name = "IP:PORT")]
+    pub gossip: Option<ListenAddress>,
+    /// Members to join at the start, as HOST[:PORT], separated by commas
+    #[arg(long, env = "REGROW_JOIN", value_name = "ADDR", value_delimiter = ',')]
+    #[serde(deserialize_with = "comma_list")]
+    pub join: Vec<String>,
+    /// Tag of this node as NAME=VALUE; can be repeated
+    #[arg(long, value_name = "NAME=VALUE")]
+    #[serde(deserialize_with = "one_or_many")]
+    pub tag: Vec<String>,
+    /// Address at which other members reach this node, as IP[:PORT]. Default: the --gossip address
+    #[arg(long, env = "REGROW_ADVERTISE", value_name = "IP")]
+    pub advertise: Option<String>,
+    /// Prefix of the keys that list the alive members in the store, or `off`. Default: /members/
+    #[arg(long, env = "REGROW_MEMBER_PREFIX", value_name = "PREFIX")]
+    pub member_prefix: Option<String>,
+    /// File with gossip encryption keys, in base64, one per line. The first encrypts, all decrypt. Default: keys/gossip.key in the data folder, if it exists
+    #[arg(long, env = "REGROW_ENCRYPT", value_name = "FILE")]
+    pub encrypt: Option<PathBuf>,
+    /// Script to run for events, as SCRIPT or EVENT[,EVENT]=SCRIPT, such as member-join,user:deploy=./deploy.sh; can be repeated
+    #[arg(long, value_name = "HANDLER")]
+    #[serde(alias = "handlers", deserialize_with = "one_or_many")]
+    pub event_handler: Vec<String>,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub message_limits: gossip::MessageLimits,
+    /// Address of Serf's RPC as IP:PORT, or `off`. Port 0 picks a free port. Default: 127.0.0.1:7373
+    #[arg(long, env = "REGROW_RPC", value_name = "IP:PORT")]
+    pub rpc: Option<ListenAddress>,
+    /// Authentication key that clients of Serf's RPC must send. Default: none
+    #[arg(long, env = "REGROW_RPC_AUTH", value_name = "KEY", hide_env_values = true, value_parser = secret)]
+    #[serde(alias = "rpc_auth", deserialize_with = "masked")]
+    pub rpc_auth: Option<Secret>,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub registry: RegistryFlags,
+    /// Access of other users on this machine while the agent has no TLS keys: none, keys (see the status, and read and write the store's keys outside /regrow/), services (also register endpoints), reader, operator or admin. Default: keys
+    #[arg(long, env = "REGROW_LOCAL_USERS", value_name = "WHAT")]
+    pub local_users: Option<LocalUsers>,
+    /// Requests a second to the HTTP listener, for each client and each login; 0: no limit. Root, the agent's user and other nodes have none. Default: 1000
+    #[arg(long, env = "REGROW_HTTP_RATE", value_name = "N")]
+    pub http_rate: Option<u32>,
+    /// The same for the etcd API. Default: 0
+    #[arg(long, env = "REGROW_ETCD_RATE", value_name = "N")]
+    pub etcd_rate: Option<u32>,
+    /// Maximum number of parallel job runs on this node, 0 to 4096. Default: 8 if this agent hosts the store, 0 with --store
+    #[arg(long, env = "REGROW_JOBS", value_name = "N")]
+    pub jobs: Option<u32>,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub work: WorkerFlags,
+    /// Allow listeners on addresses other than loopback without TLS keys. Other machines then have access without credentials
+    #[arg(long, env = "REGROW_INSECURE")]
+    pub insecure: bool,
+    /// YAML file with these settings, under the names of their flags
+    #[arg(long, env = "REGROW_CONFIG", value_name = "FILE")]
+    #[serde(skip)]
+    pub config: Option<PathBuf>,
+}
+
+/// Settings of workers and of the queue of runs.
+// Not `deny_unknown_fields`, as `Access`.
+#[derive(Args, Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct WorkerFlags {
+    /// Label of this worker, for jobs that require it; can be repeated
+    #[arg(long, value_name = "NAME")]
+    #[serde(deserialize_with = "one_or_many")]
+    pub(crate) label: Vec<String>,
+    /// Queue of job runs: `store`, or Redis as redis://HOST:PORT[/DB]. If the URL has a password, use --queue-file or REGROW_QUEUE, because `ps` shows flags. Default: store
+    #[arg(long, env = "REGROW_QUEUE", value_name = "PLACE", hide_env_values = true, value_parser = secret)]
+    #[serde(deserialize_with = "masked")]
+    pub(crate) queue: Option<Secret>,
+    /// File with the value of --queue
+    #[arg(long, env = "REGROW_QUEUE_FILE", value_name = "FILE")]
+    pub(crate) queue_file: Option<PathBuf>,
+    /// Time for current runs to finish when the worker stops. After it they are stopped, and their jobs' `on_loss` applies. Default: 30s
+    #[arg(long, env = "REGROW_DRAIN", value_name = "DURATION", value_parser = span)]
+    pub(crate) drain: Option<Span>,
+}
+
+impl WorkerFlags {
+    /// Fills missing values from `other`.
+    pub fn or(self, other: WorkerFlags) -> WorkerFlags {
+        let said = self.queue.is_some() || self.queue_file.is_some();
+        let (queue, queue_file) = if said { (self.queue, self.queue_file) } else { (other.queue, other.queue_file) };
+        WorkerFlags {
+            label: if self.label.is_empty() { other.label } else { self.label },
+            queue,
+            queue_file,
+            drain: self.drain.or(other.drain),
+        }
+    }
+}
+
+/// Parses a value that can be, or contain, a password.
+fn secret(text: &str) -> Result<Secret, std::convert::Infallible> {
+    Ok(Secret::new(text))
+}
+
+fn masked<'de, D: Deserializer<'de>>(file: D) -> Result<Option<Secret>, D::Error> {
+    Ok(Option::<String>::deserialize(file)?.map(Secret::new))
+}
+
+/// The value of a repeatable flag in the settings file: a list, or a single value.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected a string or a list of strings")]
+enum OneOrMany {
+    One(String),
+    All(Vec<String>),
+    None(()),
+}
+
+fn one_or_many<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
+    Ok(match OneOrMany::deserialize(file)? {
+        OneOrMany::One(text) => vec![text],
+        OneOrMany::All(texts) => texts,
+        OneOrMany::None(()) => Vec::new(),
+    })
+}
+
+/// Values in the settings file: a list, or separated by commas as on the command line.
+pub(crate) fn comma_list<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
+    let all = one_or_many(file)?;
+    Ok(all.iter().flat_map(|text| text.split(',')).map(|text| text.trim().to_owned()).collect())
+}
+
+/// The address of a listener, or `off`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub enum ListenAddress {
+    Off,
+    At(SocketAddr),
+}
+
+impl ListenAddress {
+    /// The address to listen on. Refuses addresses that other machines can reach while there are no credentials.
+    fn open(self, name: &str, flag: &str, guard: &ListenPolicy) -> Result<Option<SocketAddr>, Failure> {
+        match self {
+            ListenAddress::At(address) if !address.ip().is_loopback() && !guard.is_enough() => {
+                Err(Failure::usage(format!(
+                    "the {name} listener at {address} would accept other machines without credentials, because this agent has no \
+                                 keys\n  create keys: {}\n  or listen only on this machine: {flag} 127.0.0.1:{}\n  or add --insecure if \
+                                 only trusted machines can reach this address",
+                    guard.fix(address.ip()),
+                    address.port()
+                )))
+            }
+            ListenAddress::At(address) => Ok(Some(address)),
+            ListenAddress::Off => Ok(None),
+        }
+    }
+}
+
+/// Whether listeners can accept connections from other machines.
+pub(crate) struct ListenPolicy {
+    pub(crate) data: PathBuf,
+    node: Name,
+    keyed: bool,
+    pub(crate) insecure: bool,
+}
+
+impl ListenPolicy {
+    fn is_enough(&self) -> bool {
+        self.keyed || self.insecure
+    }
+
+    /// The command that creates keys.
+    pub(crate) fn fix(&self, address: IpAddr) -> String {
+        let reached = if address.is_unspecified() { host() } else { address.to_string() };
+        format!("regrow init --data {} --node {} --address {reached}", self.data.display(), self.node)
+    }
+}
+
+impl FromStr for ListenAddress {
+    type Err = String;
+    fn from_str(text: &str) -> Result<ListenAddress, String> {
+        if text == "off" {
+            return Ok(ListenAddress::Off);
+        }
+        text.parse().map(ListenAddress::At).map_err(|_| format!("`{text}` is not IP:PORT or `off`"))
+    }
+}
+
+impl TryFrom<String> for ListenAddress {
+    type Error = String;
+    fn try_from(text: String) -> Result<ListenAddress, String> {
+        text.parse()
+    }
+}
+
+/// The settings that an agent runs with.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    pub(crate) node: Name,
+    /// `None`: it depends on who reaches this agent.
+    pub(crate) address: Option<IpAddr>,
+    pub(crate) data: PathBuf,
+    pub(crate) http: Option<SocketAddr>,
+    pub(crate) etcd: Option<SocketAddr>,
+    pub(crate) etcd_legacy: Option<SocketAddr>,
+    /// `None`: this agent hosts the store.
+    pub(crate) store: Option<Endpoints>,
+    /// Size limit of the store that this agent hosts, or could host.
+    pub(crate) quota: Quota,
+    pub(crate) master_key: MasterKeySource,
+    pub(crate) access: Access,
+    pub(crate) gossip: Option<GossipSettings>,
+    /// Prefix of the keys that list members; `None`: they are not listed.
+    pub(crate) member_prefix: Option<String>,
+    pub(crate) rpc: Option<SocketAddr>,
+    pub(crate) rpc_auth: Option<Secret>,
+    /// Access of other users on this machine while there are no keys.
+    pub(crate) local_users: LocalUsers,
+    /// Listeners accept other machines without credentials while there are no keys.
+    pub(crate) insecure: bool,
+    pub(crate) rates: Rates,
+    pub(crate) jobs: JobSettings,
+    pub(crate) registry: RegistrySettings,
+    /// `None`: clients are not asked for credentials.
+    pub(crate) keys: Option<Folder>,
+}
+
+impl Flags {
+    /// Resolves the settings: flags and variables, then the file, then defaults.
+    pub fn settle(self, data: PathBuf) -> Result<Settings, Failure> {
+        let file = match &self.config {
+            Some(path) => read(path)?,
+            None => Flags::default(),
+        };
+        let node = node_name(self.node.or(file.node).as_deref())?;
+        let keys = Folder::found(&data);
+        let insecure = self.insecure || file.insecure;
+        let guard = &ListenPolicy { data: data.clone(), node: node.clone(), keyed: keys.is_some(), insecure };
+        let http = self.http.or(file.http).unwrap_or(ListenAddress::At(HTTP_DEFAULT)).open("HTTP", "--http", guard)?;
+        let etcd_legacy =
+            self.etcd_legacy.or(file.etcd_legacy).unwrap_or(ListenAddress::Off).open("etcd", "--etcd-legacy", guard)?;
+        if file.server && file.store.is_some() {
+            return Err(Failure::usage("the settings file has both `server` and `store`: remove one of them"));
+        }
+        let hosted = self.server || file.server && self.store.is_none();
+        let store = self.store.or(file.store).filter(|_| !hosted);
+        // Clients of an external store connect to it directly.
+        let etcd = if store.is_some() { ListenAddress::Off } else { ListenAddress::At(ETCD_DEFAULT) };
+        let etcd = self.etcd.or(file.etcd).unwrap_or(etcd).open("etcd", "--etcd", guard)?;
+        let access = self.access.or(file.access).or_of(&data);
+        let gossip = match self.gossip.or(file.gossip).unwrap_or(ListenAddress::At(gossip::DEFAULT)) {
+            ListenAddress::Off => None,
+            ListenAddress::At(at) => {
+                let either = |flags: Vec<String>, file| if flags.is_empty() { file } else { flags };
+                let said = GossipFlags {
+                    join: either(self.join, file.join),
+                    tags: either(self.tag, file.tag),
+                    advertise: self.advertise.or(file.advertise),
+                    encrypt: self.encrypt.or(file.encrypt),
+                    handlers: either(self.event_handler, file.event_handler),
+                    limits: self.message_limits.or(file.message_limits),
+                };
+                Some(said.settle(at, guard)?)
+            }
+        };
+        let member_prefix = member_prefix(self.member_prefix.or(file.member_prefix))?;
+        let rpc_auth = self.rpc_auth.or(file.rpc_auth);
+        let rpc = self.rpc.or(file.rpc).unwrap_or(ListenAddress::At(RPC_DEFAULT));
+        let guard = &ListenPolicy {
+            insecure: insecure || rpc_auth.is_some(),
+            keyed: keys.is_some(),
+            data: data.clone(),
+            node: node.clone(),
+        };
+        let rpc = rpc.open("RPC", "--rpc", guard)?;
+        let jobs = self.work.or(file.work).settle(self.jobs.or(file.jobs), store.is_none())?;
+        let local_users = self.local_users.or(file.local_users).unwrap_or_default();
+        // An agent that has left port 8500 to Consul, or to another agent, must not take 8600 from it after an upgrade.
+        let is_dns_default =
+            local_users != LocalUsers::Nothing && http.is_some_and(|it| it.port() == HTTP_DEFAULT.port());
+        Ok(Settings {
+            master_key: self.master_key.or(file.master_key).unwrap_or_default(),
+            quota: self.quota_backend_bytes.or(file.quota_backend_bytes).unwrap_or_default(),
+            node,
+            address: self.address.or(file.address),
+            data,
+            http,
+            etcd,
+            etcd_legacy,
+            store,
+            access,
+            gossip,
+            member_prefix,
+            rpc,
+            rpc_auth,
+            insecure,
+            rates: Rates {
+                http: NonZeroU32::new(self.http_rate.or(file.http_rate).unwrap_or(HTTP_RATE_DEFAULT)),
+                etcd: self.etcd_rate.or(file.etcd_rate).and_then(NonZeroU32::new),
+            },
+            local_users,
+            registry: self.registry.settle(file.registry, is_dns_default)?,
+            jobs,
+            keys,
+        })
+    }
+}
+
+/// A duration with its unit.
+pub(crate) fn span(text: &str) -> Result<Span, String> {
+    let read = humantime::parse_duration(text).map(Span);
+    read.map_err(|_| format!("`{text}` is not a duration with a unit, such as 500ms, 10s or 2m"))
+}
+
+/// Resolves `--member-prefix`.
+fn member_prefix(said: Option<String>) -> Result<Option<String>, Failure> {
+    let prefix = said.unwrap_or_else(|| MEMBER_PREFIX_DEFAULT.to_owned());
+    if prefix == "off" {
+        return Ok(None);
+    }
+    if prefix.is_empty() || prefix.len() > MEMBER_PREFIX_BYTES_MAX {
+        return Err(Failure::usage(format!(
+            "--member-prefix: the prefix has {} bytes, but must have 1 to {MEMBER_PREFIX_BYTES_MAX}; to turn the list off, write `off`",
+            prefix.len()
+        )));
+    }
+    if prefix.starts_with(regrow_model::key::ROOT) {
+        return Err(Failure::usage(format!(
+            "--member-prefix: `{prefix}` is reserved for Regrow: choose a prefix outside {}, such as {MEMBER_PREFIX_DEFAULT}",
+            regrow_model::key::ROOT
+        )));
+    }
+    Ok(Some(prefix))
+}
+
+pub fn read(path: &Path) -> Result<Flags, Failure> {
+    let text = regrow_text::read(path).map_err(|error| Failure::usage(format!("--config: {error}")))?;
+    // The message does not quote the lines around the error, because they can contain secrets.
+    serde_saphyr::from_str(&text)
+        .map_err(|error| Failure::usage(format!("{}: {}", path.display(), error.without_snippet())))
+}
+
+/// The name of this node: the given one, or the host's.
+pub fn node_name(given: Option<&str>) -> Result<Name, Failure> {
+    match given {
+        Some(name) => Name::new(name).map_err(|error| Failure::usage(format!("--node: {error}"))),
+        None => Ok(host_name()),
+    }
+}
+
+pub fn host() -> String {
+    rustix::system::uname().nodename().to_string_lossy().to_lowercase()
+}
+
+/// The host's name up to its first dot, changed to a valid name.
+fn host_name() -> Name {
+    let host = host();
+    let label: String = host.split('.').next().unwrap_or("").chars().take(63).collect();
+    let clean: String =
+        label.chars().map(|c| if c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' { c } else { '-' }).collect();
+    Name::new(clean.trim_matches('-')).unwrap_or_else(|_| Name::new("node").expect("a name"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::CommandFactory;
+    use std::collections::BTreeMap;
+
+    #[derive(clap::Parser)]
+    struct Line {
+        #[command(flatten)]
+        flags: Flags,
+    }
+
+    fn file(text: &str) -> Result<Flags, String> {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("agent.yaml");
+        std::fs::write(&path, text).expect("written");
+        read(&path).map_err(|failure| failure.message)
+    }
+
+    /// Every flag of the agent is a key of the settings file, and older names still work.
+    #[test]
+    fn flags_are_keys() {
+        let command = Line::command();
+        let mut seen = 0;
+        for flag in command.get_arguments().filter_map(|flag| flag.get_long()) {
+            if matches!(flag, "config" | "help") {
+                continue;
+            }
+            let value = match flag {
+                "address" => "10.0.0.11",
+                "http" | "etcd" | "etcd-legacy" | "gossip" | "rpc" | "dns" => "127.0.0.1:0",
+                "server" | "insecure" => "true",
+                "jobs" | "http-rate" | "etcd-rate" => "3",
+                "local-users" => "keys",
+                limit if limit.ends_with("-limit") => "700",
+                size if size.ends_with("-bytes") => "2GiB",
+                "drain" | "dns-ttl" => "10s",
+                _ => "text",
+            };
+            file(&format!("{flag}: {value}\n")).unwrap_or_else(|error| panic!("{flag}: {error}"));
+            seen += 1;
+        }
+        assert!(seen > 20, "{seen} flags");
+        let before = file("handlers: [a.sh, member-join=b.sh]\nrpc_auth: hunter2\n").expect("the names of before");
+        assert_eq!(before.event_handler.len(), 2);
+        assert_eq!(before.rpc_auth, Some(Secret::new("hunter2")));
+        assert!(!format!("{before:?}").contains("hunter2"));
+        let once = file("event-handler: a.sh\njoin: 10.0.0.11, 10.0.0.12\nlabel:\n").expect("one value alone");
+        assert_eq!((once.event_handler.len(), once.join.len(), once.work.label.len()), (1, 2, 0));
+    }
+
+    /// The settings file of the packages names every flag, with the default that its help has, and each line works.
+    #[test]
+    fn packages_have_every_setting() {
+        let text = include_str!("../../../packaging/agent.yaml");
+        file(text).expect("as it is installed");
+        let lines: Vec<&str> = text.lines().collect();
+        let settings = lines.windows(2).filter_map(|pair| Some((pair[0], pair[1].strip_prefix('#')?)));
+        let settings = settings.filter(|(_, line)| !line.starts_with([' ', '#']));
+        let mut named = BTreeMap::new();
+        for (above, setting) in settings {
+            assert!(above.starts_with("# ") && above.ends_with('.'), "{setting} has no explanation: {above}");
+            file(setting).unwrap_or_else(|error| panic!("{setting}: {error}"));
+            let (name, value) = setting.split_once(':').expect("NAME: VALUE");
+            assert!(named.insert(name, value.trim()).is_none(), "{name} is there twice");
+        }
+        for flag in Line::command().get_arguments() {
+            let name = flag.get_long().expect("no flag is only a letter");
+            if matches!(name, "config" | "help") {
+                continue;
+            }
+            let value = named.remove(name).unwrap_or_else(|| panic!("packaging/agent.yaml has no `{name}`"));
+            let help = flag.get_help().map(ToString::to_string).unwrap_or_default();
+            if !matches!(value, "" | "[]" | "false") {
+                assert!(help.contains(&format!("Default: {value}")), "{name}: {value} is not the default: {help}");
+            }
+        }
+        assert!(named.is_empty(), "packaging/agent.yaml has settings that are none: {named:?}");
+    }
+
+    /// Passwords in the URLs of a store are removed.
+    #[test]
+    fn urls_without_passwords() {
+        let store: Endpoints = "http://root:hunter2@10.0.0.1:2379/, https://10.0.0.2:2379".parse().expect("two URLs");
+        assert_eq!(store.0, ["http://10.0.0.1:2379/", "https://10.0.0.2:2379"]);
+        assert_eq!(without_password("unix:/run/a@b.sock"), "unix:/run/a@b.sock");
+    }
+
+    /// A file from Notepad is read; and errors do not repeat secrets from the file.
+    #[test]
+    fn settings_as_people_save_them() {
+        assert_eq!(file("\u{feff}node: web-1\r\n").expect("read").node.as_deref(), Some("web-1"));
+        for wrong in
+            ["rpc-auth: hunter2\nhtpt: off\n", "rpc-auth: hunter2\nhttp: yes\n", "rpc-auth: hunter2\n\thttp: off\n"]
+        {
+            let said = file(wrong).expect_err(wrong);
+            assert!(said.contains("agent.yaml") && !said.contains("hunter2"), "{said}");
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! What the tasks of deploys work with.
+
+use super::file_store::FileStore;
+use crate::Handle;
+use regrow_api::{Agent, AgentError};
+use regrow_control::features::deploy::Request;
+use regrow_control::reconcile::{Command, Reconciler};
+use regrow_model::{Name, View, desired, spec};
+use regrow_node::deploy::{Mirror, Remote};
+use regrow_store::Store;
+use regrow_text::Secret;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// The wait after the store has failed.
+const STORE_RETRY: Duration = Duration::from_secs(2);
+
+/// Shared by all deploys of an agent.
+pub(super) struct Context {
+    pub(super) agent: Handle,
+    store: Arc<dyn Store>,
+    /// The folder with a mirror for each deploy.
+    folder: PathBuf,
+    mirrors: Mutex<BTreeMap<Name, Arc<Mirror>>>,
+}
+
+/// The records of deploys at one revision.
+pub(super) struct Snapshot {
+    /// Of the checkouts it has only this node's.
+    pub(super) view: View,
+    pub(super) node: Name,
+    pub(super) leads: bool,
+}
+
+/// One task of one deploy.
+#[derive(Clone)]
+pub(super) struct Task {
+    pub(super) context: Arc<Context>,
+    pub(super) name: Name,
+    snapshots: watch::Receiver<Arc<Snapshot>>,
+}
+
+impl Context {
+    pub(super) fn new(agent: Handle, store: Arc<dyn Store>, folder: PathBuf) -> Context {
+        Context { agent, store, folder, mirrors: Mutex::default() }
+    }
+
+    pub(super) async fn snapshot(&self) -> Result<Arc<Snapshot>, AgentError> {
+        self.agent.look(Snapshot::of).await.map(Arc::new)
+    }
+
+    pub(super) fn mirror(&self, name: &Name) -> Arc<Mirror> {
+        let mut mirrors = self.mirrors.lock().unwrap_or_else(PoisonError::into_inner);
+        mirrors.entry(name.clone()).or_insert_with(|| Arc::new(Mirror::open(self.folder.join(name.as_str())))).clone()
+    }
+
+    pub(super) fn files<'a>(&'a self, deploy: &'a Name) -> FileStore<'a> {
+        FileStore { store: &*self.store, deploy }
+    }
+
+    /// Reads a secret of the settings. That happens at each use, so that a new token needs no restart.
+    pub(super) async fn secret(
+        &self,
+        deploy: &desired::Deploy,
+        key: &str,
+        secret: Option<&spec::Secret>,
+    ) -> Result<Option<Secret>, String> {
+        let Some(secret) = secret else { return Ok(None) };
+        self.agent.secrets().one(key, secret, &deploy.root).await.map(Some)
+    }
+
+    pub(super) async fn remote<'a>(&self, deploy: &'a desired::Deploy) -> Result<Remote<'a>, String> {
+        let token = self.secret(deploy, "token", deploy.spec.token.as_ref()).await?;
+        Ok(Remote { deploy, token, ssh_key: self.secret(deploy, "ssh_key", deploy.spec.ssh_key.as_ref()).await? })
+    }
+}
+
+impl Snapshot {
+    fn of(reconciler: &Reconciler) -> Snapshot {
+        let (all, node) = (reconciler.view(), reconciler.node());
+        let own = all
+            .checkouts
+            .iter()
+            .filter_map(|(name, nodes)| Some((name.clone(), [(node.clone(), nodes.get(node)?.clone())].into())));
+        let view = View {
+            revision: all.revision,
+            cluster: all.cluster.clone(),
+            deploys: all.deploys.clone(),
+            deploy_states: all.deploy_states.clone(),
+            releases: all.releases.clone(),
+            checkouts: own.collect(),
+            ..View::default()
+        };
+        Snapshot { view, node: node.clone(), leads: reconciler.leads() }
+    }
+}
+
+impl Task {
+    pub(super) fn new(context: Arc<Context>, name: Name, mut snapshots: watch::Receiver<Arc<Snapshot>>) -> Task {
+        snapshots.mark_changed();
+        Task { context, name, snapshots }
+    }
+
+    /// Waits for the next snapshot. `None`: the agent is ending.
+    pub(super) async fn next(&mut self) -> Option<Arc<Snapshot>> {
+        self.snapshots.changed().await.ok()?;
+        Some(self.snapshots.borrow_and_update().clone())
+    }
+
+    /// Records a result, and waits until the next snapshot has it. Returns whether the store took it.
+    pub(super) async fn submit(&mut self, request: Request) -> bool {
+        let answer = self.context.agent.command(Command::Deploy(self.name.clone(), Box::new(request))).await;
+        match answer.map(|answer| answer.revision) {
+            Ok(None) => {}
+            Ok(Some(revision)) => {
+                // A store that was restored from a backup may not reach this revision for long.
+                let _ =
+                    tokio::time::timeout(STORE_RETRY, self.snapshots.wait_for(|it| it.view.revision >= revision)).await;
+                self.snapshots.mark_changed();
+            }
+            Err(error) => {
+                self.wait_after(&error.to_string()).await;
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Waits after a failure that others report, such as an outage of the store.
+    pub(super) async fn wait_after(&self, error: &str) {
+        tracing::debug!("deploy/{} waits: {error}", self.name);
+        tokio::time::sleep(STORE_RETRY).await;
+    }
+}

@@ -1,0 +1,123 @@
+//! A search of all nodes. Each scans its own archive, and the agent that was asked merges what they found.
+
+use super::{LogArchive, blocking};
+use crate::logs::parse_time;
+use crate::other_agents;
+use regrow_api::AgentError;
+use regrow_api::logs::{SearchRequest, SearchResponse};
+use regrow_client::connection::Client;
+use regrow_logs::{Query, Search, Source, histogram};
+use regrow_model::secret::is_covered;
+use regrow_model::{InstanceId, Name, View};
+use regrow_node::clock::now;
+use std::num::NonZeroU64;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+use tokio::sync::Semaphore;
+
+/// After this time a node answers with what it has.
+const SCAN_MAX: Duration = Duration::from_secs(20);
+const RESPONSE_MAX: Duration = Duration::from_secs(25);
+const DEFAULT_LIMIT: usize = 100;
+/// A search for more lines may take tens of megabytes.
+const LARGE_LIMIT: usize = 10_000;
+/// What a histogram without `since` covers.
+const HISTOGRAM_MS: u64 = 3_600_000;
+/// Further searches wait, so that instances keep their share of the node.
+static SCANS: Semaphore = Semaphore::const_new(2);
+
+impl LogArchive {
+    pub(super) async fn search_nodes(&self, mut request: SearchRequest) -> Result<SearchResponse, AgentError> {
+        if let Some(at) = request.forwarded_at {
+            other_agents::check_addressee(request.node.as_ref(), &self.node)?;
+            return self.search_here(request, at).await;
+        }
+        let (name, at, after) = (request.name.take(), now().0, std::mem::take(&mut request.after));
+        let (search, steps) = plan(&request, &self.node, at)?;
+        let (name, is_known) = self.agent.look(|it| resolve(it.view(), name)).await?;
+        let mut all = SearchResponse { at, step_ms: search.step.map_or(0, NonZeroU64::get), ..Default::default() };
+        all.found.histogram.extend(steps.into_iter().map(|start| (start, 0)));
+        let ask = |node: Name, client: Option<Client>| {
+            let after = after.get(&node).map(|positions| (node.clone(), positions.clone())).into_iter().collect();
+            let (name, node) = (name.clone(), Some(node));
+            let request = SearchRequest { name, node, after, forwarded_at: Some(at), ..request.clone() };
+            async move {
+                match client {
+                    Some(client) => client.post("/api/logs/search", &request).await.map_err(other_agents::refused),
+                    None => self.search_here(request, at).await,
+                }
+            }
+        };
+        let take = |response: SearchResponse| {
+            all.found.merge(response.found, search.limit);
+            all.positions.extend(response.positions);
+            all.missing.extend(response.missing);
+        };
+        let missing = self.ask_nodes(request.node.as_ref(), RESPONSE_MAX, ask, take).await?;
+        all.missing.extend(missing);
+        match name {
+            Some(name) if !is_known && all.missing.is_empty() && all.positions.values().all(|it| it.is_empty()) => {
+                let hint = "`regrow logs --status` lists what has logs";
+                Err(AgentError::NotFound(format!("there is no group, instance or job `{name}`: {hint}")))
+            }
+            _ => Ok(all),
+        }
+    }
+
+    async fn search_here(&self, mut request: SearchRequest, at: u64) -> Result<SearchResponse, AgentError> {
+        let (search, _) = plan(&request, &self.node, at)?;
+        let (archive, node, permit) = (self.archive.clone(), self.node.clone(), SCANS.acquire().await);
+        let scan = blocking(move || {
+            let _permit = permit;
+            if search.limit > LARGE_LIMIT {
+                regrow_node::allocator::trim();
+            }
+            let mut positions = request.after.remove(&node).unwrap_or_default();
+            let (found, problem) = search.run(&archive.logs(|source| is_wanted(&request, source)), &mut positions);
+            let missing = problem.map(|why| (node.clone(), why)).into_iter().collect();
+            Ok(SearchResponse { at, found, step_ms: 0, positions: [(node, positions)].into(), missing })
+        });
+        scan.await.map_err(AgentError::Unavailable)
+    }
+}
+
+/// Checks a request that was made at the time `at`. Returns its search, and the starts of its histogram's steps.
+fn plan(request: &SearchRequest, node: &Name, at: u64) -> Result<(Search, Vec<u64>), AgentError> {
+    let usage = AgentError::Usage;
+    let time = |text: &str| {
+        let time = parse_time(text, UNIX_EPOCH + Duration::from_millis(at)).map_err(usage)?;
+        Ok::<_, AgentError>(time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64)
+    };
+    let query = Query::parse(&request.query, request.grep.as_deref()).map_err(|error| usage(error.to_string()))?;
+    let until = request.until.as_deref().map_or(Ok(u64::MAX), time)?;
+    let default = if request.histogram { until.min(at).saturating_sub(HISTOGRAM_MS) } else { 0 };
+    let since = request.since.as_deref().filter(|_| request.after.is_empty()).map_or(Ok(default), time)?;
+    if since >= until {
+        return Err(usage("`since` is not before `until`".to_owned()));
+    }
+    let limit = request.limit.unwrap_or(DEFAULT_LIMIT);
+    if limit > SearchRequest::LIMIT_MAX {
+        return Err(usage(format!("a search shows at most {} lines", SearchRequest::LIMIT_MAX)));
+    }
+    let (step, steps) = request.histogram.then(|| histogram::steps(since..until.min(at))).unzip();
+    let (node, deadline) = (node.to_string(), Instant::now() + SCAN_MAX);
+    Ok((Search { node, query, times: since..until, limit, step, deadline }, steps.unwrap_or_default()))
+}
+
+/// The name to search for, `None` for the whole cluster; and whether the spec has it.
+fn resolve(view: &View, name: Option<Name>) -> (Option<Name>, bool) {
+    let Some(name) = name else { return (None, true) };
+    let is_instance = name.as_str().parse().is_ok_and(|id: InstanceId| view.assignments.contains_key(&id));
+    let is_object = is_instance || view.groups.contains_key(&name) || view.jobs.contains_key(&name);
+    let is_cluster = view.cluster.as_ref().is_some_and(|cluster| cluster.name == name);
+    if is_cluster && !is_object { (None, true) } else { (Some(name), is_object) }
+}
+
+fn is_wanted(request: &SearchRequest, source: &Source) -> bool {
+    let is_left_out = match source {
+        Source::Instance(_) => request.without_instances,
+        Source::Job(_) => {
+            request.without_jobs || !request.only_jobs.is_empty() && !is_covered(&request.only_jobs, source.name())
+        }
+    };
+    !is_left_out && request.name.as_ref().is_none_or(|name| [source.name(), source.owner().1].contains(&name.as_str()))
+}

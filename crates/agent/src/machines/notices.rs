@@ -1,0 +1,36 @@
+//! On a spot instance, reads EC2's notices and records them for the leader.
+
+use crate::Handle;
+use regrow_control::features::machines::{Request, watches_notices};
+use regrow_control::reconcile::Command;
+use regrow_model::machines::Notice;
+use regrow_node::aws::Metadata;
+use regrow_node::clock::now;
+use std::time::Duration;
+
+/// As AWS recommends.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+pub(super) async fn run(agent: Handle) {
+    let (mut metadata, mut failure) = (Metadata::new(), None);
+    while let Ok(node) = agent.look(|it| watches_notices(it.view(), it.node()).then(|| it.node().clone())).await {
+        if let Some(node) = node {
+            let result = match &mut metadata {
+                Some(metadata) => regrow_node::ec2::notice(metadata, now()).await,
+                None => Err("AWS_EC2_METADATA_DISABLED is set".to_owned()),
+            };
+            let result = match result {
+                Ok(notice) if notice != Notice::default() => {
+                    let request = Box::new(Request::Notice(node, notice));
+                    agent.ask(Command::Machines(request)).await.map(drop).map_err(|error| error.to_string())
+                }
+                other => other.map(drop),
+            };
+            if let (None, Err(why)) = (&failure, &result) {
+                tracing::warn!("cannot watch for spot interruptions, so this machine may end without a warning: {why}");
+            }
+            failure = result.err();
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}

@@ -1,0 +1,89 @@
+//! `--quota-backend-bytes`: the size limit of a hosted store.
+
+use regrow_store::limits::QUOTA_BYTES;
+use serde::Deserialize;
+use serde::de::{Deserializer, Error, Visitor};
+use std::fmt;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+
+const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+
+/// The allowed limits. A store of the largest size still starts within minutes.
+const RANGE: RangeInclusive<u64> = MIB..=64 * GIB;
+
+/// A limit in bytes, like etcd's `--quota-backend-bytes`. 0 means the default.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Quota(pub(crate) u64);
+
+impl Default for Quota {
+    fn default() -> Quota {
+        Quota(QUOTA_BYTES)
+    }
+}
+
+impl FromStr for Quota {
+    type Err = String;
+    fn from_str(text: &str) -> Result<Quota, String> {
+        let units = [("KiB", 1 << 10), ("MiB", MIB), ("GiB", GIB)];
+        let unit = units.iter().find_map(|(unit, bytes)| Some((text.strip_suffix(unit)?, *bytes)));
+        let (number, unit) = unit.unwrap_or((text, 1));
+        let bytes = number.trim().parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
+        match bytes {
+            Some(0) => Ok(Quota::default()),
+            Some(bytes) if RANGE.contains(&bytes) => Ok(Quota(bytes)),
+            _ => Err(format!("`{text}` is not a size from 1MiB to 64GiB: write it in bytes, or with KiB, MiB or GiB")),
+        }
+    }
+}
+
+/// In the settings file it can be a number or a string.
+impl<'de> Deserialize<'de> for Quota {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Quota, D::Error> {
+        struct Either;
+        impl Visitor<'_> for Either {
+            type Value = Quota;
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("a size from 1MiB to 64GiB")
+            }
+            fn visit_u64<E: Error>(self, bytes: u64) -> Result<Quota, E> {
+                self.visit_str(&bytes.to_string())
+            }
+            fn visit_i64<E: Error>(self, bytes: i64) -> Result<Quota, E> {
+                self.visit_str(&bytes.to_string())
+            }
+            fn visit_str<E: Error>(self, text: &str) -> Result<Quota, E> {
+                text.parse().map_err(E::custom)
+            }
+        }
+        from.deserialize_any(Either)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sizes in bytes, as for etcd, and with units; others are refused.
+    #[test]
+    fn sizes() {
+        for (text, expect) in [
+            ("8589934592", Some(8 * GIB)),
+            ("0", Some(QUOTA_BYTES)),
+            ("512MiB", Some(512 * MIB)),
+            ("4 GiB", Some(4 * GIB)),
+            ("2048KiB", Some(2 * MIB)),
+            ("2", None),
+            ("65GiB", None),
+            ("-1", None),
+            ("2GB", None),
+            ("", None),
+        ] {
+            assert_eq!(text.parse::<Quota>().ok().map(|quota| quota.0), expect, "{text}");
+            let quota: Result<Quota, _> = serde_json::from_str(&format!("\"{text}\""));
+            assert_eq!(quota.ok().map(|quota| quota.0), expect, "{text}");
+        }
+        assert_eq!(serde_json::from_str::<Quota>("16777216").expect("a size"), Quota(16 * MIB));
+    }
+}

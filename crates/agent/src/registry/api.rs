@@ -1,0 +1,136 @@
+//! The registry as the APIs and its own tasks use it.
+
+use super::files;
+use super::publisher::Published;
+use crate::Handle;
+use crate::agent::order;
+use crate::store_contact::StoreContact;
+use regrow_api::registry::{Catalogs, ServiceRegistry};
+use regrow_api::{Agent, AgentError, Answer};
+use regrow_control::features::registry::{Operation, Request};
+use regrow_control::reconcile::Command;
+use regrow_model::key::LEADER;
+use regrow_model::registry::Id;
+use regrow_model::{CauseId, Revision};
+use regrow_node::clock::now;
+use regrow_store::{RangeRequest, Store};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+/// How long the catalog may take to reach a revision.
+const CATCH_UP_MAX: Duration = Duration::from_secs(5);
+
+/// When a TTL check had its last heartbeat. It is locked while a heartbeat or an expiry is recorded, so that they are
+/// recorded in their order.
+type Heartbeat = tokio::sync::Mutex<Instant>;
+
+/// See the module.
+pub(crate) struct RegistryApi {
+    pub(super) agent: Handle,
+    pub(super) published: Published,
+    pub(super) store: Arc<dyn Store>,
+    /// The folder of service files.
+    pub(super) folder: Option<PathBuf>,
+    node: Id,
+    contact: StoreContact,
+    heartbeats: Mutex<BTreeMap<Id, Weak<Heartbeat>>>,
+}
+
+impl RegistryApi {
+    pub(crate) fn new(
+        agent: Handle,
+        published: Published,
+        store: Arc<dyn Store>,
+        folder: Option<PathBuf>,
+        node: Id,
+        contact: StoreContact,
+    ) -> Arc<RegistryApi> {
+        Arc::new(RegistryApi { agent, published, store, folder, node, contact, heartbeats: Mutex::default() })
+    }
+
+    /// That of a check, for as long as it is held.
+    pub(super) fn heartbeat(&self, check: &Id) -> Arc<Heartbeat> {
+        let mut all = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
+        all.get(check).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let heartbeat = Arc::new(Heartbeat::new(Instant::now()));
+            all.retain(|_, other| other.strong_count() > 0);
+            all.insert(check.clone(), Arc::downgrade(&heartbeat));
+            heartbeat
+        })
+    }
+
+    /// Works a request out against the view as it is, and commits it.
+    pub(super) async fn commit(&self, request: Request) -> Result<(), AgentError> {
+        if let Some(revision) = self.agent.command(Command::Registry(Box::new(request))).await?.revision {
+            // It is committed, however late the catalog is.
+            let _ = timeout(CATCH_UP_MAX, self.reach(revision)).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until this node is in the catalog. Before that, nothing can be registered on it.
+    pub(crate) async fn until_listed(&self) {
+        drop(timeout(CATCH_UP_MAX, self.catalogs().wait_for(|catalog| catalog.nodes.contains_key(&self.node))).await);
+    }
+
+    async fn reach(&self, revision: Revision) {
+        drop(self.published.revision.clone().wait_for(|reached| *reached >= revision).await);
+    }
+}
+
+impl ServiceRegistry for RegistryApi {
+    fn node(&self) -> Id {
+        self.node.clone()
+    }
+
+    fn catalogs(&self) -> Catalogs {
+        self.published.catalogs.clone()
+    }
+
+    fn change(&self, request: Request) -> Answer<'_, ()> {
+        Box::pin(async move {
+            let Operation::Heartbeat { check, .. } = &request.operation else {
+                self.catch_up().await?;
+                return self.commit(request).await;
+            };
+            // It counts even if the store is down, so that no service expires when the store is back.
+            let mut last = self.heartbeat(check).lock_owned().await;
+            *last = Instant::now();
+            self.commit(request).await
+        })
+    }
+
+    fn preview(&self, request: Request) -> Answer<'_, Vec<String>> {
+        Box::pin(async move {
+            self.catch_up().await?;
+            let recorded = self.agent.look(move |it| request.work_out(it.view(), &CauseId::new(now(), 0))).await?;
+            let recorded = recorded.map_err(|error| order(&error.into()))?;
+            Ok(recorded.events.iter().map(|event| format!("{}: {}", event.object, event.message)).collect())
+        })
+    }
+
+    fn catch_up(&self) -> Answer<'_, Revision> {
+        Box::pin(async move {
+            self.agent.check_store()?;
+            let caught_up = timeout(CATCH_UP_MAX, async {
+                let read = self.store.range(RangeRequest::key(LEADER)).await.map_err(|error| error.to_string())?;
+                self.reach(Revision(read.revision.0)).await;
+                Ok(Revision(read.revision.0))
+            });
+            let late = |_| Err(format!("the store did not answer within {CATCH_UP_MAX:?}"));
+            caught_up.await.unwrap_or_else(late).map_err(AgentError::Unavailable)
+        })
+    }
+
+    fn reload(&self) -> Answer<'_, ()> {
+        Box::pin(async { files::register(self, &files::read(self.folder.clone()).await?).await })
+    }
+
+    fn store_silence(&self) -> Option<Duration> {
+        let now = now();
+        self.contact.outage((Instant::now().into_std(), now)).map(|outage| now.since(outage.since))
+    }
+}

@@ -1,0 +1,97 @@
+//! The backend of `/api/secrets`.
+
+use super::{rotation, submit};
+use crate::Handle;
+use crate::agent::order;
+use regrow_api::secrets::{Rotate, Rotated, Secrets, SetSecret, SetSecrets};
+use regrow_api::{AgentError, Answer};
+use regrow_control::features::secret::{self, Request, SecretError, SecretsStatus};
+use regrow_encryption::Key;
+use regrow_model::limits::SECRET_BYTES_MAX;
+use regrow_model::secret::{Keyring, SealedValue};
+use regrow_model::{CauseId, Name};
+use regrow_text::Secret;
+use std::collections::BTreeMap;
+
+pub(crate) struct SecretsApi(pub(crate) Handle);
+
+impl Secrets for SecretsApi {
+    fn status(&self) -> Answer<'_, SecretsStatus> {
+        Box::pin(self.0.look(|it| secret::status(it.view())))
+    }
+
+    fn set(&self, SetSecrets { values, dry_run }: SetSecrets) -> Answer<'_, (Vec<SetSecret>, Option<CauseId>)> {
+        Box::pin(async move {
+            values.iter().try_for_each(|(name, value)| check(name, value))?;
+            self.0.check_store()?;
+            let keyring = if dry_run { stored_or_new(&self.0).await? } else { keyring(&self.0).await? };
+            let changed = self.seal_changed(keyring, values.clone()).await?;
+            let cause = match dry_run || changed.is_empty() {
+                true => None,
+                false => Some(submit(&self.0, Request::Set(changed.clone())).await?),
+            };
+            let known = self.status().await?.secrets.into_iter().map(|it| (it.name, (it.version, it.used_by)));
+            let mut known: BTreeMap<_, _> = known.collect();
+            let result = |name: Name| {
+                let ((version, used_by), changed) =
+                    (known.remove(&name).unwrap_or_default(), changed.contains_key(&name));
+                SetSecret { name, version: version + u64::from(dry_run && changed), changed, used_by }
+            };
+            Ok((values.into_keys().map(result).collect(), cause))
+        })
+    }
+
+    fn rotate(&self, request: Rotate) -> Answer<'_, Rotated> {
+        Box::pin(rotation::rotate(&self.0, request))
+    }
+}
+
+impl SecretsApi {
+    /// Leaves out the values that are set already, so that a script can set them again without restarting anything.
+    async fn seal_changed(
+        &self,
+        keyring: Keyring,
+        values: BTreeMap<Name, Secret>,
+    ) -> Result<BTreeMap<Name, SealedValue>, AgentError> {
+        let stored = self.0.look(|it| it.view().secrets.clone()).await?;
+        let sealed = self.0.keychain().blocking(move |keychain| {
+            keychain.masters.for_sealing(&keyring.master)?;
+            let newest = |name| keychain.unseal(&keyring, name, stored.get(name)?.versions.values().next_back()?).ok();
+            let changed = values.iter().filter(|(name, value)| newest(*name).as_ref() != Some(value));
+            changed.map(|(name, value)| Ok((name.clone(), keychain.seal(&keyring, name, value)?))).collect()
+        });
+        sealed.await.map_err(AgentError::Refused)
+    }
+}
+
+/// The cluster's keyring. The first call creates it under this node's first master key.
+pub(crate) async fn keyring(agent: &Handle) -> Result<Keyring, AgentError> {
+    if stored(agent).await.is_err() {
+        submit(agent, Request::CreateKeyring(stored_or_new(agent).await?)).await?;
+    }
+    // Another agent may have been quicker.
+    stored(agent).await
+}
+
+pub(super) async fn stored(agent: &Handle) -> Result<Keyring, AgentError> {
+    agent.look(|it| it.view().keyring.as_deref().cloned()).await?.ok_or_else(|| order(&SecretError::NoKeyring.into()))
+}
+
+async fn stored_or_new(agent: &Handle) -> Result<Keyring, AgentError> {
+    if let Ok(keyring) = stored(agent).await {
+        return Ok(keyring);
+    }
+    let masters = agent.keychain().blocking(|keychain| keychain.masters.read()).await.map_err(AgentError::Refused)?;
+    let wrapped = masters[0].wrap(&Key::generate());
+    Ok(Keyring { master: wrapped.master, data_keys: vec![wrapped.sealed], rereads: 0 })
+}
+
+fn check(name: &Name, value: &Secret) -> Result<(), AgentError> {
+    let why = match value.expose() {
+        "" => "is empty".to_owned(),
+        text if text.len() > SECRET_BYTES_MAX => format!("has more than {} KiB", SECRET_BYTES_MAX >> 10),
+        text if text.contains('\0') => "has a zero byte; encode binary data with base64".to_owned(),
+        _ => return Ok(()),
+    };
+    Err(AgentError::Usage(format!("the value of `{name}` {why}; nothing was changed")))
+}

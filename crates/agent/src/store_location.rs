@@ -1,0 +1,311 @@
+//! Where the store is: hosted here, elsewhere by the settings, or where it was moved to.
+//!
+//! `store.json` in the data folder says where it was moved to; it counts more than the settings. `store.sock` beside it
+//! is the way to the store that is, or can be, hosted here, wherever the agent's own store is: a move to this agent
+//! comes by it.
+
+use super::secrets::Keychain;
+use super::task::TaskSet;
+use super::{TXN_OPS_MAX, unavailable};
+use crate::quota::Quota;
+use regrow_api::access::{Audit, Guard};
+use regrow_api::etcd;
+use regrow_client::credentials::{Access, Endpoints};
+use regrow_client::exit::{Code, Failure};
+use regrow_encryption::EncryptedDisk;
+use regrow_model::Name;
+use regrow_model::key::CLUSTER_ID;
+use regrow_store::disk::RealDisk;
+use regrow_store::relocate::{COPY, MOVED, Origin, Standing, StoreAddress, Switch, Ways, is_store_of};
+use regrow_store::{
+    Compare, CompareOp, CompareTarget, Engine, Error, Op, OpResponse, Options, PutRequest, RangeRequest, RangeResponse,
+    Store, TxnRequest,
+};
+use std::io::Write;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::net::UnixListener;
+
+/// Where the store was moved to.
+const STANDING: &str = "store.json";
+
+/// The way to the hosted store.
+pub const SOCKET: &str = "store.sock";
+
+/// How long the addresses of `--store` may take to answer whether they lead to the store that was moved.
+const SAME_MAX: Duration = Duration::from_secs(5);
+
+/// The addresses of the agent's listeners, and of a store elsewhere.
+const LISTENERS: &str = "doors.json";
+
+/// The store that is hosted in a data folder, opened when it is wanted.
+#[derive(Clone)]
+pub(super) struct Hosted {
+    data: PathBuf,
+    quota: Quota,
+    keychain: Keychain,
+    engine: Arc<Mutex<Option<OpenStore>>>,
+}
+
+type OpenStore = (Engine, Arc<EncryptedDisk>);
+
+impl Hosted {
+    /// The engine: there is one of it.
+    fn open(&self) -> Result<Engine, Error> {
+        let mut engine = self.engine.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((engine, _)) = &*engine {
+            return Ok(engine.clone());
+        }
+        let options =
+            Options { txn_ops_max: TXN_OPS_MAX, fence: Some(MOVED), quota_bytes: self.quota.0, ..Options::default() };
+        let (folder, masters) = (self.data.join("store"), &self.keychain.masters);
+        let failed =
+            |action| move |source| Error::Disk { action, file: "its files".to_owned(), source: Arc::new(source) };
+        let plain = Arc::new(RealDisk::open(&folder).map_err(failed("open"))?);
+        let disk = Arc::new(EncryptedDisk::new(plain, masters).map_err(failed("decrypt"))?);
+        let opened = Engine::open_at(disk.clone(), folder, options)?;
+        // A store that moves here is encrypted before its first key arrives.
+        if let Some(id) = self.keychain.store_master() {
+            masters.for_sealing(&id).and_then(|master| disk.convert(Some(&master))).map_err(failed("encrypt"))?;
+        }
+        Ok(engine.insert((opened, disk)).0.clone())
+    }
+
+    /// Its disk, if it is open.
+    pub(super) fn disk(&self) -> Option<Arc<EncryptedDisk>> {
+        self.engine.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, disk)| disk.clone())
+    }
+
+    /// Serves the hosted store by its socket, to the owner of the data folder alone. It is opened when somebody comes.
+    pub(super) fn open_socket(self, node: &Name, keepers: &mut TaskSet) -> Result<(), Failure> {
+        let path = self.data.join(SOCKET);
+        let refuse =
+            |error: std::io::Error| Failure::failed(format!("cannot bind the socket {}: {error}", path.display()));
+        match std::fs::remove_file(&path) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(refuse(error)),
+            _ => {}
+        }
+        let listener = UnixListener::bind(&path).map_err(refuse)?;
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).map_err(refuse)?;
+        // Another identity than that of the agent's etcd API, which may forward to a store elsewhere.
+        let identity = etcd::Identity::new(&format!("{node}/hosted"), Vec::new());
+        keepers.spawn(async move {
+            if let Err(error) = self.serve(listener, identity).await {
+                tracing::error!(%error, "cannot serve the hosted store's socket");
+            }
+        });
+        Ok(())
+    }
+
+    /// Who comes first only knocks: the connection ends, and the client, which asks to read, comes again.
+    async fn serve(self, listener: UnixListener, identity: etcd::Identity) -> std::io::Result<()> {
+        loop {
+            drop(listener.accept().await?);
+            match self.open() {
+                Ok(engine) => {
+                    // The socket's owner alone comes by it.
+                    let guard = Guard::open(Audit::off());
+                    etcd::serve(listener, etcd::EtcdApi::new(Arc::new(engine), identity, guard)).await;
+                    return Ok(());
+                }
+                Err(error) => tracing::error!("{}", opening(&self.data, &error)),
+            }
+        }
+    }
+}
+
+/// The ways to where the store may be.
+struct StoreLocations {
+    hosted: Hosted,
+    access: Access,
+}
+
+impl StoreLocations {
+    /// Whether a place is this data folder.
+    fn is_here(&self, standing: &Standing) -> bool {
+        let id = std::fs::read_to_string(self.hosted.data.join("agent.id")).unwrap_or_default();
+        standing.place.host.as_deref().is_some_and(|host| host == id.trim())
+    }
+
+    /// Uses other addresses from now on if they lead to the same store. They are those of this agent alone: others may
+    /// not reach them.
+    async fn readdress(&self, standing: &mut Standing, endpoints: &Endpoints) -> Result<(), Failure> {
+        let remote = self.access.open(endpoints, "--store")?;
+        let same = tokio::time::timeout(SAME_MAX, is_store_of(&remote, standing)).await;
+        if !matches!(same, Ok(Ok(true))) {
+            return Ok(());
+        }
+        let place = StoreAddress { urls: endpoints.0.clone(), host: standing.place.host.clone() };
+        let before = std::mem::replace(&mut standing.place, place);
+        tracing::info!("--store leads to the same store as {}: using the new addresses", before.urls.join(","));
+        standing.recorded.get_or_insert(before);
+        let path = self.hosted.data.join(STANDING);
+        self.remember(standing).map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))
+    }
+}
+
+impl Ways for StoreLocations {
+    fn open(&self, standing: &Standing) -> Result<Origin, Error> {
+        if self.is_here(standing) {
+            return self.hosted.open().map(Origin::Hosted);
+        }
+        let endpoints = Endpoints(standing.place.urls.clone());
+        let remote = self.access.open(&endpoints, "--store");
+        remote.map(Origin::Elsewhere).map_err(|failure| Error::Unavailable { reason: failure.message })
+    }
+
+    fn remember(&self, standing: &Standing) -> std::io::Result<()> {
+        let data = &self.hosted.data;
+        write(data, STANDING, &serde_json::to_vec(standing)?)?;
+        // Commands read it to find the store when the agent has no etcd listener.
+        let addresses = match std::fs::read(data.join(LISTENERS)) {
+            // The agent writes the file with all addresses when it binds its listeners.
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
+            read => read?,
+        };
+        let mut addresses: serde_json::Value = serde_json::from_slice(&addresses)?;
+        if let Some(addresses) = addresses.as_object_mut() {
+            match self.is_here(standing) {
+                true => drop(addresses.remove("store")),
+                false => drop(addresses.insert("store".into(), standing.place.urls.clone().into())),
+            }
+        }
+        write(data, LISTENERS, format!("{addresses}\n").as_bytes())
+    }
+}
+
+/// Writes a file of the data folder, whole or not at all.
+fn write(data: &Path, name: &str, bytes: &[u8]) -> std::io::Result<()> {
+    let part = data.join(format!("{name}.part"));
+    let mut options = std::fs::File::options();
+    let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&part)?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    std::fs::rename(&part, data.join(name))?;
+    std::fs::File::open(data)?.sync_all()
+}
+
+/// The store: where it was moved to, else where `store` says, which says it too afterwards; `None`: hosted here.
+pub(super) async fn find(
+    data: &Path,
+    store: &mut Option<Endpoints>,
+    access: &Access,
+    quota: Quota,
+    keychain: &Keychain,
+) -> Result<(Switch, Hosted), Failure> {
+    let hosted = Hosted { data: data.to_owned(), quota, keychain: keychain.clone(), engine: Arc::default() };
+    let places = StoreLocations { hosted: hosted.clone(), access: access.clone() };
+    let mut standing = read(&data.join(STANDING))?;
+    if let (Some(standing), Some(endpoints)) = (&mut standing, &*store)
+        && !places.is_here(standing)
+        && standing.place.urls != endpoints.0
+    {
+        places.readdress(standing, endpoints).await?;
+    }
+    let origin = match &standing {
+        Some(standing) => {
+            let elsewhere = (!places.is_here(standing)).then(|| Endpoints(standing.place.urls.clone()));
+            if store.is_some() && *store != elsewhere {
+                tracing::info!(
+                    "using the store at {}, where it was moved to: --store leads elsewhere, or does not answer, and has no \
+                     effect until {} is removed",
+                    standing.place.urls.join(","),
+                    data.join(STANDING).display()
+                );
+            }
+            *store = elsewhere;
+            places.open(standing).map_err(|error| opening(data, &error))?
+        }
+        None => match store {
+            Some(endpoints) => Origin::Elsewhere(access.open(endpoints, "--store")?),
+            None => Origin::Hosted(whole(data, hosted.open()).await?),
+        },
+    };
+    Ok((Switch::new(origin, standing, places), hosted))
+}
+
+/// The cluster's id for clients of the etcd API, which all agents on a store tell alike: the recorded one.
+///
+/// Without a record it is `own` if the store is hosted here. Otherwise it is what the store itself tells, so that clients
+/// can change between its members and agents, and is recorded.
+pub(super) async fn cluster_id(
+    store: &dyn Store,
+    elsewhere: Option<&Endpoints>,
+    access: &Access,
+    own: u64,
+) -> Result<u64, Failure> {
+    if let Some(endpoints) = elsewhere {
+        let told = access.open(endpoints, "--store")?.cluster().await.map_err(unavailable)?;
+        return record_cluster_id(store, told).await.map_err(unavailable);
+    }
+    let found = store.range(RangeRequest::key(CLUSTER_ID)).await.map_err(unavailable)?;
+    Ok(recorded(&found).unwrap_or(own))
+}
+
+/// Records the id that a store tells, unless it has a record; the id in force.
+pub async fn record_cluster_id(store: &dyn Store, told: u64) -> Result<u64, Error> {
+    let value = serde_json::to_vec(&format!("{told:x}")).expect("a text always serialises");
+    let request = TxnRequest {
+        compare: vec![Compare::new(CLUSTER_ID, CompareOp::Equal, CompareTarget::Version(0))],
+        success: vec![Op::Put(PutRequest::new(CLUSTER_ID, value))],
+        failure: vec![Op::Range(RangeRequest::key(CLUSTER_ID))],
+    };
+    match store.txn(request).await?.responses.first() {
+        Some(OpResponse::Range(found)) => Ok(recorded(found).unwrap_or(told)),
+        _ => Ok(told),
+    }
+}
+
+fn recorded(found: &RangeResponse) -> Option<u64> {
+    let id: String = serde_json::from_slice(&found.kvs.first()?.value).ok()?;
+    u64::from_str_radix(&id, 16).ok()
+}
+
+/// A hosted store, unless it is a copy that is not finished: then others have the truth.
+async fn whole(data: &Path, engine: Result<Engine, Error>) -> Result<Engine, Failure> {
+    let engine = engine.map_err(|error| opening(data, &error))?;
+    let copy = engine.range(RangeRequest::key(COPY)).await.map_err(|error| opening(data, &error))?;
+    if copy.kvs.is_empty() {
+        return Ok(engine);
+    }
+    Err(Failure::new(
+        Code::Refused,
+        format!(
+            "the store in {} is an unfinished copy of another one\n  name that one with --store and finish with \
+             `regrow store move --to hosted`, or remove the folder {}",
+            data.display(),
+            data.join("store").display()
+        ),
+    ))
+}
+
+fn read(path: &Path) -> Result<Option<Standing>, Failure> {
+    let text = match std::fs::read(path) {
+        Ok(text) => text,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(Failure::failed(format!("cannot read {}: {error}", path.display()))),
+    };
+    let standing = serde_json::from_slice(&text);
+    standing.map(Some).map_err(|error| {
+        let hint = "it says where the store was moved to: name that store with --store and remove the file";
+        Failure::failed(format!("{} cannot be parsed: {error}\n  {hint}", path.display()))
+    })
+}
+
+fn opening(data: &Path, error: &Error) -> Failure {
+    let mut message = format!("cannot open the store in {}: {error}", data.display());
+    let mut source = std::error::Error::source(error);
+    while let Some(cause) = source {
+        message.push_str(&format!(": {cause}"));
+        source = cause.source();
+    }
+    if let Error::Corrupt { .. } = error {
+        message.push_str(
+            "; nothing of the store is served. Check the disk; move the folder away, and restore a snapshot into a new one: \
+             regrow store restore --help",
+        );
+    }
+    Failure::new(Code::Failed, message)
+}

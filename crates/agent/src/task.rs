@@ -1,0 +1,70 @@
+//! Starts the agent's tasks.
+//!
+//! tokio compiles its machinery for a task four times for each type of future that it is given. Here each future is boxed
+//! first, so all tasks with the same result share one type. That costs one allocation for each task.
+
+use futures_util::FutureExt;
+use std::ops::{Deref, DerefMut};
+use std::sync::LazyLock;
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::{AbortHandle, JoinHandle, JoinSet};
+
+/// The stack of each thread, as that of the main thread: the deepest template that is allowed must fit in an unoptimised build.
+const STACK_BYTES: usize = 8 << 20;
+
+/// A runtime with two workers.
+pub fn runtime() -> std::io::Result<Runtime> {
+    Builder::new_multi_thread().worker_threads(2).thread_stack_size(STACK_BYTES).enable_all().build()
+}
+
+/// As `tokio::spawn`.
+pub(crate) fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+    tokio::spawn(task.boxed())
+}
+
+/// A [`JoinSet`]: its tasks are aborted when it is dropped.
+pub(crate) struct TaskSet<T = ()>(JoinSet<T>);
+
+impl<T: Send + 'static> TaskSet<T> {
+    pub(crate) fn new() -> Self {
+        TaskSet(JoinSet::new())
+    }
+
+    pub(crate) fn spawn(&mut self, task: impl Future<Output = T> + Send + 'static) -> AbortHandle {
+        self.0.spawn(task.boxed())
+    }
+
+    /// Starts a task on other threads than those that repairs need. A request that keeps them busy then delays no restart.
+    pub(crate) fn spawn_apart(&mut self, task: impl Future<Output = T> + Send + 'static) -> AbortHandle {
+        static APART: LazyLock<std::io::Result<Runtime>> = LazyLock::new(runtime);
+        match &*APART {
+            Ok(apart) => self.0.spawn_on(task.boxed(), apart.handle()),
+            // Out of threads: slow answers are better than none.
+            Err(_) => self.spawn(task),
+        }
+    }
+
+    pub(crate) async fn join_all(self) -> Vec<T> {
+        self.0.join_all().await
+    }
+}
+
+impl<T: Send + 'static> Default for TaskSet<T> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<T> Deref for TaskSet<T> {
+    type Target = JoinSet<T>;
+
+    fn deref(&self) -> &JoinSet<T> {
+        &self.0
+    }
+}
+
+impl<T> DerefMut for TaskSet<T> {
+    fn deref_mut(&mut self) -> &mut JoinSet<T> {
+        &mut self.0
+    }
+}
