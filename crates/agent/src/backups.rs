@@ -3,57 +3,41 @@
 //! `control::features::backup` decides when and where. The result goes to the loop, which records it.
 
 use super::Handle;
-use super::driver::Message;
+use crate::background::{Task, Ticker};
 use regrow_client::snapshot_file;
 use regrow_control::features::backup::{self, Order};
-use regrow_control::reconcile::Input;
 use regrow_model::observed::BackupFile;
 use regrow_model::{Observation, Revision, Time};
 use regrow_node::clock::now;
 use regrow_store::Store;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
-use tokio::time::sleep;
 
-/// Longest time between two looks at what is due: a spec may have been applied meanwhile.
-const LOOK: Duration = Duration::from_secs(5);
+/// While the store cannot record a result, there is no use in writing another backup sooner.
+const RECORDED_MAX: Duration = Duration::from_secs(60);
+/// The longest wait: the clock may be set meanwhile.
+const PERIOD: Duration = Duration::from_secs(5);
 
-/// Time between two looks at whether a result is recorded, and how many there are. While the store cannot take the
-/// record, there is no use in trying more often.
-const RECORDED_LOOK: (Duration, u32) = (Duration::from_millis(200), 300);
+pub(super) fn task(agent: &Handle) -> Task {
+    Task::new("backups", agent.clone(), run).every(PERIOD).on_change(Duration::from_secs(1))
+}
 
-/// Runs until the agent ends.
-pub(super) async fn run(agent: Handle, store: Arc<dyn Store>, inbox: mpsc::Sender<Message>) {
-    loop {
-        let next = agent.look(|reconciler| backup::next(reconciler.view(), reconciler.node()));
-        let Ok(next) = next.await else { return };
+async fn run(agent: Handle, mut ticker: Ticker) {
+    while let Ok(next) = agent.look(|it| backup::next(it.view(), it.node())).await {
         let at = now();
-        let order = match next {
-            Some((due, order)) if due <= at => order,
-            Some((due, _)) => {
-                sleep(due.since(at).min(LOOK)).await;
-                continue;
-            }
-            None => {
-                sleep(LOOK).await;
-                continue;
+        let Some((_, order)) = next.as_ref().filter(|(due, _)| *due <= at) else {
+            ticker.tick_within(next.map_or(PERIOD, |(due, _)| due.since(at).min(PERIOD))).await;
+            continue;
+        };
+        let result = write(&*agent.store, order, at).await;
+        ticker.report(&result);
+        agent.observe(Observation::BackedUp { at, result }).await;
+        let recorded = async {
+            while agent.look(move |it| is_recorded(it, at)).await == Ok(false) {
+                ticker.tick().await;
             }
         };
-        let result = write(&*store, &order, at).await;
-        let seen = Observation::BackedUp { at, result };
-        if inbox.send(Message::Input(Input::Seen(seen))).await.is_err() {
-            return;
-        }
-        for _ in 0..RECORDED_LOOK.1 {
-            sleep(RECORDED_LOOK.0).await;
-            match agent.look(move |reconciler| is_recorded(reconciler, at)).await {
-                Ok(true) => break,
-                Ok(false) => {}
-                Err(_) => return,
-            }
-        }
+        let _ = tokio::time::timeout(RECORDED_MAX, recorded).await;
     }
 }
 

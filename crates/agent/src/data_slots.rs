@@ -1,5 +1,6 @@
 //! Saves the slots whose data is on this node, so that the next agent knows them without the store.
 
+use crate::background::{Task, Ticker};
 use regrow_model::{InstanceId, observed};
 use regrow_node::World;
 use std::collections::BTreeMap;
@@ -12,13 +13,20 @@ const RETRY: Duration = Duration::from_secs(10);
 /// See [`regrow_model::view::Local::data`].
 pub(super) type DataSlots = BTreeMap<InstanceId, observed::Data>;
 
-/// Saves each change, until the loop ends.
-pub(super) async fn save(world: World, mut slots: watch::Receiver<DataSlots>) {
+pub(super) fn task(world: World, slots: watch::Receiver<DataSlots>) -> Task {
+    Task::new("data-slots", (world, slots), save).every(RETRY)
+}
+
+async fn save((world, mut slots): (World, watch::Receiver<DataSlots>), mut ticker: Ticker) {
     while slots.changed().await.is_ok() {
         let (world, newest) = (world.clone(), slots.borrow_and_update().clone());
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || world.save_data_slots(&newest)).await {
+        let Ok(saved) = tokio::task::spawn_blocking(move || world.save_data_slots(&newest)).await else { return };
+        if let Some(error) = ticker.report(&saved) {
             tracing::warn!("cannot save which instances have their data on this node: {error}");
-            tokio::time::sleep(RETRY).await;
+        }
+        ticker.ran();
+        if saved.is_err() {
+            ticker.tick().await;
             slots.mark_changed();
         }
     }

@@ -1,17 +1,16 @@
 //! The loop: feed the reconciler all that has arrived, poll it once, do what it says.
 
 use super::Ending;
-use super::data_slots::{self, DataSlots};
+use super::data_slots::DataSlots;
 use super::follower::Follower;
-use super::jobs::Secrets;
-use super::record_store::{NODES, RecordStore};
-use super::registry::Publisher;
+use super::published::Publisher;
+use super::record_store::RecordStore;
 use super::staged_commits::StagedCommits;
 use super::task::spawn;
-use regrow_api::etcd;
+use crate::inbox::{Message, spawn_essential};
+use crate::secrets::Secrets;
 use regrow_control::features::template;
-use regrow_control::reconcile::{Answer, Command, CommandError, Input, Output, Reconciler, StoreChange, Ticket};
-use regrow_model::desired::NodeGoal;
+use regrow_control::reconcile::{Answer, CommandError, Input, Output, Reconciler, StoreChange, Ticket};
 use regrow_model::key::ROOT;
 use regrow_model::view::SetContents;
 use regrow_model::{Action, Name, Observation, Revision, Time, View};
@@ -23,8 +22,6 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Messages waiting for the loop; a full inbox holds its senders up.
-pub(super) const INBOX: usize = 4_096;
 /// Observations waiting to be taken in.
 pub(super) const SEEN: usize = 4_096;
 /// Messages taken in before the reconciler is polled.
@@ -33,33 +30,6 @@ const BATCH: usize = 1_024;
 const SLEEP_MAX: Duration = Duration::from_secs(10);
 /// Time until keys are asked for again that could not be read.
 const READ_PAUSE: Duration = Duration::from_secs(1);
-
-/// What the loop is told.
-pub(super) enum Message {
-    /// For the reconciler.
-    Input(Input),
-    /// The whole content of the store, after a time that nobody was told of.
-    Reloaded(Vec<StoreChange>, Revision),
-    /// A command, and who wants the answer.
-    Ask(Box<Command>, oneshot::Sender<Result<Answer, CommandError>>),
-    /// Look at the reconciler.
-    Look(Box<dyn FnOnce(&Reconciler) + Send>),
-    /// End, and leave what runs running.
-    Leave,
-}
-
-impl Message {
-    /// A stop of this node that nobody waits for.
-    pub(super) fn stop(node: &Name) -> Message {
-        let command = Command::NodeGoal { node: node.clone(), goal: Some(NodeGoal::Stop), why: None };
-        Message::Ask(Box::new(command), oneshot::channel().0)
-    }
-
-    /// A halt that nobody waits for.
-    pub(super) fn halt() -> Message {
-        Message::Ask(Box::new(Command::Halt), oneshot::channel().0)
-    }
-}
 
 /// The loop's state.
 pub(super) struct Driver {
@@ -79,10 +49,9 @@ pub(super) struct Driver {
     read_again_at: Instant,
     /// Every key that the reconciler was told of and that was there then.
     known: BTreeSet<String>,
-    /// The agents that serve the etcd API, by name.
-    etcd_members: tokio::sync::watch::Sender<Vec<etcd::Member>>,
+    data_slots: tokio::sync::watch::Sender<DataSlots>,
     clock: ClockSteps,
-    pub(super) publisher: Publisher,
+    publisher: Publisher,
 }
 
 impl Driver {
@@ -91,16 +60,16 @@ impl Driver {
         record_store: RecordStore,
         world: World,
         secrets: Secrets,
-        inbox: mpsc::Sender<Message>,
-        messages: mpsc::Receiver<Message>,
+        (inbox, messages): (mpsc::Sender<Message>, mpsc::Receiver<Message>),
         known: BTreeSet<String>,
+        publisher: Publisher,
     ) -> Driver {
         let (prefixes, _) = tokio::sync::watch::channel(Vec::new());
         let (asked, read, clock) = (BTreeMap::new(), BTreeSet::new(), ClockSteps::default());
         let read_again_at = Instant::now();
-        let (etcd_members, _) = tokio::sync::watch::channel(etcd_members(reconciler.view()));
+        let data_slots = tokio::sync::watch::Sender::default();
         Driver {
-            publisher: Publisher::new(&reconciler),
+            publisher,
             reconciler,
             record_store,
             world,
@@ -113,14 +82,15 @@ impl Driver {
             read,
             read_again_at,
             known,
-            etcd_members,
+            data_slots,
             clock,
         }
     }
 
-    /// The agents that serve the etcd API, as the store has them.
-    pub(super) fn etcd_members(&self) -> tokio::sync::watch::Receiver<Vec<etcd::Member>> {
-        self.etcd_members.subscribe()
+    /// The changes of the slots that have their data on this node. `saved`: those on the disk.
+    pub(super) fn data_slots(&self, saved: DataSlots) -> tokio::sync::watch::Receiver<DataSlots> {
+        self.data_slots.send_replace(saved);
+        self.data_slots.subscribe()
     }
 
     /// Feeds the loop with the store's changes and what is seen in the world.
@@ -140,7 +110,7 @@ impl Driver {
             node: self.reconciler.node().clone(),
             next: Revision(self.reconciler.view().revision.0 + 1),
         };
-        spawn(follower.run(watch));
+        spawn_essential(&self.inbox, follower.run(watch));
         let inbox = self.inbox.clone();
         spawn(async move {
             while let Some(observation) = seen.recv().await {
@@ -151,14 +121,11 @@ impl Driver {
         });
     }
 
-    /// `saved`: the slots with data that are on the disk already.
-    pub(super) async fn run(mut self, saved: DataSlots) -> Ending {
-        let (slots, changed_slots) = tokio::sync::watch::channel(saved);
-        spawn(data_slots::save(self.world.clone(), changed_slots));
+    pub(super) async fn run(mut self) -> Ending {
         loop {
             let own = &self.reconciler.view().local.data;
-            if !slots.borrow().keys().eq(own.keys()) {
-                slots.send_replace(own.clone());
+            if !self.data_slots.borrow().keys().eq(own.keys()) {
+                self.data_slots.send_replace(own.clone());
             }
             self.publisher.publish(&self.reconciler);
             // Before the poll: what is planned without the keys that a template reads would be wrong.
@@ -214,16 +181,11 @@ impl Driver {
     fn take_in(&mut self, message: Message) {
         match message {
             Message::Input(input) => {
-                let mut nodes = false;
                 if let Input::Changed { changes, .. } = &input {
                     self.remember(changes);
-                    nodes = changes.iter().any(|change| change.key.starts_with(NODES));
                 }
                 let now = self.now();
                 self.publisher.feed(&mut self.reconciler, input, now);
-                if nodes {
-                    self.etcd_members.send_replace(etcd_members(self.reconciler.view()));
-                }
             }
             Message::Reloaded(changes, revision) => self.reload(changes, revision),
             Message::Look(look) => look(&self.reconciler),
@@ -257,7 +219,6 @@ impl Driver {
         self.reconciler.revert(revision);
         let now = self.now();
         self.publisher.feed(&mut self.reconciler, Input::Changed { changes, revision }, now);
-        self.etcd_members.send_replace(etcd_members(self.reconciler.view()));
         self.prefixes.send_replace(Vec::new());
         self.read.clear();
     }
@@ -352,12 +313,6 @@ impl Driver {
         let now = self.now();
         self.reconciler.input(Input::Changed { changes, revision }, now);
     }
-}
-
-/// The agents that serve the etcd API for clients on other nodes, by name.
-fn etcd_members(view: &View) -> Vec<etcd::Member> {
-    let serving = view.nodes.iter().filter(|(_, node)| !node.away && !node.etcd.is_empty());
-    serving.map(|(name, node)| etcd::Member { name: name.to_string(), urls: node.etcd.clone() }).collect()
 }
 
 /// The contents of the sets that templates have loaded, from disk.

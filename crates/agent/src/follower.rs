@@ -3,10 +3,10 @@
 //! Guarantees: the loop is told every change once and in order. Where the store cannot be reached it is asked again
 //! from the first revision that was not told; where that is compacted by then, the loop is given the whole content.
 
-use super::driver::Message;
 use super::events;
 use super::record_store::{self, RecordStore};
 use super::staged_commits::StagedCommits;
+use crate::inbox::Message;
 use regrow_control::reconcile::{Input, StoreChange};
 use regrow_model::key::EVENTS;
 use regrow_model::{Name, Revision};

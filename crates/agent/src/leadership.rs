@@ -10,11 +10,11 @@
 //! Guarantees: at most one agent has a name, and at most one leads, as far as the store can tell: whoever believes to
 //! lead still has each of its commits compared with the leader's record (`Transaction::fence`).
 
-use super::driver::Message;
 use super::folder::Folder;
 use super::record_store::Lease;
 use super::staged_commits;
 use super::store_contact::StoreContact;
+use crate::inbox::Message;
 use regrow_control::reconcile::Input;
 use regrow_model::key::{AGENTS, LEADER, Record};
 use regrow_model::observed::Node;

@@ -1,17 +1,14 @@
 //! The listeners of an agent: bound before anything starts, served when everything is ready.
 
-use super::registry::DNS_DEFAULT;
 use super::task::{TaskSet, spawn};
+use crate::config::registry::DNS_DEFAULT;
 use crate::config::{ListenAddress, Settings};
-use regrow_api::access::{Guard, Keys};
-use regrow_api::dns::{DnsConfig, DnsListener};
-use regrow_api::mount::mount;
+use crate::store_location::SOCKET as STORE_SOCKET;
+use axum::Router;
+use regrow_api::access::Keys;
 use regrow_api::wire::{Refusal, RefusalKind};
-use regrow_api::{Backends, Listener, apis, etcd, http, serf};
+use regrow_api::{BoxFuture, DnsListener, Listener, http};
 use regrow_client::exit::Failure;
-use regrow_model::Name;
-use regrow_store::Store;
-use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -19,7 +16,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, UnixListener, UnixStream};
-use tokio::sync::watch;
 
 /// Longest path of a Unix socket: `sun_path` has 108 bytes with its end (unix(7)).
 const SOCKET_PATH_BYTES_MAX: usize = 107;
@@ -27,20 +23,21 @@ const SOCKET_PATH_BYTES_MAX: usize = 107;
 /// How long a request that is refused may take to arrive.
 const REQUEST_MAX: Duration = Duration::from_secs(1);
 
-/// How long DNS queries wait for an agent that starts.
-const QUICK_START: Duration = Duration::from_secs(2);
-
-/// The listeners of one agent.
-pub(super) struct Listeners {
+/// The listeners of one agent. The core serves the HTTP API; features take and serve the others.
+pub struct Listeners {
     unix: Option<UnixListener>,
     http: Option<TcpListener>,
     /// `--etcd` and `--etcd-legacy`: both serve the whole etcd API.
-    etcd: Vec<TcpListener>,
+    pub etcd: Vec<Listener>,
+    /// The URLs that clients of the etcd API are told.
+    pub etcd_urls: Vec<String>,
+    /// The socket for the store in this node's data folder.
+    pub hosted_store: Option<UnixListener>,
+    /// `--rpc`.
+    pub rpc: Option<TcpListener>,
+    /// `--dns`.
+    pub dns: Option<Arc<DnsListener>>,
     keys: Option<Keys>,
-    /// Of this agent among the members of the etcd API.
-    pub(super) identity: etcd::Identity,
-    rpc: Option<(TcpListener, Option<Arc<str>>)>,
-    dns: Option<(DnsListener, DnsConfig)>,
     socket: PathBuf,
     serving: TaskSet,
     /// Where other nodes reach them.
@@ -73,15 +70,7 @@ impl Listeners {
                 socket.display()
             )));
         }
-        let refuse =
-            |error: std::io::Error| Failure::failed(format!("cannot bind the socket {}: {error}", socket.display()));
-        // This agent holds the lock on the data folder, so an agent that failed has left an existing socket.
-        match std::fs::remove_file(&socket) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(refuse(error)),
-            _ => {}
-        }
-        let unix = UnixListener::bind(&socket).map_err(refuse)?;
-        std::fs::set_permissions(&socket, std::fs::Permissions::from_mode(0o600)).map_err(refuse)?;
+        let (unix, hosted_store) = (listen_private(&socket)?, Some(listen_private(&data.join(STORE_SOCKET))?));
         let mut addresses = serde_json::Map::new();
         if keys.is_some() {
             addresses.insert("tls".into(), true.into());
@@ -112,10 +101,9 @@ impl Listeners {
             let (listener, address) = listen("etcd", flag, address).await?;
             addresses.insert(name.into(), address.to_string().into());
             if is_reachable(address) { &mut urls.etcd } else { &mut local }.push(url(address));
-            etcd.push(listener);
+            etcd.push(Listener::with_keys(listener, keys.clone()));
         }
-        let reached = if urls.etcd.is_empty() { local } else { urls.etcd.clone() };
-        let identity = etcd::Identity::new(settings.node.as_str(), reached);
+        let etcd_urls = if urls.etcd.is_empty() { local } else { urls.etcd.clone() };
         if let Some(store) = &settings.store {
             addresses.insert("store".into(), store.0.clone().into());
         }
@@ -131,11 +119,11 @@ impl Listeners {
                 if keys.is_some() && !address.ip().is_loopback() {
                     tracing::warn!("Serf's RPC at {address} is not encrypted: others on the network can read it");
                 }
-                Some((listener, settings.rpc_auth.as_ref().map(|key| Arc::from(key.expose()))))
+                Some(listener)
             }
         };
-        let dns = listen_dns(settings.registry.dns_address)?.map(|listener| (listener, settings.registry.dns.clone()));
-        if let Some((listener, _)) = &dns {
+        let dns = listen_dns(settings.registry.dns_address)?.map(Arc::new);
+        if let Some(listener) = &dns {
             addresses.insert("dns".into(), listener.address.to_string().into());
         }
         if let Some(address) = gossip {
@@ -145,57 +133,30 @@ impl Listeners {
         let path = data.join("doors.json");
         std::fs::write(&path, format!("{addresses}\n"))
             .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
-        Ok(Listeners { unix: Some(unix), http, etcd, keys, identity, rpc, dns, socket, serving: TaskSet::new(), urls })
+        Ok(Listeners {
+            unix: Some(unix),
+            http,
+            etcd,
+            etcd_urls,
+            hosted_store,
+            keys,
+            rpc,
+            dns,
+            socket,
+            serving: TaskSet::new(),
+            urls,
+        })
     }
 
-    /// Tells clients of the etcd API the cluster's id and its members.
-    pub(super) fn among(self, cluster: u64, members: watch::Receiver<Vec<etcd::Member>>) -> Listeners {
-        Listeners { identity: self.identity.among(cluster, members), ..self }
-    }
-
-    /// Whether DNS has its address.
-    pub(super) fn has_dns(&self) -> bool {
-        self.dns.is_some()
-    }
-
-    /// Starts to serve the APIs.
-    pub(super) fn serve(mut self, backends: Backends, store: Arc<dyn Store>, guard: Guard) -> Listeners {
-        let membership = backends.membership.clone();
-        if let Some((listener, config)) = self.dns.take() {
-            let (catalogs, node) = (backends.services.catalogs(), backends.services.node());
-            self.serving.spawn(async move {
-                if let Err(error) = listener.serve(config, catalogs, node).await {
-                    tracing::error!("DNS has ended: {error}");
-                }
-            });
-        }
-        let routes = mount(apis(backends), guard.clone());
-        if let (Some((listener, auth)), Some(membership)) = (self.rpc.take(), membership) {
-            let api = serf::RpcApi { membership, auth, guard: guard.clone() };
-            self.serving.spawn(serf::serve(listener, api));
-        }
+    /// Starts to serve the HTTP API, and the listeners of features.
+    pub(super) fn serve(&mut self, routes: Router, servers: Vec<BoxFuture<'static, ()>>) {
         if let Some(listener) = self.unix.take() {
             self.serving.spawn(http::serve(listener, routes.clone()));
         }
         if let Some(listener) = self.http.take() {
             self.serving.spawn_apart(http::serve(Listener::with_keys(listener, self.keys.clone()), routes));
         }
-        let etcd_api = etcd::EtcdApi::new(store, self.identity.clone(), guard);
-        for listener in self.etcd.drain(..) {
-            let listener = Listener::with_keys(listener, self.keys.clone());
-            self.serving.spawn(etcd::serve(listener, etcd_api.clone()));
-        }
-        self
-    }
-
-    /// Serves DNS without a catalog while a start waits for the store: SERVFAIL for the zones, and other names are
-    /// forwarded. During a quick start, queries wait in the kernel and get their real answers.
-    pub(super) async fn serve_dns_early(&self, node: &Name) -> Infallible {
-        tokio::time::sleep(QUICK_START).await;
-        if let Some((listener, config)) = &self.dns {
-            let _ = listener.serve(config.clone(), watch::channel(Arc::default()).1, node.into()).await;
-        }
-        std::future::pending().await
+        servers.into_iter().for_each(|server| drop(self.serving.spawn(server)));
     }
 
     /// Tells commands on this machine for some time why the agent does not serve them yet.
@@ -254,4 +215,18 @@ fn listen_dns(wanted: Option<ListenAddress>) -> Result<Option<DnsListener>, Fail
 fn cannot_bind(name: &str, flag: &str, address: SocketAddr, error: &std::io::Error) -> Failure {
     let hint = format!("choose another with {flag} IP:PORT, any free one with {flag} 127.0.0.1:0, or {flag} off");
     Failure::failed(format!("cannot bind the {name} listener to {address}: {error}\n  {hint}"))
+}
+
+/// Binds a Unix socket for the owner of the data folder alone.
+fn listen_private(socket: &Path) -> Result<UnixListener, Failure> {
+    let refuse =
+        |error: std::io::Error| Failure::failed(format!("cannot bind the socket {}: {error}", socket.display()));
+    // This agent holds the lock on the data folder, so an agent that failed has left an existing socket.
+    match std::fs::remove_file(socket) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(refuse(error)),
+        _ => {}
+    }
+    let listener = UnixListener::bind(socket).map_err(refuse)?;
+    std::fs::set_permissions(socket, std::fs::Permissions::from_mode(0o600)).map_err(refuse)?;
+    Ok(listener)
 }

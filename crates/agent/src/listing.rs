@@ -10,6 +10,7 @@
 
 use super::Handle;
 use super::gossip::GossipHandle;
+use crate::background::{Task, Ticker};
 use regrow_api::membership::{Membership, TimedEvent};
 use regrow_control::reconcile::Reconciler;
 use regrow_gossip::{Event, Member, Status};
@@ -35,8 +36,11 @@ const KEYS_MAX: i64 = 10_000;
 /// The prefix of members' records.
 const RECORDS: &str = "/regrow/observed/member/";
 
-/// Runs until the agent ends. `under`: the prefix of the keys.
-pub(super) async fn run(gossip_handle: GossipHandle, agent: Handle, store: Arc<dyn Store>, under: String) {
+pub(super) fn task(gossip: &GossipHandle, agent: &Handle, prefix: String) -> Task {
+    Task::new("member-keys", (gossip.clone(), agent.clone(), prefix), run).every(PERIOD)
+}
+
+async fn run((gossip_handle, agent, under): (GossipHandle, Handle, String), mut ticker: Ticker) {
     let mut events = gossip_handle.events();
     // An agent that has just started does not know the other members yet.
     sleep(PERIOD).await;
@@ -46,12 +50,12 @@ pub(super) async fn run(gossip_handle: GossipHandle, agent: Handle, store: Arc<d
         let Ok(is_first) = agent.look(is_first).await else { return };
         if is_member
             && is_first
-            && let Err(error) = repair(&*store, &under, &list.members).await
+            && let Err(error) = repair(&*agent.store, &under, &list.members).await
         {
             tracing::debug!("the keys of members were not compared: {error}");
         }
         tokio::select! {
-            () = sleep(PERIOD) => {}
+            () = ticker.tick() => {}
             () = member_without_record(&mut events) => {}
         }
     }

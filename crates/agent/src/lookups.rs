@@ -1,20 +1,20 @@
 //! Answers the lookups of this node's templates, and asks them again at an interval.
 
 use super::Handle;
-use super::driver::Message;
+use crate::background::{Task, Ticker};
+use crate::inbox::Message;
 use regrow_control::features::template;
 use regrow_control::reconcile::Input;
 use regrow_model::plan::Rule;
 use regrow_model::{Kind, lookup};
 use regrow_node::lookup::Resolver;
 use std::time::{Duration, Instant};
-use tokio::sync::mpsc;
 
-/// Time until a template is noticed that waits for a first answer.
-const POLL: Duration = Duration::from_secs(1);
+pub(super) fn task(agent: &Handle) -> Task {
+    Task::new("lookups", agent.clone(), run).on_change(Duration::from_millis(250))
+}
 
-/// Runs until the agent ends.
-pub(super) async fn run(agent: Handle, inbox: mpsc::Sender<Message>) {
+async fn run(agent: Handle, mut ticker: Ticker) {
     let (mut resolver, mut renewed) = (Resolver::default(), Instant::now());
     loop {
         let is_due = !resolver.answers().is_empty() && renewed.elapsed() >= lookup::INTERVAL;
@@ -28,8 +28,8 @@ pub(super) async fn run(agent: Handle, inbox: mpsc::Sender<Message>) {
             renewed = Instant::now();
         }
         match resolver.resolve(wanted.unwrap_or_default()).await || is_due {
-            true => _ = inbox.send(Message::Input(Input::LookedUp(resolver.answers()))).await,
-            false => tokio::time::sleep(POLL).await,
+            true => _ = agent.inbox.send(Message::Input(Input::LookedUp(resolver.answers()))).await,
+            false => ticker.tick().await,
         }
     }
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// Reaches the agents of other nodes: with this node's certificate if there are keys, else without credentials.
 #[derive(Clone)]
-pub(super) struct OtherAgents {
+pub struct OtherAgents {
     /// The folder with the keys. They are read again for each connection, because they may have been rotated.
     data: Arc<Path>,
 }

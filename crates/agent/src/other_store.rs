@@ -1,18 +1,19 @@
 //! Warns in the log about members whose agents do not use this agent's store.
 
 use super::Handle;
+use crate::background::{Task, Ticker};
 use regrow_control::features::member::on_other_store;
 use regrow_node::clock::now;
 use std::time::Duration;
 
-/// Time between two looks.
-const LOOK: Duration = Duration::from_secs(5);
+pub(super) fn task(agent: &Handle) -> Task {
+    Task::new("split-store", agent.clone(), run).every(Duration::from_secs(5))
+}
 
-/// Runs until the agent ends.
-pub(super) async fn run(agent: Handle) {
+async fn run(agent: Handle, mut ticker: Ticker) {
     let mut known = Vec::new();
     loop {
-        tokio::time::sleep(LOOK).await;
+        ticker.tick().await;
         let found = agent.look(|reconciler| {
             let view = reconciler.view();
             let hosts_store = view.nodes.get(reconciler.node()).is_some_and(|node| node.hosts_store);

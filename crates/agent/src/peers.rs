@@ -1,29 +1,32 @@
 //! Gossip and the loop: what gossip sees becomes an input of the reconciler, and whom the store lists is met by gossip.
 
 use super::Handle;
-use super::driver::Message;
 use super::gossip::{GossipHandle, MemberHistory, reason};
+use crate::background::{Task, Ticker};
+use crate::inbox::Message;
 use regrow_api::membership::{Membership, TimedEvent};
+use regrow_backoff::Backoff;
 use regrow_control::reconcile::Input;
 use regrow_gossip::{Event, Member, Status};
 use regrow_model::{Name, Peer, Peers, Standing, Time, limits};
 use regrow_node::clock::{ClockSteps, now, text as clock_text};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::{broadcast, mpsc};
 
 /// Members of the store that are tried in one go.
 const MET_AT_ONCE: usize = 16;
-/// First wait between two looks into the store, of a node that is alone; it doubles.
-const LOOK_FIRST: Duration = Duration::from_millis(500);
-/// Longest such wait.
-const LOOK_MAX: Duration = Duration::from_secs(30);
+/// The pauses of a node that is alone. One that has peers checks that every two seconds.
+const REJOIN: Backoff = Backoff::secs(1, 30);
 
 /// Tells the loop of the members, each time that something about one has changed, until nobody listens any more.
 ///
 /// `under`: what the keys that list members begin with.
-pub(super) async fn follow(gossip_handle: GossipHandle, under: Option<String>, inbox: mpsc::Sender<Message>) {
+pub(super) fn follow_task(gossip: GossipHandle, prefix: Option<String>, inbox: mpsc::Sender<Message>) -> Task {
+    Task::new("members", (gossip, prefix, inbox), follow)
+}
+
+async fn follow((gossip_handle, under, inbox): (GossipHandle, Option<String>, mpsc::Sender<Message>), ticker: Ticker) {
     // Before the first look, so that nothing is missed.
     let mut events = gossip_handle.events();
     let mut seen = KnownMembers { under, ..KnownMembers::default() };
@@ -37,6 +40,7 @@ pub(super) async fn follow(gossip_handle: GossipHandle, under: Option<String>, i
                 return;
             }
         }
+        ticker.ran();
         if !seen.wait(&mut events).await {
             return;
         }
@@ -138,8 +142,12 @@ impl KnownMembers {
 
 /// Meets members that the store lists, for as long as this node is alone: one that was given only the store's address
 /// finds the others so. One that has left is not brought back.
-pub(super) async fn meet(gossip_handle: GossipHandle, agent: Handle) {
-    let mut wait = LOOK_FIRST;
+pub(super) fn meet_task(gossip: &GossipHandle, agent: &Handle) -> Task {
+    Task::new("rejoin", (gossip.clone(), agent.clone()), meet)
+}
+
+async fn meet((gossip_handle, agent): (GossipHandle, Handle), mut ticker: Ticker) {
+    let mut tries = 0;
     loop {
         let Ok(list) = gossip_handle.member_list().await else { return };
         let lives = |member: &Member| member.status == Status::Alive;
@@ -160,10 +168,10 @@ pub(super) async fn meet(gossip_handle: GossipHandle, agent: Handle) {
                     Err(_) => return,
                 }
             }
-            wait = (wait * 2).min(LOOK_MAX);
+            tries += 1;
         } else {
-            wait = LOOK_FIRST * 4;
+            tries = 2;
         }
-        tokio::time::sleep(wait).await;
+        ticker.tick_within(REJOIN.after(tries)).await;
     }
 }

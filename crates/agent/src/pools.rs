@@ -1,7 +1,9 @@
 //! On the leader, keeps EC2's elastic IPs in line with the claims of pools. `control::features::pool` decides.
 
-use super::{Handle, leader_task};
+use super::Handle;
+use crate::Ticker;
 use regrow_api::{Agent, AgentError};
+use regrow_backoff::Backoff;
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
 use regrow_control::features::pool::{Request, Survey, steps};
 use regrow_control::reconcile::Command;
@@ -15,7 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Time between two rounds while a claim is on its way, and otherwise.
-const BUSY_INTERVAL: Duration = Duration::from_secs(2);
+const BUSY: Backoff = Backoff::secs(2, 16);
 const IDLE_INTERVAL: Duration = Duration::from_secs(15);
 /// Transient failures in a row that make a problem.
 const FAILURES_REPORTED: u32 = 4;
@@ -31,24 +33,19 @@ struct PoolTask {
     errors: BTreeMap<IpAddr, String>,
 }
 
-pub(super) async fn run(agent: Handle) {
-    let pools = |cluster: Arc<Cluster>| {
-        let elastic =
-            cluster.pools.iter().filter_map(|(name, pool)| Some((name.clone(), Ec2::new(pool.elastic.as_ref()?))));
-        let tasks =
-            elastic.map(|(name, ec2)| PoolTask { agent: agent.clone(), name, ec2, errors: BTreeMap::new() }.run());
-        let all = futures_util::future::join_all(tasks);
-        async { drop(all.await) }
-    };
-    leader_task::run(agent.clone(), |cluster| &cluster.pools, pools).await;
+pub(super) async fn run(agent: Handle, cluster: Arc<Cluster>, ticker: Ticker) {
+    let elastic =
+        cluster.pools.iter().filter_map(|(name, pool)| Some((name.clone(), Ec2::new(pool.elastic.as_ref()?))));
+    let tasks = elastic.map(|(name, ec2)| PoolTask { agent: agent.clone(), name, ec2, errors: BTreeMap::new() });
+    futures_util::future::join_all(tasks.map(|task| task.run(ticker.clone()))).await;
 }
 
 impl PoolTask {
-    async fn run(mut self) {
+    async fn run(mut self, mut ticker: Ticker) {
         let (mut asked_at, mut failures) = (None::<Instant>, 0_u32);
         while let Ok(state) = self.state().await {
             let is_busy = state.claims.values().any(|claim| claim.phase != ClaimPhase::Held && claim.problem.is_none());
-            let interval = if is_busy || failures > 0 { BUSY_INTERVAL * (1 << failures.min(3)) } else { IDLE_INTERVAL };
+            let interval = if is_busy || failures > 0 { BUSY.after(failures.saturating_add(1)) } else { IDLE_INTERVAL };
             if asked_at.is_none_or(|at| at.elapsed() >= interval) {
                 let holders: Vec<String> = state.claims.values().map(|claim| claim.holder.clone()).collect();
                 let survey = self.ec2.survey(&holders).await;
@@ -67,7 +64,7 @@ impl PoolTask {
                 }
                 asked_at = Some(Instant::now());
             }
-            tokio::time::sleep(BUSY_INTERVAL / 2).await;
+            ticker.tick().await;
         }
     }
 

@@ -1,8 +1,8 @@
 //! The store as the reconciler uses it: load, watch, commit.
 
-use super::TXN_OPS_MAX;
 use super::staged_commits::{self, Staged};
 use bytes::Bytes;
+use regrow_client::exit::{Code, Failure};
 use regrow_control::metrics::Tally;
 use regrow_control::reconcile::{CommitError, StoreChange, Transaction};
 use regrow_model::desired::NodeGoal;
@@ -54,7 +54,7 @@ impl Lease {
 
 /// A store, and nothing else of the world.
 #[derive(Clone)]
-pub(super) struct RecordStore {
+pub struct RecordStore {
     store: Arc<dyn Store>,
     lease: Lease,
     /// What the ids of this agent's staged changes begin with.
@@ -269,4 +269,14 @@ pub(super) fn changes(item: WatchItem, prefixes: &[String]) -> (Vec<StoreChange>
             (changes.collect(), Revision(revision.0))
         }
     }
+}
+
+/// Operations of one of our own transactions: a spec is applied whole, and it may have
+/// [`regrow_model::limits::OBJECTS_MAX`] objects of each kind. Clients of the etcd API have etcd's limit.
+pub(crate) const TXN_OPS_MAX: usize = 8 * regrow_model::limits::OBJECTS_MAX;
+
+/// The error of an agent that cannot start for its store.
+pub fn unavailable(error: regrow_store::Error) -> Failure {
+    let code = if error.is_retryable() { Code::Unreachable } else { Code::Failed };
+    Failure::new(code, format!("cannot write this agent's records to the store: {error}"))
 }

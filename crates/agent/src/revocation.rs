@@ -6,6 +6,7 @@
 //! **Guarantees.** A list is taken only if an authority that this node believes has signed it, and only if its number is
 //! higher than that of the node's own: who can write to the store can neither revoke nor bring back.
 
+use crate::background::{Task, Ticker};
 use regrow_client::exit::Failure;
 use regrow_client::keys::{CA, CRL, Folder, RevocationLists};
 use regrow_store::{PutRequest, RangeRequest, Store, WatchRequest};
@@ -14,30 +15,29 @@ use std::time::Duration;
 
 /// Where the newest list is.
 const KEY: &str = "/regrow/access/revoked";
-/// Between two looks at the file, and between two tries of a store that is away.
-const LOOK: Duration = Duration::from_secs(1);
+/// Interval between two checks of the file, and between two tries while the store is down.
+const POLL: Duration = Duration::from_secs(1);
 /// Longest list that is taken: some thousands of certificates.
 const LIST_BYTES_MAX: usize = 1 << 20;
 
-/// Spreads for ever.
-pub(super) async fn run(folder: Folder, store: Arc<dyn Store>) {
-    let mut said = None;
+pub(super) fn task(folder: Folder, store: Arc<dyn Store>) -> Task {
+    Task::new("revocation", (folder, store), run).every(POLL)
+}
+
+async fn run((folder, store): (Folder, Arc<dyn Store>), mut ticker: Ticker) {
     loop {
-        match spread(&folder, &*store).await {
-            Ok(()) => said = None,
-            Err(why) => {
-                if said.as_ref() != Some(&why) {
-                    tracing::warn!("revoked certificates are not distributed: {why}");
-                    said = Some(why);
-                }
-                tokio::time::sleep(LOOK).await;
-            }
+        let result = spread(&folder, &*store, &mut ticker).await;
+        if let Some(why) = ticker.report(&result) {
+            tracing::warn!("revoked certificates are not distributed: {why}");
+        }
+        if result.is_err() {
+            ticker.tick().await;
         }
     }
 }
 
 /// Brings file and store to the same, then waits until one of them changes.
-async fn spread(folder: &Folder, store: &dyn Store) -> Result<(), String> {
+async fn spread(folder: &Folder, store: &dyn Store, ticker: &mut Ticker) -> Result<(), String> {
     let text = |error: regrow_store::Error| error.to_string();
     let mut watch = store.watch(WatchRequest::key(KEY)).await.map_err(text)?;
     let found = store.range(RangeRequest::key(KEY)).await.map_err(text)?;
@@ -46,10 +46,11 @@ async fn spread(folder: &Folder, store: &dyn Store) -> Result<(), String> {
     if let Some(ours) = compare(folder, theirs).map_err(|failure| failure.message)? {
         store.put(PutRequest::new(KEY, ours)).await.map_err(text)?;
     }
+    ticker.report(&Ok::<_, String>(()));
     loop {
         tokio::select! {
             item = watch.next() => return item.map(|item| item.map(drop)).unwrap_or(Ok(())).map_err(text),
-            () = tokio::time::sleep(LOOK) => {
+            () = ticker.tick() => {
                 if folder.stamp() != stamp {
                     return Ok(());
                 }

@@ -5,15 +5,11 @@
 //! comes by it.
 
 use super::secrets::Keychain;
-use super::task::TaskSet;
-use super::{TXN_OPS_MAX, unavailable};
 use crate::quota::Quota;
-use regrow_api::access::{Audit, Guard};
-use regrow_api::etcd;
+use crate::record_store::{TXN_OPS_MAX, unavailable};
 use regrow_client::credentials::{Access, Endpoints};
 use regrow_client::exit::{Code, Failure};
 use regrow_encryption::EncryptedDisk;
-use regrow_model::Name;
 use regrow_model::key::CLUSTER_ID;
 use regrow_store::disk::RealDisk;
 use regrow_store::relocate::{COPY, MOVED, Origin, Standing, StoreAddress, Switch, Ways, is_store_of};
@@ -26,7 +22,6 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::net::UnixListener;
 
 /// Where the store was moved to.
 const STANDING: &str = "store.json";
@@ -42,7 +37,7 @@ const LISTENERS: &str = "doors.json";
 
 /// The store that is hosted in a data folder, opened when it is wanted.
 #[derive(Clone)]
-pub(super) struct Hosted {
+pub struct Hosted {
     data: PathBuf,
     quota: Quota,
     keychain: Keychain,
@@ -52,8 +47,8 @@ pub(super) struct Hosted {
 type OpenStore = (Engine, Arc<EncryptedDisk>);
 
 impl Hosted {
-    /// The engine: there is one of it.
-    fn open(&self) -> Result<Engine, Error> {
+    /// Opens the engine, or returns the one that is open.
+    pub fn open(&self) -> Result<Engine, Error> {
         let mut engine = self.engine.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((engine, _)) = &*engine {
             return Ok(engine.clone());
@@ -76,43 +71,6 @@ impl Hosted {
     /// Its disk, if it is open.
     pub(super) fn disk(&self) -> Option<Arc<EncryptedDisk>> {
         self.engine.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, disk)| disk.clone())
-    }
-
-    /// Serves the hosted store by its socket, to the owner of the data folder alone. It is opened when somebody comes.
-    pub(super) fn open_socket(self, node: &Name, keepers: &mut TaskSet) -> Result<(), Failure> {
-        let path = self.data.join(SOCKET);
-        let refuse =
-            |error: std::io::Error| Failure::failed(format!("cannot bind the socket {}: {error}", path.display()));
-        match std::fs::remove_file(&path) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(refuse(error)),
-            _ => {}
-        }
-        let listener = UnixListener::bind(&path).map_err(refuse)?;
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).map_err(refuse)?;
-        // Another identity than that of the agent's etcd API, which may forward to a store elsewhere.
-        let identity = etcd::Identity::new(&format!("{node}/hosted"), Vec::new());
-        keepers.spawn(async move {
-            if let Err(error) = self.serve(listener, identity).await {
-                tracing::error!(%error, "cannot serve the hosted store's socket");
-            }
-        });
-        Ok(())
-    }
-
-    /// Who comes first only knocks: the connection ends, and the client, which asks to read, comes again.
-    async fn serve(self, listener: UnixListener, identity: etcd::Identity) -> std::io::Result<()> {
-        loop {
-            drop(listener.accept().await?);
-            match self.open() {
-                Ok(engine) => {
-                    // The socket's owner alone comes by it.
-                    let guard = Guard::open(Audit::off());
-                    etcd::serve(listener, etcd::EtcdApi::new(Arc::new(engine), identity, guard)).await;
-                    return Ok(());
-                }
-                Err(error) => tracing::error!("{}", opening(&self.data, &error)),
-            }
-        }
     }
 }
 
@@ -294,7 +252,7 @@ fn read(path: &Path) -> Result<Option<Standing>, Failure> {
     })
 }
 
-fn opening(data: &Path, error: &Error) -> Failure {
+pub(crate) fn opening(data: &Path, error: &Error) -> Failure {
     let mut message = format!("cannot open the store in {}: {error}", data.display());
     let mut source = std::error::Error::source(error);
     while let Some(cause) = source {

@@ -1,20 +1,23 @@
-//! Lets go of what is left of instances and templates that were removed.
+//! Removes the leftovers of instances and templates that were removed.
 
 use super::Handle;
-use regrow_node::World;
+use crate::background::{Task, Ticker};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The first look: what runs has been found, and an agent that starts has other things to do first.
+/// Time until the first clean-up: an agent that starts has other work first.
 const FIRST: Duration = Duration::from_secs(1);
-/// How often it is looked.
-const LOOK: Duration = Duration::from_secs(60);
+/// Interval between two clean-ups.
+const PERIOD: Duration = Duration::from_secs(60);
 
-/// Looks for as long as the agent runs.
-pub(super) async fn run(agent: Handle, world: World) {
-    let mut wait = FIRST;
+pub(super) fn task(agent: &Handle) -> Task {
+    Task::new("clean-up", agent.clone(), run)
+}
+
+async fn run(agent: Handle, mut ticker: Ticker) {
+    let (world, mut wait) = (&agent.world, FIRST);
     loop {
-        tokio::time::sleep(std::mem::replace(&mut wait, LOOK)).await;
+        ticker.tick_within(std::mem::replace(&mut wait, PERIOD)).await;
         let wanted = agent.look(|reconciler| {
             let view = reconciler.view();
             let instances: BTreeSet<_> = view.assignments.keys().chain(view.instances.keys()).cloned().collect();

@@ -7,14 +7,12 @@
 //! stay in use, with one warning. Connections stay open, except for those whose certificate is no longer valid.
 
 use super::gossip::GossipHandle;
+use crate::background::Ticker;
 use regrow_api::access::Keys;
 use regrow_client::exit::Failure;
 use regrow_client::keys::{Folder, NODE, Stamp, certificate_info, certificates, day, now};
-use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// How often the files are looked at.
-const LOOK: Duration = Duration::from_secs(1);
 /// How long before its end the log warns of a certificate's end, each day.
 const WARN_SECONDS: i64 = 30 * DAY_SECONDS;
 const DAY_SECONDS: i64 = 86_400;
@@ -48,7 +46,7 @@ impl TlsReloader {
     }
 
     /// Looks after them for ever.
-    pub(super) async fn run(mut self, gossip_handle: Option<GossipHandle>) {
+    pub(super) async fn run(&mut self, gossip_handle: Option<GossipHandle>, mut ticker: Ticker) {
         let mut asked = match signal(SignalKind::hangup()) {
             Ok(asked) => Some(asked),
             Err(error) => {
@@ -59,7 +57,7 @@ impl TlsReloader {
         loop {
             self.warn();
             tokio::select! {
-                () = tokio::time::sleep(LOOK) => {}
+                () = ticker.tick() => {}
                 Some(()) = async { match &mut asked { Some(asked) => asked.recv().await, None => None } } => {
                     // Also when nothing seems to have changed.
                     self.seen.clear();

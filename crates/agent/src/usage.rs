@@ -3,89 +3,95 @@
 use super::Handle;
 use super::other_agents::{self, OtherAgents};
 use super::task::TaskSet;
+use crate::background::{Task, Ticker};
 use regrow_api::AgentError;
+use regrow_api::page::Sample;
 use regrow_api::wire::UsageQuery;
 use regrow_control::status::usage::{MissingUsage, NodeUsage, Usage};
 use regrow_model::Name;
-use regrow_node::World;
+use regrow_model::View;
+use regrow_node::clock::now;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::time::{Duration, Instant};
-use tokio::sync::Mutex;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// A node that takes longer counts as missing. Measuring alone takes a second.
 const DEADLINE: Duration = Duration::from_secs(4);
+/// Longest wait for the length of the queue.
+const QUEUE_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Requests share a measurement that is not older, so that many of them are no load.
 const SHARED: Duration = Duration::from_secs(1);
 
-/// Measures this node, and asks the others.
-#[derive(Clone)]
-pub(super) struct UsageGatherer {
-    world: World,
-    others: OtherAgents,
-    pub(super) history: super::dashboard::History,
-    last: Arc<Mutex<Option<(Instant, NodeUsage)>>>,
+/// Takes the samples for the charts.
+pub(super) fn task(agent: &Handle) -> Task {
+    Task::new("samples", agent.clone(), sample).every(Duration::from_secs(15))
 }
 
-impl UsageGatherer {
-    pub(super) fn new(world: World, others: OtherAgents) -> UsageGatherer {
-        UsageGatherer { world, others, history: Default::default(), last: Arc::default() }
+async fn sample(agent: Handle, mut ticker: Ticker) {
+    let count = |view: &View| (view.assignments.keys().filter(|id| view.is_healthy(id)).count(), !view.jobs.is_empty());
+    while let Ok((healthy, has_jobs)) = agent.look(move |it| count(it.view())).await {
+        let runs = match has_jobs {
+            true => tokio::time::timeout(QUEUE_WAIT_MAX, agent.queue.length()).await.ok().and_then(Result::ok),
+            false => Some(0),
+        };
+        agent.samples.add(Sample { at: now(), healthy, runs, load: regrow_node::load().unwrap_or_default() });
+        ticker.tick().await;
     }
+}
 
-    /// What the nodes use that a query asks for. Those that do not answer in time are named.
-    pub(super) async fn gather(&self, agent: &Handle, query: UsageQuery) -> Result<Usage, AgentError> {
-        let UsageQuery { node: only, forwarded } = query;
-        let look = agent.look(move |reconciler| {
-            let (view, own) = (reconciler.view(), reconciler.node());
-            let with_instances = view.active_assignments().map(|(_, assignment)| &assignment.node);
-            let all: BTreeSet<&Name> = view.nodes.keys().chain(with_instances).collect();
-            let others = all.into_iter().filter(|node| *node != own);
-            let urls = others.map(|node| (node.clone(), other_agents::url(view, node)));
-            (own.clone(), urls.collect::<BTreeMap<_, _>>())
+/// What the nodes use that a query asks for. Those that do not answer in time are named.
+pub(super) async fn gather(agent: &Handle, query: UsageQuery) -> Result<Usage, AgentError> {
+    let UsageQuery { node: only, forwarded } = query;
+    let look = agent.look(move |reconciler| {
+        let (view, own) = (reconciler.view(), reconciler.node());
+        let with_instances = view.active_assignments().map(|(_, assignment)| &assignment.node);
+        let all: BTreeSet<&Name> = view.nodes.keys().chain(with_instances).collect();
+        let others = all.into_iter().filter(|node| *node != own);
+        let urls = others.map(|node| (node.clone(), other_agents::url(view, node)));
+        (own.clone(), urls.collect::<BTreeMap<_, _>>())
+    });
+    let (own, mut urls) = look.await?;
+    if forwarded {
+        other_agents::check_addressee(only.as_ref(), &own)?;
+        return Ok(Usage { nodes: vec![measure(agent).await?], missing: Vec::new() });
+    }
+    urls.retain(|node, _| only.as_ref().is_none_or(|only| only == node));
+    let mut answers = TaskSet::new();
+    if only.as_ref().is_none_or(|only| *only == own) {
+        let agent = agent.clone();
+        answers.spawn(async move { (own, measure(&agent).await) });
+    }
+    for (node, url) in urls {
+        let others = agent.others.clone();
+        answers.spawn(async move {
+            let asking = tokio::time::timeout(DEADLINE, ask(&others, &node, url));
+            let late = |_| Err(AgentError::Unavailable(format!("its agent has not answered within {DEADLINE:?}")));
+            let answer = asking.await.unwrap_or_else(late);
+            (node, answer)
         });
-        let (own, mut urls) = look.await?;
-        if forwarded {
-            other_agents::check_addressee(only.as_ref(), &own)?;
-            return Ok(Usage { nodes: vec![self.measure(&own).await?], missing: Vec::new() });
-        }
-        urls.retain(|node, _| only.as_ref().is_none_or(|only| only == node));
-        let mut answers = TaskSet::new();
-        if only.as_ref().is_none_or(|only| *only == own) {
-            let gatherer = self.clone();
-            answers.spawn(async move { (own.clone(), gatherer.measure(&own).await) });
-        }
-        for (node, url) in urls {
-            let others = self.others.clone();
-            answers.spawn(async move {
-                let asking = tokio::time::timeout(DEADLINE, ask(&others, &node, url));
-                let late = |_| Err(AgentError::Unavailable(format!("its agent has not answered within {DEADLINE:?}")));
-                let answer = asking.await.unwrap_or_else(late);
-                (node, answer)
-            });
-        }
-        let mut usage = Usage::default();
-        while let Some(Ok((node, answer))) = answers.join_next().await {
-            match answer {
-                Ok(answer) => usage.nodes.push(answer),
-                Err(error) => usage.missing.push(MissingUsage { node, reason: error.to_string() }),
-            }
-        }
-        usage.nodes.sort_by(|a, b| a.node.cmp(&b.node));
-        usage.missing.sort_by(|a, b| a.node.cmp(&b.node));
-        Ok(usage)
     }
+    let mut usage = Usage::default();
+    while let Some(Ok((node, answer))) = answers.join_next().await {
+        match answer {
+            Ok(answer) => usage.nodes.push(answer),
+            Err(error) => usage.missing.push(MissingUsage { node, reason: error.to_string() }),
+        }
+    }
+    usage.nodes.sort_by(|a, b| a.node.cmp(&b.node));
+    usage.missing.sort_by(|a, b| a.node.cmp(&b.node));
+    Ok(usage)
+}
 
-    async fn measure(&self, own: &Name) -> Result<NodeUsage, AgentError> {
-        let mut last = self.last.lock().await;
-        if let Some((_, usage)) = last.as_ref().filter(|(at, _)| at.elapsed() < SHARED) {
-            return Ok(usage.clone());
-        }
-        let usage = self.world.usage(own).await;
-        let usage = usage.map_err(|error| AgentError::Unavailable(format!("cannot read /proc: {error}")))?;
-        let usage = NodeUsage { load_history: self.history.all().iter().map(|sample| sample.load).collect(), ..usage };
-        *last = Some((Instant::now(), usage.clone()));
-        Ok(usage)
+async fn measure(agent: &Handle) -> Result<NodeUsage, AgentError> {
+    let mut last = agent.last_usage.lock().await;
+    if let Some((_, usage)) = last.as_ref().filter(|(at, _)| at.elapsed() < SHARED) {
+        return Ok(usage.clone());
     }
+    let usage = agent.world.usage(&agent.node).await;
+    let usage = usage.map_err(|error| AgentError::Unavailable(format!("cannot read /proc: {error}")))?;
+    let usage = NodeUsage { load_history: agent.samples.all().iter().map(|sample| sample.load).collect(), ..usage };
+    *last = Some((Instant::now(), usage.clone()));
+    Ok(usage)
 }
 
 async fn ask(others: &OtherAgents, node: &Name, url: Result<String, String>) -> Result<NodeUsage, AgentError> {

@@ -42,7 +42,7 @@ struct Backend {
 type Shared = State<Arc<Backend>>;
 
 /// The API of the cache.
-pub(crate) fn api(cache: Cache) -> Api {
+pub fn api(cache: Cache) -> Api {
     let results = get(get_result).put(put_result).layer(DefaultBodyLimit::max(ActionResult::BYTES_MAX));
     Api::new("/cache", PERMISSIONS)
         .route("/cache/ac/{key}", results)

@@ -1,4 +1,4 @@
-//! `GET /api/doctor/nodes/{node}/findings`: a list of [`Finding`]. Any agent forwards it to the agent of that node.
+//! `GET /api/doctor/nodes/{node}/findings` and `…/tasks`: a list of [`Finding`]. Any agent forwards it to the agent of that node.
 
 use crate::Answer;
 use crate::docker::Addressee;
@@ -21,12 +21,21 @@ pub trait Doctor: Send + Sync + 'static {
     ///
     /// Errors: `NotFound` or `Refused`, its agent is older than this API.
     fn findings(&self, at: Addressee) -> Answer<'_, Vec<Finding>>;
+    /// A finding for each background task of a node.
+    fn tasks(&self, at: Addressee) -> Answer<'_, Vec<Finding>>;
 }
 
-pub(crate) fn api(doctor: Arc<dyn Doctor>) -> Api {
-    Api::new("/api/doctor", PERMISSIONS).route("/api/doctor/nodes/{node}/findings", get(findings)).with_state(doctor)
+pub fn api(doctor: Arc<dyn Doctor>) -> Api {
+    Api::new("/api/doctor", PERMISSIONS)
+        .route("/api/doctor/nodes/{node}/findings", get(findings))
+        .route("/api/doctor/nodes/{node}/tasks", get(tasks))
+        .with_state(doctor)
 }
 
 async fn findings(doctor: State<Arc<dyn Doctor>>, at: Addressee) -> Result<Json<Vec<Finding>>, Refusal> {
     Ok(Json(doctor.findings(at).await?))
+}
+
+async fn tasks(doctor: State<Arc<dyn Doctor>>, at: Addressee) -> Result<Json<Vec<Finding>>, Refusal> {
+    Ok(Json(doctor.tasks(at).await?))
 }

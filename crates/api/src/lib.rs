@@ -2,7 +2,7 @@
 //!
 //! - [`Listener`]: where connections come in; [`access`]: who the caller is, and what it may do.
 //! - [`http`]: connections over HTTP/1.1, HTTP/2 and gRPC.
-//! - [`mount`]: HTTP APIs beside each other on one listener; [`apis()`]: the list of them.
+//! - [`mount`]: HTTP APIs beside each other on one listener.
 //! - [`agent`]: status, plans, changes and events.
 //! - [`deploy`]: deploys from git, and the webhooks of forges.
 //! - [`docker`]: images, and the state of Docker on each node.
@@ -20,14 +20,13 @@
 
 pub mod access;
 pub mod agent;
-mod apis;
-mod cache;
+pub mod cache;
 pub mod chat;
 pub mod consul;
 pub mod deploy;
 pub mod dns;
 pub mod docker;
-mod doctor;
+pub mod doctor;
 pub mod etcd;
 pub mod http;
 pub mod jobs;
@@ -36,7 +35,7 @@ mod listener;
 pub mod login;
 pub mod logs;
 pub mod membership;
-mod metrics;
+pub mod metrics;
 pub mod mount;
 pub mod notify;
 pub mod page;
@@ -49,9 +48,8 @@ mod signature;
 pub mod wire;
 
 pub use agent::{Agent, AgentError, BoxFuture, Lines, OutputOf};
-pub use apis::{Backends, apis};
 pub use doctor::Doctor;
-pub use listener::Listener;
+pub use listener::{DnsListener, Listener};
 pub use metrics::Metrics;
 
 /// What the backend of an API answers.

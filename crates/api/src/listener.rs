@@ -170,3 +170,29 @@ impl AsyncWrite for Stream {
         each!(self, stream => Pin::new(stream).poll_shutdown(context))
     }
 }
+
+/// How many ports are tried for port 0, until one is free for both protocols.
+const PORT_TRIES: usize = 16;
+
+/// UDP and TCP on one address.
+#[derive(Debug)]
+pub struct DnsListener {
+    /// Its UDP socket.
+    pub udp: std::net::UdpSocket,
+    /// Its TCP socket.
+    pub tcp: std::net::TcpListener,
+    /// Its address, with the port that the kernel chose for port 0.
+    pub address: SocketAddr,
+}
+
+impl DnsListener {
+    /// Binds both.
+    pub fn bind(address: SocketAddr) -> io::Result<DnsListener> {
+        let bind = || {
+            let tcp = std::net::TcpListener::bind(address)?;
+            let address = tcp.local_addr()?;
+            Ok(DnsListener { udp: std::net::UdpSocket::bind(address)?, tcp, address })
+        };
+        (1..if address.port() == 0 { PORT_TRIES } else { 1 }).fold(bind(), |bound, _| bound.or_else(|_| bind()))
+    }
+}

@@ -41,7 +41,7 @@ pub struct TargetStatus {
 
 type Backend = State<Arc<dyn Notifications>>;
 
-pub(crate) fn api(notifications: Arc<dyn Notifications>) -> Api {
+pub fn api(notifications: Arc<dyn Notifications>) -> Api {
     Api::new("/api/notify", PERMISSIONS)
         .route("/api/notify", get(targets))
         .route("/api/notify/{target}/test", post(test))

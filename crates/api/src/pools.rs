@@ -34,7 +34,7 @@ pub struct Holder {
     pub holder: String,
 }
 
-pub(crate) fn api(agent: Shared) -> Api {
+pub fn api(agent: Shared) -> Api {
     let list = async |State(agent): State<Shared>| Ok::<_, Refusal>(Json(agent.status().await?.pools));
     let one =
         async |State(agent): State<Shared>, Path(pool): Path<String>| status(&*agent, &name(&pool)?).await.map(Json);

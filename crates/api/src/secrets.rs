@@ -92,7 +92,7 @@ pub struct Rotated {
 
 type Backend = State<(Arc<dyn Secrets>, Arc<dyn Agent>)>;
 
-pub(crate) fn api(secrets: Arc<dyn Secrets>, agent: Arc<dyn Agent>) -> Api {
+pub fn api(secrets: Arc<dyn Secrets>, agent: Arc<dyn Agent>) -> Api {
     Api::new("/api/secrets", PERMISSIONS)
         .route("/api/secrets", get(status).post(set))
         .route("/api/secrets/{name}/remove", post(remove))

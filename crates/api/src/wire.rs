@@ -378,7 +378,7 @@ impl RefusalKind {
         RefusalKind::Unavailable,
     ];
 
-    pub(crate) fn status(self) -> StatusCode {
+    pub fn status(self) -> StatusCode {
         match self {
             RefusalKind::Usage => StatusCode::BAD_REQUEST,
             RefusalKind::Refused => StatusCode::CONFLICT,

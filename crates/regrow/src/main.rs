@@ -1,6 +1,7 @@
 //! The `regrow` binary: parse, load, wire, run.
 
 mod cli;
+mod features;
 
 use std::process::ExitCode;
 

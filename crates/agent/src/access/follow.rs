@@ -4,10 +4,10 @@
 //! as the store is back.
 
 use super::record;
+use crate::background::Ticker;
 use regrow_api::access::Guard;
 use regrow_model::access::TOKENS;
-use regrow_store::Pages;
-use regrow_store::{Error, EventKind, Revision, Store, Watch, WatchItem, WatchRequest};
+use regrow_store::{Error, EventKind, Pages, Revision, Store, Watch, WatchItem, WatchRequest};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,8 +29,9 @@ impl Follower {
     }
 
     /// Runs until the store is closed.
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(&mut self, ticker: Ticker) {
         loop {
+            ticker.ran();
             match self.watch.next().await {
                 Some(Ok(WatchItem::Events { events, .. })) => {
                     for event in events {

@@ -12,6 +12,7 @@
 //! [`GATHER`] late, and the file is synced when it is closed.
 
 use super::fair_share;
+use crate::background::Ticker;
 use crate::task::spawn;
 use regrow_api::access::audit::{self, Queue};
 use regrow_api::wire::AuditQuery;
@@ -42,7 +43,7 @@ const LAST_DEFAULT: usize = 100;
 
 /// The log. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Journal {
+pub struct Journal {
     queue: Arc<Queue>,
     files: Arc<Mutex<Files>>,
 }
@@ -69,15 +70,13 @@ impl Journal {
     }
 
     /// Writes entries as they come.
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run(self, mut ticker: Ticker) {
         loop {
             let (entries, lost) = self.queue.take().await;
             let files = self.files.clone();
             let written = tokio::task::spawn_blocking(move || lock(&files).write(&entries, lost)).await;
-            if written.is_err() {
-                return;
-            }
-            tokio::time::sleep(GATHER).await;
+            ticker.report(&written);
+            ticker.tick_within(GATHER).await;
         }
     }
 

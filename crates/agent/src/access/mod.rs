@@ -3,16 +3,12 @@
 mod fair_share;
 mod follow;
 mod journal;
-mod logins;
-mod recheck;
-mod sessions;
-mod tokens;
 
 pub(super) use journal::Journal;
 
-use super::task::spawn;
+use crate::background::{Task, Tasks};
 use crate::config::Settings;
-use regrow_api::access::{Audit, Guard, tokens::Registry};
+use regrow_api::access::{Audit, Guard};
 use regrow_client::exit::Failure;
 use regrow_client::keys::ADMIN_TOKEN;
 use regrow_model::access::{FIRST_TOKEN, Grant, Role, Seal, TOKENS, Token, is_token};
@@ -21,47 +17,28 @@ use regrow_store::{Compare, CompareOp, CompareTarget, Error, Op, PutRequest, Rev
 use regrow_text::Secret;
 use std::path::Path;
 use std::sync::Arc;
+use tokio::sync::Mutex;
 
-/// The guard of the APIs, and the registry of tokens.
-pub(super) struct Access {
-    pub(super) guard: Guard,
-    pub(super) registry: Arc<dyn Registry>,
-    pub(super) logins: Arc<logins::LoginsApi>,
-}
-
-impl Access {
-    /// With keys every listener needs credentials: this reads all tokens, and follows their changes from then on.
-    /// Without keys the user of this machine counts.
-    pub(super) async fn open(
-        data: &Path,
-        settings: &Settings,
-        store: Arc<dyn Store>,
-        journal: &Journal,
-        agent: super::Handle,
-        secrets: super::jobs::Secrets,
-    ) -> Result<Access, Failure> {
-        let audit = Audit::into(journal.queue());
-        let keyed = settings.keys.is_some();
-        let owner = rustix::process::geteuid().as_raw();
-        let guard = if keyed {
-            Guard::by_credentials(owner, audit)
-        } else {
-            Guard::by_user(owner, settings.local_users, settings.insecure, audit)
-        };
-        let guard = guard.with_rates(settings.rates);
-        if keyed {
-            let unavailable = |error: Error| Failure::failed(format!("cannot read the tokens in the store: {error}"));
-            record_first_token(data, &*store).await.map_err(unavailable)?;
-            let follower = follow::Follower::begin(store.clone(), guard.clone()).await.map_err(unavailable)?;
-            spawn(follower.run());
-        }
-        let registry = Arc::new(tokens::Tokens::new(store, guard.clone(), journal.clone()));
-        let logins = Arc::new(logins::LoginsApi { agent, tokens: registry.clone(), secrets });
-        if keyed {
-            spawn(recheck::run(logins.clone()));
-        }
-        Ok(Access { guard, registry, logins })
+/// The guard of the APIs. With keys every listener needs credentials: this reads all tokens, and follows their changes from then
+/// on. Without keys the user of this machine counts.
+pub(super) async fn open(
+    settings: &Settings,
+    store: Arc<dyn Store>,
+    journal: &Journal,
+    tasks: &mut Tasks,
+) -> Result<Guard, Failure> {
+    let (audit, owner) = (Audit::into(journal.queue()), rustix::process::geteuid().as_raw());
+    if settings.keys.is_none() {
+        return Ok(Guard::by_user(owner, settings.local_users, settings.insecure, audit).with_rates(settings.rates));
     }
+    let guard = Guard::by_credentials(owner, audit).with_rates(settings.rates);
+    let unavailable = |error: Error| Failure::failed(format!("cannot read the tokens in the store: {error}"));
+    record_first_token(&settings.data, &*store).await.map_err(unavailable)?;
+    let follower = follow::Follower::begin(store, guard.clone()).await.map_err(unavailable)?;
+    tasks.start(Task::new("tokens", Arc::new(Mutex::new(follower)), async |it, ticker| {
+        it.lock().await.run(ticker).await
+    }));
+    Ok(guard)
 }
 
 /// Writes a record of the first administrator's token, which `regrow init` left in the data folder. An existing record
@@ -97,7 +74,7 @@ async fn record_first_token(data: &Path, store: &dyn Store) -> Result<(), Error>
 }
 
 /// Reads a token's id and record from a key and its value. A wrong record is ignored, with a warning.
-fn record(key: &[u8], value: &[u8]) -> Option<(String, Token)> {
+pub(crate) fn record(key: &[u8], value: &[u8]) -> Option<(String, Token)> {
     let id = std::str::from_utf8(key).ok()?.strip_prefix(TOKENS)?;
     match serde_json::from_slice(value) {
         Ok(token) => Some((id.to_owned(), token)),

@@ -36,7 +36,7 @@ impl ChatInbox for ChatApi {
             });
             let Some((secret, root)) = look.await? else { return Ok(None) };
             // The caller is not authenticated yet, so the reason goes to the log.
-            let secret = self.agent.secrets().one("signing_secret", &secret, &root).await;
+            let secret = self.agent.secrets.one("signing_secret", &secret, &root).await;
             Ok(secret.inspect_err(|why| tracing::warn!("cannot verify a request from Slack: {why}")).ok())
         })
     }

@@ -22,9 +22,9 @@ mod reply;
 mod socket;
 mod worker;
 
+use super::Handle;
 use super::jobs::JobsApi;
-use super::task::TaskSet;
-use super::{Handle, leader_task};
+use crate::Ticker;
 use regrow_api::access::Audit;
 use regrow_control::features::notify::SendError;
 use regrow_model::desired::Cluster;
@@ -53,36 +53,28 @@ struct Bot {
     approvals: Mutex<()>,
 }
 
-/// Starts the task that answers commands while this agent leads.
-pub(super) fn start(
-    agent: &Handle,
-    store: &Arc<dyn Store>,
-    jobs: &Arc<JobsApi>,
-    audit: &Audit,
-    pacer: &Pacer,
-    tasks: &mut TaskSet,
-) -> Arc<ChatApi> {
-    let api = Arc::new(ChatApi {
-        agent: agent.clone(),
-        store: store.clone(),
-        jobs: jobs.clone(),
-        audit: audit.clone(),
-        pacer: pacer.clone(),
-    });
-    let leader = api.clone();
-    tasks.spawn(leader_task::run(agent.clone(), |it| &it.chat, move |cluster| lead(leader.clone(), cluster)));
-    api
+impl ChatApi {
+    pub(super) fn new(agent: &Handle, audit: Audit, pacer: Pacer) -> ChatApi {
+        ChatApi {
+            agent: agent.clone(),
+            store: agent.store.clone(),
+            jobs: Arc::new(JobsApi::new(agent.clone())),
+            audit,
+            pacer,
+        }
+    }
 }
 
-async fn lead(api: Arc<ChatApi>, cluster: Arc<Cluster>) {
+/// Answers commands.
+pub(super) async fn lead(api: Arc<ChatApi>, cluster: Arc<Cluster>, ticker: Ticker) {
     let Some(settings) = cluster.chat.clone() else { return };
     let bot = Arc::new(Bot { api, settings, root: cluster.root.clone(), approvals: Mutex::default() });
-    tokio::join!(socket::run(&bot), worker::run(&bot));
+    tokio::join!(socket::run(&bot), worker::run(&bot, ticker));
 }
 
 impl Bot {
     async fn credentials(&self, name: &str, secret: &Secret) -> Result<Credentials, SendError> {
-        let secret = self.api.agent.secrets().one(name, secret, &self.root).await.map_err(SendError::Refused)?;
+        let secret = self.api.agent.secrets.one(name, secret, &self.root).await.map_err(SendError::Refused)?;
         Ok(Credentials { secret, ca: None })
     }
 }

@@ -2,6 +2,7 @@
 
 use super::Bot;
 use super::inbox::{Pending, REQUESTS};
+use crate::Ticker;
 use crate::json_key::{self, JsonKey};
 use crate::task::TaskSet;
 use regrow_node::notify::Attempt;
@@ -23,20 +24,22 @@ struct Tasks {
     ids: BTreeSet<String>,
 }
 
-pub(super) async fn run(bot: &Arc<Bot>) {
+pub(super) async fn run(bot: &Arc<Bot>, mut ticker: Ticker) {
     let mut tasks = Tasks::default();
     loop {
-        if let Err(error) = dispatch(bot, &mut tasks).await {
+        if let Some(error) = ticker.report(&dispatch(bot, &mut tasks, &ticker).await) {
             tracing::debug!("cannot read the commands from chat: {error}");
         }
-        sleep(RETRY_AFTER).await;
+        ticker.tick_within(RETRY_AFTER).await;
     }
 }
 
 /// Returns when the watch ends.
-async fn dispatch(bot: &Arc<Bot>, tasks: &mut Tasks) -> Result<(), Error> {
+async fn dispatch(bot: &Arc<Bot>, tasks: &mut Tasks, ticker: &Ticker) -> Result<(), Error> {
     let mut watch = bot.api.store.watch(WatchRequest::prefix(REQUESTS)).await?;
+    ticker.report(&Ok::<_, Error>(()));
     loop {
+        ticker.ran();
         for id in json_key::list(&*bot.api.store, REQUESTS).await? {
             if tasks.ids.len() < TASKS_MAX && tasks.ids.insert(id.clone()) {
                 let bot = bot.clone();

@@ -1,17 +1,18 @@
 //! What the web page shows. All open pages share one snapshot, and none waits long for the store or for other nodes.
 
 mod events;
-mod history;
 mod output;
-
-pub(super) use history::History;
 
 use super::Handle;
 use super::record_store::RecordStore;
 use super::task::spawn;
+use crate::Feature;
+use crate::jobs::JobsApi;
+use crate::log_archive::LogArchive;
 use events::EventCache;
 use regrow_api::jobs::Jobs;
 use regrow_api::jobs::wire::RunsQuery;
+use regrow_api::login::LimitedLogins;
 use regrow_api::page::{Dashboard, LogSource, Snapshot};
 use regrow_api::wire::UsageQuery;
 use regrow_api::{Agent, AgentError, Answer, Lines};
@@ -33,7 +34,7 @@ const KEPT_MAX: Duration = Duration::from_secs(5);
 /// Time between two questions to all nodes, while a page is open.
 const USAGE_EVERY: Duration = Duration::from_secs(30);
 /// Longest wait for the store.
-const STORE_WAIT_MAX: Duration = Duration::from_millis(500);
+pub(crate) const STORE_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Runs in a snapshot.
 const RUNS: usize = 6;
 
@@ -51,6 +52,16 @@ struct Cached {
     taken: Instant,
     checked: Instant,
     usage_asked: Instant,
+}
+
+/// Starts the web page, and the scripts that answer as pages.
+pub fn start(agent: &Handle, logins: Arc<LimitedLogins>, logs: LogArchive) -> Feature {
+    let (jobs, scripts) = (Arc::new(JobsApi::new(agent.clone())), Arc::new(agent.clone()));
+    let dashboard = Arc::new(DashboardApi::new(agent.clone(), jobs.clone(), agent.records.clone()));
+    let (agent, logs, streams) = (Arc::new(agent.clone()), Arc::new(logs), Default::default());
+    let pages = regrow_api::page::Pages { dashboard, agent, jobs, scripts: scripts.clone(), logins, logs, streams };
+    let apis = regrow_api::page::apis(pages).into_iter().chain([regrow_api::scripts::api(scripts)]).collect();
+    Feature { apis, ..Feature::default() }
 }
 
 impl DashboardApi {
@@ -83,7 +94,7 @@ impl DashboardApi {
             timeout(STORE_WAIT_MAX, self.jobs.runs(RunsQuery { ended: false, limit: RUNS, ..RunsQuery::default() }));
         let runs = if status.store_outage.is_none() { runs.await.ok().and_then(Result::ok) } else { None };
         let events = self.events.all().await;
-        let (usage, history) = (self.usage.borrow().clone(), self.agent.samples().all());
+        let (usage, history) = (self.usage.borrow().clone(), self.agent.samples.all());
         Ok(Snapshot { status, events, usage, history, runs: runs.unwrap_or_default() })
     }
 
@@ -124,7 +135,7 @@ impl Dashboard for DashboardApi {
     fn preview(&self, command: Command) -> Answer<'_, Plan> {
         Box::pin(async move {
             self.agent.check_store()?;
-            self.agent.dry_run(move |it| it.of_command(&command, now())).await?.map_err(|it| super::agent::order(&it))
+            self.agent.dry_run(move |it| it.of_command(&command, now())).await?.map_err(|it| crate::handle::order(&it))
         })
     }
 

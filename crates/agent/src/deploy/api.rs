@@ -2,7 +2,7 @@
 
 use super::builder::{self, BuildError};
 use super::context::Context;
-use crate::agent::order;
+use crate::handle::order;
 use regrow_api::deploy::{Deploys, Diff, Revision};
 use regrow_api::{AgentError, Answer};
 use regrow_control::features::deploy::{Deploy, DeployDetails, DeployError};

@@ -69,7 +69,7 @@ impl Context {
         secret: Option<&spec::Secret>,
     ) -> Result<Option<Secret>, String> {
         let Some(secret) = secret else { return Ok(None) };
-        self.agent.secrets().one(key, secret, &deploy.root).await.map(Some)
+        self.agent.secrets.one(key, secret, &deploy.root).await.map(Some)
     }
 
     pub(super) async fn remote<'a>(&self, deploy: &'a desired::Deploy) -> Result<Remote<'a>, String> {

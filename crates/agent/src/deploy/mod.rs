@@ -14,39 +14,36 @@ mod reporter;
 
 use super::Handle;
 use super::task::TaskSet;
+use crate::{Feature, Ticker};
 use context::{Context, Snapshot, Task};
+use futures_util::FutureExt;
 use regrow_model::{CauseId, Name};
 use regrow_store::Store;
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Time between two snapshots, and the same in a cluster without deploys.
+/// Least time between two snapshots, and the longest in a cluster with deploys.
 const TICK: Duration = Duration::from_millis(200);
-const IDLE_TICK: Duration = Duration::from_secs(1);
+const IDLE_TICK: Duration = Duration::from_secs(60);
 
 /// The tasks of one deploy. They start again when its settings or the leadership change.
 struct Running {
     settings: CauseId,
     leads: bool,
-    _tasks: TaskSet<Option<()>>,
+    tasks: TaskSet<Option<()>>,
 }
 
-/// Starts the tasks, and returns the backend of the API.
-pub(super) fn start(
-    agent: Handle,
-    store: Arc<dyn Store>,
-    data: &Path,
-    tasks: &mut TaskSet,
-) -> Arc<dyn regrow_api::deploy::Deploys> {
-    let context = Arc::new(Context::new(agent, store, data.join("git")));
-    tasks.spawn(supervise(context.clone()));
-    context
+/// Starts deploys from git.
+pub fn start(agent: &Handle) -> Feature {
+    let context = Arc::new(Context::new(agent.clone(), agent.store.clone(), agent.data.join("git")));
+    let backend = regrow_api::deploy::http::Backend { deploys: context.clone(), agent: Arc::new(agent.clone()) };
+    let apis = vec![regrow_api::deploy::http::api(backend.clone()), regrow_api::deploy::webhook::api(backend)];
+    Feature { tasks: vec![crate::Task::new("deploys", context, supervise).on_change(TICK)], apis, ..Feature::default() }
 }
 
-async fn supervise(context: Arc<Context>) {
+async fn supervise(context: Arc<Context>, mut ticker: Ticker) {
     let Ok(first) = context.snapshot().await else { return };
     let (snapshots, mut running) = (watch::Sender::new(first), BTreeMap::<Name, Running>::new());
     while let Ok(snapshot) = context.snapshot().await {
@@ -71,8 +68,9 @@ async fn supervise(context: Arc<Context>) {
                 tasks.spawn(reporter::run(task.clone()));
             }
             tasks.spawn(checkout::run(task));
-            running.insert(name.clone(), Running { settings: wanted.cause.clone(), leads: *leads, _tasks: tasks });
+            running.insert(name.clone(), Running { settings: wanted.cause.clone(), leads: *leads, tasks });
         }
-        tokio::time::sleep(if running.is_empty() { IDLE_TICK } else { TICK }).await;
+        running.values_mut().for_each(|it| _ = it.tasks.propagate_panics().now_or_never());
+        ticker.tick_within(if running.is_empty() { IDLE_TICK } else { TICK }).await;
     }
 }

@@ -3,8 +3,8 @@
 mod pin;
 
 use super::Handle;
-use super::jobs::Secrets;
 use super::other_agents::{self, OtherAgents, refused};
+use crate::secrets::Secrets;
 use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
 use regrow_api::{AgentError, Answer};
 use regrow_client::connection::{Client, escaped};

@@ -8,25 +8,24 @@ mod names;
 mod prober;
 mod skew;
 
-pub(super) use skew::ClockOffset;
+pub(super) use skew::task as clock_task;
 
 use super::Handle;
 use super::docker::DockerApi;
-use super::gossip::GossipHandle;
 use super::other_agents::{self, refused};
-use super::registry::{DNS_DEFAULT, wrong_files};
-use super::task::TaskSet;
 use crate::config::Settings;
+use crate::feature::Source;
 use futures_util::future::join_all;
 use names::Names;
 use prober::Prober;
 use regrow_api::docker::{Addressee, Docker};
 use regrow_api::{AgentError, Answer, Doctor};
 use regrow_control::doctor::clock::{self, Offset};
-use regrow_control::doctor::{Finding, docker, links, peers};
+use regrow_control::doctor::{Finding, Severity, docker, links, peers};
 use regrow_model::Name;
 use regrow_model::observed::{WorldError, WorldErrorKind};
-use std::path::{Path, PathBuf};
+use regrow_node::clock::now;
+use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -41,37 +40,22 @@ pub(super) struct DoctorApi {
     node: Name,
     data: PathBuf,
     names: Names,
-    /// The folder of service files.
-    services: Option<PathBuf>,
-    /// The default address of DNS was taken when the agent started.
-    lacks_dns: bool,
+    features: Vec<Source<Vec<Finding>>>,
     prober: Prober,
     docker: DockerApi,
 }
 
 impl DoctorApi {
-    pub(super) fn new(
-        agent: Handle,
-        gossip: Option<GossipHandle>,
-        data: &Path,
-        settings: &Settings,
-        has_dns: bool,
-    ) -> DoctorApi {
+    pub(super) fn new(agent: Handle, settings: &Settings, features: Vec<Source<Vec<Finding>>>) -> DoctorApi {
         DoctorApi {
             node: settings.node.clone(),
-            data: data.to_owned(),
-            services: settings.registry.folder.clone(),
-            lacks_dns: settings.registry.dns_address.is_none() && !has_dns,
+            data: settings.data.clone(),
+            features,
             names: Names::of(settings),
-            prober: Prober { agent: agent.clone(), gossip },
+            prober: Prober { agent: agent.clone(), gossip: agent.gossip.clone() },
             docker: agent.docker(),
             agent,
         }
-    }
-
-    /// Starts to measure this node's clock periodically.
-    pub(super) fn monitor_clock(&self, tasks: &mut TaskSet) -> ClockOffset {
-        skew::monitor(self.prober.clone(), self.node.clone(), self.docker.world.clone(), tasks)
     }
 
     async fn check_here(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
@@ -89,18 +73,20 @@ impl DoctorApi {
         findings.extend(names);
         findings.extend((!all.is_empty()).then(|| clock::skew(Offset::median(&ahead_ms))));
         findings.extend(host);
-        findings.extend(self.check_registry().await);
+        findings.extend(join_all(self.features.iter().map(|findings| findings())).await.into_iter().flatten());
+        findings.extend(self.check_tasks());
         findings.extend(docker?);
         Ok(findings)
     }
 
-    async fn check_registry(&self) -> impl Iterator<Item = Finding> {
-        let wrong = |why| Finding::problem(format!("--services: {why}")).with_fix("correct the file, or remove it");
-        let dns = self.lacks_dns.then(|| {
-            Finding::problem(format!("DNS is off: {DNS_DEFAULT} was taken when the agent started"))
-                .with_fix("free the port or set --dns, then: systemctl restart regrow")
-        });
-        wrong_files(self.services.clone()).await.into_iter().map(wrong).chain(dns)
+    fn check_tasks(&self) -> Vec<Finding> {
+        let mut findings = self.agent.tasks.findings(now());
+        let count = findings.len();
+        findings.retain(|finding| finding.severity != Severity::Ok);
+        if findings.is_empty() {
+            findings.push(Finding::ok(format!("{count} background tasks work; --tasks shows their last runs")));
+        }
+        findings
     }
 
     async fn check_docker(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
@@ -112,8 +98,8 @@ impl DoctorApi {
         self.agent.look(|it| docker(it.view(), it.node(), facts)).await
     }
 
-    async fn forward(&self, node: Name) -> Result<Vec<Finding>, AgentError> {
-        let path = format!("/api/doctor/nodes/{node}/findings?forwarded=true");
+    async fn forward(&self, node: Name, what: &str) -> Result<Vec<Finding>, AgentError> {
+        let path = format!("/api/doctor/nodes/{node}/{what}?forwarded=true");
         let url = self.agent.look(move |it| other_agents::url(it.view(), &node)).await?;
         let url = url.map_err(AgentError::Unavailable)?;
         let client = self.docker.others.client(&url)?;
@@ -136,13 +122,23 @@ impl DoctorApi {
 }
 
 impl Doctor for DoctorApi {
+    fn tasks(&self, at: Addressee) -> Answer<'_, Vec<Finding>> {
+        Box::pin(async move {
+            if !at.forwarded && at.node != self.node {
+                return self.forward(at.node, "tasks").await;
+            }
+            other_agents::check_addressee(Some(&at.node), &self.node)?;
+            Ok(self.agent.tasks.findings(now()))
+        })
+    }
+
     fn findings(&self, at: Addressee) -> Answer<'_, Vec<Finding>> {
         Box::pin(async move {
             if at.forwarded || at.node == self.node {
                 other_agents::check_addressee(Some(&at.node), &self.node)?;
                 return self.check_here(at).await;
             }
-            match self.forward(at.node.clone()).await {
+            match self.forward(at.node.clone(), "findings").await {
                 Err(AgentError::Unavailable(why)) => {
                     let fix = format!("on {0}: regrow doctor --node {0}", at.node);
                     let mut findings = vec![Finding::problem(format!("cannot check it: {why}")).with_fix(fix)];

@@ -1,16 +1,13 @@
 //! Measures this node's clock against the cluster's, for the log, the metrics and `clock` checks.
 
 use super::prober::Prober;
+use crate::Handle;
+use crate::background::{Task, Ticker};
 use crate::gossip::GossipHandle;
-use crate::task::TaskSet;
 use regrow_control::doctor::clock::{FIX, Offset};
 use regrow_control::doctor::peers::{self, SAMPLE_SIZE};
-use regrow_control::metrics::{MetricKind, Page};
-use regrow_model::Name;
-use regrow_node::World;
 use regrow_node::clock::ClockSteps;
 use std::time::{Duration, Instant};
-use tokio::sync::watch;
 
 /// Time between two measurements.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -19,35 +16,19 @@ const SKEWED_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the monitor looks for a reason to measure early.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The latest measurement.
-pub(crate) struct ClockOffset(watch::Receiver<Option<Offset>>);
-
-impl ClockOffset {
-    /// Writes the metric. It has no value while the offset is unknown.
-    pub(crate) fn write(&self, page: &mut Page) {
-        let help = "How far this node's clock is ahead of the median of the cluster's clocks.";
-        let mut metric = page.metric("regrow_clock_offset_seconds", MetricKind::Gauge, help);
-        if let Some(offset) = *self.0.borrow() {
-            metric.add(&[], offset.ahead_ms as f64 / 1_000.0);
-        }
-    }
+pub(crate) fn task(gossip: &GossipHandle, agent: &Handle) -> Task {
+    Task::new("clock", (gossip.clone(), agent.clone()), run).every(POLL_INTERVAL)
 }
 
-pub(super) fn monitor(prober: Prober, node: Name, world: World, tasks: &mut TaskSet) -> ClockOffset {
-    let (latest, offset) = watch::channel(None);
-    tasks.spawn(run(prober, node, world, latest));
-    ClockOffset(offset)
-}
-
-async fn run(prober: Prober, node: Name, world: World, latest: watch::Sender<Option<Offset>>) {
-    let Some(gossip) = &prober.gossip else { return };
+async fn run((gossip, agent): (GossipHandle, Handle), mut ticker: Ticker) {
+    let (gossip, prober) = (&gossip, Prober { agent: agent.clone(), gossip: agent.gossip.clone() });
     let (mut steps, mut is_skewed) = (ClockSteps::default(), false);
     loop {
         let members = member_count(gossip).await;
         let Ok(all) = prober.peers().await else { return };
-        let offset = Offset::median(&prober.clocks(&peers::sample(&all, node.as_str())).await);
-        world.set_clock_offset(offset.map(|offset| offset.ahead_ms));
-        latest.send_replace(offset);
+        let offset = Offset::median(&prober.clocks(&peers::sample(&all, agent.node.as_str())).await);
+        agent.world.set_clock_offset(offset.map(|offset| offset.ahead_ms));
+        agent.clock_offset.send_replace(offset);
         if let Some(offset) = offset.filter(|offset| offset.is_over_limit() != is_skewed) {
             is_skewed = offset.is_over_limit();
             match is_skewed {
@@ -57,7 +38,7 @@ async fn run(prober: Prober, node: Name, world: World, latest: watch::Sender<Opt
         }
         let due = Instant::now() + if is_skewed { SKEWED_INTERVAL } else { INTERVAL };
         loop {
-            tokio::time::sleep(POLL_INTERVAL).await;
+            ticker.tick().await;
             if steps.look().is_some() || Instant::now() >= due || member_count(gossip).await != members {
                 break;
             }

@@ -26,7 +26,7 @@ const JOIN_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The membership of this agent. A cheap clone.
 #[derive(Clone)]
-pub(crate) struct GossipHandle {
+pub struct GossipHandle {
     asks: mpsc::Sender<Ask>,
     events: broadcast::Sender<Arc<TimedEvent>>,
     thread: Arc<Mutex<Option<JoinHandle<()>>>>,

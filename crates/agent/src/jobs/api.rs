@@ -1,7 +1,8 @@
 //! The queue of runs as the API of jobs uses it.
 
-use super::{Secrets, cluster, told};
+use super::cluster;
 use crate::Handle;
+use crate::queue::told;
 use regrow_api::jobs::Jobs;
 use regrow_api::jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use regrow_api::{AgentError, BoxFuture};
@@ -19,15 +20,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// See the module.
-pub(crate) struct JobsApi {
+pub struct JobsApi {
     handle: Handle,
     queue: Arc<dyn Queue>,
-    secrets: Secrets,
 }
 
 impl JobsApi {
-    pub(crate) fn new(handle: Handle, queue: Arc<dyn Queue>, secrets: Secrets) -> JobsApi {
-        JobsApi { handle, queue, secrets }
+    pub(crate) fn new(handle: Handle) -> JobsApi {
+        JobsApi { queue: handle.queue.clone(), handle }
     }
 
     async fn look<T: Send + 'static>(&self, look: impl FnOnce(&View) -> T + Send + 'static) -> Result<T, AgentError> {
@@ -120,7 +120,7 @@ impl JobsApi {
             })
             .await?;
         let Some((secret, root)) = found else { return Ok(None) };
-        self.secrets.one("webhook", &secret, &root).await.map(Some).map_err(AgentError::Unavailable)
+        self.handle.secrets.one("webhook", &secret, &root).await.map(Some).map_err(AgentError::Unavailable)
     }
 }
 

@@ -1,12 +1,14 @@
 //! The cluster as the loop sees it, for the tender and for the API of jobs.
 
-use crate::Handle;
+use crate::{Handle, Ticker};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
 use regrow_model::run::Order;
 use regrow_model::{Entry, Name, Standing, View, desired};
 use regrow_queue::BoxFuture;
 use regrow_queue::tend::Cluster;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tokio::sync::watch;
 
 /// Hosts that gossip says are dead: members by their names, and by their addresses where nobody alive has the same one.
 /// What the cluster has on record holds until this node's own gossip sees the member alive.
@@ -40,20 +42,34 @@ fn host_of(address: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
-impl Cluster for Handle {
+/// Expires, sweeps and schedules the runs of the queue.
+pub(super) async fn tend(agent: Handle, ticker: Ticker) {
+    let (_until_cancelled, end) = watch::channel(false);
+    regrow_queue::tend::tend(agent.queue.clone(), Arc::new(AgentCluster { agent, ticker }), crate::queue::clock(), end)
+        .await;
+}
+
+struct AgentCluster {
+    agent: Handle,
+    ticker: Ticker,
+}
+
+impl Cluster for AgentCluster {
     fn schedules(&self) -> BoxFuture<'_, BTreeMap<Name, Entry<desired::Schedule>>> {
-        Box::pin(async { self.look(|reconciler| reconciler.view().schedules.clone()).await.unwrap_or_default() })
+        Box::pin(async { self.agent.look(|reconciler| reconciler.view().schedules.clone()).await.unwrap_or_default() })
     }
 
     fn order(&self, job: Name, request: RunRequest, by: String) -> BoxFuture<'_, Option<Result<Order, OrderError>>> {
         Box::pin(async move {
             let now = regrow_node::clock::now();
-            self.look(move |reconciler| order::order(reconciler.view(), &job, &request, &by, now)).await.ok()
+            self.agent.look(move |reconciler| order::order(reconciler.view(), &job, &request, &by, now)).await.ok()
         })
     }
 
     fn dead(&self) -> BoxFuture<'_, Option<BTreeSet<String>>> {
-        Box::pin(async { self.look(|reconciler| dead(reconciler.view())).await.ok() })
+        // Each round begins with this.
+        self.ticker.ran();
+        Box::pin(async { self.agent.look(|reconciler| dead(reconciler.view())).await.ok() })
     }
 }
 

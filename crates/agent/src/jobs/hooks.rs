@@ -2,29 +2,25 @@
 //!
 //! A run is submitted under a word of the life's own, so that an agent which starts anew finds the one that is there.
 
-use super::{cluster, told};
-use crate::Handle;
-use crate::driver::Message;
+use super::cluster;
+use crate::queue::told;
+use crate::{Handle, Ticker};
 use regrow_control::features::instance::{Wanted, wanted};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
-use regrow_control::reconcile::Input;
 use regrow_model::run::{Order, State};
 use regrow_model::{Observation, RunId, Time, View};
 use regrow_node::clock::now;
 use regrow_queue::{Error, Queue, Submission, tend};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
 
-/// Time between two looks at what is wanted: a boot waits for it.
-const LOOK: Duration = Duration::from_millis(250);
+/// Interval between two checks of a hook's run: a boot waits for it.
+pub(super) const POLL: Duration = Duration::from_millis(250);
 
-/// Follows what instances want, until nobody listens any more.
-pub(crate) async fn follow(handle: Handle, queue: Arc<dyn Queue>, inbox: mpsc::Sender<Message>) {
-    let mut submitted: BTreeMap<String, RunId> = BTreeMap::new();
+/// Submits the runs that instances wait for, and reports their results.
+pub(super) async fn follow(handle: Handle, mut ticker: Ticker) {
+    let (queue, mut submitted) = (&handle.queue, BTreeMap::<String, RunId>::new());
     loop {
-        tokio::time::sleep(LOOK).await;
         let wanted = handle.look(|reconciler| {
             let view = reconciler.view();
             if has_hooks(view) { wanted(view, reconciler.node()) } else { Vec::new() }
@@ -33,12 +29,13 @@ pub(crate) async fn follow(handle: Handle, queue: Arc<dyn Queue>, inbox: mpsc::S
         let words: BTreeSet<String> = wanted.iter().map(Wanted::key).collect();
         let (kept, unwanted) = submitted.into_iter().partition(|(word, _)| words.contains(word));
         submitted = kept;
-        give_up(&*queue, unwanted).await;
+        give_up(&**queue, unwanted).await;
+        let is_waiting = !wanted.is_empty();
         for one in wanted {
             let word = one.key();
             let ended = match submitted.get(&word) {
-                Some(id) => ended(&*queue, id, &one).await,
-                None => match submit(&handle, &*queue, &one).await {
+                Some(id) => ended(&**queue, id, &one).await,
+                None => match submit(&handle, &**queue, &one).await {
                     Ok(Ok(id)) => {
                         submitted.insert(word, id);
                         Ok(None)
@@ -51,14 +48,13 @@ pub(crate) async fn follow(handle: Handle, queue: Arc<dyn Queue>, inbox: mpsc::S
                 Ok(Some((succeeded, why))) => {
                     let Wanted { instance, incarnation, moment, .. } = one;
                     let seen = Observation::Hooked { instance, incarnation, moment, succeeded, why };
-                    if inbox.send(Message::Input(Input::Seen(seen))).await.is_err() {
-                        return;
-                    }
+                    handle.observe(seen).await;
                 }
                 Ok(None) => {}
                 Err(error) => tracing::debug!(error = told(&error), "cannot read a hook's run from the queue"),
             }
         }
+        if is_waiting { ticker.tick_within(POLL).await } else { ticker.tick().await }
     }
 }
 

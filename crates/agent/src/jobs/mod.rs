@@ -1,8 +1,8 @@
 //! The job server of an agent: the queue of runs, who tends it, who works on it, and its API.
 //!
-//! **Flow.** [`open`] opens the queue where the settings say. [`Workers`] tends it and, where runs are wanted here,
-//! works: a [`JobRunner`] reads a run's secrets and has it carried out. [`JobsApi`] turns requests to the API into
-//! orders on the cluster as the loop sees it. [`alone`] is a worker without an agent.
+//! **Flow.** Every agent tends the queue. Where runs are wanted, a [`Worker`] claims them, and its
+//! [`JobRunner`] reads their secrets and runs them. [`JobsApi`] turns requests to the API into
+//! orders on the cluster as the loop sees it. [`work_alone`] is a worker without an agent.
 //!
 //! **Guarantees.** Those of `regrow_queue`; what a run is given as a secret is read when it starts and is in no message.
 //!
@@ -14,75 +14,58 @@ mod api;
 mod cluster;
 mod hooks;
 mod runner;
-mod secrets;
-mod settings;
 mod standalone;
 mod workers;
 
-pub(super) use api::JobsApi;
-pub(super) use hooks::follow as follow_hooks;
-pub(super) use runner::JobRunner;
-pub(super) use secrets::Secrets;
-pub(crate) use settings::{JobSettings, QueueLocation};
-pub use standalone::Standalone;
-pub(crate) use standalone::tell_drain;
-pub use standalone::work_alone;
-pub(super) use workers::Workers;
+pub use api::JobsApi;
+pub use standalone::{Standalone, work_alone};
 
-use regrow_model::duration::Span;
-use regrow_model::run::Run;
-use regrow_model::{Name, Time};
-use regrow_queue::{Clock, Error, Queue, RedisQueue, StoreQueue};
-use regrow_store::Store;
+use crate::config::jobs::JobSettings;
+use crate::log_archive::LogArchive;
+use crate::{Feature, OWN_PROGRAM, Phase, Setup, Task};
+use futures_util::FutureExt;
+use regrow_client::exit::Failure;
+use regrow_node::run::Runs;
+use regrow_queue::worker;
+use runner::JobRunner;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
+use workers::Worker;
 
-/// The clock of queues and workers.
-fn clock() -> Clock {
-    Arc::new(regrow_node::clock::now)
+/// Starts the job server, and this node's worker if it has one. What runs of an earlier agent have left is ended first.
+pub async fn start(setup: &Setup, logs: LogArchive) -> Result<Feature, Failure> {
+    let agent = &setup.agent;
+    let runs = Runs::open(agent.data.join("runs"), OWN_PROGRAM.into()).map_err(Failure::failed)?;
+    runs.clean().await;
+    let JobSettings { room, labels, drain, .. } = setup.settings.jobs.clone();
+    let drained = (room > 0).then(|| {
+        let settings = worker::Settings { node: agent.node.clone(), labels, room, drain };
+        let runner = JobRunner::new(runs, agent.secrets.clone(), Some(logs));
+        work(Worker::start(&agent.queue, settings, runner), agent.phases()).boxed()
+    });
+    let tasks = vec![
+        Task::new("job-queue", agent.clone(), cluster::tend),
+        Task::new("hooks", agent.clone(), hooks::follow).every(Duration::from_secs(10)).on_change(hooks::POLL),
+    ];
+    let jobs = Arc::new(JobsApi::new(agent.clone()));
+    let apis = vec![
+        regrow_api::jobs::http::api(jobs.clone()),
+        regrow_api::jobs::webhooks::api(jobs.clone()),
+        regrow_api::jobs::ansible::api(jobs, Arc::new(agent.clone())),
+    ];
+    Ok(Feature { tasks, apis, drained, ..Feature::default() })
 }
 
-/// Opens a queue. `store`: where it is if it is in a store; `moved`: told when that has gone to another place.
-pub(super) async fn open(
-    place: &QueueLocation,
-    store: Arc<dyn Store>,
-    moved: watch::Receiver<u64>,
-) -> Result<Arc<dyn Queue>, Error> {
-    Ok(match place {
-        QueueLocation::Store => Arc::new(StoreQueue::open_moving(store, clock(), moved).await?),
-        QueueLocation::Redis(url) => Arc::new(RedisQueue::new(url.expose(), clock())?),
-    })
-}
-
-/// Runs looked at, the newest, for those of one job.
-const LOOKED_AT: usize = 1_000;
-/// Runs of a job told of in an explanation.
-const TOLD_MAX: usize = 5;
-
-/// The newest runs of a job, a line each, for people.
-pub(super) async fn last_runs(queue: &dyn Queue, job: &Name, now: Time) -> Vec<String> {
-    let mut runs = match queue.list(true, LOOKED_AT).await {
-        Ok(runs) => runs,
-        Err(error) => return vec![format!("its runs are not known: {}", told(&error))],
-    };
-    runs.retain(|run| run.order.job == *job);
-    runs.sort_by(|one, other| other.id.cmp(&one.id));
-    let line = |run: &Run| {
-        let since = now.since(run.ended.or(run.started).unwrap_or(run.submitted)).as_secs();
-        let why = if run.why.is_empty() { String::new() } else { format!(": {}", run.why) };
-        format!("run {}  {} for {}{why}", run.id, run.state, Span::secs(since))
-    };
-    runs.iter().take(TOLD_MAX).map(line).collect()
-}
-
-/// An error with all of its causes, in one line.
-fn told(error: &Error) -> String {
-    let mut text = error.to_string();
-    let mut source = std::error::Error::source(error);
-    while let Some(cause) = source {
-        text.push_str(": ");
-        text.push_str(&cause.to_string());
-        source = cause.source();
+async fn work(mut worker: Worker, mut phases: watch::Receiver<Phase>) {
+    loop {
+        tokio::select! {
+            () = worker.ended() => return,
+            Ok(()) = phases.changed() => match *phases.borrow_and_update() {
+                Phase::Running => {}
+                Phase::Draining => worker.drain(),
+                Phase::Stopping => worker.stop(),
+            },
+        }
     }
-    text
 }

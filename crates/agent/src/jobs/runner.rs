@@ -1,7 +1,7 @@
 //! Has runs carried out for the worker: with their secrets, and from the step where an earlier try was.
 
-use super::Secrets;
 use crate::log_archive::LogArchive;
+use crate::secrets::Secrets;
 use regrow_control::features::job::policy::End;
 use regrow_model::run::{Line, Run, RunEvent, RunResult, State, StepState, Task};
 use regrow_model::{Name, RunId};

@@ -1,7 +1,9 @@
 //! A worker without an agent.
 
-use super::{JobRunner, JobSettings, QueueLocation, Secrets, Workers, open, told};
-use crate::secrets::Keychain;
+use super::{JobRunner, Worker};
+use crate::config::jobs::{JobSettings, QueueLocation};
+use crate::queue::{open, told};
+use crate::secrets::{Keychain, Secrets};
 use crate::{OWN_PROGRAM, folder, logging, store_location};
 use regrow_client::credentials::{Access, Endpoints};
 use regrow_client::exit::{Code, Failure, say};
@@ -63,42 +65,28 @@ pub async fn work_alone(settings: Standalone) -> Result<(), Failure> {
         _ = interrupt.recv() => return Ok(()),
         _ = terminate.recv() => return Ok(()),
     };
-    let runner = Arc::new(JobRunner::new(runs, Secrets::of_worker(store, keychain), None));
+    let runner = JobRunner::new(runs, Secrets::of_worker(store, keychain), None);
     let JobSettings { room, labels, drain, .. } = settings.jobs;
-    let worker = worker::Settings { node: settings.node, labels, room, drain };
-    let mut workers = Workers::start(&queue, Arc::new(Nothing), Some((worker, runner)));
+    let of_worker = worker::Settings { node: settings.node, labels, room, drain };
+    let (mut worker, (_until_the_end, end)) = (Worker::start(&queue, of_worker, runner), watch::channel(false));
+    crate::task::spawn(regrow_queue::tend::tend(queue, Arc::new(Nothing), crate::queue::clock(), end));
     say(format!("Running up to {room} runs at a time. Ctrl-C waits for current runs, then exits."));
     let mut asked = false;
     loop {
         tokio::select! {
-            () = workers.ended() => break,
+            () = worker.ended() => break,
             _ = interrupt.recv() => {}
             _ = terminate.recv() => {}
         }
         if asked {
-            workers.stop();
+            worker.stop();
         } else {
-            workers.drain();
-            tell_drain(&workers, drain);
+            worker.drain();
         }
         asked = true;
     }
-    workers.close().await;
     say("The worker has stopped.");
     Ok(())
-}
-
-/// Says what still runs.
-pub(crate) fn tell_drain(workers: &Workers, drain: Duration) {
-    let under_way = workers.under_way();
-    if under_way.is_empty() {
-        return;
-    }
-    let drain = regrow_model::duration::Span(drain);
-    say(format!(
-        "Waiting up to {drain} for these runs. Press Ctrl-C again to stop them now.\n  {}",
-        under_way.join("\n  ")
-    ));
 }
 
 /// Opens the queue, as soon as the store is there.
@@ -109,7 +97,7 @@ async fn queue(
 ) -> Result<Arc<dyn Queue>, Failure> {
     // A queue on Redis connects when it is needed.
     if let QueueLocation::Redis(url) = place {
-        let queue = RedisQueue::new(url.expose(), super::clock());
+        let queue = RedisQueue::new(url.expose(), crate::queue::clock());
         return queue.map(|queue| Arc::new(queue) as Arc<dyn Queue>).map_err(Failure::usage);
     }
     let Some(store) = store else {

@@ -1,6 +1,7 @@
 //! Lines go into the archive, and leave it by the limits of their group.
 
 use super::{LastError, LogArchive, blocking};
+use crate::Ticker;
 use regrow_client::run_log;
 use regrow_logs::{Line, Lines, Retention, Source, Stream};
 use regrow_model::View;
@@ -8,21 +9,20 @@ use regrow_model::run::{self, Run};
 use regrow_node::clock::now;
 use regrow_queue::Output;
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
 
-const COLLECT_EVERY: Duration = Duration::from_millis(500);
-const EXPIRE_EVERY: Duration = Duration::from_secs(2);
 /// Most lines of a run in one append.
 const RUN_LINES_MAX: usize = 256;
 
 impl LogArchive {
-    pub(super) async fn keep_collecting(self) {
+    pub(super) async fn keep_collecting(self, mut ticker: Ticker) {
         loop {
             let began = Instant::now();
+            let has_more = self.collect().await;
+            ticker.report(&self.collector_error.get().map_or(Ok(()), Err));
             // It rests as long as it has worked, so a flood of output takes half a core at most.
-            sleep(if self.collect().await { began.elapsed() } else { COLLECT_EVERY }).await;
+            if has_more { ticker.tick_within(began.elapsed()).await } else { ticker.tick().await }
         }
     }
 
@@ -33,12 +33,13 @@ impl LogArchive {
         self.collector_error.record("archive the output of instances", result) == Some(true)
     }
 
-    pub(super) async fn keep_expiring(self) {
+    pub(super) async fn keep_expiring(self, mut ticker: Ticker) {
         let error = LastError::default();
         while let Ok(limits) = self.agent.look(|it| limits(it.view())).await {
             let archive = self.archive.clone();
             error.record("compress or drop old logs", blocking(move || archive.expire(&limits, now().0)).await);
-            sleep(EXPIRE_EVERY).await;
+            ticker.report(&error.get().map_or(Ok(()), Err));
+            ticker.tick().await;
         }
     }
 

@@ -5,6 +5,7 @@
 //! process is killed. There is one record: a second load could take the first one's settings for the original ones.
 
 use super::{LastError, LogArchive};
+use crate::Ticker;
 use crate::json_key::JsonKey;
 use regrow_api::AgentError::{self, NotFound, Refused, Unavailable};
 use regrow_api::logs::{LoadRequest, LoadStep};
@@ -20,8 +21,6 @@ use std::time::{Duration, Instant};
 const KEY: &str = "/regrow/log-load";
 /// A load that was not renewed for so long is abandoned.
 const ABANDONED_AFTER: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_secs(2);
-
 /// All that is needed to restore the settings, also after the target was removed from the spec.
 #[derive(Serialize, Deserialize)]
 struct Record {
@@ -48,7 +47,7 @@ impl LogArchive {
     }
 
     /// Restores the settings of abandoned loads.
-    pub(super) async fn watch_loads(self, cluster: Arc<Cluster>) {
+    pub(super) async fn watch_loads(self, cluster: Arc<Cluster>, mut ticker: Ticker) {
         let may_load = cluster.logs.values().any(|target| target.protocol == LogProtocol::Elasticsearch);
         let (error, mut last, mut renewed) = (LastError::default(), None, Instant::now());
         loop {
@@ -63,7 +62,7 @@ impl LogArchive {
             if had_record == Some(false) && !may_load {
                 return;
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            ticker.tick().await;
         }
     }
 
@@ -107,7 +106,7 @@ impl LogArchive {
     }
 
     async fn read_record(&self) -> Result<(JsonKey, Option<Record>), String> {
-        JsonKey::read(&self.store, KEY.to_owned()).await.map_err(|error| error.to_string())
+        JsonKey::read(&self.agent.store, KEY.to_owned()).await.map_err(|error| error.to_string())
     }
 
     /// The target, and the spec's folder.

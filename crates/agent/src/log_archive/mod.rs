@@ -5,35 +5,30 @@
 
 mod collect;
 mod load;
+pub(crate) mod metrics;
 mod nodes;
 mod search;
 mod ship;
 mod status;
 
-use super::other_agents::OtherAgents;
-use super::task::TaskSet;
-use super::{Handle, leader_task};
+use super::Handle;
+use crate::{Feature, Task, source};
 use regrow_api::Answer;
 use regrow_api::logs::{LoadRequest, Logs, LogsStatus, SearchRequest, SearchResponse, StatusQuery};
 use regrow_client::exit::{Failure, plain};
 use regrow_logs::ship::Reply;
 use regrow_logs::{Archive, Collector};
-use regrow_model::Name;
 use regrow_model::spec::LogTarget;
 use regrow_node::log_server::LogServer;
-use regrow_store::Store;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 
 /// The archive and its tasks. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct LogArchive {
+pub struct LogArchive {
     agent: Handle,
-    node: Name,
-    store: Arc<dyn Store>,
-    others: OtherAgents,
     archive: Arc<Archive>,
     collector: Arc<Mutex<Collector>>,
     collector_error: LastError,
@@ -44,42 +39,41 @@ pub(crate) struct LogArchive {
 #[derive(Clone, Default)]
 struct LastError(watch::Sender<Option<String>>);
 
-impl LogArchive {
-    /// Opens the archive and starts its tasks.
-    pub(super) fn start(
-        agent: &Handle,
-        node: &Name,
-        store: &Arc<dyn Store>,
-        data: &Path,
-        tasks: &mut TaskSet,
-    ) -> Result<LogArchive, Failure> {
-        let cannot = |error| Failure::failed(format!("cannot open {}/logs: {error}", data.display()));
-        let archive = Arc::new(Archive::open(data.join("logs")).map_err(cannot)?);
-        let logs = LogArchive {
-            agent: agent.clone(),
-            node: node.clone(),
-            store: store.clone(),
-            others: OtherAgents::new(data.to_owned()),
-            collector: Arc::new(Mutex::new(Collector::new(archive.clone(), data.join("instances")))),
-            archive,
-            collector_error: LastError::default(),
-            shippers: watch::Sender::default(),
-        };
-        tasks.spawn(logs.clone().keep_collecting());
-        tasks.spawn(logs.clone().keep_expiring());
-        let (ships, loads) = (logs.clone(), logs.clone());
-        let shipping = leader_task::run_while(agent.clone(), |_| true, |it| &it.logs, move |it| ships.clone().ship(it));
-        // Shipping outlasts the agent's loop, for the last lines of instances that it has stopped.
-        tasks.spawn(async move { _ = shipping.await.join_next().await });
-        tasks.spawn(leader_task::run(agent.clone(), |it| &it.logs, move |it| loads.clone().watch_loads(it)));
-        Ok(logs)
-    }
+/// Opens the archive. Also returns it, for the output of jobs and for the web page.
+pub fn start(agent: &Handle) -> Result<(Feature, LogArchive), Failure> {
+    let cannot = |error| Failure::failed(format!("cannot open {}/logs: {error}", agent.data.display()));
+    let archive = Arc::new(Archive::open(agent.data.join("logs")).map_err(cannot)?);
+    let logs = LogArchive {
+        agent: agent.clone(),
+        collector: Arc::new(Mutex::new(Collector::new(archive.clone(), agent.data.join("instances")))),
+        archive,
+        collector_error: LastError::default(),
+        shippers: watch::Sender::default(),
+    };
+    let tasks = vec![
+        Task::new("log-collect", logs.clone(), LogArchive::keep_collecting).every(Duration::from_millis(500)),
+        Task::new("log-expire", logs.clone(), LogArchive::keep_expiring).every(Duration::from_secs(2)),
+        Task::with_spec("log-ship", |it| &it.logs, logs.clone(), LogArchive::ship).every(Duration::from_millis(500)),
+        Task::with_spec("log-loads", |it| &it.logs, logs.clone(), LogArchive::watch_loads)
+            .on_leader()
+            .every(Duration::from_secs(2)),
+    ];
+    let feature = Feature {
+        tasks,
+        apis: vec![regrow_api::logs::api(Arc::new(logs.clone()))],
+        metrics: source(logs.clone(), metrics::page),
+        flush: Some(Box::pin(logs.clone().flush())),
+        ..Feature::default()
+    };
+    Ok((feature, logs))
+}
 
+impl LogArchive {
     /// The secret is read each time, so a new one needs no restart.
     async fn server(&self, target: &LogTarget, root: &str) -> Result<LogServer, String> {
         let secret = match (&target.password, &target.token) {
-            (Some(password), _) => Some(self.agent.secrets().one("password", password, root).await?),
-            (_, Some(token)) => Some(self.agent.secrets().one("token", token, root).await?),
+            (Some(password), _) => Some(self.agent.secrets.one("password", password, root).await?),
+            (_, Some(token)) => Some(self.agent.secrets.one("token", token, root).await?),
             (None, None) => None,
         };
         Ok(LogServer::new(target, root, secret))

@@ -24,8 +24,8 @@ impl LogArchive {
         for (node, url) in self.urls(only).await? {
             requests.push(async move {
                 let request = async {
-                    let client = || self.others.client(&url.map_err(AgentError::Unavailable)?);
-                    let client = (node != self.node).then(client).transpose()?;
+                    let client = || self.agent.others.client(&url.map_err(AgentError::Unavailable)?);
+                    let client = (node != self.agent.node).then(client).transpose()?;
                     ask(node.clone(), client).await
                 };
                 (tokio::time::timeout(limit, request).await, node)

@@ -28,11 +28,11 @@ static SCANS: Semaphore = Semaphore::const_new(2);
 impl LogArchive {
     pub(super) async fn search_nodes(&self, mut request: SearchRequest) -> Result<SearchResponse, AgentError> {
         if let Some(at) = request.forwarded_at {
-            other_agents::check_addressee(request.node.as_ref(), &self.node)?;
+            other_agents::check_addressee(request.node.as_ref(), &self.agent.node)?;
             return self.search_here(request, at).await;
         }
         let (name, at, after) = (request.name.take(), now().0, std::mem::take(&mut request.after));
-        let (search, steps) = plan(&request, &self.node, at)?;
+        let (search, steps) = plan(&request, &self.agent.node, at)?;
         let (name, is_known) = self.agent.look(|it| resolve(it.view(), name)).await?;
         let mut all = SearchResponse { at, step_ms: search.step.map_or(0, NonZeroU64::get), ..Default::default() };
         all.found.histogram.extend(steps.into_iter().map(|start| (start, 0)));
@@ -64,8 +64,8 @@ impl LogArchive {
     }
 
     async fn search_here(&self, mut request: SearchRequest, at: u64) -> Result<SearchResponse, AgentError> {
-        let (search, _) = plan(&request, &self.node, at)?;
-        let (archive, node, permit) = (self.archive.clone(), self.node.clone(), SCANS.acquire().await);
+        let (search, _) = plan(&request, &self.agent.node, at)?;
+        let (archive, node, permit) = (self.archive.clone(), self.agent.node.clone(), SCANS.acquire().await);
         let scan = blocking(move || {
             let _permit = permit;
             if search.limit > LARGE_LIMIT {

@@ -1,6 +1,7 @@
 //! One task for each target, so that a target that is down delays no other. Each holds one batch in memory.
 
 use super::{LastError, LogArchive, blocking};
+use crate::Ticker;
 use regrow_api::logs::Shipping;
 use regrow_logs::ship::{Delivery, Encoder, Outbox};
 use regrow_model::Name;
@@ -27,16 +28,16 @@ pub(super) struct Shipper {
 
 impl LogArchive {
     /// Ships to the targets of a spec, until the future is dropped.
-    pub(super) async fn ship(self, cluster: Arc<Cluster>) {
+    pub(super) async fn ship(self, cluster: Arc<Cluster>, ticker: Ticker) {
         let new =
             |name| Shipper { name, cluster: cluster.clone(), outbox: OnceLock::new(), error: LastError::default() };
         let shippers: Vec<_> = cluster.logs.keys().cloned().map(new).map(Arc::new).collect();
         self.shippers.send_replace(shippers.clone());
-        futures_util::future::join_all(shippers.iter().map(|shipper| shipper.run(&self))).await;
+        futures_util::future::join_all(shippers.iter().map(|shipper| shipper.run(&self, ticker.clone()))).await;
     }
 
     /// Ships the last lines of a node that may never start again. The rest waits for its next start.
-    pub(crate) async fn flush(&self) {
+    pub(crate) async fn flush(self) {
         if self.shippers.borrow().is_empty() {
             return;
         }
@@ -57,13 +58,13 @@ impl Shipper {
         (self.name.clone(), Shipping { counts, error: self.error.get() })
     }
 
-    async fn run(&self, logs: &LogArchive) {
+    async fn run(&self, logs: &LogArchive, mut ticker: Ticker) {
         let target = &self.cluster.logs[&self.name];
         let (archive, name) = (logs.archive.clone(), self.name.clone());
         let only = target.only.as_ref().map(|only| only.iter().map(Name::to_string).collect());
         let outbox = self.on_disk(move || Outbox::open(archive, name.as_str(), only)).await;
         let outbox = self.outbox.get_or_init(|| Arc::new(outbox));
-        let (cluster, node) = (self.cluster.name.to_string(), logs.node.to_string());
+        let (cluster, node) = (self.cluster.name.to_string(), logs.agent.node.to_string());
         let encoder = Encoder { protocol: log_server::protocol(target), cluster, node };
         loop {
             let (reader, writer, encoder) = (outbox.clone(), outbox.clone(), encoder.clone());
@@ -75,7 +76,7 @@ impl Shipper {
                 self.on_disk(move || writer.commit(&batch)).await;
             }
             if !is_full {
-                sleep(PAUSE).await;
+                ticker.tick().await;
             }
         }
     }

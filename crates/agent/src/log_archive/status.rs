@@ -23,7 +23,7 @@ impl LogArchive {
 
     pub(super) async fn status_of_nodes(&self, query: StatusQuery) -> Result<LogsStatus, AgentError> {
         if query.forwarded {
-            other_agents::check_addressee(query.node.as_ref(), &self.node)?;
+            other_agents::check_addressee(query.node.as_ref(), &self.agent.node)?;
         }
         let ask = |node: Name, client: Option<Client>| async move {
             let path = format!("/api/logs/status?node={node}&forwarded=true");

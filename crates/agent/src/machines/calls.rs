@@ -49,7 +49,7 @@ impl Caller {
         let scaling = self.state.spec().scaling.as_ref();
         let load = scaling.and_then(|scaling| scaling.prometheus.as_ref()).ok_or("the group has no query")?;
         let token = match &load.token {
-            Some(token) => Some(self.agent.secrets().one("token", token, &self.root).await?),
+            Some(token) => Some(self.agent.secrets.one("token", token, &self.root).await?),
             None => None,
         };
         prometheus::query(&load.url, &load.query, token).await

@@ -8,6 +8,8 @@ mod notices;
 
 use super::Handle;
 use super::task::TaskSet;
+use crate::jobs::JobsApi;
+use crate::{Feature, Task, Ticker};
 use regrow_api::jobs::Jobs;
 use regrow_control::reconcile::Reconciler;
 use regrow_model::Name;
@@ -16,24 +18,29 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::AbortHandle;
 
-/// Time between two looks at the leadership and the groups.
-const INTERVAL: Duration = Duration::from_secs(1);
-
-pub(super) fn start(agent: &Handle, jobs: Arc<dyn Jobs>, tasks: &mut TaskSet) {
-    tasks.spawn(supervise(agent.clone(), jobs));
-    tasks.spawn(notices::run(agent.clone()));
+/// Starts groups of machines and address pools.
+pub fn start(agent: &Handle) -> Feature {
+    let tasks = vec![
+        Task::new("machines", agent.clone(), supervise).on_change(Duration::from_millis(500)),
+        Task::new("spot-notices", agent.clone(), notices::run).every(notices::INTERVAL),
+        Task::with_spec("address-pools", |it| &it.pools, agent.clone(), crate::pools::run).on_leader(),
+    ];
+    Feature { tasks, ..Feature::default() }
 }
 
 /// The task of a group ends by itself with the leadership or the group.
-async fn supervise(agent: Handle, jobs: Arc<dyn Jobs>) {
+async fn supervise(agent: Handle, mut ticker: Ticker) {
+    let jobs: Arc<dyn Jobs> = Arc::new(JobsApi::new(agent.clone()));
     let (mut tasks, mut running) = (TaskSet::new(), BTreeMap::<Name, AbortHandle>::new());
     while let Ok(groups) = agent.look(led_groups).await {
-        while tasks.try_join_next().is_some() {}
         running.retain(|_, task| !task.is_finished());
         for name in groups {
             running.entry(name.clone()).or_insert_with(|| tasks.spawn(group::run(agent.clone(), jobs.clone(), name)));
         }
-        tokio::time::sleep(INTERVAL).await;
+        tokio::select! {
+            () = ticker.tick() => {}
+            never = tasks.propagate_panics() => match never {},
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! On a spot instance, reads EC2's notices and records them for the leader.
 
-use crate::Handle;
+use crate::{Handle, Ticker};
 use regrow_control::features::machines::{Request, watches_notices};
 use regrow_control::reconcile::Command;
 use regrow_model::machines::Notice;
@@ -9,10 +9,10 @@ use regrow_node::clock::now;
 use std::time::Duration;
 
 /// As AWS recommends.
-const INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const INTERVAL: Duration = Duration::from_secs(5);
 
-pub(super) async fn run(agent: Handle) {
-    let (mut metadata, mut failure) = (Metadata::new(), None);
+pub(super) async fn run(agent: Handle, mut ticker: Ticker) {
+    let mut metadata = Metadata::new();
     while let Ok(node) = agent.look(|it| watches_notices(it.view(), it.node()).then(|| it.node().clone())).await {
         if let Some(node) = node {
             let result = match &mut metadata {
@@ -26,11 +26,10 @@ pub(super) async fn run(agent: Handle) {
                 }
                 other => other.map(drop),
             };
-            if let (None, Err(why)) = (&failure, &result) {
+            if let Some(why) = ticker.report(&result) {
                 tracing::warn!("cannot watch for spot interruptions, so this machine may end without a warning: {why}");
             }
-            failure = result.err();
         }
-        tokio::time::sleep(INTERVAL).await;
+        ticker.tick().await;
     }
 }

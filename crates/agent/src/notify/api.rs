@@ -16,7 +16,7 @@ impl Notifications for Notifier {
             let Some(cluster) = self.agent.look(|it| it.view().cluster.clone()).await? else { return Ok(Vec::new()) };
             let mut targets = Vec::new();
             for (name, target) in &cluster.notify {
-                let stored = JsonKey::read(&self.store, format!("{LEDGERS}{name}")).await;
+                let stored = JsonKey::read(&self.agent.store, format!("{LEDGERS}{name}")).await;
                 let (_, ledger) = stored.map_err(|error| AgentError::Unavailable(error.to_string()))?;
                 let ledger = ledger.unwrap_or_else(|| Ledger::new(now()));
                 targets.push(TargetStatus {

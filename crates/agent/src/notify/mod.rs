@@ -5,16 +5,17 @@ mod readings;
 mod target;
 
 use super::task::TaskSet;
-use super::{Handle, json_key, leader_task};
+use super::{Handle, json_key};
+use crate::{Feature, Task, Ticker};
 use regrow_control::features::notify::{Delivery, MessageId, Readings, SendError};
 use regrow_model::desired::Cluster;
 use regrow_model::spec::{NotifyTarget, Topic};
 use regrow_node::notify::{self, Attempt, Credentials, Pacer};
-use regrow_queue::Queue;
 use regrow_store::{DeleteRangeRequest, Error, Store};
 use regrow_text::Secret;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// The prefix of the targets' ledgers.
@@ -23,39 +24,30 @@ const LEDGERS: &str = "/regrow/notify/";
 /// Sends the notifications of an agent.
 pub(super) struct Notifier {
     agent: Handle,
-    store: Arc<dyn Store>,
-    queue: Arc<dyn Queue>,
-    /// The agent's data folder.
-    data: PathBuf,
-    pub(super) pacer: Pacer,
+    pacer: Pacer,
 }
 
-/// Starts the task that notifies while this agent leads.
-pub(super) fn start(
-    agent: &Handle,
-    store: &Arc<dyn Store>,
-    queue: &Arc<dyn Queue>,
-    data: &Path,
-    tasks: &mut TaskSet,
-) -> Arc<Notifier> {
-    let notifier = Arc::new(Notifier {
-        agent: agent.clone(),
-        store: store.clone(),
-        queue: queue.clone(),
-        data: data.to_owned(),
-        pacer: Pacer::default(),
-    });
-    let leader = notifier.clone();
-    tasks.spawn(leader_task::run(agent.clone(), |it| &it.notify, move |cluster| leader.clone().lead(cluster)));
-    notifier
+/// Starts notifications and chat.
+pub fn start(setup: &crate::Setup) -> Feature {
+    // Both keep to the same limits of Slack.
+    let (agent, pacer) = (&setup.agent, Pacer::default());
+    let notifier = Arc::new(Notifier { agent: agent.clone(), pacer: pacer.clone() });
+    let chat = Arc::new(crate::chat::ChatApi::new(agent, setup.guard.audit().clone(), pacer));
+    let tasks = vec![
+        Task::with_spec("notify", |it| &it.notify, notifier.clone(), Notifier::lead)
+            .on_leader()
+            .every(Duration::from_millis(500)),
+        Task::with_spec("chat", |it| &it.chat, chat.clone(), crate::chat::lead).on_leader(),
+    ];
+    Feature { tasks, apis: vec![regrow_api::notify::api(notifier), regrow_api::chat::api(chat)], ..Feature::default() }
 }
 
 impl Notifier {
-    async fn lead(self: Arc<Self>, cluster: Arc<Cluster>) {
+    async fn lead(self: Arc<Self>, cluster: Arc<Cluster>, ticker: Ticker) {
         let (mut tasks, readings) = (TaskSet::new(), watch::Sender::new(Readings::default()));
         let is_wanted = |topic| cluster.notify.values().any(|target| target.wants(topic));
         if is_wanted(Topic::JobFailed) {
-            tasks.spawn(readings::poll_runs(self.queue.clone(), readings.clone()));
+            tasks.spawn(readings::poll_runs(self.agent.queue.clone(), readings.clone()));
         }
         if is_wanted(Topic::DiskFull) {
             tasks.spawn(readings::poll_own_disk(self.clone(), readings.clone()));
@@ -63,7 +55,7 @@ impl Notifier {
         }
         for name in cluster.notify.keys().cloned() {
             let (notifier, cluster, readings) = (self.clone(), cluster.clone(), readings.subscribe());
-            tasks.spawn(target::TargetTask { notifier, cluster, name, readings }.run());
+            tasks.spawn(target::TargetTask { notifier, cluster, name, readings }.run(ticker.clone()));
         }
         if let Err(error) = self.forget_removed(&cluster).await {
             tracing::debug!("cannot delete the ledgers of removed notification targets: {error}");
@@ -72,9 +64,9 @@ impl Notifier {
     }
 
     async fn forget_removed(&self, cluster: &Cluster) -> Result<(), Error> {
-        for name in json_key::list(&*self.store, LEDGERS).await? {
+        for name in json_key::list(&*self.agent.store, LEDGERS).await? {
             if !name.parse().is_ok_and(|name| cluster.notify.contains_key(&name)) {
-                self.store.delete_range(DeleteRangeRequest::key(format!("{LEDGERS}{name}"))).await?;
+                self.agent.store.delete_range(DeleteRangeRequest::key(format!("{LEDGERS}{name}"))).await?;
             }
         }
         Ok(())
@@ -91,7 +83,7 @@ impl Notifier {
         let destination = target.destination().ok_or_else(|| SendError::Refused("it has no destination".to_owned()))?;
         let secret = match destination.secret() {
             Some(secret) => {
-                self.agent.secrets().one(destination.key(), secret, root).await.map_err(SendError::Refused)?
+                self.agent.secrets.one(destination.key(), secret, root).await.map_err(SendError::Refused)?
             }
             None => Secret::new(""),
         };

@@ -43,8 +43,8 @@ pub(super) async fn poll_runs(queue: Arc<dyn Queue>, readings: Sender<Readings>)
 pub(super) async fn poll_own_disk(notifier: Arc<Notifier>, readings: Sender<Readings>) {
     let Ok(node) = notifier.agent.look(|it| it.node().clone()).await else { return };
     loop {
-        let is_store_full = notifier.store.status().await.ok().map(|status| status.no_space);
-        let disk = regrow_node::doctor::disk(notifier.data.clone()).await;
+        let is_store_full = notifier.agent.store.status().await.ok().map(|status| status.no_space);
+        let disk = regrow_node::doctor::disk(notifier.agent.data.clone()).await;
         readings.send_modify(|readings| {
             readings.disks.extend(disk.map(|disk| (node.clone(), disk.bytes)));
             readings.is_store_full = is_store_full.or(readings.is_store_full);

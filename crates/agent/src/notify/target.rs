@@ -1,8 +1,8 @@
 //! The task of one target: observe, save the intent, send, save the result.
 
 use super::{LEDGERS, Notifier};
-use crate::events;
 use crate::json_key::JsonKey;
+use crate::{Ticker, events};
 use regrow_api::AgentError;
 use regrow_control::features::notify::{Facts, Ledger, Readings, SendError};
 use regrow_model::desired::Cluster;
@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// Time between two rounds.
+/// Time until a write to the store is tried again.
 const INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) struct TargetTask {
@@ -45,18 +45,19 @@ struct Stored {
 }
 
 impl TargetTask {
-    pub(super) async fn run(self) {
+    pub(super) async fn run(self, mut ticker: Ticker) {
         loop {
-            let Err(why) = self.deliver().await;
+            let Err(why) = self.deliver(&mut ticker).await;
+            ticker.report(&Err::<(), _>(&why));
             tracing::debug!("notifications to `{}` are interrupted: {why}", self.name);
-            sleep(INTERVAL).await;
+            ticker.tick().await;
         }
     }
 
-    async fn deliver(&self) -> Result<Infallible, Interruption> {
+    async fn deliver(&self, ticker: &mut Ticker) -> Result<Infallible, Interruption> {
         let TargetTask { notifier, cluster, name, .. } = self;
         let target = &cluster.notify[name];
-        let (key, ledger) = JsonKey::read(&notifier.store, format!("{LEDGERS}{name}")).await?;
+        let (key, ledger) = JsonKey::read(&notifier.agent.store, format!("{LEDGERS}{name}")).await?;
         let mut stored = Stored { key, ledger };
         let mut ledger = stored.ledger.clone().unwrap_or_else(|| Ledger::new(cluster.cause.born()));
         let mut revision = Revision::ZERO;
@@ -66,6 +67,7 @@ impl TargetTask {
             let attempt = if ledger.in_flight.is_some() { Attempt::Repeated } else { Attempt::First };
             let delivery = ledger.prepare(name, target, &cluster.name, now());
             stored.save(&ledger).await?;
+            ticker.report(&Ok::<_, Infallible>(()));
             if let Some(delivery) = delivery {
                 let result = notifier.send(&cluster.root, target, &delivery, attempt).await;
                 match (&result, &ledger.failure) {
@@ -76,7 +78,7 @@ impl TargetTask {
                 ledger.settle(result, now());
                 stored.save(&ledger).await?;
             }
-            sleep(INTERVAL).await;
+            ticker.tick().await;
         }
     }
 
@@ -98,7 +100,7 @@ impl TargetTask {
             range_end: format!("{EVENTS}{last}\0").into(),
             ..RangeRequest::key(format!("{EVENTS}{first}"))
         };
-        let found = self.notifier.store.range(range).await?.kvs;
+        let found = self.notifier.agent.store.range(range).await?.kvs;
         Ok(found.iter().filter_map(|kv| events::read(str::from_utf8(&kv.key).ok()?, &kv.value)).collect())
     }
 

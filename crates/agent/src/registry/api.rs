@@ -1,10 +1,8 @@
 //! The registry as the APIs and its own tasks use it.
 
 use super::files;
-use super::publisher::Published;
 use crate::Handle;
-use crate::agent::order;
-use crate::store_contact::StoreContact;
+use crate::handle::order;
 use regrow_api::registry::{Catalogs, ServiceRegistry};
 use regrow_api::{Agent, AgentError, Answer};
 use regrow_control::features::registry::{Operation, Request};
@@ -30,25 +28,14 @@ type Heartbeat = tokio::sync::Mutex<Instant>;
 /// See the module.
 pub(crate) struct RegistryApi {
     pub(super) agent: Handle,
-    pub(super) published: Published,
-    pub(super) store: Arc<dyn Store>,
     /// The folder of service files.
     pub(super) folder: Option<PathBuf>,
-    node: Id,
-    contact: StoreContact,
     heartbeats: Mutex<BTreeMap<Id, Weak<Heartbeat>>>,
 }
 
 impl RegistryApi {
-    pub(crate) fn new(
-        agent: Handle,
-        published: Published,
-        store: Arc<dyn Store>,
-        folder: Option<PathBuf>,
-        node: Id,
-        contact: StoreContact,
-    ) -> Arc<RegistryApi> {
-        Arc::new(RegistryApi { agent, published, store, folder, node, contact, heartbeats: Mutex::default() })
+    pub(crate) fn new(agent: Handle, folder: Option<PathBuf>) -> Arc<RegistryApi> {
+        Arc::new(RegistryApi { agent, folder, heartbeats: Mutex::default() })
     }
 
     /// That of a check, for as long as it is held.
@@ -73,21 +60,21 @@ impl RegistryApi {
 
     /// Waits until this node is in the catalog. Before that, nothing can be registered on it.
     pub(crate) async fn until_listed(&self) {
-        drop(timeout(CATCH_UP_MAX, self.catalogs().wait_for(|catalog| catalog.nodes.contains_key(&self.node))).await);
+        drop(timeout(CATCH_UP_MAX, self.catalogs().wait_for(|catalog| catalog.nodes.contains_key(&self.node()))).await);
     }
 
     async fn reach(&self, revision: Revision) {
-        drop(self.published.revision.clone().wait_for(|reached| *reached >= revision).await);
+        drop(self.agent.published.revision.clone().wait_for(|reached| *reached >= revision).await);
     }
 }
 
 impl ServiceRegistry for RegistryApi {
     fn node(&self) -> Id {
-        self.node.clone()
+        (&self.agent.node).into()
     }
 
     fn catalogs(&self) -> Catalogs {
-        self.published.catalogs.clone()
+        self.agent.published.catalogs.clone()
     }
 
     fn change(&self, request: Request) -> Answer<'_, ()> {
@@ -116,7 +103,8 @@ impl ServiceRegistry for RegistryApi {
         Box::pin(async move {
             self.agent.check_store()?;
             let caught_up = timeout(CATCH_UP_MAX, async {
-                let read = self.store.range(RangeRequest::key(LEADER)).await.map_err(|error| error.to_string())?;
+                let read =
+                    self.agent.store.range(RangeRequest::key(LEADER)).await.map_err(|error| error.to_string())?;
                 self.reach(Revision(read.revision.0)).await;
                 Ok(Revision(read.revision.0))
             });
@@ -130,7 +118,6 @@ impl ServiceRegistry for RegistryApi {
     }
 
     fn store_silence(&self) -> Option<Duration> {
-        let now = now();
-        self.contact.outage((Instant::now().into_std(), now)).map(|outage| now.since(outage.since))
+        self.agent.store_outage().map(|outage| now().since(outage.since))
     }
 }

@@ -1,6 +1,7 @@
 //! Runs the registered checks that fall to this node, each in a task.
 
 use super::RegistryApi;
+use crate::Ticker;
 use crate::task::TaskSet;
 use regrow_api::registry::ServiceRegistry;
 use regrow_control::features::registry::{Catalog, CheckRef, Operation, Request, Streak, targets};
@@ -19,13 +20,13 @@ const LIST_PAUSE: Duration = Duration::from_millis(20);
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Starts and stops checks as the catalog changes, until the agent ends.
-pub(super) async fn run(registry: Arc<RegistryApi>, prober: Prober) {
+pub(super) async fn run(registry: Arc<RegistryApi>, mut ticker: Ticker) {
+    let prober = Prober::new(registry.agent.world.clone());
     let (prober, mut catalogs, mut tasks) = (Arc::new(prober), registry.catalogs(), TaskSet::new());
     let mut running: BTreeMap<CheckRef, (Definition, AbortHandle)> = BTreeMap::new();
     while let Ok(wanted) = registry.agent.look(|it| targets(it.view(), it.node())).await {
         let outdated = running.extract_if(.., |check, (definition, _)| wanted.get(check) != Some(definition));
         outdated.for_each(|(_, (_, task))| task.abort());
-        while tasks.try_join_next().is_some() {}
         for (check, definition) in wanted {
             running.entry(check.clone()).or_insert_with(|| {
                 let task =
@@ -33,9 +34,10 @@ pub(super) async fn run(registry: Arc<RegistryApi>, prober: Prober) {
                 (definition, tasks.spawn(task.run(prober.clone())))
             });
         }
-        sleep(LIST_PAUSE).await;
-        if catalogs.changed().await.is_err() {
-            return;
+        ticker.tick_within(LIST_PAUSE).await;
+        tokio::select! {
+            _ = catalogs.changed() => {}
+            never = tasks.propagate_panics() => match never {},
         }
     }
 }

@@ -4,6 +4,7 @@
 //! a reload. A file that is wrong keeps what it had registered.
 
 use super::RegistryApi;
+use crate::Ticker;
 use regrow_api::AgentError;
 use regrow_api::registry::{ServiceRegistry, definition};
 use regrow_control::features::registry::{Definitions, Operation, Request};
@@ -13,8 +14,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often the folder is read.
-const INTERVAL: Duration = Duration::from_secs(1);
 /// A change counts when it has lasted so long: editors remove a file before they write it again.
 const SETTLE: Duration = Duration::from_millis(200);
 
@@ -22,7 +21,7 @@ const SETTLE: Duration = Duration::from_millis(200);
 type Files = BTreeMap<String, Result<String, String>>;
 
 /// Follows the folder until the agent ends. Without one, it removes what files registered before.
-pub(super) async fn follow(registry: Arc<RegistryApi>) {
+pub(super) async fn follow(registry: Arc<RegistryApi>, mut ticker: Ticker) {
     let look = async || read(registry.folder.clone()).await.map_err(|error| error.to_string());
     let mut applied = None;
     while let Ok(joined) = registry.agent.look(|it| it.view().revision_of(&Key::Node(it.node().clone()))).await {
@@ -46,7 +45,7 @@ pub(super) async fn follow(registry: Arc<RegistryApi>) {
                 }
             }
         }
-        tokio::time::sleep(INTERVAL).await;
+        ticker.tick().await;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{rotation, submit};
 use crate::Handle;
-use crate::agent::order;
+use crate::handle::order;
 use regrow_api::secrets::{Rotate, Rotated, Secrets, SetSecret, SetSecrets};
 use regrow_api::{AgentError, Answer};
 use regrow_control::features::secret::{self, Request, SecretError, SecretsStatus};

@@ -4,11 +4,13 @@
 mod api;
 mod keychain;
 mod node;
+pub(crate) mod reader;
 mod rotation;
 
 pub(super) use api::{SecretsApi, keyring};
 pub(crate) use keychain::Keychain;
-pub(super) use node::run as follow_keyring;
+pub(super) use node::task as keyring_task;
+pub use reader::Secrets;
 
 use super::Handle;
 use regrow_api::AgentError;

@@ -4,6 +4,7 @@
 
 use super::{Keychain, submit};
 use crate::Handle;
+use crate::background::{Task, Ticker};
 use crate::store_location::Hosted;
 use regrow_control::features::secret::Request;
 use regrow_encryption::{EncryptedDisk, MasterKeySource};
@@ -15,14 +16,20 @@ use std::time::{Duration, Instant};
 const INTERVAL: Duration = Duration::from_secs(5);
 const COMMAND_INTERVAL: Duration = Duration::from_secs(3_600);
 
-/// Runs until the agent ends.
-pub(crate) async fn run(agent: Handle, hosted: Hosted) {
+pub(crate) fn task(agent: &Handle, hosted: &Hosted) -> Task {
+    Task::new("master-key", (agent.clone(), hosted.clone()), run).every(INTERVAL)
+}
+
+async fn run((agent, hosted): (Handle, Hosted), mut ticker: Ticker) {
     let keychain = agent.keychain();
     let is_command = matches!(keychain.masters.source(), MasterKeySource::Command(_));
     let (mut changes, mut done, mut due) = (keychain.records.subscribe(), None, Instant::now());
     changes.mark_changed();
     loop {
-        let _ = tokio::time::timeout(INTERVAL, changes.changed()).await;
+        tokio::select! {
+            () = ticker.tick() => {}
+            _ = changes.changed() => {}
+        }
         let records = changes.borrow_and_update().clone();
         let Some(keyring) = records.keyring.as_deref().cloned() else { continue };
         let own =
@@ -38,6 +45,7 @@ pub(crate) async fn run(agent: Handle, hosted: Hosted) {
         };
         due = Instant::now() + if is_command && report.error.is_none() { COMMAND_INTERVAL } else { INTERVAL };
         done = inputs;
+        ticker.report(&report.error.as_ref().map_or(Ok(()), Err));
         if known.as_deref() != Some(&report) {
             report.error.iter().for_each(|error| tracing::warn!("{error}"));
             if submit(&agent, Request::Report(node, report)).await.is_err() {

@@ -14,10 +14,11 @@ mod replace;
 mod space;
 
 pub(super) use process::MemberProcess;
-pub(super) use space::keep_space;
+pub(super) use space::task as space_task;
 
 use super::Handle;
 use super::record_store::Lease;
+use crate::background::{Task, Ticker};
 use regrow_client::credentials::{Access, Endpoints};
 use regrow_model::Name;
 use regrow_model::desired::StoreMembers;
@@ -27,6 +28,7 @@ use regrow_store::relocate::Switch;
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Op, PutRequest, Revision, Store, TxnRequest,
 };
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -56,18 +58,22 @@ pub(super) struct MemberSupervisor {
 }
 
 impl MemberSupervisor {
-    /// Runs until the agent ends.
-    pub(super) async fn run(self) {
+    pub(super) fn tasks(self) -> [Task; 2] {
         let replacement = replace::MemberReplacement::new(self.agent.clone(), self.switch.clone(), self.access.clone());
-        tokio::join!(replacement.run(), self.follow());
+        [
+            Task::new("store-replace", Arc::new(replacement), async |it, ticker| it.run(ticker).await)
+                .on_leader()
+                .every(replace::PERIOD),
+            Task::new("store-member", Arc::new(self), async |it, ticker| it.follow(ticker).await).every(LOOK),
+        ]
     }
 
     /// Runs the member of this node as the record says.
-    async fn follow(&self) {
+    async fn follow(&self, mut ticker: Ticker) {
         let mut absent_since = None;
         let mut outdated_since = None;
         loop {
-            tokio::time::sleep(LOOK).await;
+            ticker.tick().await;
             let node = self.node.clone();
             let told = self.agent.look(move |reconciler| {
                 let view = reconciler.view();

@@ -2,6 +2,7 @@
 
 use super::super::Handle;
 use super::addresses;
+use crate::background::Ticker;
 use regrow_api::Agent;
 use regrow_client::credentials::{Access, Endpoints};
 use regrow_control::features::store::{Listed, Step, next, restored};
@@ -14,7 +15,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How often the leader asks the members.
-const LOOK: Duration = Duration::from_secs(3);
+pub(super) const PERIOD: Duration = Duration::from_secs(3);
 
 pub(super) struct MemberReplacement {
     agent: Handle,
@@ -28,10 +29,9 @@ impl MemberReplacement {
     }
 
     /// Runs until the agent ends.
-    pub(super) async fn run(self) {
-        let mut said = None;
+    pub(super) async fn run(&self, mut ticker: Ticker) {
         loop {
-            tokio::time::sleep(LOOK).await;
+            ticker.tick().await;
             let announced = addresses(&self.switch);
             let told = self.agent.look(move |reconciler| {
                 let view = reconciler.view();
@@ -47,14 +47,8 @@ impl MemberReplacement {
                 }
                 Some((None, None)) | None => continue,
             };
-            match result {
-                Ok(()) => said = None,
-                Err(why) => {
-                    if said.as_ref() != Some(&why) {
-                        tracing::warn!("the store's members stay as they are: {why}");
-                        said = Some(why);
-                    }
-                }
+            if let Some(why) = ticker.report(&result) {
+                tracing::warn!("the store's members stay as they are: {why}");
             }
         }
     }

@@ -4,6 +4,7 @@
 //! members: a full store takes no election, and an agent that starts cannot join it. So this runs before it has.
 
 use super::MemberProcess;
+use crate::background::{Task, Ticker};
 use crate::quota::Quota;
 use regrow_client::credentials::{Access, Endpoints};
 use regrow_store::{CompactRequest, Error, Remote, Revision, Store};
@@ -11,7 +12,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How often the member is asked. Also how long each node leaves the work to the one before it.
-const LOOK: Duration = Duration::from_secs(2);
+const PERIOD: Duration = Duration::from_secs(2);
 
 /// The alarm ends below this share of the quota, so that the next few writes do not raise it again.
 const USED_PERCENT_MAX: u64 = 90;
@@ -19,13 +20,17 @@ const USED_PERCENT_MAX: u64 = 90;
 /// A member does not answer while it is defragmented. So the pause after an attempt is this many times its length.
 const PAUSE_FACTOR: u32 = 5;
 
-/// Runs until the agent ends. It needs nothing of the store but the member of this node, if there is one.
-pub(crate) async fn keep_space(process: MemberProcess, access: Access) {
+/// It needs nothing of the store but the member of this node, if there is one.
+pub(crate) fn task(process: MemberProcess, access: Access) -> Task {
+    Task::new("store-space", (process, access), run).every(PERIOD)
+}
+
+async fn run((process, access): (MemberProcess, Access), mut ticker: Ticker) {
     let mut own: Option<(String, Remote)> = None;
     // Only a deletion makes room, and each has a revision of its own.
     let mut too_full_at = None;
     loop {
-        sleep(LOOK).await;
+        ticker.tick().await;
         let url = process.client().await;
         if own.as_ref().map(|(known, _)| known) != url.as_ref() {
             own = url.and_then(|url| Some((url.clone(), open(&access, url)?)));
@@ -36,10 +41,12 @@ pub(crate) async fn keep_space(process: MemberProcess, access: Access) {
             continue;
         }
         let before = remote.members().await.into_iter().filter(|member| member.endpoint < *url);
-        sleep(before.map(|_| LOOK).sum()).await;
+        sleep(before.map(|_| PERIOD).sum()).await;
         let Some(revision) = remote.out_of_space_at().await.ok().flatten().filter(is_new) else { continue };
         let start = Instant::now();
-        match reclaim(remote, revision, &access, process.quota().await).await {
+        let reclaimed = reclaim(remote, revision, &access, process.quota().await).await;
+        ticker.report(&reclaimed);
+        match reclaimed {
             Ok(true) => tracing::info!("the store has room again, and takes writes"),
             Ok(false) => too_full_at = Some(revision),
             Err(error) => tracing::warn!("cannot reclaim space in the full store: {error}"),

@@ -43,7 +43,7 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API of a registry.
-pub(crate) fn api(registry: Shared, agent: Arc<dyn Agent>) -> Api {
+pub fn api(registry: Shared, agent: Arc<dyn Agent>) -> Api {
     Api::new("/api", PERMISSIONS)
         .route("/api/tokens", get(list).post(create).layer(Extension(agent)))
         .route("/api/tokens/{id}", get(show))

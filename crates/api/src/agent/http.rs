@@ -97,7 +97,7 @@ fn kind(word: &str) -> Option<Kind> {
 }
 
 /// The API of an agent.
-pub(crate) fn api(agent: Shared) -> Api {
+pub fn api(agent: Shared) -> Api {
     Api::new("/api", PERMISSIONS)
         .route("/api/health", get(async || "ok\n"))
         .route("/api/status", get(status))

@@ -33,7 +33,7 @@ pub trait ChatInbox: Send + Sync + 'static {
     fn accept(&self, request: Request) -> Answer<'_, ()>;
 }
 
-pub(crate) fn api(inbox: Arc<dyn ChatInbox>) -> Api {
+pub fn api(inbox: Arc<dyn ChatInbox>) -> Api {
     Api::new("/api/chat", PERMISSIONS)
         .cross_origin(CrossOrigin::Signed)
         .route("/api/chat/slack", post(receive).layer(DefaultBodyLimit::max(BODY_BYTES_MAX)))

@@ -26,7 +26,7 @@ mod session;
 mod wire;
 
 pub use event::Events;
-pub(crate) use routes::api;
+pub use routes::api;
 pub use session::reap as reap_sessions;
 
 use crate::membership::Membership;
@@ -47,7 +47,7 @@ pub struct ConsulBackend {
 }
 
 /// The state of the handlers.
-pub(crate) struct Consul {
+pub struct Consul {
     datacenter: String,
     store: Arc<dyn Store>,
     events: Events,
@@ -60,7 +60,7 @@ pub(crate) struct Consul {
 }
 
 impl Consul {
-    pub(crate) fn new(
+    pub fn new(
         ConsulBackend { datacenter, store, events }: ConsulBackend,
         registry: Arc<dyn ServiceRegistry>,
         agent: Arc<dyn Agent>,

@@ -65,7 +65,7 @@ fn nodes(request: RequestLine<'_>) -> Asked<'static> {
 }
 
 /// Consul's API.
-pub(crate) fn api(consul: Consul) -> Api {
+pub fn api(consul: Consul) -> Api {
     let keys = get(kv::get).put(kv::put).delete(kv::delete);
     Api::new("/v1", PERMISSIONS)
         .cross_origin(CrossOrigin::ByHeaders)

@@ -21,12 +21,12 @@ const PERMISSIONS: &[Permission] = &[("/api/deploys/*", |request| Asked::Objects
 type Answered<T> = Result<Json<T>, Refusal>;
 
 #[derive(Clone)]
-pub(crate) struct Backend {
-    pub(crate) deploys: Arc<dyn Deploys>,
-    pub(crate) agent: Arc<dyn Agent>,
+pub struct Backend {
+    pub deploys: Arc<dyn Deploys>,
+    pub agent: Arc<dyn Agent>,
 }
 
-pub(crate) fn api(backend: Backend) -> Api {
+pub fn api(backend: Backend) -> Api {
     Api::new("/api/deploys", PERMISSIONS)
         .route("/api/deploys", get(list))
         .route("/api/deploys/{name}", get(one))

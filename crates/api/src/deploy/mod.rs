@@ -8,8 +8,8 @@
 //! | `POST /api/deploys/{name}/back` with [`Revision`], `/pause` with [`Pause`], `/resume`, `/sync`, `/retry` | as for `/api/apply` |
 //! | `POST /api/deploy-hooks/{name}`, signed by a forge | 202 |
 
-pub(crate) mod http;
-pub(crate) mod webhook;
+pub mod http;
+pub mod webhook;
 
 use crate::Answer;
 use regrow_control::apply::Difference;

@@ -6,11 +6,12 @@ use super::cache::Cache;
 use super::forward::{self, read_frame, write_frame};
 use super::responder::{QUERY_BYTES_MAX, Reply, Responder, Transport};
 use super::udp::Udp;
+use crate::listener::DnsListener;
 use crate::registry::Catalogs;
 use regrow_model::registry::Id;
 use std::collections::VecDeque;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
@@ -25,48 +26,24 @@ const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const FORWARDS_MAX: usize = 256;
 /// The pause after an error of a socket, as when there are too many open files.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
-/// How many ports are tried for port 0, until one is free for both protocols.
-const PORT_TRIES: usize = 16;
-
-/// UDP and TCP on one address.
-#[derive(Debug)]
-pub struct DnsListener {
-    udp: std::net::UdpSocket,
-    tcp: std::net::TcpListener,
-    /// Its address, with the port that the kernel chose for port 0.
-    pub address: SocketAddr,
-}
-
-impl DnsListener {
-    /// Binds both.
-    pub fn bind(address: SocketAddr) -> io::Result<DnsListener> {
-        let bind = || {
-            let tcp = std::net::TcpListener::bind(address)?;
-            let address = tcp.local_addr()?;
-            Ok(DnsListener { udp: std::net::UdpSocket::bind(address)?, tcp, address })
+/// Answers queries until the future is dropped. `own`: this node. Errors: the thread cannot be set up.
+pub async fn serve(listener: &DnsListener, config: DnsConfig, catalogs: Catalogs, own: Id) -> io::Result<()> {
+    let responder = Arc::new(Responder::new(config, catalogs, own));
+    let (udp, tcp) = (listener.udp.try_clone()?, listener.tcp.try_clone()?);
+    let (mut result, ended) = oneshot::channel();
+    std::thread::Builder::new().name("dns".to_owned()).spawn(move || {
+        let serving = async {
+            tcp.set_nonblocking(true)?;
+            tokio::spawn(serve_udp(Arc::new(Udp::new(udp)?), responder.clone()));
+            tokio::spawn(serve_tcp(TcpListener::from_std(tcp)?, responder));
+            result.closed().await;
+            Ok(())
         };
-        (1..if address.port() == 0 { PORT_TRIES } else { 1 }).fold(bind(), |bound, _| bound.or_else(|_| bind()))
-    }
-
-    /// Answers queries until the future is dropped. `own`: this node. Errors: the thread cannot be set up.
-    pub async fn serve(&self, config: DnsConfig, catalogs: Catalogs, own: Id) -> io::Result<()> {
-        let responder = Arc::new(Responder::new(config, catalogs, own));
-        let (udp, tcp) = (self.udp.try_clone()?, self.tcp.try_clone()?);
-        let (mut result, ended) = oneshot::channel();
-        std::thread::Builder::new().name("dns".to_owned()).spawn(move || {
-            let serving = async {
-                tcp.set_nonblocking(true)?;
-                tokio::spawn(serve_udp(Arc::new(Udp::new(udp)?), responder.clone()));
-                tokio::spawn(serve_tcp(TcpListener::from_std(tcp)?, responder));
-                result.closed().await;
-                Ok(())
-            };
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            let served = runtime.and_then(|runtime| runtime.block_on(serving));
-            let _ = result.send(served);
-        })?;
-        ended.await.map_err(io::Error::other)?
-    }
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let served = runtime.and_then(|runtime| runtime.block_on(serving));
+        let _ = result.send(served);
+    })?;
+    ended.await.map_err(io::Error::other)?
 }
 
 async fn serve_udp(udp: Arc<Udp>, responder: Arc<Responder>) {

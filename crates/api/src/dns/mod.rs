@@ -18,4 +18,4 @@ mod udp;
 mod zone;
 
 pub use config::{AMPLIFICATION_MAX, DnsConfig, ZONES};
-pub use listen::DnsListener;
+pub use listen::serve;

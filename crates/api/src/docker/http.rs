@@ -35,7 +35,7 @@ fn asked(request: RequestLine<'_>) -> Asked<'static> {
 }
 
 /// The API of the nodes' Docker.
-pub(crate) fn api(docker: Arc<dyn Docker>) -> Api {
+pub fn api(docker: Arc<dyn Docker>) -> Api {
     Api::new("/api/docker", PERMISSIONS)
         .route("/api/docker/nodes", get(nodes))
         .route("/api/docker/nodes/{node}/findings", get(findings))

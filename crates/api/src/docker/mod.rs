@@ -10,7 +10,7 @@
 //! | `POST …/layers` of the digests of layers | how many of them, from the lowest on, the node has |
 //! | `PUT …/image?name=…&digests=…` of an archive for `docker load` | `null`, when it is loaded |
 
-pub(crate) mod http;
+pub mod http;
 
 use crate::Answer;
 use axum::body::Bytes;

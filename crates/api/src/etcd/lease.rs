@@ -109,7 +109,7 @@ impl EtcdApi {
     }
 
     /// A header with where the store is.
-    pub(super) async fn now(&self) -> Result<Option<pb::ResponseHeader>, Status> {
+    pub async fn now(&self) -> Result<Option<pb::ResponseHeader>, Status> {
         Ok(self.header(self.store.status().await.map_err(refusal)?.revision))
     }
 }

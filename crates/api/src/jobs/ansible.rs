@@ -72,7 +72,7 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API for clients of Ansible job servers. Its routes work with and without a slash at the end.
-pub(crate) fn api(jobs: Arc<dyn Jobs>, agent: Arc<dyn Agent>) -> Api {
+pub fn api(jobs: Arc<dyn Jobs>, agent: Arc<dyn Agent>) -> Api {
     let api = Api::new("/ansible", PERMISSIONS).cross_origin(CrossOrigin::ByHeaders);
     let add = |api: Api<JobsApi>, Route { path, handler, .. }: Route| {
         let path = path.trim_end_matches('/');

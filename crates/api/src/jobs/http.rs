@@ -66,7 +66,7 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API of jobs and runs.
-pub(crate) fn api(jobs: Arc<dyn Jobs>) -> Api {
+pub fn api(jobs: Arc<dyn Jobs>) -> Api {
     let add = |api: Api<JobsApi>, route: Route| api.route(route.path, route.handler);
     routes().into_iter().fold(Api::new("/api", PERMISSIONS), add).with_state(JobsApi::new(jobs))
 }

@@ -45,7 +45,7 @@ const DELIVERY_BYTES_MAX: usize = 128;
 const PERMISSIONS: &[Permission] = &[("/api/hooks/*", |_| Asked::Signed)];
 
 /// The API of webhooks.
-pub(crate) fn api(jobs: Arc<dyn Jobs>) -> Api {
+pub fn api(jobs: Arc<dyn Jobs>) -> Api {
     let Route { path, handler, .. } = route();
     let api = Api::new("/api/hooks", PERMISSIONS).cross_origin(CrossOrigin::Signed);
     api.route(path, handler).with_state(JobsApi::new(jobs))

@@ -24,7 +24,7 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API of logins.
-pub(crate) fn api(logins: Arc<LimitedLogins>) -> Api {
+pub fn api(logins: Arc<LimitedLogins>) -> Api {
     Api::new("/api", PERMISSIONS)
         .route("/api/login", get(methods).post(log_in).layer(DefaultBodyLimit::max(FORM_BYTES_MAX)))
         .route("/api/login/device", post(device_code))

@@ -8,7 +8,7 @@
 //! | `POST /api/logout` | `null`; the token of the request has ended |
 //! | `GET /api/people?name=` | a list of [`Person`]: those of this name, or everybody |
 
-pub(crate) mod http;
+pub mod http;
 
 use crate::access::rate::{Key, RateLimit, TooMany};
 use crate::access::{Outcome, Peer, RequestContext, Target};
@@ -88,14 +88,14 @@ pub struct Session {
 }
 
 /// Logins, behind limits against guessing. The API and the web page share it.
-pub(crate) struct LimitedLogins {
+pub struct LimitedLogins {
     pub(crate) logins: Arc<dyn Logins>,
     clients: RateLimit,
     names: RateLimit,
 }
 
 impl LimitedLogins {
-    pub(crate) fn new(logins: Arc<dyn Logins>) -> Arc<LimitedLogins> {
+    pub fn new(logins: Arc<dyn Logins>) -> Arc<LimitedLogins> {
         Arc::new(LimitedLogins {
             logins,
             clients: RateLimit::per_minute(CLIENT_ATTEMPTS),

@@ -65,7 +65,7 @@ pub(crate) async fn search_as(
     Ok(logs.search(request).await?)
 }
 
-pub(crate) fn api(logs: Arc<dyn Logs>) -> Api {
+pub fn api(logs: Arc<dyn Logs>) -> Api {
     Api::new("/api/logs", PERMISSIONS)
         .route("/api/logs/search", post(search))
         .route("/api/logs/status", get(status))

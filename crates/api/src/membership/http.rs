@@ -56,7 +56,7 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API of a membership. `None`: gossip is off, and each response says so.
-pub(crate) fn api(membership: Option<Shared>) -> Api {
+pub fn api(membership: Option<Shared>) -> Api {
     let Some(membership) = membership else { return without_gossip() };
     Api::new("/api", PERMISSIONS)
         .route("/api/members", get(members))

@@ -21,7 +21,7 @@ pub trait Metrics: Send + Sync + 'static {
 const PERMISSIONS: &[Permission] = &[("/metrics", |_| Asked::Overview(Kind::Cluster))];
 
 /// The API of metrics.
-pub(crate) fn api(metrics: Arc<dyn Metrics>) -> Api {
+pub fn api(metrics: Arc<dyn Metrics>) -> Api {
     Api::new("/metrics", PERMISSIONS).route("/metrics", get(page)).with_state(metrics)
 }
 

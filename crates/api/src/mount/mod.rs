@@ -5,7 +5,7 @@
 //! finds the caller, counts the request and asks the table what it needs, [`share`] bounds what one caller asks at a time,
 //! and a body has a largest size and time. No body is read before all of them have passed.
 //!
-//! **A new API** is a module with a function that returns an [`Api`], and a line in [`crate::apis()`]. A test fails for
+//! **A new API** is a module with a function that returns an [`Api`], which its feature hands to the agent. A test fails for
 //! a route that no entry covers. Only administrators reach such a route.
 
 mod api;

@@ -94,14 +94,14 @@ pub enum LogSource {
 }
 
 /// The state of the handlers.
-pub(crate) struct Pages {
-    pub(crate) dashboard: Arc<dyn Dashboard>,
-    pub(crate) agent: Arc<dyn Agent>,
-    pub(crate) jobs: Arc<dyn Jobs>,
-    pub(crate) scripts: Arc<dyn Scripts>,
-    pub(crate) logins: Arc<LimitedLogins>,
-    pub(crate) logs: Arc<dyn Logs>,
-    pub(crate) streams: live::Streams,
+pub struct Pages {
+    pub dashboard: Arc<dyn Dashboard>,
+    pub agent: Arc<dyn Agent>,
+    pub jobs: Arc<dyn Jobs>,
+    pub scripts: Arc<dyn Scripts>,
+    pub logins: Arc<LimitedLogins>,
+    pub logs: Arc<dyn Logs>,
+    pub streams: live::Streams,
 }
 
 /// Views and changes ask for more, by what they show or do.
@@ -125,7 +125,7 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The page at `/`, and the rest below `/ui`.
-pub(crate) fn apis(pages: Pages) -> [Api; 2] {
+pub fn apis(pages: Pages) -> [Api; 2] {
     let pages = Arc::new(pages);
     let api = |prefix| Api::new(prefix, PERMISSIONS).cross_origin(CrossOrigin::LinksOnly).for_browsers(refused);
     let asset = |kind: &'static str, text: &'static str| {

@@ -55,7 +55,7 @@ pub enum RegistryChange {
 }
 
 /// Regrow's own API of the registry.
-pub(crate) fn api(registry: Arc<dyn ServiceRegistry>) -> Api {
+pub fn api(registry: Arc<dyn ServiceRegistry>) -> Api {
     Api::new("/api/registry", PERMISSIONS).route("/api/registry", post(change)).with_state(registry)
 }
 

@@ -54,7 +54,7 @@ struct Room {
 const PERMISSIONS: &[Permission] = &[("/cgi-bin/*", |_| Asked::Public)];
 
 /// The API of scripts.
-pub(crate) fn api(scripts: Arc<dyn Scripts>) -> Api {
+pub fn api(scripts: Arc<dyn Scripts>) -> Api {
     Api::new(SCRIPTS_PATH, PERMISSIONS)
         .cross_origin(CrossOrigin::ByHeaders)
         .for_browsers(page::refused)

@@ -28,6 +28,11 @@ impl Page {
         Metric { page: &mut self.0, name, kind, help, has_head: false }
     }
 
+    /// Adds the metrics of another page.
+    pub fn append(&mut self, other: Page) {
+        self.0.push_str(&other.0);
+    }
+
     /// A metric with one value and no labels.
     pub fn single(&mut self, name: &'static str, kind: MetricKind, help: &'static str, value: f64) {
         self.metric(name, kind, help).add(&[], value);

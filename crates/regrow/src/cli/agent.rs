@@ -1,6 +1,6 @@
 use clap::Args;
 use regrow_agent::config::Flags;
-use regrow_agent::{Ending, Runtime, has_service_manager};
+use regrow_agent::{Ending, has_service_manager};
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::target::Target;
@@ -32,7 +32,7 @@ pub(super) struct Agent {
 impl Agent {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let settings = self.flags.settle(data_folder(target.data.as_deref(), true))?;
-        let runtime = Runtime::start(settings).await?;
+        let runtime = crate::features::start_agent(settings).await?;
         let end = match runtime.run(false).await? {
             Ending::Halted => "All instances and the agent have stopped.",
             Ending::Removed => "This node has left the cluster. Nothing runs here any more.",

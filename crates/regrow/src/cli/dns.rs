@@ -1,5 +1,5 @@
 use clap::{Args, Subcommand, ValueEnum};
-use regrow_agent::registry::DNS_DEFAULT;
+use regrow_agent::config::registry::DNS_DEFAULT;
 use regrow_api::dns::ZONES;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, print, say};

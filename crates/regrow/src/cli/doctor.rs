@@ -21,6 +21,9 @@ use serde::Serialize;
 pub(super) struct Doctor {
     #[command(flatten)]
     nodes: Nodes,
+    /// Only list the agent's background tasks, each with its last run or error
+    #[arg(long)]
+    tasks: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -35,7 +38,11 @@ struct Report {
 impl Doctor {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
-        let answers = self.nodes.each(&client, async |node| findings(&client, node).await).await?;
+        let ask = async |node: &Name| match self.tasks {
+            true => client.get(&format!("/api/doctor/nodes/{node}/tasks")).await,
+            false => findings(&client, node).await,
+        };
+        let answers = self.nodes.each(&client, ask).await?;
         let silent = |why| vec![Finding::problem(format!("cannot check it: {why}"))];
         let reports: Vec<Report> = answers
             .into_iter()

@@ -1,8 +1,8 @@
 use super::replace_cluster::ReplaceCluster;
 use crate::cli;
 use clap::Args;
+use regrow_agent::Ending;
 use regrow_agent::config::Flags;
-use regrow_agent::{Ending, Runtime};
 use regrow_api::{Agent as _, AgentError};
 use regrow_client::bundle;
 use regrow_client::confirm::can_ask;
@@ -49,7 +49,7 @@ impl Up {
         }
         let mut bundle = bundle::read(&self.file)?;
         let settings = self.flags.settle(data_folder(target.data.as_deref(), true))?;
-        let runtime = Runtime::start(settings).await?;
+        let runtime = crate::features::start_agent(settings).await?;
         let agent = runtime.agent();
         bundle.replace_cluster = match self.replace_cluster.name {
             None => {

@@ -86,7 +86,7 @@ impl Refused {
     }
 
     /// An error because of a node.
-    pub(super) fn node(code: Code, path: &Path, index: Revision) -> Self {
+    pub fn node(code: Code, path: &Path, index: Revision) -> Self {
         Self { code, cause: path.to_string(), index }
     }
 }

@@ -3,8 +3,8 @@
 use super::{CacheFolder, read_spec};
 use crate::cli::apply::until_healthy;
 use clap::Args;
+use regrow_agent::Handle;
 use regrow_agent::config::Flags;
-use regrow_agent::{Handle, Runtime};
 use regrow_api::Agent as _;
 use regrow_client::bundle;
 use regrow_client::credentials::data_folder;
@@ -81,7 +81,7 @@ impl Replica {
         let folder = Path::new(resolved.real_root.as_ref().unwrap_or(&resolved.root));
         replica::enter(scratch, &mut resolved.spec, folder, self.memory)?;
         let flags = Flags { node: Some(name.to_string()), ..Flags::default() };
-        let runtime = Runtime::start(flags.settle(data_folder(target.data.as_deref(), true))?).await?;
+        let runtime = crate::features::start_agent(flags.settle(data_folder(target.data.as_deref(), true))?).await?;
         let agent = runtime.agent();
         // Nothing is stopped in order: all ends with this process.
         tokio::select! {

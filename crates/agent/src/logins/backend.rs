@@ -2,7 +2,7 @@
 
 use super::tokens::Tokens;
 use crate::Handle;
-use crate::jobs::Secrets;
+use crate::secrets::Secrets;
 use regrow_api::login::{Logins, Methods, Proof, Session};
 use regrow_api::{AgentError, Answer};
 use regrow_control::access::Person;

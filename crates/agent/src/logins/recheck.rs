@@ -1,30 +1,30 @@
 //! The leader checks the roles of those who are logged in, and deletes sessions that have ended.
 
-use super::logins::LoginsApi;
+use super::backend::LoginsApi;
 use super::tokens::{TokenRecord, unavailable};
+use crate::background::{Task, Ticker};
 use regrow_api::AgentError;
 use regrow_control::access::Person;
 use regrow_model::access::{Grant, Login, Role, Token};
 use regrow_node::clock::now;
 use regrow_node::login::Directory;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-/// A change of `access.recheck`, or of the leader, is noticed after so long.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+pub(super) fn task(logins: Arc<LoginsApi>) -> Task {
+    Task::new("login-roles", logins, run).on_leader()
+}
 
-/// Runs for as long as the agent does.
-pub(super) async fn run(logins: Arc<LoginsApi>) {
-    let (mut last, mut problem) = (Instant::now(), None);
-    while let (Ok(leads), Ok((access, _))) = (logins.agent.look(|it| it.leads()).await, logins.settings().await) {
-        if leads && last.elapsed() >= access.recheck.0 {
+async fn run(logins: Arc<LoginsApi>, mut ticker: Ticker) {
+    let mut last = Instant::now();
+    while let Ok((access, _)) = logins.settings().await {
+        if last.elapsed() >= access.recheck.0 {
             last = Instant::now();
-            let before = std::mem::replace(&mut problem, check_all(&logins).await.err());
-            if let Some(error) = problem.as_ref().filter(|_| problem != before) {
+            if let Some(error) = ticker.report(&check_all(&logins).await) {
                 tracing::warn!("cannot check the roles of logins, so they stay as they are: {error}");
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        ticker.tick().await;
     }
 }
 

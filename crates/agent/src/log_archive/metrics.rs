@@ -1,11 +1,14 @@
 //! The metrics of this node's archive of logs, and of its shippers.
 
-use regrow_api::logs::{NodeLogs, Shipping};
+use super::LogArchive;
+use regrow_api::logs::Shipping;
 use regrow_control::metrics::MetricKind::{Counter, Gauge};
 use regrow_control::metrics::Page;
 use regrow_logs::Usage;
 
-pub(super) fn write(page: &mut Page, logs: &NodeLogs) {
+pub(super) async fn page(logs: LogArchive) -> Page {
+    let mut page = Page::default();
+    let Ok(logs) = logs.own_status().await else { return page };
     let mut kept = |name, kind, help, value: fn(&Usage) -> u64| {
         let mut metric = page.metric(name, kind, help);
         logs.archive.iter().for_each(|(object, usage)| metric.add(&[("object", object)], value(usage) as f64));
@@ -24,4 +27,5 @@ pub(super) fn write(page: &mut Page, logs: &NodeLogs) {
     sent("regrow_log_target_shipped_lines_total", Counter, "Lines that the server took.", |it| it.counts.shipped);
     sent("regrow_log_target_refused_lines_total", Counter, "Lines that were set aside.", |it| it.counts.refused);
     sent("regrow_log_target_dropped_lines_total", Counter, "Lines that expired unshipped.", |it| it.counts.dropped);
+    page
 }

@@ -1,6 +1,6 @@
 //! The registry of tokens, in the store.
 
-use super::{Journal, record};
+use crate::access::{Journal, record};
 use regrow_api::access::{Guard, tokens::Registry};
 use regrow_api::wire::{AuditQuery, CreatedToken, TokenLine, TokenRequest, TokenState};
 use regrow_api::{AgentError, BoxFuture, Lines};

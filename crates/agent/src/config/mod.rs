@@ -1,10 +1,13 @@
 //! The agent's settings, from flags, environment variables and the settings file, in this order of precedence.
 
+pub(crate) mod jobs;
+pub mod registry;
+
 use crate::gossip::{self, GossipFlags, GossipSettings};
-use crate::jobs::JobSettings;
 use crate::quota::Quota;
-use crate::registry::{RegistryFlags, RegistrySettings};
 use clap::Args;
+use jobs::JobSettings;
+use registry::{RegistryFlags, RegistrySettings};
 use regrow_api::access::Rates;
 use regrow_client::credentials::{Access, Endpoints, without_password};
 use regrow_client::exit::Failure;

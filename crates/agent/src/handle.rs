@@ -1,0 +1,169 @@
+//! The agent as its tasks, its APIs and the features use it.
+
+use crate::background::Statuses;
+use crate::feature::{Phase, Source};
+use crate::gossip::GossipHandle;
+use crate::inbox::Message;
+use crate::metrics::TimedStore;
+use crate::other_agents::OtherAgents;
+use crate::published::Published;
+use crate::record_store::RecordStore;
+use crate::samples::History;
+use crate::secrets::{Keychain, Secrets};
+use crate::store_contact::StoreContact;
+use regrow_api::AgentError;
+use regrow_control::doctor::clock::Offset;
+use regrow_control::features::deploy::DeployError;
+use regrow_control::features::pool::PoolError;
+use regrow_control::features::registry::RegistryError;
+use regrow_control::features::secret::SecretError;
+use regrow_control::metrics::Page;
+use regrow_control::reconcile::{Answer, Command, CommandError, Input, Reconciler};
+use regrow_control::status::StoreOutage;
+use regrow_control::status::usage::NodeUsage;
+use regrow_model::{Name, Observation, Standing};
+use regrow_node::World;
+use regrow_node::clock::now;
+use regrow_queue::Queue;
+use regrow_store::Store;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+use tokio::sync::{Mutex, mpsc, oneshot, watch};
+
+/// A running agent. Cheap to clone.
+#[derive(Clone)]
+pub struct Handle(Arc<Shared>);
+
+/// The parts of an agent.
+pub struct Shared {
+    /// The name of its node.
+    pub node: Name,
+    /// Its data folder.
+    pub data: PathBuf,
+    /// The store, without checks of rights.
+    pub store: Arc<dyn Store>,
+    /// The records in the store.
+    pub records: RecordStore,
+    /// The queue of runs.
+    pub queue: Arc<dyn Queue>,
+    /// This machine.
+    pub world: World,
+    /// The agents of other nodes.
+    pub others: OtherAgents,
+    /// Reads what a spec names as a secret.
+    pub secrets: Secrets,
+    /// `None`: gossip is off.
+    pub gossip: Option<GossipHandle>,
+    /// What can be read without asking the loop.
+    pub published: Published,
+    /// The figures of the last hour.
+    pub samples: History,
+    pub(crate) inbox: mpsc::Sender<Message>,
+    pub(crate) store_contact: StoreContact,
+    pub(crate) timed_store: Arc<TimedStore>,
+    pub(crate) tasks: Statuses,
+    pub(crate) phase: watch::Sender<Phase>,
+    pub(crate) last_usage: Mutex<Option<(tokio::time::Instant, NodeUsage)>>,
+    /// How far this node's clock is from the cluster's.
+    pub(crate) clock_offset: watch::Sender<Option<Offset>>,
+    pub(crate) feature_metrics: OnceLock<Vec<Source<Page>>>,
+}
+
+impl std::ops::Deref for Handle {
+    type Target = Shared;
+
+    fn deref(&self) -> &Shared {
+        &self.0
+    }
+}
+
+impl Handle {
+    pub(crate) fn new(shared: Shared) -> Handle {
+        Handle(Arc::new(shared))
+    }
+
+    /// Refuses while the store does not answer.
+    pub(super) fn check_store(&self) -> Result<(), AgentError> {
+        if let Some(outage) = self.store_outage() {
+            let message = format!("the store does not answer, so nothing was changed: {}", outage.reason);
+            return Err(AgentError::Unavailable(message));
+        }
+        Ok(())
+    }
+
+    /// Where gossip reaches the members that the store lists as alive.
+    pub(super) async fn living_members(&self) -> Result<Vec<String>, AgentError> {
+        self.look(|reconciler| {
+            let members = reconciler.view().members.values();
+            members.filter(|member| member.standing == Standing::Alive).map(|member| member.address.clone()).collect()
+        })
+        .await
+    }
+
+    /// How many other nodes the cluster has.
+    pub(super) async fn others(&self) -> usize {
+        let others =
+            self.look(|reconciler| reconciler.view().nodes.keys().filter(|other| *other != reconciler.node()).count());
+        others.await.unwrap_or(0)
+    }
+
+    /// Reports to the loop what a task has seen. `false`: the loop has ended.
+    pub async fn observe(&self, observation: Observation) -> bool {
+        self.inbox.send(Message::Input(Input::Seen(observation))).await.is_ok()
+    }
+
+    /// The outage of the store, if it does not answer now.
+    pub fn store_outage(&self) -> Option<StoreOutage> {
+        self.store_contact.outage((Instant::now(), now()))
+    }
+
+    /// How far the shutdown is.
+    pub fn phases(&self) -> watch::Receiver<Phase> {
+        self.phase.subscribe()
+    }
+
+    pub(super) fn keychain(&self) -> &Keychain {
+        &self.secrets.keychain
+    }
+
+    /// Gives the loop a command as it is.
+    pub async fn ask(&self, command: Command) -> Result<Answer, AgentError> {
+        let (sender, answer) = oneshot::channel();
+        self.inbox.send(Message::Ask(Box::new(command), sender)).await.map_err(|_| ending())?;
+        answer.await.map_err(|_| ending())?.map_err(|error| match error {
+            CommandError::Order(error) => order(&error),
+            CommandError::Store(_) | CommandError::Contention(_) => AgentError::Unavailable(error.to_string()),
+        })
+    }
+
+    /// Reads something from the reconciler, inside the loop. What takes longer is for [`Handle::report`].
+    pub(super) async fn look<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Reconciler) -> T + Send + 'static,
+    ) -> Result<T, AgentError> {
+        let (sender, answer) = oneshot::channel();
+        let message = Message::Look(Box::new(move |reconciler| drop(sender.send(look(reconciler)))));
+        self.inbox.send(message).await.map_err(|_| ending())?;
+        answer.await.map_err(|_| ending())
+    }
+}
+
+fn ending() -> AgentError {
+    AgentError::Unavailable("the agent is ending".to_owned())
+}
+
+/// The refusal of an order, as an API answers it.
+pub(super) fn order(error: &regrow_control::apply::OrderError) -> AgentError {
+    use regrow_control::apply::OrderError;
+    match error {
+        OrderError::NoGroup { .. }
+        | OrderError::NoInstance(_)
+        | OrderError::NoNode { .. }
+        | OrderError::Deploy(DeployError::NotFound(_) | DeployError::NoCommit { .. })
+        | OrderError::Pool(PoolError::NotFound(_))
+        | OrderError::Secret(SecretError::NotFound(_))
+        | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),
+        _ => AgentError::Refused(error.to_string()),
+    }
+}

@@ -1,0 +1,81 @@
+//! What the reconciler's loop publishes, so that APIs and tasks need not ask it.
+
+use regrow_control::features::registry::{Catalog, Stale};
+use regrow_control::reconcile::{Input, Reconciler};
+use regrow_model::desired::Cluster;
+use regrow_model::{Key, Revision, Time};
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// What decides which background tasks run.
+#[derive(Clone, Default)]
+pub(crate) struct Role {
+    pub(crate) leads: bool,
+    /// `None`: no spec was applied.
+    pub(crate) cluster: Option<Arc<Cluster>>,
+}
+
+/// The loop's side.
+#[derive(Default)]
+pub(crate) struct Publisher {
+    catalog: watch::Sender<Arc<Catalog>>,
+    revision: watch::Sender<Revision>,
+    pub(crate) role: watch::Sender<Role>,
+    pub(crate) changes: watch::Sender<()>,
+    /// What the catalog lacks; `None`: there is none yet.
+    stale: Option<Stale>,
+    was_fed: bool,
+}
+
+/// The side of the readers. The channels close when the loop ends.
+#[derive(Clone)]
+pub struct Published {
+    /// The services and their endpoints.
+    pub catalogs: watch::Receiver<Arc<Catalog>>,
+    /// The view and the catalog have every change up to this revision.
+    pub revision: watch::Receiver<Revision>,
+    pub(crate) role: watch::Receiver<Role>,
+    pub(crate) changes: watch::Receiver<()>,
+}
+
+impl Publisher {
+    pub(crate) fn subscribe(&self) -> Published {
+        Published {
+            catalogs: self.catalog.subscribe(),
+            revision: self.revision.subscribe(),
+            role: self.role.subscribe(),
+            changes: self.changes.subscribe(),
+        }
+    }
+
+    /// Gives the reconciler an input, and notes what that outdates.
+    pub(crate) fn feed(&mut self, reconciler: &mut Reconciler, input: Input, now: Time) {
+        let changes = if let Input::Changed { changes, .. } = &input { &changes[..] } else { &[] };
+        let keys: Vec<Key> = changes.iter().filter_map(|change| Key::parse(&change.key)).collect();
+        let stale = self.stale.as_mut().expect("the first view is published before the first input");
+        keys.iter().for_each(|key| stale.note(reconciler.view(), key));
+        reconciler.input(input, now);
+        keys.iter().for_each(|key| stale.note(reconciler.view(), key));
+        self.was_fed = true;
+    }
+
+    /// Publishes what has changed since the last call.
+    pub(crate) fn publish(&mut self, reconciler: &Reconciler) {
+        let view = reconciler.view();
+        let is_restored = view.revision < *self.revision.borrow();
+        let next = match self.stale.replace(Stale::default()) {
+            Some(stale) if !is_restored => self.catalog.borrow().updated(view, stale),
+            _ => Some(Catalog::of(view)),
+        };
+        if let Some(next) = next {
+            self.catalog.send_replace(Arc::new(next));
+        }
+        self.revision.send_if_modified(|old| std::mem::replace(old, view.revision) != view.revision);
+        let role = Role { leads: reconciler.leads(), cluster: view.cluster.as_ref().map(|it| it.value.clone()) };
+        let identity = |role: &Role| (role.leads, role.cluster.as_ref().map(Arc::as_ptr));
+        self.role.send_if_modified(|old| identity(&std::mem::replace(old, role)) != identity(old));
+        if std::mem::take(&mut self.was_fed) {
+            self.changes.send_replace(());
+        }
+    }
+}

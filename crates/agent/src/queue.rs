@@ -1,0 +1,36 @@
+//! Opens the queue of runs.
+
+use crate::config::jobs::QueueLocation;
+use regrow_queue::{Clock, Error, Queue, RedisQueue, StoreQueue};
+use regrow_store::Store;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// The clock of queues and workers.
+pub(crate) fn clock() -> Clock {
+    Arc::new(regrow_node::clock::now)
+}
+
+/// Opens a queue. `store`: where it is if it is in a store; `moved`: told when that has gone to another place.
+pub(super) async fn open(
+    place: &QueueLocation,
+    store: Arc<dyn Store>,
+    moved: watch::Receiver<u64>,
+) -> Result<Arc<dyn Queue>, Error> {
+    Ok(match place {
+        QueueLocation::Store => Arc::new(StoreQueue::open_moving(store, clock(), moved).await?),
+        QueueLocation::Redis(url) => Arc::new(RedisQueue::new(url.expose(), clock())?),
+    })
+}
+
+/// An error with all of its causes, in one line.
+pub(crate) fn told(error: &Error) -> String {
+    let mut text = error.to_string();
+    let mut source = std::error::Error::source(error);
+    while let Some(cause) = source {
+        text.push_str(": ");
+        text.push_str(&cause.to_string());
+        source = cause.source();
+    }
+    text
+}

@@ -1,0 +1,105 @@
+//! An agent whose loop runs, and that serves no request yet.
+
+use crate::access::Journal;
+use crate::config::Settings;
+use crate::doctor::{self, DoctorApi};
+use crate::feature::Feature;
+use crate::handle::Handle;
+use crate::listeners::Listeners;
+use crate::runtime::{Joined, Runtime};
+use crate::service_manager::{self, State};
+use crate::store_location::Hosted;
+use crate::store_members::MemberSupervisor;
+use crate::{backups, listing, lookups, other_store, peers, secrets, tidy, usage};
+use regrow_api::access::Guard;
+use regrow_api::membership::Membership;
+use regrow_api::mount::{Api, mount};
+use regrow_store::relocate::Switch;
+use std::sync::Arc;
+
+/// What a feature starts with.
+pub struct Setup {
+    /// The agent.
+    pub agent: Handle,
+    /// Its settings.
+    pub settings: Settings,
+    /// Its listeners. A feature takes those that it serves.
+    pub listeners: Listeners,
+    /// Who may do what.
+    pub guard: Guard,
+    /// The store, wherever it is moved to.
+    pub switch: Switch,
+    /// The store in this node's data folder.
+    pub hosted: Hosted,
+    pub(crate) joined: Joined,
+}
+
+impl Setup {
+    /// The audit log.
+    pub fn journal(&self) -> &Journal {
+        &self.joined.journal
+    }
+
+    /// Starts the tasks of the core and of the `features`, and serves their APIs.
+    pub fn serve(mut self, mut features: Vec<Feature>) -> Runtime {
+        let apis = self.apis(&mut features);
+        let _ = self.agent.feature_metrics.set(features.iter_mut().filter_map(|it| it.metrics.take()).collect());
+        let (mut tasks, mut servers, mut drained, mut flush) = (self.core_tasks(), Vec::new(), Vec::new(), Vec::new());
+        for feature in features {
+            tasks.extend(feature.tasks);
+            servers.extend(feature.servers);
+            drained.extend(feature.drained);
+            flush.extend(feature.flush);
+        }
+        tasks.into_iter().for_each(|task| self.joined.tasks.start(task));
+        self.listeners.serve(mount(apis, self.guard), servers);
+        service_manager::notify(State::Serving);
+        let Setup { joined, settings, listeners, .. } = self;
+        Runtime { joined, settings, listeners, drained, flush }
+    }
+
+    /// The HTTP APIs of the core, and those that it takes from the `features`.
+    pub fn apis(&self, features: &mut [Feature]) -> Vec<Api> {
+        let agent = &self.agent;
+        let findings = features.iter_mut().filter_map(|it| it.findings.take()).collect();
+        let core = [
+            regrow_api::agent::http::api(Arc::new(agent.clone())),
+            regrow_api::membership::http::api(agent.gossip.clone().map(|it| Arc::new(it) as Arc<dyn Membership>)),
+            regrow_api::secrets::api(Arc::new(secrets::SecretsApi(agent.clone())), Arc::new(agent.clone())),
+            regrow_api::pools::api(Arc::new(agent.clone())),
+            regrow_api::docker::http::api(Arc::new(agent.docker())),
+            regrow_api::doctor::api(Arc::new(DoctorApi::new(agent.clone(), &self.settings, findings))),
+            regrow_api::metrics::api(Arc::new(agent.clone())),
+        ];
+        features.iter_mut().flat_map(|it| std::mem::take(&mut it.apis)).chain(core).collect()
+    }
+
+    fn core_tasks(&self) -> Vec<crate::Task> {
+        let agent = &self.agent;
+        let members = MemberSupervisor {
+            node: agent.node.clone(),
+            agent: agent.clone(),
+            switch: self.switch.clone(),
+            lease: self.joined.lease.clone(),
+            access: self.settings.access.clone(),
+            process: self.joined.store_member.clone(),
+        };
+        let mut tasks = vec![
+            tidy::task(agent),
+            backups::task(agent),
+            lookups::task(agent),
+            usage::task(agent),
+            secrets::keyring_task(agent, &self.hosted),
+        ];
+        tasks.extend(members.tasks());
+        if let Some(gossip) = &agent.gossip {
+            tasks.extend([
+                peers::meet_task(gossip, agent),
+                other_store::task(agent),
+                doctor::clock_task(gossip, agent),
+            ]);
+            tasks.extend(self.settings.member_prefix.clone().map(|prefix| listing::task(gossip, agent, prefix)));
+        }
+        tasks
+    }
+}

@@ -1,0 +1,38 @@
+//! The list of features.
+
+use regrow_agent::config::Settings;
+use regrow_agent::{Bound, Feature, Runtime, Setup};
+use regrow_client::exit::Failure;
+
+/// Starts an agent with all features.
+pub(crate) async fn start_agent(settings: Settings) -> Result<Runtime, Failure> {
+    let bound = Bound::new(settings).await?;
+    let dns = regrow_agent::registry::serve_dns_early(&bound);
+    let mut setup = tokio::select! {
+        setup = bound.join() => setup?,
+        never = dns => match never {},
+    };
+    let features = start(&mut setup).await?;
+    Ok(setup.serve(features))
+}
+
+pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
+    let agent = &setup.agent.clone();
+    let (access, logins) = regrow_agent::logins::start(setup);
+    let (logs, archive) = regrow_agent::log_archive::start(agent)?;
+    let cache = regrow_cache::Cache::new(agent.data.join("cache"));
+    cache.remove_uploads();
+    Ok(vec![
+        access,
+        logs,
+        regrow_agent::etcd::start(setup).await?,
+        regrow_agent::jobs::start(setup, archive.clone()).await?,
+        regrow_agent::registry::start(setup).await,
+        regrow_agent::serf::start(setup),
+        regrow_agent::notify::start(setup),
+        regrow_agent::deploy::start(agent),
+        regrow_agent::machines::start(agent),
+        Feature { apis: vec![regrow_api::cache::api(cache)], ..Feature::default() },
+        regrow_agent::dashboard::start(agent, logins, archive),
+    ])
+}
