@@ -19,7 +19,7 @@ const LINES_WAITING: usize = 256;
 const READ_MAX: Duration = Duration::from_secs(5);
 
 /// All events kept, oldest first.
-pub(super) async fn all(record_store: &RecordStore) -> Result<Vec<(EventId, Event)>, Error> {
+pub async fn all(record_store: &RecordStore) -> Result<Vec<(EventId, Event)>, Error> {
     let answer = tokio::time::timeout(READ_MAX, record_store.read(EVENTS)).await;
     let late = || Error::Unavailable { reason: format!("no answer in {} s", READ_MAX.as_secs()) };
     let (changes, _) = answer.unwrap_or_else(|_| Err(late()))?;
@@ -27,7 +27,7 @@ pub(super) async fn all(record_store: &RecordStore) -> Result<Vec<(EventId, Even
 }
 
 /// Reads one.
-pub(super) fn read(key: &str, value: &[u8]) -> Option<(EventId, Event)> {
+pub fn read(key: &str, value: &[u8]) -> Option<(EventId, Event)> {
     match Record::from_json(&Key::parse(key)?, value).ok()? {
         Record::Event(id, event) => Some((id, *event)),
         _ => None,

@@ -84,7 +84,7 @@ impl Handle {
     }
 
     /// Refuses while the store does not answer.
-    pub(super) fn check_store(&self) -> Result<(), AgentError> {
+    pub fn check_store(&self) -> Result<(), AgentError> {
         if let Some(outage) = self.store_outage() {
             let message = format!("the store does not answer, so nothing was changed: {}", outage.reason);
             return Err(AgentError::Unavailable(message));
@@ -102,7 +102,7 @@ impl Handle {
     }
 
     /// How many other nodes the cluster has.
-    pub(super) async fn others(&self) -> usize {
+    pub async fn others(&self) -> usize {
         let others =
             self.look(|reconciler| reconciler.view().nodes.keys().filter(|other| *other != reconciler.node()).count());
         others.await.unwrap_or(0)
@@ -138,7 +138,7 @@ impl Handle {
     }
 
     /// Reads something from the reconciler, inside the loop. What takes longer is for [`Handle::report`].
-    pub(super) async fn look<T: Send + 'static>(
+    pub async fn look<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Reconciler) -> T + Send + 'static,
     ) -> Result<T, AgentError> {
@@ -154,7 +154,7 @@ fn ending() -> AgentError {
 }
 
 /// The refusal of an order, as an API answers it.
-pub(super) fn order(error: &regrow_control::apply::OrderError) -> AgentError {
+pub fn order(error: &regrow_control::apply::OrderError) -> AgentError {
     use regrow_control::apply::OrderError;
     match error {
         OrderError::NoGroup { .. }

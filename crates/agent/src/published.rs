@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 /// What decides which background tasks run.
 #[derive(Clone, Default)]
-pub(crate) struct Role {
+pub struct Role {
     pub(crate) leads: bool,
     /// `None`: no spec was applied.
     pub(crate) cluster: Option<Arc<Cluster>>,
@@ -34,8 +34,8 @@ pub struct Published {
     pub catalogs: watch::Receiver<Arc<Catalog>>,
     /// The view and the catalog have every change up to this revision.
     pub revision: watch::Receiver<Revision>,
-    pub(crate) role: watch::Receiver<Role>,
-    pub(crate) changes: watch::Receiver<()>,
+    pub role: watch::Receiver<Role>,
+    pub changes: watch::Receiver<()>,
 }
 
 impl Publisher {

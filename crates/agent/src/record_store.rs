@@ -85,7 +85,7 @@ impl RecordStore {
     }
 
     /// Everything of Regrow's own, and a watch that goes on from there.
-    pub(super) async fn load(&self) -> Result<(Vec<StoreChange>, Revision, Watch), Error> {
+    pub async fn load(&self) -> Result<(Vec<StoreChange>, Revision, Watch), Error> {
         let (changes, revision) = self.read_own().await?;
         // Every key is watched: the view's revision must keep up with commits to any of them.
         let watch = self.resume(Revision(revision.0 + 1)).await?;
@@ -136,13 +136,13 @@ impl RecordStore {
     }
 
     /// The keys under a prefix.
-    pub(super) async fn read(&self, prefix: &str) -> Result<(Vec<StoreChange>, Revision), Error> {
+    pub async fn read(&self, prefix: &str) -> Result<(Vec<StoreChange>, Revision), Error> {
         let answer = self.store.range(RangeRequest::prefix(prefix.to_owned())).await?;
         Ok((answer.kvs.into_iter().filter_map(change).collect(), Revision(answer.revision.0)))
     }
 
     /// A watch of one prefix from now on.
-    pub(super) async fn watch(&self, prefix: &'static str) -> Result<Watch, Error> {
+    pub async fn watch(&self, prefix: &'static str) -> Result<Watch, Error> {
         self.store.watch(WatchRequest::prefix(prefix)).await
     }
 

@@ -42,7 +42,7 @@ pub struct Runtime {
     pub(crate) joined: Joined,
     pub(crate) settings: Settings,
     pub(crate) listeners: Listeners,
-    pub(crate) drained: Vec<BoxFuture<'static, ()>>,
+    pub drained: Vec<BoxFuture<'static, ()>>,
     pub(crate) flush: Vec<BoxFuture<'static, ()>>,
 }
 

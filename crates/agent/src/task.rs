@@ -18,7 +18,7 @@ pub fn runtime() -> std::io::Result<Runtime> {
 }
 
 /// As `tokio::spawn`.
-pub(crate) fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     tokio::spawn(task.boxed())
 }
 

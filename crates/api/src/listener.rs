@@ -49,7 +49,7 @@ impl Listener {
     }
 
     /// Accepts the next connection. Nothing is read from it yet.
-    pub(crate) async fn next(&self) -> io::Result<Incoming> {
+    pub async fn next(&self) -> io::Result<Incoming> {
         match &self.listener {
             Socket::Tcp(listener) => {
                 let (stream, remote) = listener.accept().await?;
@@ -63,7 +63,7 @@ impl Listener {
 
 /// A connection before its handshake.
 #[derive(Debug)]
-pub(crate) enum Incoming {
+pub enum Incoming {
     Tcp(TcpStream, SocketAddr, Option<Keys>),
     Unix(UnixStream),
 }

@@ -369,7 +369,7 @@ pub enum RefusalKind {
 
 impl RefusalKind {
     /// All of them, by their status.
-    pub(crate) const ALL: [RefusalKind; 6] = [
+    pub const ALL: [RefusalKind; 6] = [
         RefusalKind::Usage,
         RefusalKind::Unauthenticated,
         RefusalKind::Denied,
@@ -390,7 +390,7 @@ impl RefusalKind {
     }
 
     /// What it means, for people.
-    pub(crate) fn what(self) -> &'static str {
+    pub fn what(self) -> &'static str {
         match self {
             RefusalKind::Usage => "The request is wrong.",
             RefusalKind::Refused => "A rule or the present state does not allow it.",

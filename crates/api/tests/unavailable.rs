@@ -2,8 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use regrow_api::chat::ChatInbox;
 use regrow_api::consul::ConsulBackend;
 use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
+use regrow_api::login::{Logins, Methods, Proof, Session};
+use regrow_api::notify::{Notifications, TargetStatus};
 use regrow_api::registry::{Catalogs, ServiceRegistry};
 use regrow_api::{
     Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf,
@@ -16,15 +19,7 @@ use regrow_api::{
     mount::Api,
     wire::{AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery},
 };
-use regrow_api::{
-    chat::ChatInbox,
-    login::{Logins, Methods, Proof, Session},
-    logs,
-    notify::{Notifications, TargetStatus},
-    page::{Dashboard, LogSource, Snapshot},
-    scripts::Scripts,
-};
-use regrow_api::{deploy, secrets};
+use regrow_api::{deploy, logs, secrets};
 use regrow_control::features::{chat, notify::Notice, registry};
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::{
@@ -45,6 +40,8 @@ use regrow_model::{
     spec::Job,
 };
 use regrow_model::{observed::WorldError, spec::ScriptFolder};
+use regrow_page::api::{Dashboard, LogSource, Snapshot};
+use regrow_page::scripts::Scripts;
 use regrow_text::Secret;
 use tokio::sync::{broadcast, mpsc};
 

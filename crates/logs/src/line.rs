@@ -36,13 +36,13 @@ pub struct Line<'a> {
 /// Lines to be appended together.
 #[derive(Debug, Default)]
 pub struct Lines {
-    pub(crate) bytes: Vec<u8>,
-    pub(crate) span: Span,
+    pub bytes: Vec<u8>,
+    pub span: Span,
 }
 
 /// The numbers and times of consecutive lines.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Span {
+pub struct Span {
     pub(crate) first: u64,
     pub(crate) count: u64,
     pub(crate) oldest: u64,
@@ -61,7 +61,7 @@ impl Stream {
 }
 
 impl<'a> Line<'a> {
-    pub(crate) fn parse(stored: &'a [u8]) -> Option<Line<'a>> {
+    pub fn parse(stored: &'a [u8]) -> Option<Line<'a>> {
         let mut parts = std::str::from_utf8(stored).ok()?.splitn(5, '\t');
         let (time, name) = (parts.next()?.parse().ok()?, parts.next()?);
         let stream = [Stream::Stdout, Stream::Stderr, Stream::Regrow].into_iter().find(|it| it.as_str() == name)?;

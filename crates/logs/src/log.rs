@@ -29,7 +29,7 @@ struct Files {
 }
 
 impl Log {
-    pub(crate) fn open(folder: PathBuf) -> io::Result<Log> {
+    pub fn open(folder: PathBuf) -> io::Result<Log> {
         file::create_folder(&folder)?;
         let mut chunks: Vec<Chunk> = fs::read_dir(&folder)?.flatten().filter_map(|entry| Chunk::of(&entry)).collect();
         chunks.sort_by_key(|chunk| chunk.span.first);
@@ -67,7 +67,7 @@ impl Log {
 
     /// Reads lines, from `number` or earlier to the end of its span. Returns the number of the first; `None` if they were
     /// dropped, or if none can match the query. `InvalidData`: their file is damaged.
-    pub(crate) fn read(&self, number: u64, query: &Query, lines: &mut Vec<u8>) -> io::Result<Option<u64>> {
+    pub fn read(&self, number: u64, query: &Query, lines: &mut Vec<u8>) -> io::Result<Option<u64>> {
         let files = lock(&self.files);
         if number >= files.head.span.first {
             return files.head.read(number, lines).map(Some);
@@ -79,7 +79,7 @@ impl Log {
     }
 
     /// Makes all lines durable, and with that their numbers.
-    pub(crate) fn sync(&self) -> io::Result<()> {
+    pub fn sync(&self) -> io::Result<()> {
         let file = lock(&self.files).head.file()?;
         file.sync_data()
     }
@@ -113,7 +113,7 @@ impl Log {
         (head.span.count + chunks.iter().map(|chunk| chunk.span.count).sum::<u64>(), head.span.end())
     }
 
-    pub(crate) fn bytes(&self) -> u64 {
+    pub fn bytes(&self) -> u64 {
         let Files { chunks, head } = &*lock(&self.files);
         head.bytes + chunks.iter().map(|chunk| chunk.bytes).sum::<u64>()
     }

@@ -7,12 +7,12 @@ use std::io;
 
 /// An error of `kind`; of a text longer than [`limits::OUTPUT_BYTES_MAX`] bytes both ends are kept, because it goes
 /// into a record.
-pub(crate) fn error(kind: WorldErrorKind, text: impl Into<String>) -> WorldError {
+pub fn error(kind: WorldErrorKind, text: impl Into<String>) -> WorldError {
     WorldError { kind, text: crate::output::condense(text.into(), limits::OUTPUT_BYTES_MAX) }
 }
 
 /// Names an operating system's error: `what` is a clause with the verb and the object, `cannot write /etc/x.cfg`.
-pub(crate) fn io_error(what: impl Display, source: &io::Error) -> WorldError {
+pub fn io_error(what: impl Display, source: &io::Error) -> WorldError {
     let kind = kind_of(source);
     let hint = match kind {
         WorldErrorKind::DiskFull => "; free some space or raise the quota",

@@ -86,7 +86,7 @@ fn with_servers(mut path: String) -> String {
 }
 
 /// The environment that every program gets: `PATH`, `HOME`, `LANG` of the node.
-pub(crate) fn base_environment() -> BTreeMap<&'static str, String> {
+pub fn base_environment() -> BTreeMap<&'static str, String> {
     let mut environment: BTreeMap<_, _> =
         ["PATH", "HOME", "LANG"].into_iter().filter_map(|name| Some((name, std::env::var(name).ok()?))).collect();
     let path = environment.remove("PATH").unwrap_or_else(|| PATH_DEFAULT.to_owned());
@@ -95,7 +95,7 @@ pub(crate) fn base_environment() -> BTreeMap<&'static str, String> {
 }
 
 /// The variables that tell a program who it runs as, as from systemd or `su`.
-pub(crate) fn user_environment(user: &User) -> [(&'static str, &OsStr); 3] {
+pub fn user_environment(user: &User) -> [(&'static str, &OsStr); 3] {
     [("HOME", user.dir.as_os_str()), ("USER", user.name.as_ref()), ("LOGNAME", user.name.as_ref())]
 }
 

@@ -99,7 +99,7 @@ impl Reader {
     }
 
     /// Begins with the last `lines` lines of the folder's files.
-    pub(crate) fn open(folder: &Path, lines: usize) -> io::Result<Reader> {
+    pub fn open(folder: &Path, lines: usize) -> io::Result<Reader> {
         let mut reader = Reader::new(folder);
         let mut left = lines;
         let all = open_all(folder)?.unwrap_or_default();

@@ -7,7 +7,7 @@ const GAP: &str = "\n[…]\n";
 
 /// Collects output of any length in a bounded space.
 #[derive(Debug)]
-pub(crate) struct Output {
+pub struct Output {
     head: Vec<u8>,
     tail: VecDeque<u8>,
     half: usize,
@@ -16,13 +16,13 @@ pub(crate) struct Output {
 
 impl Output {
     /// Keeps at most `bytes_max` bytes, half of them from the end.
-    pub(crate) fn new(bytes_max: usize) -> Output {
+    pub fn new(bytes_max: usize) -> Output {
         let half = bytes_max.saturating_sub(GAP.len()) / 2;
         Output { head: Vec::new(), tail: VecDeque::new(), half, dropped: false }
     }
 
     /// Takes more output.
-    pub(crate) fn add(&mut self, bytes: &[u8]) {
+    pub fn add(&mut self, bytes: &[u8]) {
         let room = self.half.saturating_sub(self.head.len()).min(bytes.len());
         let (head, rest) = bytes.split_at(room);
         self.head.extend_from_slice(head);
@@ -39,7 +39,7 @@ impl Output {
     }
 
     /// The text, trimmed; bytes that are no UTF-8 are replaced.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let bound = 2 * self.half + GAP.len();
         // A replacement character is longer than the byte that it stands for.
         cut(self.whole().trim().to_owned(), bound)

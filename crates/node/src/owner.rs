@@ -5,7 +5,7 @@ use nix::unistd::{Gid, Group, Uid, User};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 
 /// A user by name or number.
-pub(crate) fn user(name: &str) -> Result<User, WorldError> {
+pub fn user(name: &str) -> Result<User, WorldError> {
     let found = match name.parse() {
         Ok(number) => User::from_uid(Uid::from_raw(number)),
         Err(_) => User::from_name(name),

@@ -14,11 +14,11 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A process that is waited for, whoever its parent is.
 #[derive(Debug)]
-pub(crate) struct Pidfd(AsyncFd<OwnedFd>);
+pub struct Pidfd(AsyncFd<OwnedFd>);
 
 impl Pidfd {
     /// Of the very process; `None`: it has ended before. An error says nothing about the process.
-    pub(crate) fn open(process: ProcessId) -> io::Result<Option<Pidfd>> {
+    pub fn open(process: ProcessId) -> io::Result<Option<Pidfd>> {
         let pidfd = match Pidfd::of_child(process.pid) {
             Ok(pidfd) => pidfd,
             Err(source) if proc::is_gone(&source) => return Ok(None),
@@ -30,7 +30,7 @@ impl Pidfd {
 
     /// Of a child that has not been asked for yet, so that its pid cannot be another's.
     #[expect(unsafe_code, reason = "tokio has no safe way to register a descriptor that is not one of its own types")]
-    pub(crate) fn of_child(pid: u32) -> io::Result<Pidfd> {
+    pub fn of_child(pid: u32) -> io::Result<Pidfd> {
         let pidfd: OwnedFd = pidfd_open(crate::signal::pid(pid), PidfdFlags::empty())?;
         // SAFETY: an `OwnedFd` is open and stays the same descriptor for as long as it lives, and the `AsyncFd` owns it.
         let registered = unsafe { AsyncFd::register_with_interest(pidfd, Interest::READABLE) };
@@ -38,7 +38,7 @@ impl Pidfd {
     }
 
     /// Waits for the end of the process.
-    pub(crate) async fn ended(&self) {
+    pub async fn ended(&self) {
         if self.0.readable().await.is_err() {
             // The runtime ends, and the process does not.
             std::future::pending::<()>().await;

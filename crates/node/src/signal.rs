@@ -39,7 +39,7 @@ fn found(sent: Result<(), rustix::io::Errno>) -> Result<bool, rustix::io::Errno>
 }
 
 /// A pid for the system's calls. `0` would mean our own group, so it becomes one that nobody has.
-pub(crate) fn pid(pid: u32) -> Pid {
+pub fn pid(pid: u32) -> Pid {
     let raw = i32::try_from(pid).ok().filter(|raw| *raw > 1).unwrap_or(i32::MAX);
     Pid::from_raw(raw).unwrap_or(Pid::INIT)
 }

@@ -33,6 +33,6 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_agent::deploy::start(agent),
         regrow_agent::machines::start(agent),
         Feature { apis: vec![regrow_api::cache::api(cache)], ..Feature::default() },
-        regrow_agent::dashboard::start(agent, logins, archive),
+        regrow_page::start(agent, logins, archive),
     ])
 }

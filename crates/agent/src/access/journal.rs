@@ -70,7 +70,7 @@ impl Journal {
     }
 
     /// Writes entries as they come.
-    pub(crate) async fn run(self, mut ticker: Ticker) {
+    pub async fn run(self, mut ticker: Ticker) {
         loop {
             let (entries, lost) = self.queue.take().await;
             let files = self.files.clone();
@@ -95,7 +95,7 @@ impl Journal {
     }
 
     /// The lines that a query asks for, oldest first.
-    pub(crate) async fn lines(&self, query: AuditQuery) -> Result<Lines, AgentError> {
+    pub async fn lines(&self, query: AuditQuery) -> Result<Lines, AgentError> {
         let last = query.last.unwrap_or(LAST_DEFAULT).min(LAST_MAX);
         let (sender, lines) = mpsc::channel(LINES_WAITING);
         let (followed, parts) = {

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 const PANIC_SHOWN: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Status {
+pub struct Status {
     pub(super) is_leaders: bool,
     /// `false`: it waits for the leadership or a spec, or has nothing to do.
     pub(super) is_running: bool,

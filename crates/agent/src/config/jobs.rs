@@ -34,7 +34,7 @@ pub struct JobSettings {
     /// Where the queue is.
     pub(crate) place: QueueLocation,
     /// How long runs may go on when the worker is to end.
-    pub(crate) drain: Duration,
+    pub drain: Duration,
 }
 
 /// Where the queue is.

@@ -145,7 +145,7 @@ pub struct WorkerFlags {
     /// Label of this worker, for jobs that require it; can be repeated
     #[arg(long, value_name = "NAME")]
     #[serde(deserialize_with = "one_or_many")]
-    pub(crate) label: Vec<String>,
+    pub label: Vec<String>,
     /// Queue of job runs: `store`, or Redis as redis://HOST:PORT[/DB]. If the URL has a password, use --queue-file or REGROW_QUEUE, because `ps` shows flags. Default: store
     #[arg(long, env = "REGROW_QUEUE", value_name = "PLACE", hide_env_values = true, value_parser = secret)]
     #[serde(deserialize_with = "masked")]
@@ -155,7 +155,7 @@ pub struct WorkerFlags {
     pub(crate) queue_file: Option<PathBuf>,
     /// Time for current runs to finish when the worker stops. After it they are stopped, and their jobs' `on_loss` applies. Default: 30s
     #[arg(long, env = "REGROW_DRAIN", value_name = "DURATION", value_parser = span)]
-    pub(crate) drain: Option<Span>,
+    pub drain: Option<Span>,
 }
 
 impl WorkerFlags {
@@ -271,11 +271,11 @@ impl TryFrom<String> for ListenAddress {
 /// The settings that an agent runs with.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    pub(crate) node: Name,
+    pub node: Name,
     /// `None`: it depends on who reaches this agent.
-    pub(crate) address: Option<IpAddr>,
+    pub address: Option<IpAddr>,
     pub(crate) data: PathBuf,
-    pub(crate) http: Option<SocketAddr>,
+    pub http: Option<SocketAddr>,
     pub(crate) etcd: Option<SocketAddr>,
     pub(crate) etcd_legacy: Option<SocketAddr>,
     /// `None`: this agent hosts the store.
@@ -283,7 +283,7 @@ pub struct Settings {
     /// Size limit of the store that this agent hosts, or could host.
     pub(crate) quota: Quota,
     pub(crate) master_key: MasterKeySource,
-    pub(crate) access: Access,
+    pub access: Access,
     pub(crate) gossip: Option<GossipSettings>,
     /// Prefix of the keys that list members; `None`: they are not listed.
     pub(crate) member_prefix: Option<String>,
@@ -294,10 +294,10 @@ pub struct Settings {
     /// Listeners accept other machines without credentials while there are no keys.
     pub(crate) insecure: bool,
     pub(crate) rates: Rates,
-    pub(crate) jobs: JobSettings,
-    pub(crate) registry: RegistrySettings,
+    pub jobs: JobSettings,
+    pub registry: RegistrySettings,
     /// `None`: clients are not asked for credentials.
-    pub(crate) keys: Option<Folder>,
+    pub keys: Option<Folder>,
 }
 
 impl Flags {

@@ -45,7 +45,7 @@ pub struct RegistryFlags {
 
 /// What the flags come to.
 #[derive(Clone, Debug)]
-pub(crate) struct RegistrySettings {
+pub struct RegistrySettings {
     pub(crate) folder: Option<PathBuf>,
     /// `None`: [`DNS_DEFAULT`] if it is free.
     pub(crate) dns_address: Option<ListenAddress>,

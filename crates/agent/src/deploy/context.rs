@@ -105,13 +105,13 @@ impl Task {
     }
 
     /// Waits for the next snapshot. `None`: the agent is ending.
-    pub(super) async fn next(&mut self) -> Option<Arc<Snapshot>> {
+    pub async fn next(&mut self) -> Option<Arc<Snapshot>> {
         self.snapshots.changed().await.ok()?;
         Some(self.snapshots.borrow_and_update().clone())
     }
 
     /// Records a result, and waits until the next snapshot has it. Returns whether the store took it.
-    pub(super) async fn submit(&mut self, request: Request) -> bool {
+    pub async fn submit(&mut self, request: Request) -> bool {
         let answer = self.context.agent.command(Command::Deploy(self.name.clone(), Box::new(request))).await;
         match answer.map(|answer| answer.revision) {
             Ok(None) => {}

@@ -105,7 +105,7 @@ impl GossipHandle {
     }
 
     /// What became of each member, and why.
-    pub(crate) fn history(&self) -> MemberHistory {
+    pub fn history(&self) -> MemberHistory {
         self.history.clone()
     }
 

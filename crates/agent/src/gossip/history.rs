@@ -18,7 +18,7 @@ type Line = (Time, String);
 
 /// The newest happenings by member. A cheap clone.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct MemberHistory {
+pub struct MemberHistory {
     kept: Arc<Mutex<BTreeMap<String, VecDeque<Line>>>>,
 }
 

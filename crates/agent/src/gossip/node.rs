@@ -60,7 +60,7 @@ pub(super) struct Bound {
 }
 
 impl Bound {
-    pub(super) fn at(wanted: SocketAddr) -> Result<Bound, Failure> {
+    pub fn at(wanted: SocketAddr) -> Result<Bound, Failure> {
         let refuse = |error: std::io::Error| {
             Failure::failed(format!(
                 "cannot open gossip at {wanted}: {error}\n  choose another with --gossip IP:PORT, any free one with \

@@ -35,7 +35,7 @@ pub struct MessageLimits {
 
 impl MessageLimits {
     /// What is not said here is taken from there.
-    pub(crate) fn or(self, other: MessageLimits) -> MessageLimits {
+    pub fn or(self, other: MessageLimits) -> MessageLimits {
         MessageLimits {
             user_event_size_limit: self.user_event_size_limit.or(other.user_event_size_limit),
             query_size_limit: self.query_size_limit.or(other.query_size_limit),
@@ -44,7 +44,7 @@ impl MessageLimits {
     }
 
     /// Puts what is said into the machine's settings.
-    pub(super) fn set(self, config: &mut Config) {
+    pub fn set(self, config: &mut Config) {
         for (limit, said) in [
             (&mut config.user_event_bytes_max, self.user_event_size_limit),
             (&mut config.query_bytes_max, self.query_size_limit),

@@ -31,7 +31,7 @@ pub(super) struct Journal {
 
 impl Journal {
     /// Opens it; gives what is pending, oldest first.
-    pub(super) fn open(path: &Path) -> io::Result<(Journal, Vec<(u64, Case)>)> {
+    pub fn open(path: &Path) -> io::Result<(Journal, Vec<(u64, Case)>)> {
         let mut pending = BTreeMap::new();
         match File::open(path) {
             Ok(file) => {
@@ -53,7 +53,7 @@ impl Journal {
     }
 
     /// Writes that a case is to be handled; its number.
-    pub(super) fn add(&mut self, case: &Case) -> io::Result<u64> {
+    pub fn add(&mut self, case: &Case) -> io::Result<u64> {
         let id = self.next;
         self.next += 1;
         self.append(&Entry::Add(id, std::borrow::Cow::Borrowed(case)))?;

@@ -26,7 +26,7 @@ pub struct JobsApi {
 }
 
 impl JobsApi {
-    pub(crate) fn new(handle: Handle) -> JobsApi {
+    pub fn new(handle: Handle) -> JobsApi {
         JobsApi { queue: handle.queue.clone(), handle }
     }
 

@@ -27,7 +27,7 @@ impl LogArchive {
     }
 
     /// Returns whether more is waiting.
-    pub(super) async fn collect(&self) -> bool {
+    pub async fn collect(&self) -> bool {
         let mut collector = self.collector.clone().lock_owned().await;
         let result = blocking(move || collector.collect(now().0)).await;
         self.collector_error.record("archive the output of instances", result) == Some(true)

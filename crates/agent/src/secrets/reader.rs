@@ -34,7 +34,7 @@ impl Secrets {
 
     /// All of a run, by name. `root`: where relative paths start. Errors: a sentence that names the secret and where it
     /// is, and not its value.
-    pub(crate) async fn all(
+    pub async fn all(
         &self,
         secrets: &BTreeMap<String, spec::Secret>,
         root: &str,

@@ -92,7 +92,7 @@ impl Caller {
     }
 
     /// The holder of a token.
-    pub(super) fn token(id: &str, token: &Token) -> Arc<Caller> {
+    pub fn token(id: &str, token: &Token) -> Arc<Caller> {
         let identity = match &token.login {
             None => Identity::Token { id: id.to_owned(), grant: token.grant.clone() },
             Some(Login::Token { id, .. }) => Identity::Token { id: id.clone(), grant: token.grant.clone() },
@@ -127,12 +127,12 @@ impl Caller {
     }
 
     /// The account of a person at the directory or the provider.
-    pub(super) fn account(&self) -> Option<&str> {
+    pub fn account(&self) -> Option<&str> {
         self.account.as_deref()
     }
 
     /// The kinds and names that its token is narrowed to.
-    pub(crate) fn scopes(&self) -> &[Scope] {
+    pub fn scopes(&self) -> &[Scope] {
         match &self.identity {
             Ok(Identity::Token { grant, .. }) => &grant.kinds,
             _ => &[],
@@ -145,7 +145,7 @@ impl Caller {
     }
 
     /// Whether the caller may read an object.
-    pub(crate) fn reads(&self, kind: Kind, name: &str) -> bool {
+    pub fn reads(&self, kind: Kind, name: &str) -> bool {
         self.may(&Asked::Object(Access::Read, kind, name)).is_ok()
     }
 
@@ -217,7 +217,7 @@ impl Caller {
 }
 
 /// The node's clock.
-pub(crate) fn now() -> Time {
+pub fn now() -> Time {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Time(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }

@@ -12,7 +12,7 @@ const BYTES_MAX: usize = 4096;
 
 /// The two headers that may have a token, as they were sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Credentials<'a> {
+pub struct Credentials<'a> {
     authorization: Option<&'a [u8]>,
     token: Option<&'a [u8]>,
 }

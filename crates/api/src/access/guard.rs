@@ -194,7 +194,7 @@ impl Guard {
     }
 
     /// The caller of a request. A token precedes a certificate: a wrong token is refused even with a valid certificate.
-    pub(crate) fn caller(&self, peer: &Peer, shown: Credentials<'_>) -> Arc<Caller> {
+    pub fn caller(&self, peer: &Peer, shown: Credentials<'_>) -> Arc<Caller> {
         match shown.token() {
             Some(token) if self.asks_for_credentials() => self.token_holder(&token),
             _ => self.by_connection(peer),

@@ -9,7 +9,7 @@
 
 pub mod audit;
 mod caller;
-pub(crate) mod cookie;
+pub mod cookie;
 mod credentials;
 mod filter;
 mod guard;
@@ -25,7 +25,7 @@ pub mod tokens;
 pub(crate) mod unread;
 
 pub use audit::{Audit, Outcome, Source, Target};
-pub(crate) use caller::now;
+pub use caller::now;
 pub use caller::{Caller, Refused};
 pub(crate) use credentials::{Credentials, StoredCredentials};
 pub use guard::Guard;

@@ -42,7 +42,7 @@ pub(crate) enum Key {
 /// A request above the limit: 429 with `Retry-After`.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("too many requests: try again in {seconds} s")]
-pub(crate) struct TooMany {
+pub struct TooMany {
     pub(crate) seconds: u64,
 }
 
@@ -98,7 +98,7 @@ impl RateLimit {
 
 impl TooMany {
     /// With another body than JSON.
-    pub(crate) fn with(self, body: impl IntoResponse) -> Response {
+    pub fn with(self, body: impl IntoResponse) -> Response {
         (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, self.seconds)], body).into_response()
     }
 }

@@ -35,7 +35,7 @@ impl RequestContext {
     }
 
     /// Whether the caller may do this. `did` and `what`: how a refusal is logged.
-    pub(crate) fn may(
+    pub fn may(
         &self,
         asked: &Asked<'_>,
         did: &'static str,
@@ -56,12 +56,12 @@ impl RequestContext {
     }
 
     /// Logs a change or a refusal.
-    pub(crate) fn record(&self, did: &'static str, what: Target, outcome: Outcome) {
+    pub fn record(&self, did: &'static str, what: Target, outcome: Outcome) {
         self.audit.record(&self.caller, self.from, did, what, outcome);
     }
 
     /// The same, for a change that began a chain of causes.
-    pub(crate) fn record_with_cause(
+    pub fn record_with_cause(
         &self,
         did: &'static str,
         what: Target,

@@ -137,7 +137,7 @@ async fn services(State(agent): State<Shared>, context: Extension<RequestContext
 }
 
 /// The part of a status that a caller may see.
-pub(crate) fn as_seen_by(mut status: Status, caller: &Caller) -> Status {
+pub fn as_seen_by(mut status: Status, caller: &Caller) -> Status {
     if caller.may(&Asked::Overview(Kind::Cluster)).is_err() {
         return status.of_services(|name| caller.reads(Kind::Service, name.as_str()));
     }
@@ -277,7 +277,7 @@ async fn explain(
 }
 
 /// Leaves out the events of objects that the caller may not read: they quote the output of programs.
-pub(crate) fn hide_other_objects(explanation: &mut Explanation, caller: &Caller) {
+pub fn hide_other_objects(explanation: &mut Explanation, caller: &Caller) {
     if caller.may(&Asked::Objects(Access::Read, Kind::Cluster)).is_err() {
         explanation.chain.retain(|step| caller.reads(step.object.kind, step.object.name.as_str()));
     }

@@ -21,7 +21,7 @@ pub struct Member {
 impl Member {
     /// Made from the name: the same after a restart, another one for each member. Never 0, which means "all members"
     /// in requests.
-    pub(super) fn id(&self) -> u64 {
+    pub fn id(&self) -> u64 {
         id("member", &self.name)
     }
 }
@@ -59,12 +59,12 @@ impl Identity {
         self.cluster
     }
 
-    pub(super) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         &self.own.name
     }
 
     /// All members, this one included.
-    pub(super) fn members(&self) -> Vec<Member> {
+    pub fn members(&self) -> Vec<Member> {
         let mut all = self.all.borrow().clone();
         if !all.iter().any(|member| member.name == self.own.name) {
             all.push(self.own.clone());

@@ -12,13 +12,13 @@ use regrow_model::spec::Job;
 use regrow_model::{Kind, Name, RunId};
 use std::collections::BTreeMap;
 
-pub(crate) async fn jobs(jobs: &dyn Jobs, context: &RequestContext) -> Result<BTreeMap<Name, Job>, Refusal> {
+pub async fn jobs(jobs: &dyn Jobs, context: &RequestContext) -> Result<BTreeMap<Name, Job>, Refusal> {
     let mut all = jobs.jobs().await?;
     all.retain(|name, _| context.caller().reads(Kind::Job, name.as_str()));
     Ok(all)
 }
 
-pub(crate) async fn runs(jobs: &dyn Jobs, context: &RequestContext, query: RunsQuery) -> Result<Vec<Run>, Refusal> {
+pub async fn runs(jobs: &dyn Jobs, context: &RequestContext, query: RunsQuery) -> Result<Vec<Run>, Refusal> {
     if let Some(job) = &query.job {
         context.may_object(Access::Read, Kind::Job, job.as_str())?;
     }
@@ -29,7 +29,7 @@ pub(crate) async fn runs(jobs: &dyn Jobs, context: &RequestContext, query: RunsQ
     Ok(all.filter(|run| context.caller().reads(Kind::Job, run.order.job.as_str())).take(query.limit).collect())
 }
 
-pub(crate) async fn run(jobs: &dyn Jobs, context: &RequestContext, access: Access, id: &RunId) -> Result<Run, Refusal> {
+pub async fn run(jobs: &dyn Jobs, context: &RequestContext, access: Access, id: &RunId) -> Result<Run, Refusal> {
     let gone = || not_found(format!("there is no run {id}: it was never accepted here, or its retention is over"));
     let run = jobs.run(id.clone()).await?.ok_or_else(gone)?;
     context.may_object(access, Kind::Job, run.order.job.as_str())?;
@@ -37,7 +37,7 @@ pub(crate) async fn run(jobs: &dyn Jobs, context: &RequestContext, access: Acces
 }
 
 /// Refuses a caller who may not cancel or repeat a run.
-pub(crate) async fn change(jobs: &dyn Jobs, context: &RequestContext, id: &RunId) -> Result<(), Refusal> {
+pub async fn change(jobs: &dyn Jobs, context: &RequestContext, id: &RunId) -> Result<(), Refusal> {
     if has_all(context, Access::Write) { Ok(()) } else { run(jobs, context, Access::Write, id).await.map(drop) }
 }
 

@@ -1,6 +1,6 @@
 //! Jobs and their runs: what the APIs can ask of the queue.
 
-pub(crate) mod allowed;
+pub mod allowed;
 pub mod ansible;
 mod artefacts;
 mod follow;

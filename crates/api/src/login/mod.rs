@@ -89,7 +89,7 @@ pub struct Session {
 
 /// Logins, behind limits against guessing. The API and the web page share it.
 pub struct LimitedLogins {
-    pub(crate) logins: Arc<dyn Logins>,
+    pub logins: Arc<dyn Logins>,
     clients: RateLimit,
     names: RateLimit,
 }
@@ -104,14 +104,14 @@ impl LimitedLogins {
     }
 
     /// Counts an attempt, or a step before one.
-    pub(crate) fn admit(&self, peer: &Peer, proof: Option<&Proof>) -> Result<(), TooMany> {
+    pub fn admit(&self, peer: &Peer, proof: Option<&Proof>) -> Result<(), TooMany> {
         Key::of(peer).map_or(Ok(()), |client| self.clients.count(&client))?;
         let Some(Proof::Password(name, _)) = proof else { return Ok(()) };
         self.names.count(&Key::Login(without_spelling(name)))
     }
 
     /// Logs in, and writes the audit log. The name of a failed attempt stays out of it: it may be a mistyped password.
-    pub(crate) async fn log_in(&self, context: &RequestContext, proof: Proof) -> Result<Option<Session>, Refusal> {
+    pub async fn log_in(&self, context: &RequestContext, proof: Proof) -> Result<Option<Session>, Refusal> {
         if matches!(&proof, Proof::Password(name, password) if name.len().max(password.expose().len()) > FIELD_BYTES_MAX)
         {
             return Err(crate::mount::usage(format!("a name or password has at most {FIELD_BYTES_MAX} bytes")));

@@ -50,7 +50,7 @@ pub fn without_colours(text: &str) -> String {
 }
 
 /// Searches what the caller may read.
-pub(crate) async fn search_as(
+pub async fn search_as(
     logs: &dyn Logs,
     caller: &Caller,
     mut request: SearchRequest,

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use std::convert::Infallible;
 
 /// Largest body of a form, which anybody may send.
-pub(crate) const FORM_BYTES_MAX: usize = 16 << 10;
+pub const FORM_BYTES_MAX: usize = 16 << 10;
 
 /// Whether the body is an image or a result of a build. These have limits of their own.
 pub(super) fn is_archive(request: &Request) -> bool {
@@ -50,7 +50,7 @@ pub(crate) fn read<T: DeserializeOwned>(body: Bytes) -> Result<T, Refusal> {
 }
 
 /// Reads a name in a path.
-pub(crate) fn name(text: &str) -> Result<Name, Refusal> {
+pub fn name(text: &str) -> Result<Name, Refusal> {
     Name::new(text).map_err(|error| usage(error.to_string()))
 }
 
@@ -64,11 +64,11 @@ pub(crate) fn lines(lines: Lines) -> Response {
     ([(header::CONTENT_TYPE, "application/x-ndjson")], Body::from_stream(stream)).into_response()
 }
 
-pub(crate) fn usage(error: String) -> Refusal {
+pub fn usage(error: String) -> Refusal {
     Refusal { kind: RefusalKind::Usage, error }
 }
 
-pub(crate) fn not_found(error: String) -> Refusal {
+pub fn not_found(error: String) -> Refusal {
     Refusal { kind: RefusalKind::NotFound, error }
 }
 

@@ -119,7 +119,7 @@ impl From<Refused> for Refusal {
 }
 
 /// The response for a caller who may not do this: `page` for a browser, else JSON.
-pub(crate) fn refuse(uri: &Uri, headers: &HeaderMap, page: Option<RefusalPage>, why: Refused) -> Response {
+pub fn refuse(uri: &Uri, headers: &HeaderMap, page: Option<RefusalPage>, why: Refused) -> Response {
     let wants_html = headers.get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"));
     if let Some(page) = page.filter(|_| wants_html) {
         return page(uri, why.into());

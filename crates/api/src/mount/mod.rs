@@ -16,10 +16,15 @@ mod same_origin;
 mod share;
 
 pub use api::{Api, CrossOrigin, Dialect, RefusalPage};
-pub(crate) use body::{FORM_BYTES_MAX, is_json, lines, name, not_found, read, usage};
-pub(crate) use guard::{FailureReason, refuse};
+pub use body::FORM_BYTES_MAX;
+pub use body::name;
+pub use body::not_found;
+pub use body::usage;
+pub(crate) use body::{is_json, lines, read};
+pub(crate) use guard::FailureReason;
+pub use guard::refuse;
 pub use permissions::{Permission, Permissions, RequestLine};
-pub(crate) use same_origin::host;
+pub use same_origin::host;
 pub(crate) use share::Share;
 
 use crate::access::Guard;

@@ -58,7 +58,7 @@ pub(super) async fn check(State(origins): State<Origins>, request: Request, next
 }
 
 /// The host and port that a request names.
-pub(crate) fn host<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> &'a str {
+pub fn host<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> &'a str {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
     host.or_else(|| uri.authority().map(|authority| authority.as_str())).unwrap_or("localhost")
 }

@@ -39,7 +39,7 @@ impl Difference {
     }
 
     /// The same with a field that is not in the spec, if it changes.
-    pub(crate) fn with(mut self, field: &str, old: Option<&str>, new: &str) -> Difference {
+    pub fn with(mut self, field: &str, old: Option<&str>, new: &str) -> Difference {
         if let Some(old) = old.filter(|old| *old != new) {
             self.fields.push(format!("{field}: {old} → {new}"));
         }

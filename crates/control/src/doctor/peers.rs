@@ -37,7 +37,7 @@ pub enum Service {
 }
 
 impl Service {
-    pub(super) fn as_str(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Service::Gossip => "gossip",
             Service::Http => "HTTP API",

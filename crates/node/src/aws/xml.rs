@@ -18,7 +18,7 @@ pub struct Element {
 
 impl Element {
     /// The root of a document; `None` if it is incomplete or no XML.
-    pub(super) fn parse(document: &str) -> Option<Element> {
+    pub fn parse(document: &str) -> Option<Element> {
         let (mut reader, mut open) = (Reader::from_str(document), vec![Element::default()]);
         reader.config_mut().expand_empty_elements = true;
         loop {

@@ -42,7 +42,7 @@ impl Runs {
         }
     }
 
-    pub(super) fn cache(&self) -> PathBuf {
+    pub fn cache(&self) -> PathBuf {
         self.data().join("cache")
     }
 

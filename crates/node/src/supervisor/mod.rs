@@ -24,7 +24,7 @@ use std::time::Duration;
 /// First argument of the holder.
 pub(crate) const HOLD: &str = "hold";
 /// First argument of the launcher.
-pub(crate) const LAUNCH: &str = "launch";
+pub const LAUNCH: &str = "launch";
 
 /// How long a run lives after the beginning of its worker's last good beat: a second less than the worker's lease, and
 /// two more than a worker waits before it gives up by itself (`regrow_queue::limits`).
@@ -34,7 +34,7 @@ pub(crate) const LIFE: Duration = Duration::from_secs(7);
 pub(crate) const KILLED: u8 = 137;
 
 /// What a program that cannot be run is told to have ended with, as shells have it.
-pub(crate) const NOT_RUN: u8 = 127;
+pub const NOT_RUN: u8 = 127;
 
 pub use family::end_marked;
 

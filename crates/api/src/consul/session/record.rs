@@ -26,7 +26,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub(super) fn read(stored: &KeyValue) -> Option<Session> {
+    pub fn read(stored: &KeyValue) -> Option<Session> {
         Some(Session { index: stored.mod_revision.0, ..serde_json::from_slice(&stored.value).ok()? })
     }
 

@@ -81,7 +81,7 @@ pub(super) struct Refused {
 
 impl Refused {
     /// An error in the request itself.
-    pub(super) fn request(code: Code, cause: impl Into<String>) -> Self {
+    pub fn request(code: Code, cause: impl Into<String>) -> Self {
         Self { code, cause: cause.into(), index: Revision(0) }
     }
 

@@ -81,7 +81,7 @@ impl Inventory {
     }
 
     /// The hosts of a group and of all groups below it, as `web[0]` counts them: its own first, then level by level.
-    pub(super) fn members(&self, group: usize) -> Vec<usize> {
+    pub fn members(&self, group: usize) -> Vec<usize> {
         let (mut hosts, mut seen_hosts) = (Vec::new(), BTreeSet::new());
         let (mut level, mut seen) = (vec![group], BTreeSet::from([group]));
         while !level.is_empty() {

@@ -63,7 +63,7 @@ struct RawVariable<'a> {
 
 impl Inventory {
     /// How a host is reached.
-    pub(super) fn target(&self, id: usize) -> Result<Target, InventoryError> {
+    pub fn target(&self, id: usize) -> Result<Target, InventoryError> {
         let host = &self.hosts[id];
         let layers = self.layers(id);
         let said = |names: &[&'static str]| self.said(id, &layers, names);

@@ -42,7 +42,7 @@ impl NodeFacts {
         is_forgotten: true,
     };
 
-    pub(super) fn of<'a>(view: &View, machines: impl Iterator<Item = &'a Name>) -> BTreeMap<Name, NodeFacts> {
+    pub fn of<'a>(view: &View, machines: impl Iterator<Item = &'a Name>) -> BTreeMap<Name, NodeFacts> {
         let mut holds = BTreeMap::new();
         for (id, data) in view.data.iter().filter(|(id, _)| view.groups.contains_key(&id.group)) {
             holds.insert(&data.node, format!("the data of {id}"));

@@ -12,7 +12,7 @@ const WINDOW: usize = 256;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Cursor {
     /// When the target was added. What happened earlier is not reported.
-    pub(super) since: Time,
+    pub since: Time,
     last: BTreeSet<EventId>,
 }
 

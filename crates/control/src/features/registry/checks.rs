@@ -57,7 +57,7 @@ impl Streak {
     }
 
     /// The status that it gives a check. A failure never improves a status.
-    pub(super) fn status(self, definition: &Definition, before: Health) -> Health {
+    pub fn status(self, definition: &Definition, before: Health) -> Health {
         match self.result {
             Health::Passing | Health::Warning if self.length >= definition.rise => self.result,
             Health::Critical if self.length >= definition.fall => Health::Critical,

@@ -24,7 +24,7 @@ pub struct Node {
 
 impl Node {
     /// A node as the view has it. `None`: it has left the cluster, or is not known.
-    pub(super) fn of(view: &View, name: &Id) -> Option<Node> {
+    pub fn of(view: &View, name: &Id) -> Option<Node> {
         let record = view.registered_nodes.get(name);
         let mut checks = record.map(|record| record.checks.clone()).unwrap_or_default();
         let host = match agent(view, name) {

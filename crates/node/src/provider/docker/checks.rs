@@ -37,7 +37,7 @@ impl Containers {
     }
 
     /// Runs a command inside. It passes if it exits with 0.
-    pub(crate) async fn exec(
+    pub async fn exec(
         &self,
         instance: &InstanceId,
         incarnation: u64,
@@ -50,7 +50,7 @@ impl Containers {
     }
 
     /// What Docker says of the `HEALTHCHECK` of the image.
-    pub(crate) async fn health(&self, instance: &InstanceId, incarnation: u64) -> CheckResult {
+    pub async fn health(&self, instance: &InstanceId, incarnation: u64) -> CheckResult {
         let id = self.container(instance, incarnation)?.id.to_string();
         let health = match self.engine.client().await.ok()?.inspect_container(&id, None).await {
             Ok(container) => container.state?.health.unwrap_or_default(),

@@ -70,7 +70,7 @@ impl Containers {
     }
 
     /// Whether Docker answers. What could not be removed while it did not is removed now.
-    pub(crate) async fn find(self: &Arc<Self>) -> Result<(), WorldError> {
+    pub async fn find(self: &Arc<Self>) -> Result<(), WorldError> {
         self.engine.client().await?;
         let containers = self.clone();
         tokio::spawn(async move { containers.remove_leftovers().await });

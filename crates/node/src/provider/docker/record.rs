@@ -15,13 +15,13 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct State {
     /// Which incarnation.
-    pub(super) incarnation: u64,
+    pub incarnation: u64,
     /// The container; `None` while it is being created.
     pub(super) container: Option<RunningContainer>,
     /// `/proc/sys/kernel/random/boot_id`: process ids say nothing about another boot.
     pub(super) boot: String,
     /// What is kept of its output.
-    pub(super) logs: LogKeep,
+    pub logs: LogKeep,
     /// What is masked in its output.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) secrets: Vec<regrow_model::secret::SecretVersion>,
@@ -29,15 +29,15 @@ pub struct State {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) release: Option<String>,
     /// When its start began.
-    pub(super) since: Time,
+    pub since: Time,
     /// The port inside that is published.
-    pub(super) port: Option<u16>,
+    pub port: Option<u16>,
     /// The `STOPSIGNAL` of its image.
     pub(super) stop_signal: Option<String>,
     /// The volumes and folders with data that the slot has had on this node; `None`: unknown, so all may have had data.
     pub(super) data: Option<BTreeSet<String>>,
     /// How it ended.
-    pub(super) exit: Option<Exit>,
+    pub exit: Option<Exit>,
 }
 
 impl State {

@@ -71,7 +71,7 @@ impl Containers {
     /// Sends a signal to a container's first process. A paused container is unpaused, so that it can act on it.
     ///
     /// Docker is asked, because an agent that is not root may do that. If Docker does not answer, the kernel is.
-    pub(crate) async fn signal(&self, container: RunningContainer, signal: &str) -> Result<(), WorldError> {
+    pub async fn signal(&self, container: RunningContainer, signal: &str) -> Result<(), WorldError> {
         let id = container.id.to_string();
         let asked = async {
             let client = self.engine.client().await?.with_timeout(DOCKER_WAIT_MAX);

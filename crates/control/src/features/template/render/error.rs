@@ -21,7 +21,7 @@ impl Position {
     }
 
     /// The place of a byte of `text`.
-    pub(super) fn at(file: &str, text: &str, offset: usize) -> Position {
+    pub fn at(file: &str, text: &str, offset: usize) -> Position {
         let before = text.get(..offset).unwrap_or(text);
         let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
         Position {

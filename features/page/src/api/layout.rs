@@ -3,11 +3,11 @@
 use super::LogSource;
 use super::viewer::Viewer;
 use super::widgets::{Tone, badge, sentence};
-use crate::OutputOf;
-use crate::wire::Refusal;
 use axum::http::{StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
+use regrow_api::OutputOf;
+use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_control::status::{Overall, Status};
 use regrow_model::{Digest, Kind, Name};
@@ -142,7 +142,7 @@ pub(super) fn document(status: StatusCode, title: &str, body: Markup) -> Respons
                 link rel="stylesheet" href={ "/ui/assets/page.css?" (*ASSETS) };
                 script type="module" src={ "/ui/assets/page.js?" (*ASSETS) } {}
             }
-            body data-now=(crate::access::now().0) { (body) }
+            body data-now=(regrow_api::access::now().0) { (body) }
         }
     };
     let headers = [

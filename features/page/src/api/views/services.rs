@@ -1,8 +1,8 @@
 //! Services with their health, and the templates that read them.
 
 use super::Sources;
-use crate::page::layout::Content;
-use crate::page::widgets::{Tone, age, badge, empty, link, sentence, state, table};
+use crate::api::layout::Content;
+use crate::api::widgets::{Tone, age, badge, empty, link, sentence, state, table};
 use maud::{Markup, html};
 use regrow_control::status::{ServiceStatus, TemplateStatus};
 use regrow_model::observed::EndpointState;

@@ -1,11 +1,11 @@
 //! Finds objects by a part of their names.
 
 use super::{Sources, nodes};
-use crate::jobs::allowed;
-use crate::page::layout::{Content, Refresh};
-use crate::page::widgets::{card, count, url};
-use crate::wire::Refusal;
+use crate::api::layout::{Content, Refresh};
+use crate::api::widgets::{card, count, url};
 use maud::html;
+use regrow_api::jobs::allowed;
+use regrow_api::wire::Refusal;
 use regrow_model::Kind;
 
 const SHOWN_MAX: usize = 100;

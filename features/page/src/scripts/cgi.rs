@@ -1,11 +1,11 @@
 //! A request as the variables of CGI, and a script's output as a response. Source: RFC 3875, 4.1 and 6.
 
-use crate::access::{Caller, Origin, Peer};
 use axum::body::{Body, Bytes};
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
+use regrow_api::access::{Caller, Origin, Peer};
 
 /// Credentials, what has a variable of its own, and `Proxy`, which would become `HTTP_PROXY`.
 const NOT_TO_SCRIPTS: [&str; 7] =
@@ -30,7 +30,7 @@ pub(super) fn variables(request: &Parts, peer: &Peer, caller: &Caller, body_byte
         Origin::Unix { .. } => ("127.0.0.1".to_owned(), false),
     };
     let host =
-        crate::mount::host(&request.uri, &request.headers).parse().unwrap_or(Authority::from_static("localhost"));
+        regrow_api::mount::host(&request.uri, &request.headers).parse().unwrap_or(Authority::from_static("localhost"));
     let mut all = vec![
         ("GATEWAY_INTERFACE", "CGI/1.1".to_owned()),
         ("SERVER_SOFTWARE", concat!("regrow/", env!("CARGO_PKG_VERSION")).to_owned()),

@@ -1,11 +1,11 @@
 //! Runs a script for a web request, within limits of time, memory and output. It gets no arguments, and no shell is involved.
 
-use crate::error::{error, io_error};
-use crate::output::Output;
-use crate::pidfd::Pidfd;
 use regrow_model::limits;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::ScriptFolder;
+use regrow_node::error::{error, io_error};
+use regrow_node::output::Output;
+use regrow_node::pidfd::Pidfd;
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -52,14 +52,14 @@ pub async fn run(
     let mut command = Command::new(program);
     command.args([
         "supervisor",
-        crate::supervisor::LAUNCH,
+        regrow_node::supervisor::LAUNCH,
         &std::process::id().to_string(),
         &settings.memory_mib.to_string(),
     ]);
-    command.arg(folder.join(name)).current_dir(folder).env_clear().envs(crate::exec::base_environment());
+    command.arg(folder.join(name)).current_dir(folder).env_clear().envs(regrow_node::exec::base_environment());
     if let Some(user) = &settings.user {
-        let user = crate::owner::user(user).map_err(|unknown| error(WorldErrorKind::Refused, unknown.text))?;
-        command.uid(user.uid.as_raw()).gid(user.gid.as_raw()).envs(crate::exec::user_environment(&user));
+        let user = regrow_node::owner::user(user).map_err(|unknown| error(WorldErrorKind::Refused, unknown.text))?;
+        command.uid(user.uid.as_raw()).gid(user.gid.as_raw()).envs(regrow_node::exec::user_environment(&user));
     }
     command.envs(variables.iter().cloned()).envs(&settings.environment);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
@@ -72,7 +72,7 @@ pub async fn run(
     // Web servers ignore the exit code: that of a shell script is only that of its last command.
     match script.0.wait().await.map_err(cannot)? {
         status if status.code().is_none() => Err(error(WorldErrorKind::Other, format!("{name} ended by {status}"))),
-        status if status.code() == Some(crate::supervisor::NOT_RUN.into()) && printed.output.is_empty() => {
+        status if status.code() == Some(regrow_node::supervisor::NOT_RUN.into()) && printed.output.is_empty() => {
             tracing::warn!("cannot run {name}: {:?}", printed.errors.trim());
             Err(error(WorldErrorKind::Other, format!("cannot run {name}; the agent's log has the reason")))
         }
@@ -169,7 +169,7 @@ impl Script {
     /// Only until it is waited for: afterwards its id can be another process's.
     fn kill(&self) {
         if let Some(pid) = self.0.id() {
-            let _ = rustix::process::kill_process_group(crate::signal::pid(pid), rustix::process::Signal::KILL);
+            let _ = rustix::process::kill_process_group(regrow_node::signal::pid(pid), rustix::process::Signal::KILL);
         }
     }
 }

@@ -1,11 +1,11 @@
 //! The output of instances and runs as lines of text.
 
-use crate::Handle;
-use crate::task::spawn;
+use crate::api::LogSource;
+use regrow_agent::Handle;
+use regrow_agent::task::spawn;
 use regrow_api::jobs::Jobs;
 use regrow_api::jobs::wire::LogPiece;
 use regrow_api::logs::without_colours;
-use regrow_api::page::LogSource;
 use regrow_api::wire::LogsQuery;
 use regrow_api::{Agent, AgentError, Lines, OutputOf};
 use regrow_client::exit::plain;

@@ -1,9 +1,9 @@
 //! Nodes, and other members of gossip. Those that have failed stay in the list.
 
 use super::Sources;
-use crate::page::layout::Content;
-use crate::page::widgets::{self, age, link, sentence, state};
-use crate::page::{Snapshot, chart};
+use crate::api::layout::Content;
+use crate::api::widgets::{self, age, link, sentence, state};
+use crate::api::{Snapshot, chart};
 use maud::{Markup, html};
 use regrow_control::status::Status;
 use regrow_model::Name;

@@ -1,11 +1,11 @@
 //! What is wrong, each with its explanation and the button that helps.
 
 use super::{Sources, groups, nodes, object};
-use crate::page::change::{Verb, button};
-use crate::page::widgets::{Tone, clock, count, sentence};
-use crate::page::{Snapshot, chart};
-use crate::wire::Refusal;
+use crate::api::change::{Verb, button};
+use crate::api::widgets::{Tone, clock, count, sentence};
+use crate::api::{Snapshot, chart};
 use maud::{Markup, html};
+use regrow_api::wire::Refusal;
 use regrow_control::features::deploy::Progress;
 use regrow_control::status::{GroupStatus, Status};
 use regrow_model::{Kind, Ref};

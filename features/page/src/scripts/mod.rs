@@ -5,22 +5,24 @@
 //! its origin with the web page.
 
 mod cgi;
+mod client;
+pub(crate) mod runner;
 
-use crate::access::{Outcome, Peer, RequestContext, Target};
-use crate::mount::{Api, CrossOrigin, Permission, not_found, refuse};
-use crate::wire::Refusal;
-use crate::{Answer, BoxFuture, page};
+use crate::api;
 use axum::Extension;
-use axum::body::{Body, Bytes};
+use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response, Result};
 use axum::routing::any;
+use regrow_api::access::{Outcome, Peer, RequestContext, Target};
+use regrow_api::mount::{Api, CrossOrigin, Permission, not_found, refuse};
+use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::{SCRIPTS_PATH, ScriptFolder};
-use std::collections::BTreeMap;
+use runner::ScriptRunner;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
@@ -28,22 +30,6 @@ use tokio::sync::Semaphore;
 const RUNNING_MAX: usize = 32;
 /// Largest body of a request.
 const BODY_BYTES_MAX: usize = 1 << 20;
-
-/// The scripts of this node.
-pub trait Scripts: Send + Sync + 'static {
-    /// The folders of the spec by their URL paths, each with an absolute `folder`.
-    fn folders(&self) -> Answer<'_, BTreeMap<String, ScriptFolder>>;
-    /// The names of the scripts in one of them.
-    fn list(&self, folder: ScriptFolder) -> Answer<'_, Vec<String>>;
-    /// Runs one, and returns what it has printed. Errors: `NotFound`, there is no such script; `Timeout`; it has failed.
-    fn run(
-        &self,
-        folder: ScriptFolder,
-        name: String,
-        variables: Vec<(String, String)>,
-        body: Bytes,
-    ) -> BoxFuture<'_, Result<Vec<u8>, WorldError>>;
-}
 
 struct Room {
     public: Semaphore,
@@ -54,10 +40,10 @@ struct Room {
 const PERMISSIONS: &[Permission] = &[("/cgi-bin/*", |_| Asked::Public)];
 
 /// The API of scripts.
-pub fn api(scripts: Arc<dyn Scripts>) -> Api {
+pub fn api(scripts: Arc<ScriptRunner>) -> Api {
     Api::new(SCRIPTS_PATH, PERMISSIONS)
         .cross_origin(CrossOrigin::ByHeaders)
-        .for_browsers(page::refused)
+        .for_browsers(api::refused)
         .route("/cgi-bin/{*path}", any(answer))
         .with_state((
             scripts,
@@ -71,7 +57,7 @@ pub(crate) fn asked(folder: &ScriptFolder) -> Asked<'static> {
 }
 
 async fn answer(
-    State((scripts, room)): State<(Arc<dyn Scripts>, Arc<Room>)>,
+    State((scripts, room)): State<(Arc<ScriptRunner>, Arc<Room>)>,
     Path(path): Path<String>,
     Extension(context): Extension<RequestContext>,
     Extension(peer): Extension<Peer>,
@@ -92,7 +78,7 @@ async fn answer(
     let target = || Target::Named(format!("{script:.256}"));
     context
         .may(&asked(&folder), "script", target)
-        .map_err(|why| refuse(&request.uri, &request.headers, Some(page::refused), why))?;
+        .map_err(|why| refuse(&request.uri, &request.headers, Some(api::refused), why))?;
     let too_large = |_| (StatusCode::PAYLOAD_TOO_LARGE, "the body has more than 1 MiB, or did not arrive\n");
     let body = axum::body::to_bytes(body, BODY_BYTES_MAX).await.map_err(too_large)?;
     let busy = |_| {

@@ -1,14 +1,14 @@
 //! The page of one object: its state, its explanation, its buttons, its output.
 
 use super::{Sources, groups, nodes, services, timeline};
-use crate::OutputOf;
-use crate::mount::not_found;
-use crate::page::LogSource;
-use crate::page::change::{self, Verb};
-use crate::page::layout::Content;
-use crate::page::widgets::{self, card, clock, link, sentence, url};
-use crate::wire::Refusal;
+use crate::api::LogSource;
+use crate::api::change::{self, Verb};
+use crate::api::layout::Content;
+use crate::api::widgets::{self, card, clock, link, sentence, url};
 use maud::{Markup, html};
+use regrow_api::OutputOf;
+use regrow_api::mount::not_found;
+use regrow_api::wire::Refusal;
 use regrow_control::explain::Explanation;
 use regrow_model::{Kind, Ref};
 
@@ -82,7 +82,7 @@ pub(super) async fn explanation(from: Sources<'_>, object: &Ref) -> Result<Optio
         return Ok(None);
     }
     let mut explanation = from.pages.dashboard.explain(object.clone()).await?;
-    crate::agent::http::hide_other_objects(&mut explanation, caller);
+    regrow_api::agent::http::hide_other_objects(&mut explanation, caller);
     // One apply is the cause of what happens in all groups, and each has a page of its own.
     let group =
         |it: &Ref| if it.kind == Kind::Group { Some(it.name.clone()) } else { it.instance_id().map(|id| id.group) };

@@ -1,11 +1,11 @@
 //! Events, in chains: what began something, and what followed from it.
 
 use super::Sources;
-use crate::page::Snapshot;
-use crate::page::layout::Content;
-use crate::page::widgets::{self, card, clock, count, sentence, url};
-use crate::wire::Refusal;
+use crate::api::Snapshot;
+use crate::api::layout::Content;
+use crate::api::widgets::{self, card, clock, count, sentence, url};
 use maud::{Markup, html};
+use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_model::event::EventKind;
 use regrow_model::{CauseId, Event, Kind, Ref};

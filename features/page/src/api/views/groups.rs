@@ -1,7 +1,7 @@
 //! Groups and their instances: as tiles over nodes, and as a table.
 
 use super::nodes;
-use crate::page::widgets::{Tone, age, badge, link, sentence, table};
+use crate::api::widgets::{Tone, age, badge, link, sentence, table};
 use maud::{Markup, html};
 use regrow_control::status::{GroupStatus, InstanceStatus, Status};
 use regrow_model::Name;

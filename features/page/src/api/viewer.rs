@@ -1,11 +1,11 @@
 //! Who looks at a page, what they may see, and the token against forged forms.
 
-use crate::access::{RequestContext, cookie};
-use crate::wire::{Refusal, RefusalKind};
 use axum::extract::FromRequestParts;
 use axum::http::Uri;
 use axum::http::request::Parts;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use regrow_api::access::{RequestContext, cookie};
+use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::{Access, Asked};
 use regrow_model::Kind;
 use regrow_model::access::{Role, Seal};

@@ -6,11 +6,11 @@
 use super::layout::{self, Refresh};
 use super::viewer::Viewer;
 use super::{LogSource, Pages, Snapshot, views};
-use crate::wire::Refusal;
-use crate::{AgentError, Lines};
 use axum::body::{Body, Bytes};
 use axum::response::IntoResponse;
 use futures_util::{StreamExt, stream};
+use regrow_api::wire::Refusal;
+use regrow_api::{AgentError, Lines};
 use serde::Serialize;
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;

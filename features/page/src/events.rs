@@ -2,9 +2,9 @@
 //! would show none while the store is away.
 
 use super::STORE_WAIT_MAX;
-use crate::events;
-use crate::record_store::RecordStore;
-use crate::task::spawn;
+use regrow_agent::events;
+use regrow_agent::record_store::RecordStore;
+use regrow_agent::task::spawn;
 use regrow_model::key::EVENTS;
 use regrow_model::limits::EVENTS_KEPT;
 use regrow_model::{Event, EventId};

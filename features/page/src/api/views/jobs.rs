@@ -2,15 +2,15 @@
 
 use super::Sources;
 use super::object::heading;
-use crate::jobs::allowed;
-use crate::jobs::wire::RunsQuery;
-use crate::mount::not_found;
-use crate::page::LogSource;
-use crate::page::change::{self, Verb};
-use crate::page::layout::{Content, Refresh};
-use crate::page::widgets::{self, age, card, clock, empty, link, sentence, state, table};
-use crate::wire::Refusal;
+use crate::api::LogSource;
+use crate::api::change::{self, Verb};
+use crate::api::layout::{Content, Refresh};
+use crate::api::widgets::{self, age, card, clock, empty, link, sentence, state, table};
 use maud::{Markup, html};
+use regrow_api::jobs::allowed;
+use regrow_api::jobs::wire::RunsQuery;
+use regrow_api::mount::not_found;
+use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_model::run::Run;
 use regrow_model::spec::{Parameter, ParameterType};

@@ -1,13 +1,13 @@
 //! The search of logs: a form, counts over time, and the newest matches.
 
 use super::Sources;
-use crate::logs::{self, SearchRequest, SearchResponse, without_colours};
-use crate::page::layout::{Content, Refresh};
-use crate::page::viewer::Fields;
-use crate::page::widgets::{self, card, clock, count, sentence, url};
-use crate::wire::Refusal;
+use crate::api::layout::{Content, Refresh};
+use crate::api::viewer::Fields;
+use crate::api::widgets::{self, card, clock, count, sentence, url};
 use axum::http::StatusCode;
 use maud::{Markup, html};
+use regrow_api::logs::{self, SearchRequest, SearchResponse, without_colours};
+use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_logs::{Hit, Source, Stream, rfc3339};
 use regrow_model::Time;
@@ -30,7 +30,7 @@ pub(super) async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
 async fn search(Sources { pages, viewer, .. }: Sources<'_>) -> Result<SearchResponse, Refusal> {
     let given = |field| Some(viewer.query.get(field).trim()).filter(|text| !text.is_empty());
     let request = SearchRequest {
-        name: given("name").map(crate::mount::name).transpose()?,
+        name: given("name").map(regrow_api::mount::name).transpose()?,
         query: viewer.query.get("q").to_owned(),
         since: given("since").map(str::to_owned),
         until: given("until").map(str::to_owned),

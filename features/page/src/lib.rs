@@ -1,21 +1,22 @@
 //! What the web page shows. All open pages share one snapshot, and none waits long for the store or for other nodes.
 
+pub mod api;
 mod events;
 mod output;
+pub mod scripts;
 
-use super::Handle;
-use super::record_store::RecordStore;
-use super::task::spawn;
-use crate::Feature;
-use crate::jobs::JobsApi;
-use crate::log_archive::LogArchive;
+use api::{LogSource, Snapshot};
 use events::EventCache;
+use regrow_agent::jobs::JobsApi;
+use regrow_agent::log_archive::LogArchive;
+use regrow_agent::record_store::RecordStore;
+use regrow_agent::task::spawn;
+use regrow_agent::{Feature, Handle};
 use regrow_api::jobs::Jobs;
 use regrow_api::jobs::wire::RunsQuery;
 use regrow_api::login::LimitedLogins;
-use regrow_api::page::{Dashboard, LogSource, Snapshot};
 use regrow_api::wire::UsageQuery;
-use regrow_api::{Agent, AgentError, Answer, Lines};
+use regrow_api::{Agent, AgentError, Lines};
 use regrow_control::explain::{Explanation, explain};
 use regrow_control::features::job::order::{self, RunRequest};
 use regrow_control::reconcile::Command;
@@ -39,7 +40,7 @@ pub(crate) const STORE_WAIT_MAX: Duration = Duration::from_millis(500);
 const RUNS: usize = 6;
 
 /// The page's backend.
-pub(super) struct DashboardApi {
+pub struct DashboardApi {
     agent: Handle,
     jobs: Arc<dyn Jobs>,
     events: EventCache,
@@ -56,16 +57,17 @@ struct Cached {
 
 /// Starts the web page, and the scripts that answer as pages.
 pub fn start(agent: &Handle, logins: Arc<LimitedLogins>, logs: LogArchive) -> Feature {
-    let (jobs, scripts) = (Arc::new(JobsApi::new(agent.clone())), Arc::new(agent.clone()));
+    let (jobs, scripts) =
+        (Arc::new(JobsApi::new(agent.clone())), Arc::new(scripts::runner::ScriptRunner(agent.clone())));
     let dashboard = Arc::new(DashboardApi::new(agent.clone(), jobs.clone(), agent.records.clone()));
     let (agent, logs, streams) = (Arc::new(agent.clone()), Arc::new(logs), Default::default());
-    let pages = regrow_api::page::Pages { dashboard, agent, jobs, scripts: scripts.clone(), logins, logs, streams };
-    let apis = regrow_api::page::apis(pages).into_iter().chain([regrow_api::scripts::api(scripts)]).collect();
+    let pages = api::Pages { dashboard, agent, jobs, scripts: scripts.clone(), logins, logs, streams };
+    let apis = api::apis(pages).into_iter().chain([scripts::api(scripts)]).collect();
     Feature { apis, ..Feature::default() }
 }
 
 impl DashboardApi {
-    pub(super) fn new(agent: Handle, jobs: Arc<dyn Jobs>, record_store: RecordStore) -> DashboardApi {
+    pub(crate) fn new(agent: Handle, jobs: Arc<dyn Jobs>, record_store: RecordStore) -> DashboardApi {
         DashboardApi {
             agent,
             jobs,
@@ -108,45 +110,45 @@ impl DashboardApi {
     }
 }
 
-impl Dashboard for DashboardApi {
-    fn snapshot(&self) -> Answer<'_, Arc<Snapshot>> {
-        Box::pin(async {
-            let mut cache = self.cache.lock().await;
-            if let Some(cached) = &mut *cache
-                && self.is_current(cached).await?
-            {
-                return Ok(cached.snapshot.clone());
-            }
-            let (snapshot, taken) = (Arc::new(self.take_snapshot().await?), Instant::now());
-            let asked = cache.as_ref().map(|cached| cached.usage_asked).filter(|asked| asked.elapsed() < USAGE_EVERY);
-            let usage_asked = asked.unwrap_or_else(|| self.ask_for_usage());
-            *cache = Some(Cached { snapshot: snapshot.clone(), taken, checked: taken, usage_asked });
-            Ok(snapshot)
-        })
+impl DashboardApi {
+    /// The cluster now. All pages get the same `Arc` until something may have changed.
+    pub(crate) async fn snapshot(&self) -> Result<Arc<Snapshot>, AgentError> {
+        let mut cache = self.cache.lock().await;
+        if let Some(cached) = &mut *cache
+            && self.is_current(cached).await?
+        {
+            return Ok(cached.snapshot.clone());
+        }
+        let (snapshot, taken) = (Arc::new(self.take_snapshot().await?), Instant::now());
+        let asked = cache.as_ref().map(|cached| cached.usage_asked).filter(|asked| asked.elapsed() < USAGE_EVERY);
+        let usage_asked = asked.unwrap_or_else(|| self.ask_for_usage());
+        *cache = Some(Cached { snapshot: snapshot.clone(), taken, checked: taken, usage_asked });
+        Ok(snapshot)
     }
 
-    fn explain(&self, object: Ref) -> Answer<'_, Explanation> {
-        Box::pin(async move {
-            let events = self.events.all().await;
-            self.agent.report(move |it| explain(&it.view, &events, &it.held, &object, now())).await
-        })
+    /// Why an object is as it is. It does not wait for the store.
+    pub(crate) async fn explain(&self, object: Ref) -> Result<Explanation, AgentError> {
+        let events = self.events.all().await;
+        self.agent.report(move |it| explain(&it.view, &events, &it.held, &object, now())).await
     }
 
-    fn preview(&self, command: Command) -> Answer<'_, Plan> {
-        Box::pin(async move {
-            self.agent.check_store()?;
-            self.agent.dry_run(move |it| it.of_command(&command, now())).await?.map_err(|it| crate::handle::order(&it))
-        })
+    /// What would be done first after a command.
+    pub(crate) async fn preview(&self, command: Command) -> Result<Plan, AgentError> {
+        self.agent.check_store()?;
+        self.agent
+            .dry_run(move |it| it.of_command(&command, now()))
+            .await?
+            .map_err(|it| regrow_agent::handle::order(&it))
     }
 
-    fn check_run(&self, job: Name, request: RunRequest) -> Answer<'_, ()> {
-        Box::pin(async move {
-            let order = self.agent.look(move |it| order::order(it.view(), &job, &request, "", now())).await?;
-            order.map(drop).map_err(|error| AgentError::Usage(error.to_string()))
-        })
+    /// Whether a run would be accepted.
+    pub(crate) async fn check_run(&self, job: Name, request: RunRequest) -> Result<(), AgentError> {
+        let order = self.agent.look(move |it| order::order(it.view(), &job, &request, "", now())).await?;
+        order.map(drop).map_err(|error| AgentError::Usage(error.to_string()))
     }
 
-    fn output(&self, of: LogSource) -> Answer<'_, Lines> {
-        Box::pin(async move { Ok(output::follow(self.agent.clone(), self.jobs.clone(), of)) })
+    /// Output as text, without line ends: some of the past, then what follows.
+    pub(crate) async fn output(&self, of: LogSource) -> Result<Lines, AgentError> {
+        Ok(output::follow(self.agent.clone(), self.jobs.clone(), of))
     }
 }

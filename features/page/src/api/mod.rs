@@ -21,40 +21,26 @@ mod widgets;
 
 pub(crate) use login::refused;
 
-use crate::jobs::Jobs;
-use crate::login::LimitedLogins;
-use crate::logs::Logs;
-use crate::mount::{Api, CrossOrigin, FORM_BYTES_MAX, Permission};
-use crate::scripts::Scripts;
-use crate::{Agent, Answer, Lines, OutputOf};
+use crate::DashboardApi;
+use crate::scripts::runner::ScriptRunner;
+use regrow_agent::samples::Sample;
+use regrow_api::jobs::Jobs;
+use regrow_api::login::LimitedLogins;
+use regrow_api::logs::Logs;
+use regrow_api::mount::{Api, CrossOrigin, FORM_BYTES_MAX, Permission};
+
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
+use regrow_api::{Agent, OutputOf};
 use regrow_control::access::Asked;
-use regrow_control::explain::Explanation;
-use regrow_control::features::job::order::RunRequest;
-use regrow_control::reconcile::Command;
 use regrow_control::status::Status;
 use regrow_control::status::usage::Usage;
 use regrow_model::run::Run;
-use regrow_model::{Event, EventId, Kind, Plan, Ref, RunId, Time};
+use regrow_model::{Event, EventId, Kind, RunId};
 use std::sync::Arc;
 use viewer::Viewer;
-
-/// What the page needs from the agent beyond its APIs.
-pub trait Dashboard: Send + Sync + 'static {
-    /// The cluster now. All pages get the same `Arc` until something may have changed.
-    fn snapshot(&self) -> Answer<'_, Arc<Snapshot>>;
-    /// Why an object is as it is. It does not wait for the store.
-    fn explain(&self, object: Ref) -> Answer<'_, Explanation>;
-    /// What would be done first after a command.
-    fn preview(&self, command: Command) -> Answer<'_, Plan>;
-    /// Whether a run would be accepted.
-    fn check_run(&self, job: regrow_model::Name, request: RunRequest) -> Answer<'_, ()>;
-    /// Output as text, without line ends: some of the past, then what follows.
-    fn output(&self, of: LogSource) -> Answer<'_, Lines>;
-}
 
 /// What all pages show.
 #[derive(Clone)]
@@ -71,19 +57,6 @@ pub struct Snapshot {
     pub runs: Vec<Run>,
 }
 
-/// The cluster at one moment, for charts.
-#[derive(Clone, Copy, Debug)]
-pub struct Sample {
-    /// When.
-    pub at: Time,
-    /// Instances that passed their checks.
-    pub healthy: usize,
-    /// Runs of jobs that had not ended; `None`: unknown.
-    pub runs: Option<u64>,
-    /// The load of this node.
-    pub load: f64,
-}
-
 /// Whose output a page follows.
 #[derive(Clone, Debug)]
 pub enum LogSource {
@@ -95,10 +68,10 @@ pub enum LogSource {
 
 /// The state of the handlers.
 pub struct Pages {
-    pub dashboard: Arc<dyn Dashboard>,
+    pub dashboard: Arc<DashboardApi>,
     pub agent: Arc<dyn Agent>,
     pub jobs: Arc<dyn Jobs>,
-    pub scripts: Arc<dyn Scripts>,
+    pub scripts: Arc<ScriptRunner>,
     pub logins: Arc<LimitedLogins>,
     pub logs: Arc<dyn Logs>,
     pub streams: live::Streams,
@@ -151,7 +124,7 @@ async fn first_page(pages: State<Arc<Pages>>, viewer: Viewer, headers: HeaderMap
     };
     match layout::tabs(&viewer).next() {
         Some((path, _)) => Redirect::to(path).into_response(),
-        None => crate::mount::refuse(&viewer.uri, &headers, Some(refused), why),
+        None => regrow_api::mount::refuse(&viewer.uri, &headers, Some(refused), why),
     }
 }
 

@@ -14,10 +14,10 @@ mod timeline;
 use super::layout::{Content, Refresh};
 use super::viewer::Viewer;
 use super::{Pages, Snapshot};
-use crate::AgentError;
-use crate::agent::http::as_seen_by;
-use crate::mount::not_found;
-use crate::wire::{Refusal, RefusalKind};
+use regrow_api::AgentError;
+use regrow_api::agent::http::as_seen_by;
+use regrow_api::mount::not_found;
+use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::{Access, Asked};
 use regrow_model::Kind;
 use std::time::Duration;
@@ -72,7 +72,7 @@ async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
         ("logs", "") => logs::view(from).await,
         ("search", "") => search::view(from).await,
         ("jobs", "") => jobs::all(from).await,
-        ("job", name) => jobs::job(from, crate::mount::name(name)?).await,
+        ("job", name) => jobs::job(from, regrow_api::mount::name(name)?).await,
         ("run", id) => jobs::run(from, id.parse().map_err(|_| unknown())?).await,
         _ => object::view(from, path.parse().map_err(|_| unknown())?).await,
     }

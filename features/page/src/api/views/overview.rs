@@ -1,12 +1,13 @@
 //! The first page: what is wrong and why, then groups over nodes, then what happened.
 
 use super::{Sources, groups, problems, timeline};
-use crate::page::change::{Verb, button};
-use crate::page::layout::Content;
-use crate::page::widgets::{age, card, count, empty, link, state};
-use crate::page::{Sample, chart};
-use crate::wire::Refusal;
+use crate::api::change::{Verb, button};
+use crate::api::chart;
+use crate::api::layout::Content;
+use crate::api::widgets::{age, card, count, empty, link, state};
 use maud::{Markup, html};
+use regrow_agent::samples::Sample;
+use regrow_api::wire::Refusal;
 use regrow_model::Kind;
 use regrow_model::event::EventKind;
 
