@@ -59,7 +59,7 @@ pub struct Shared {
     pub published: Published,
     /// The figures of the last hour.
     pub samples: History,
-    pub(crate) inbox: mpsc::Sender<Message>,
+    pub inbox: mpsc::Sender<Message>,
     pub(crate) store_contact: StoreContact,
     pub(crate) timed_store: Arc<TimedStore>,
     pub(crate) tasks: Statuses,

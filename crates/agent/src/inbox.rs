@@ -7,7 +7,7 @@ use regrow_model::{Name, Revision};
 use tokio::sync::{mpsc, oneshot};
 
 /// A message to the reconciler's loop.
-pub(super) enum Message {
+pub enum Message {
     /// For the reconciler.
     Input(Input),
     /// The whole content of the store, after changes were missed.

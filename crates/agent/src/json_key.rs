@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use std::sync::Arc;
 
 /// A key, and the revision at which it was last read or written here.
-pub(super) struct JsonKey {
+pub struct JsonKey {
     store: Arc<dyn Store>,
     key: String,
     revision: Revision,
@@ -17,10 +17,7 @@ pub(super) struct JsonKey {
 
 impl JsonKey {
     /// Reads a key. A value that does not fit counts as missing.
-    pub(super) async fn read<T: DeserializeOwned>(
-        store: &Arc<dyn Store>,
-        key: String,
-    ) -> Result<(JsonKey, Option<T>), Error> {
+    pub async fn read<T: DeserializeOwned>(store: &Arc<dyn Store>, key: String) -> Result<(JsonKey, Option<T>), Error> {
         let found = store.range(RangeRequest::key(key.clone())).await?.kvs.pop();
         let revision = found.as_ref().map_or(Revision(0), |found| found.mod_revision);
         let value = found.and_then(|found| {
@@ -30,12 +27,12 @@ impl JsonKey {
     }
 
     /// Replaces the value; `false`: somebody else has changed it.
-    pub(super) async fn write(&mut self, value: &impl Serialize) -> Result<bool, Error> {
+    pub async fn write(&mut self, value: &impl Serialize) -> Result<bool, Error> {
         self.swap(Op::Put(put(self.key.clone(), value))).await
     }
 
     /// Deletes the key; `false`: somebody else has changed it.
-    pub(super) async fn delete(mut self) -> Result<bool, Error> {
+    pub async fn delete(mut self) -> Result<bool, Error> {
         self.swap(Op::DeleteRange(DeleteRangeRequest::key(self.key.clone()))).await
     }
 
@@ -50,12 +47,12 @@ impl JsonKey {
 }
 
 /// A request that puts a value as JSON.
-pub(super) fn put(key: String, value: &impl Serialize) -> PutRequest {
+pub fn put(key: String, value: &impl Serialize) -> PutRequest {
     PutRequest::new(key, serde_json::to_vec(value).expect("records always serialise"))
 }
 
 /// The keys under a prefix, without it, the oldest first.
-pub(super) async fn list(store: &dyn Store, prefix: &'static str) -> Result<Vec<String>, Error> {
+pub async fn list(store: &dyn Store, prefix: &'static str) -> Result<Vec<String>, Error> {
     let mut all = store.range(RangeRequest { keys_only: true, ..RangeRequest::prefix(prefix) }).await?.kvs;
     all.sort_by_key(|kv| kv.create_revision);
     Ok(all.iter().map(|kv| String::from_utf8_lossy(&kv.key[prefix.len()..]).into_owned()).collect())

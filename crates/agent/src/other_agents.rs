@@ -21,7 +21,7 @@ impl OtherAgents {
     }
 
     /// A client for the agent at this URL.
-    pub(super) fn client(&self, url: &str) -> Result<Client, AgentError> {
+    pub fn client(&self, url: &str) -> Result<Client, AgentError> {
         Client::find(Some(url), &self.data, &Access::default()).map_err(refused)
     }
 }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 pub struct Role {
     pub(crate) leads: bool,
     /// `None`: no spec was applied.
-    pub(crate) cluster: Option<Arc<Cluster>>,
+    pub cluster: Option<Arc<Cluster>>,
 }
 
 /// The loop's side.

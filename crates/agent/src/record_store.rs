@@ -152,7 +152,7 @@ impl RecordStore {
     }
 
     /// Commits a transaction whole, or not at all.
-    pub(super) async fn commit(&self, transaction: Transaction) -> Result<Revision, CommitError> {
+    pub async fn commit(&self, transaction: Transaction) -> Result<Revision, CommitError> {
         let tally = Tally::of(&transaction.changes);
         let revision = self.write(transaction).await?;
         self.tally.lock().unwrap_or_else(PoisonError::into_inner).add(tally);

@@ -40,7 +40,7 @@ pub(crate) struct Joined {
 /// An agent with all its features.
 pub struct Runtime {
     pub(crate) joined: Joined,
-    pub(crate) settings: Settings,
+    pub settings: Settings,
     pub(crate) listeners: Listeners,
     pub drained: Vec<BoxFuture<'static, ()>>,
     pub(crate) flush: Vec<BoxFuture<'static, ()>>,

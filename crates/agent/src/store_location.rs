@@ -69,7 +69,7 @@ impl Hosted {
     }
 
     /// Its disk, if it is open.
-    pub(super) fn disk(&self) -> Option<Arc<EncryptedDisk>> {
+    pub fn disk(&self) -> Option<Arc<EncryptedDisk>> {
         self.engine.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, disk)| disk.clone())
     }
 }

@@ -23,14 +23,14 @@ pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) 
 }
 
 /// A [`JoinSet`]: its tasks are aborted when it is dropped.
-pub(crate) struct TaskSet<T = ()>(JoinSet<T>);
+pub struct TaskSet<T = ()>(JoinSet<T>);
 
 impl<T: Send + 'static> TaskSet<T> {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         TaskSet(JoinSet::new())
     }
 
-    pub(crate) fn spawn(&mut self, task: impl Future<Output = T> + Send + 'static) -> AbortHandle {
+    pub fn spawn(&mut self, task: impl Future<Output = T> + Send + 'static) -> AbortHandle {
         self.0.spawn(task.boxed())
     }
 
@@ -54,7 +54,7 @@ impl<T: Send + 'static> TaskSet<T> {
         std::future::pending().await
     }
 
-    pub(crate) async fn join_all(self) -> Vec<T> {
+    pub async fn join_all(self) -> Vec<T> {
         self.0.join_all().await
     }
 }

@@ -21,7 +21,6 @@
 pub mod access;
 pub mod agent;
 pub mod cache;
-pub mod chat;
 pub mod consul;
 pub mod deploy;
 pub mod dns;
@@ -37,12 +36,11 @@ pub mod logs;
 pub mod membership;
 pub mod metrics;
 pub mod mount;
-pub mod notify;
 pub mod pools;
 pub mod registry;
 pub mod secrets;
 pub mod serf;
-mod signature;
+pub mod signature;
 pub mod wire;
 
 pub use agent::{Agent, AgentError, BoxFuture, Lines, OutputOf};

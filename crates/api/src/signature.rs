@@ -4,7 +4,7 @@ use regrow_text::Secret;
 use ring::hmac;
 
 /// Whether `hex` is the HMAC-SHA256 of `message`. Without a secret it never is, and that takes as long.
-pub(crate) fn is_hmac(secret: Option<&Secret>, message: &[u8], hex: &[u8]) -> bool {
+pub fn is_hmac(secret: Option<&Secret>, message: &[u8], hex: &[u8]) -> bool {
     let digit = |digit: &u8| char::from(*digit).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
     let tag: Option<Vec<u8>> = hex.chunks(2).map(|pair| Some(16 * digit(&pair[0])? + digit(pair.get(1)?)?)).collect();
     let secret = bytes(secret);

@@ -2,11 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use regrow_api::chat::ChatInbox;
 use regrow_api::consul::ConsulBackend;
 use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
 use regrow_api::login::{Logins, Methods, Proof, Session};
-use regrow_api::notify::{Notifications, TargetStatus};
 use regrow_api::registry::{Catalogs, ServiceRegistry};
 use regrow_api::{
     Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf,
@@ -20,7 +18,7 @@ use regrow_api::{
     wire::{AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery},
 };
 use regrow_api::{deploy, logs, secrets};
-use regrow_control::features::{chat, notify::Notice, registry};
+use regrow_control::features::registry;
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::{
     apply::{Difference, Replication, Resolved},
@@ -40,6 +38,10 @@ use regrow_model::{
     spec::Job,
 };
 use regrow_model::{observed::WorldError, spec::ScriptFolder};
+use regrow_notify::api::{Notifications, TargetStatus};
+use regrow_notify::chat::api::ChatInbox;
+use regrow_notify::chat::decide;
+use regrow_notify::decide::Notice;
 use regrow_page::api::{Dashboard, LogSource, Snapshot};
 use regrow_page::scripts::Scripts;
 use regrow_text::Secret;
@@ -332,7 +334,7 @@ impl ChatInbox for Unavailable {
     fn signing_secret(&self) -> regrow_api::Answer<'_, Option<Secret>> {
         unavailable()
     }
-    fn accept(&self, _: chat::Request) -> regrow_api::Answer<'_, ()> {
+    fn accept(&self, _: decide::Request) -> regrow_api::Answer<'_, ()> {
         unavailable()
     }
 }

@@ -21,5 +21,5 @@ pub mod metrics;
 pub mod reconcile;
 pub mod status;
 
-#[cfg(test)]
-mod world;
+#[cfg(any(test, feature = "suite"))]
+pub mod world;

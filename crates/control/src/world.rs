@@ -19,11 +19,11 @@ use std::time::Duration;
 /// More rounds than any change of these tests needs: whoever does not settle plans in circles.
 const ROUNDS_MAX: usize = 500;
 
-pub(crate) fn name(text: &str) -> Name {
+pub fn name(text: &str) -> Name {
     Name::new(text).expect("a name")
 }
 
-pub(crate) fn id(text: &str) -> InstanceId {
+pub fn id(text: &str) -> InstanceId {
     text.parse().expect("an instance's id")
 }
 
@@ -38,24 +38,24 @@ pub(crate) enum Fate {
     Done,
 }
 
-pub(crate) struct World {
-    pub(crate) view: View,
-    pub(crate) now: Time,
-    pub(crate) events: Vec<(EventId, Event)>,
+pub struct World {
+    pub view: View,
+    pub now: Time,
+    pub events: Vec<(EventId, Event)>,
     /// Pid and life of each process that is there.
     pub(crate) processes: BTreeMap<InstanceId, (u64, u32)>,
     /// Instances whose checks fail.
-    pub(crate) sick: BTreeSet<InstanceId>,
+    pub sick: BTreeSet<InstanceId>,
     /// Programs that cannot be started, and why.
-    pub(crate) refused: BTreeMap<String, WorldErrorKind>,
+    pub refused: BTreeMap<String, WorldErrorKind>,
     /// Ports that somebody else has.
     pub(crate) foreign_ports: BTreeSet<u16>,
     /// Programs whose checks fail.
-    pub(crate) broken: BTreeSet<String>,
+    pub broken: BTreeSet<String>,
     /// Programs that end as soon as they have started.
-    pub(crate) crashing: BTreeSet<String>,
+    pub crashing: BTreeSet<String>,
     /// Nodes without Docker.
-    pub(crate) no_docker: BTreeSet<Name>,
+    pub no_docker: BTreeSet<Name>,
     /// Nodes and images that cannot be pulled there.
     pub(crate) no_image: BTreeSet<(Name, String)>,
     /// Templates load what is there.
@@ -87,7 +87,7 @@ impl World {
     }
 
     /// A node with these tags; the address of `n1` is 127.0.0.1, and so on.
-    pub(crate) fn node(&mut self, node: &str, tags: Value) {
+    pub fn node(&mut self, node: &str, tags: Value) {
         let record = observed::Node {
             address: node.replace('n', "127.0.0."),
             version: "0.1.0".into(),
@@ -99,7 +99,7 @@ impl World {
     }
 
     /// Several nodes, `n1` and so on.
-    pub(crate) fn nodes(&mut self, count: usize) {
+    pub fn nodes(&mut self, count: usize) {
         (2..=count).for_each(|number| self.node(&format!("n{number}"), json!({})));
     }
 
@@ -115,7 +115,7 @@ impl World {
     }
 
     /// The end of a node with all that runs there, confirmed by two sources.
-    pub(crate) fn lose(&mut self, node: &str) {
+    pub fn lose(&mut self, node: &str) {
         self.cut_off(node);
         let there = |id: &InstanceId| self.view.instances.get(id).is_some_and(|seen| seen.node == name(node));
         let gone: Vec<InstanceId> = self.processes.keys().filter(|id| there(id)).cloned().collect();
@@ -160,19 +160,19 @@ impl World {
     }
 
     /// A service `web` with one check, and a group `web` of `sleep` in it, as `changes` says otherwise.
-    pub(crate) fn web(changes: Value) -> World {
+    pub fn web(changes: Value) -> World {
         let mut world = World::new();
         world.service("web", json!({"checks": [{"http": "/", "fall": 1}]}));
         world.group("web", changes);
         world
     }
 
-    pub(crate) fn cause(&mut self) -> CauseId {
+    pub fn cause(&mut self) -> CauseId {
         self.salt += 1;
         CauseId::new(self.now, self.salt)
     }
 
-    pub(crate) fn put(&mut self, record: Record) {
+    pub fn put(&mut self, record: Record) {
         let revision = Revision(self.view.revision.0 + 1);
         self.view.put(record, revision);
     }
@@ -183,7 +183,7 @@ impl World {
         self.put(Record::DesiredService(name(service), desired::Service { spec, cause }));
     }
 
-    pub(crate) fn group(&mut self, group: &str, changes: Value) {
+    pub fn group(&mut self, group: &str, changes: Value) {
         let mut spec = json!({
             "service": group, "size": 3, "provider": "process", "command": ["v1", "${PORT}"], "drain": "0s",
         });
@@ -206,7 +206,7 @@ impl World {
         self.put(Record::DesiredGroup(name(group), Box::new(wanted)));
     }
 
-    pub(crate) fn job(&mut self, job: &str, spec: Value) {
+    pub fn job(&mut self, job: &str, spec: Value) {
         let (spec, cause) = (serde_json::from_value(spec).expect("a job's spec"), self.cause());
         self.put(Record::DesiredJob(name(job), Box::new(desired::Job { spec, root: "/srv".into(), cause })));
     }
@@ -256,7 +256,7 @@ impl World {
         self.put(Record::Template(key.0, key.1, Box::new(status)));
     }
 
-    pub(crate) fn governor(&mut self, governor: Value) {
+    pub fn governor(&mut self, governor: Value) {
         let cause = self.cause();
         self.put(Record::Cluster(Box::new(desired::Cluster {
             access: Default::default(),
@@ -274,18 +274,18 @@ impl World {
         })));
     }
 
-    pub(crate) fn pause(&mut self, until: Option<Time>) {
+    pub fn pause(&mut self, until: Option<Time>) {
         let cause = self.cause();
         self.put(Record::Pause(desired::Pause { why: "night".into(), until, cause, at: self.now }));
     }
 
-    pub(crate) fn halt(&mut self) {
+    pub fn halt(&mut self) {
         let cause = self.cause();
         self.put(Record::Halt(desired::Halt { cause, at: self.now }));
     }
 
     /// What both planners want now, after the governor.
-    pub(crate) fn plan(&self) -> Plan {
+    pub fn plan(&self) -> Plan {
         let mut plan = group::plan(&self.view, self.now);
         plan.merge(deploy::plan(&self.view, self.now));
         let nodes: BTreeSet<Name> = self.view.nodes.keys().cloned().chain([name("n1")]).collect();
@@ -388,13 +388,13 @@ impl World {
     }
 
     /// It serves as the records say it, by the rules of whichever version it is of.
-    pub(crate) fn serves(&self, id: &InstanceId) -> bool {
+    pub fn serves(&self, id: &InstanceId) -> bool {
         let endpoint = self.view.endpoints.values().find_map(|all| all.get(id));
         let running = self.view.instances.get(id).is_some_and(|instance| instance.phase == Phase::Running);
         running && endpoint.is_none_or(|endpoint| endpoint.state == EndpointState::Passing)
     }
 
-    pub(crate) fn commit(&mut self, recorded: Recorded) {
+    pub fn commit(&mut self, recorded: Recorded) {
         let revision = Revision(self.view.revision.0 + 1);
         let mut touched = BTreeSet::new();
         let mut indexed = BTreeSet::new();
@@ -444,7 +444,7 @@ impl World {
     }
 
     /// The end of a process that nobody asked for.
-    pub(crate) fn kill(&mut self, instance: &InstanceId) {
+    pub fn kill(&mut self, instance: &InstanceId) {
         let Some((life, _)) = self.processes.remove(instance) else { return };
         let (exit, cause) = (self.exit(9), self.cause());
         let node = self.view.instances[instance].node.clone();
@@ -454,7 +454,7 @@ impl World {
 
     /// Programs end, checks run once, templates load: what the world does between two plans. Gives back whether
     /// anything changed.
-    pub(crate) fn live(&mut self) -> bool {
+    pub fn live(&mut self) -> bool {
         let before = self.view.revision;
         let command = |world: &World, id: &InstanceId| {
             world
@@ -503,7 +503,7 @@ impl World {
     }
 
     /// Plans and lives until nothing changes; gives back the last plan.
-    pub(crate) fn settle(&mut self) -> Plan {
+    pub fn settle(&mut self) -> Plan {
         for _ in 0..ROUNDS_MAX {
             let (plan, moved) = self.round(|_| Fate::Done);
             if !self.live() && !moved {
@@ -514,7 +514,7 @@ impl World {
     }
 
     /// Lets `length` pass, looking again whenever a plan asks for it.
-    pub(crate) fn pass(&mut self, length: Duration) -> Plan {
+    pub fn pass(&mut self, length: Duration) -> Plan {
         let end = self.now.after(length);
         for _ in 0..ROUNDS_MAX {
             let plan = self.settle();

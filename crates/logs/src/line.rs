@@ -43,8 +43,8 @@ pub struct Lines {
 /// The numbers and times of consecutive lines.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Span {
-    pub(crate) first: u64,
-    pub(crate) count: u64,
+    pub first: u64,
+    pub count: u64,
     pub(crate) oldest: u64,
     pub(crate) newest: u64,
 }
@@ -83,16 +83,16 @@ impl Lines {
 
 impl Span {
     /// No lines; the next one has this number.
-    pub(crate) fn at(first: u64) -> Span {
+    pub fn at(first: u64) -> Span {
         Span { first, ..Span::default() }
     }
 
     /// The number of the line after it.
-    pub(crate) fn end(self) -> u64 {
+    pub fn end(self) -> u64 {
         self.first + self.count
     }
 
-    pub(crate) fn extend(&mut self, next: Span) {
+    pub fn extend(&mut self, next: Span) {
         if next.count > 0 {
             self.oldest = if self.count == 0 { next.oldest } else { self.oldest.min(next.oldest) };
             self.newest = self.newest.max(next.newest);

@@ -26,13 +26,12 @@ pub mod exec;
 mod files;
 mod handler;
 mod haproxy;
-mod http;
+pub mod http;
 pub mod inventory;
 pub mod log_server;
 pub mod login;
 mod logs;
 pub mod lookup;
-pub mod notify;
 mod open_files;
 pub mod output;
 mod own_usage;
@@ -48,7 +47,6 @@ pub mod run;
 mod secrets;
 mod shim;
 pub mod signal;
-pub mod slack;
 pub mod ssh;
 pub mod supervisor;
 mod tell;
@@ -74,7 +72,7 @@ pub use world::World;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 
 /// Runs what may block the thread where that is no harm.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, WorldError> {
+pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, WorldError> {
     let ended = tokio::task::spawn_blocking(work).await;
     ended.map_err(|source| error::error(WorldErrorKind::Other, format!("the agent is ending: {source}")))
 }

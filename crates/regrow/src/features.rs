@@ -29,7 +29,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_agent::jobs::start(setup, archive.clone()).await?,
         regrow_agent::registry::start(setup).await,
         regrow_agent::serf::start(setup),
-        regrow_agent::notify::start(setup),
+        regrow_notify::start(setup),
         regrow_agent::deploy::start(agent),
         regrow_agent::machines::start(agent),
         Feature { apis: vec![regrow_api::cache::api(cache)], ..Feature::default() },

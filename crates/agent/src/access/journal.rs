@@ -65,7 +65,7 @@ impl Journal {
     }
 
     /// The queue for the entries of the APIs.
-    pub(crate) fn queue(&self) -> Arc<Queue> {
+    pub fn queue(&self) -> Arc<Queue> {
         self.queue.clone()
     }
 

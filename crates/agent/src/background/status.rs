@@ -19,7 +19,7 @@ pub struct Status {
     pub(super) is_running: bool,
     pub(super) last_run: Option<Time>,
     /// Why the last run failed.
-    pub(super) error: Option<String>,
+    pub error: Option<String>,
     pub(super) panics: u32,
     pub(super) last_panic: Option<Time>,
 }

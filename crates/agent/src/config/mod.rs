@@ -149,7 +149,7 @@ pub struct WorkerFlags {
     /// Queue of job runs: `store`, or Redis as redis://HOST:PORT[/DB]. If the URL has a password, use --queue-file or REGROW_QUEUE, because `ps` shows flags. Default: store
     #[arg(long, env = "REGROW_QUEUE", value_name = "PLACE", hide_env_values = true, value_parser = secret)]
     #[serde(deserialize_with = "masked")]
-    pub(crate) queue: Option<Secret>,
+    pub queue: Option<Secret>,
     /// File with the value of --queue
     #[arg(long, env = "REGROW_QUEUE_FILE", value_name = "FILE")]
     pub(crate) queue_file: Option<PathBuf>,
@@ -274,12 +274,12 @@ pub struct Settings {
     pub node: Name,
     /// `None`: it depends on who reaches this agent.
     pub address: Option<IpAddr>,
-    pub(crate) data: PathBuf,
+    pub data: PathBuf,
     pub http: Option<SocketAddr>,
     pub(crate) etcd: Option<SocketAddr>,
     pub(crate) etcd_legacy: Option<SocketAddr>,
     /// `None`: this agent hosts the store.
-    pub(crate) store: Option<Endpoints>,
+    pub store: Option<Endpoints>,
     /// Size limit of the store that this agent hosts, or could host.
     pub(crate) quota: Quota,
     pub(crate) master_key: MasterKeySource,

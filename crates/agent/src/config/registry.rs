@@ -54,7 +54,7 @@ pub struct RegistrySettings {
 
 impl RegistryFlags {
     /// Resolves these flags, then those of the settings `file`, then the defaults.
-    pub(crate) fn settle(self, file: RegistryFlags, is_dns_default: bool) -> Result<RegistrySettings, Failure> {
+    pub fn settle(self, file: RegistryFlags, is_dns_default: bool) -> Result<RegistrySettings, Failure> {
         let either = |flags: Vec<String>, file| if flags.is_empty() { file } else { flags }.into_iter();
         let folder = self.services.or(file.services);
         if let Some(folder) = &folder {

@@ -24,7 +24,7 @@ pub struct MemberHistory {
 
 impl MemberHistory {
     /// Keeps what happens, until nothing can any more.
-    pub(super) async fn follow(self, mut events: broadcast::Receiver<Arc<TimedEvent>>) {
+    pub async fn follow(self, mut events: broadcast::Receiver<Arc<TimedEvent>>) {
         loop {
             match events.recv().await {
                 Ok(event) => self.keep(&event),
@@ -51,7 +51,7 @@ impl MemberHistory {
     }
 
     /// What is kept about a member, oldest first.
-    pub(crate) fn of(&self, name: &str) -> Vec<Line> {
+    pub fn of(&self, name: &str) -> Vec<Line> {
         let kept = self.kept.lock();
         kept.ok().and_then(|kept| kept.get(name).map(|lines| lines.iter().cloned().collect())).unwrap_or_default()
     }

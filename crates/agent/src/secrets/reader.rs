@@ -47,7 +47,7 @@ impl Secrets {
     }
 
     /// One of them. `name`: what it is called in the message.
-    pub(crate) async fn one(&self, name: &str, secret: &spec::Secret, root: &str) -> Result<Secret, String> {
+    pub async fn one(&self, name: &str, secret: &spec::Secret, root: &str) -> Result<Secret, String> {
         let missing = |place: String, why: String| format!("the secret `{name}` is missing: {place} {why}");
         let large = || format!("the secret `{name}` has more than {} KiB", SECRET_BYTES_MAX >> 10);
         if let Some(stored) = &secret.secret {

@@ -190,7 +190,7 @@ impl Caller {
     }
 
     /// Ends the credentials, and wakes the tasks that wait for that.
-    pub(super) fn end(&self) {
+    pub fn end(&self) {
         self.revoked.store(true, Ordering::Release);
         self.changed.notify_waiters();
     }

@@ -18,7 +18,7 @@ pub struct Credentials<'a> {
 }
 
 impl<'a> Credentials<'a> {
-    pub(crate) fn of(headers: &'a HeaderMap) -> Credentials<'a> {
+    pub fn of(headers: &'a HeaderMap) -> Credentials<'a> {
         let bytes = |value: &'a HeaderValue| value.as_bytes();
         Credentials {
             authorization: headers.get(header::AUTHORIZATION).map(bytes),
@@ -29,7 +29,7 @@ impl<'a> Credentials<'a> {
     /// The token: from `authorization: Bearer TOKEN`, the password of `authorization: Basic`, or the whole value of
     /// `authorization: TOKEN` and `token: TOKEN`, as etcd's clients send it. Any other value is returned as it is, and
     /// refused later.
-    pub(crate) fn token(self) -> Option<Cow<'a, str>> {
+    pub fn token(self) -> Option<Cow<'a, str>> {
         let text = |bytes: &'a [u8]| std::str::from_utf8(bytes).unwrap_or("").trim();
         let Some(authorization) = self.authorization.filter(|value| !value.is_empty()) else {
             return self.token.filter(|value| !value.is_empty()).map(|value| text(value).into());

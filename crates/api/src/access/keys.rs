@@ -115,7 +115,7 @@ impl Keys {
     }
 
     /// Does the handshake of a connection.
-    pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, TlsSession)> {
+    pub async fn accept(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, TlsSession)> {
         let mut first = [0];
         if stream.peek(&mut first).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -161,7 +161,7 @@ async fn refuse_plain_http(mut stream: TcpStream) -> io::Result<()> {
 
 /// An open connection with TLS.
 #[derive(Debug)]
-pub(crate) struct TlsSession {
+pub struct TlsSession {
     chain: Vec<CertificateDer<'static>>,
     pub(crate) certificate: Option<Arc<Certificate>>,
     material: watch::Receiver<Arc<Material>>,

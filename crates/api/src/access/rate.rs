@@ -43,7 +43,7 @@ pub(crate) enum Key {
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("too many requests: try again in {seconds} s")]
 pub struct TooMany {
-    pub(crate) seconds: u64,
+    pub seconds: u64,
 }
 
 impl Key {

@@ -108,7 +108,7 @@ impl Api {
         self.dialect
     }
 
-    pub(super) fn rule(&self) -> CrossOrigin {
+    pub fn rule(&self) -> CrossOrigin {
         self.cross_origin
     }
 

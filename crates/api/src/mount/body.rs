@@ -38,13 +38,13 @@ pub(super) async fn with_deadline(request: Request) -> Request {
 }
 
 /// Whether the body is JSON, by its content type.
-pub(crate) fn is_json(headers: &HeaderMap) -> bool {
+pub fn is_json(headers: &HeaderMap) -> bool {
     let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or("");
     kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json"))
 }
 
 /// Reads a body of JSON.
-pub(crate) fn read<T: DeserializeOwned>(body: Bytes) -> Result<T, Refusal> {
+pub fn read<T: DeserializeOwned>(body: Bytes) -> Result<T, Refusal> {
     serde_json::from_slice(crate::json::bounded(&body).map_err(usage)?)
         .map_err(|error| usage(format!("the body does not fit: {error}")))
 }

@@ -17,10 +17,12 @@ mod share;
 
 pub use api::{Api, CrossOrigin, Dialect, RefusalPage};
 pub use body::FORM_BYTES_MAX;
+pub use body::is_json;
+pub(crate) use body::lines;
 pub use body::name;
 pub use body::not_found;
+pub use body::read;
 pub use body::usage;
-pub(crate) use body::{is_json, lines, read};
 pub(crate) use guard::FailureReason;
 pub use guard::refuse;
 pub use permissions::{Permission, Permissions, RequestLine};

@@ -114,7 +114,7 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
 }
 
 impl Applied {
-    pub(crate) fn put(&mut self, difference: Difference, record: Record) {
+    pub fn put(&mut self, difference: Difference, record: Record) {
         self.differences.push(difference);
         self.recorded.changes.push(Change::Put(record));
     }

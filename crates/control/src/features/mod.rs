@@ -4,7 +4,6 @@
 //! plan out. What must be remembered is a record.
 
 pub mod backup;
-pub mod chat;
 pub mod deploy;
 pub mod group;
 pub mod image;
@@ -12,7 +11,6 @@ pub mod instance;
 pub mod job;
 pub mod machines;
 pub mod member;
-pub mod notify;
 pub mod pool;
 pub mod registry;
 mod roster;
@@ -45,7 +43,7 @@ fn record(object: Ref, changes: Vec<Change>, why: impl Into<String>, cause: &Cau
 }
 
 /// A span of time as people say it: milliseconds only below ten seconds.
-pub(crate) fn span(length: Duration) -> Span {
+pub fn span(length: Duration) -> Span {
     if length < Duration::from_secs(10) {
         Span(Duration::from_millis(u64::try_from(length.as_millis()).unwrap_or(u64::MAX)))
     } else {

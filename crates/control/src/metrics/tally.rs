@@ -12,7 +12,7 @@ pub struct Tally {
     /// Starts of instances in slots that had run before, by group.
     pub(super) restarts: BTreeMap<Name, u64>,
     /// Instances that ended by themselves or could not be started, by group.
-    pub(super) failures: BTreeMap<Name, u64>,
+    pub failures: BTreeMap<Name, u64>,
     /// Returns to the last good version, by group.
     pub(super) group_rollbacks: BTreeMap<Name, u64>,
     /// Returns to the last good files, by template.

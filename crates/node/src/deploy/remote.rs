@@ -30,7 +30,7 @@ pub struct Remote<'a> {
 impl Remote<'_> {
     /// Sets up `git`, before its subcommand, and returns the address to fetch from. `private`: an empty folder that only
     /// this user can read.
-    pub(super) fn prepare(&self, git: &mut Command, private: &Path) -> Result<String, String> {
+    pub fn prepare(&self, git: &mut Command, private: &Path) -> Result<String, String> {
         let desired::Deploy { spec, root, .. } = self.deploy;
         git.env("GIT_ALLOW_PROTOCOL", "file:http:https:ssh").current_dir(private);
         match GitUrl::parse(&spec.git).map_err(|why| format!("`git` {why}"))? {

@@ -7,7 +7,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// How much of an answer is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ReadMode {
+pub enum ReadMode {
     /// All of it, however slowly it comes: one that is cut short is an error.
     Whole,
     /// Its status, and a reason from what has come of its body.

@@ -4,11 +4,11 @@
 
 mod answer;
 mod retry_after;
-pub(crate) mod tls;
+pub mod tls;
 mod unverified;
 
 use answer::Answer;
-pub(crate) use answer::ReadMode;
+pub use answer::ReadMode;
 use http::{HeaderName, HeaderValue};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -23,11 +23,11 @@ const QUOTED_BYTES_MAX: usize = 256;
 
 /// Where to ask.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Target {
+pub struct Target {
     /// Whether by TLS.
     is_secure: bool,
     /// Host and port as they were written: what the `Host` header says.
-    pub(crate) authority: String,
+    pub authority: String,
     /// Where to connect: `host:port`.
     address: String,
     /// What to ask for, with its query.
@@ -36,7 +36,7 @@ pub(crate) struct Target {
 
 impl Target {
     /// Reads an `http://` or `https://` URL.
-    pub(crate) fn url(url: &str) -> Result<Target, String> {
+    pub fn url(url: &str) -> Result<Target, String> {
         let (is_secure, port, rest) = match (url.strip_prefix("http://"), url.strip_prefix("https://")) {
             (Some(rest), _) => (false, 80, rest),
             (_, Some(rest)) => (true, 443, rest),
@@ -90,31 +90,31 @@ pub(crate) fn authority(address: &str, port: u16) -> String {
 
 /// What is sent, beside the headers that every request has.
 #[derive(Debug)]
-pub(crate) struct Request<'a> {
-    pub(crate) target: &'a Target,
+pub struct Request<'a> {
+    pub target: &'a Target,
     /// `GET`, `POST` …
-    pub(crate) method: &'a str,
+    pub method: &'a str,
     /// `Host` and `User-Agent` replace the defaults.
-    pub(crate) headers: Vec<(HeaderName, HeaderValue)>,
-    pub(crate) body: &'a [u8],
+    pub headers: Vec<(HeaderName, HeaderValue)>,
+    pub body: &'a [u8],
     /// For an `https://` target.
-    pub(crate) tls: Tls,
-    pub(crate) mode: ReadMode,
+    pub tls: Tls,
+    pub mode: ReadMode,
 }
 
 /// What a server answered.
 #[derive(Debug)]
-pub(crate) struct Response {
+pub struct Response {
     /// Its code.
-    pub(crate) code: u16,
+    pub code: u16,
     /// Code and reason, as the server wrote them: `404 Not Found`.
     pub(crate) status: String,
     /// Its `Location` header.
     pub(crate) location: Option<String>,
     /// Its `Retry-After` header.
-    pub(crate) retry_after: Option<std::time::Duration>,
+    pub retry_after: Option<std::time::Duration>,
     /// The beginning of the body.
-    pub(crate) body: Vec<u8>,
+    pub body: Vec<u8>,
 }
 
 impl Response {
@@ -136,7 +136,7 @@ impl Response {
 /// Sends a request and reads at most `limit` bytes of the answer. The caller bounds the time.
 ///
 /// Errors: there is no connection, or what came is not HTTP; for people.
-pub(crate) async fn send(request: Request<'_>, limit: usize) -> Result<Response, String> {
+pub async fn send(request: Request<'_>, limit: usize) -> Result<Response, String> {
     let Target { is_secure, authority, address, path } = request.target;
     let mut text = format!("{} {path} HTTP/1.1\r\n", request.method).into_bytes();
     for (name, default) in [("Host", authority.as_str()), ("User-Agent", "regrow")] {

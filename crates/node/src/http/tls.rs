@@ -16,7 +16,7 @@ const ROOTS_KEPT: Duration = Duration::from_secs(60);
 
 /// The client's side of a handshake.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tls {
+pub struct Tls {
     pub(crate) trust: Trust,
     /// The name to ask for and to verify. Default: the host.
     pub(crate) server_name: Option<String>,
@@ -42,7 +42,7 @@ impl Tls {
     }
 
     /// `ca`: PEM file of the authorities to trust; `None`: those of the system.
-    pub(crate) fn with_ca(ca: Option<PathBuf>) -> Tls {
+    pub fn with_ca(ca: Option<PathBuf>) -> Tls {
         Tls::new(ca.map_or(Trust::System, Trust::File))
     }
 }
@@ -54,7 +54,7 @@ impl Trust {
 }
 
 /// A handshake over `stream`.
-pub(crate) async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
+pub async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     host: &str,
     tls: Tls,

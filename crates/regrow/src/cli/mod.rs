@@ -32,7 +32,6 @@ mod man;
 mod members;
 mod monitor;
 mod node;
-mod notify;
 mod pause;
 mod plan;
 mod pool;
@@ -81,7 +80,7 @@ enum Command {
     Logs(logs::Logs),
     Explain(explain::Explain),
     Events(events::Events),
-    Notify(notify::Notify),
+    Notify(regrow_notify::cli::Notify),
     Down(down::Down),
     Deploy(deploy::Deploy),
     Group(group::Group),

@@ -2,9 +2,9 @@
 
 use super::Truth;
 use crate::spec_generator::name;
-use regrow_control::features::notify::{Facts, Ledger, Readings};
 use regrow_model::Time;
 use regrow_model::spec::NotifyTarget;
+use regrow_notify::decide::{Facts, Ledger, Readings};
 use std::time::Duration;
 
 const OUTAGE_MAX: Duration = Duration::from_secs(60);

@@ -51,7 +51,7 @@ impl Node {
     }
 
     /// Nothing, or empty.
-    pub(super) fn is_nothing(&self) -> bool {
+    pub fn is_nothing(&self) -> bool {
         match &self.data {
             Data::Scalar(value) => value.is_null() || value == "" || value == false || value == 0,
             Data::Vaulted => false,

@@ -25,7 +25,7 @@ impl Deploy<'_> {
     }
 
     /// Refuses a release that would overwrite the objects of others, or that lacks a secret.
-    pub(super) fn check(self, release: &Release) -> Result<(), String> {
+    pub fn check(self, release: &Release) -> Result<(), String> {
         release
             .objects
             .iter()
@@ -46,7 +46,7 @@ impl Deploy<'_> {
     }
 
     /// Writes `objects` as a release has them, and removes those that it does not have.
-    pub(super) fn write(self, objects: &BTreeSet<Ref>, release: &Release, cause: &CauseId, now: Time) -> Applied {
+    pub fn write(self, objects: &BTreeSet<Ref>, release: &Release, cause: &CauseId, now: Time) -> Applied {
         let mut applied = Applied::default();
         for object in objects {
             let Some(new) = release.objects.get(object) else {

@@ -46,7 +46,7 @@ pub(super) fn follow(edit: &mut Edit<'_>) {
 
 impl<'a> Deploy<'a> {
     /// What reverting all changes by hand would do. Edited files are a difference of the deploy itself.
-    pub(super) fn drift(self, now: Time) -> Vec<Difference> {
+    pub fn drift(self, now: Time) -> Vec<Difference> {
         let (release, stopped) = (self.applied(), self.stopped().collect::<BTreeSet<_>>());
         let mut applied = Applied::default();
         for (object, released) in release.objects.iter().filter(|(object, _)| !stopped.contains(object)) {

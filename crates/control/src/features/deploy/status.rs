@@ -142,7 +142,7 @@ impl<'a> Deploy<'a> {
     }
 
     /// Whether the last fetch failed, or the last commit with a verdict. A commit that is being tried has mended nothing yet.
-    pub(crate) fn is_failing(self) -> bool {
+    pub fn is_failing(self) -> bool {
         let mut verdicts = self.state.commits.iter().map(|commit| commit.verdict);
         let last = verdicts.rfind(|verdict| !verdict.is_pending() && *verdict != Verdict::Skipped);
         self.state.fetch_error.is_some() || last.is_some_and(|verdict| verdict.is_bad())

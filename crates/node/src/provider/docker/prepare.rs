@@ -14,7 +14,7 @@ use std::path::Path;
 
 impl Containers {
     /// Creates what is missing. Returns the container with all that depends on the node and the image filled in.
-    pub(super) async fn prepare(
+    pub async fn prepare(
         &self,
         client: &Docker,
         instance: &InstanceId,

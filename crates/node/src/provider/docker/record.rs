@@ -24,7 +24,7 @@ pub struct State {
     pub logs: LogKeep,
     /// What is masked in its output.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) secrets: Vec<regrow_model::secret::SecretVersion>,
+    pub secrets: Vec<regrow_model::secret::SecretVersion>,
     /// A mounted path of a deployed commit, whose decrypted files are masked too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) release: Option<String>,
@@ -35,7 +35,7 @@ pub struct State {
     /// The `STOPSIGNAL` of its image.
     pub(super) stop_signal: Option<String>,
     /// The volumes and folders with data that the slot has had on this node; `None`: unknown, so all may have had data.
-    pub(super) data: Option<BTreeSet<String>>,
+    pub data: Option<BTreeSet<String>>,
     /// How it ended.
     pub exit: Option<Exit>,
 }

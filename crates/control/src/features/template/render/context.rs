@@ -116,7 +116,7 @@ impl World {
     }
 
     /// The same with another time for `datetime`.
-    pub(in crate::features::template) fn at(self, applied: Time) -> World {
+    pub fn at(self, applied: Time) -> World {
         World { applied, ..self }
     }
 }

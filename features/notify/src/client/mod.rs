@@ -1,0 +1,78 @@
+//! Sends the deliveries that [`crate::decide`] prepares. Every request has a time limit, and no error
+//! contains a secret.
+
+mod email;
+mod mattermost;
+mod pacer;
+pub(crate) mod request;
+mod slack;
+mod teams;
+mod webhook;
+
+pub use pacer::Pacer;
+
+use crate::decide::{Delivery, MessageId, SendError};
+use regrow_model::spec::Destination;
+use regrow_text::Secret;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// How far the clock of a chat server may be behind when a message is looked for.
+pub(crate) const CLOCK_SKEW_MAX: Duration = Duration::from_secs(300);
+
+/// What a destination is reached with.
+pub struct Credentials {
+    /// The value of [`Destination::secret`]; empty if there is none.
+    pub secret: Secret,
+    /// PEM file of the authorities to trust; `None`: those of the system.
+    pub ca: Option<PathBuf>,
+}
+
+/// Whether a message may have been posted already.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Attempt {
+    /// It was not.
+    First,
+    /// It is looked for first, where the destination allows that.
+    Repeated,
+}
+
+/// Sends a delivery, and returns its message.
+pub async fn send(
+    destination: Destination<'_>,
+    credentials: &Credentials,
+    delivery: &Delivery,
+    attempt: Attempt,
+) -> Result<MessageId, SendError> {
+    match destination {
+        Destination::Slack(channel) => slack::send(channel, credentials, delivery, attempt).await,
+        Destination::Mattermost(channel) => mattermost::send(channel, credentials, delivery, attempt).await,
+        Destination::Teams(_) => teams::send(credentials, &delivery.notice).await.map(|()| MessageId::default()),
+        Destination::Email(email) => email::send(email, credentials, delivery).await,
+        Destination::Webhook(webhook) => {
+            webhook::send(webhook, credentials, delivery).await.map(|()| MessageId::default())
+        }
+    }
+}
+
+/// Posts a message unless an earlier attempt has. A bot that may not read its channel posts again: a duplicate is better
+/// than silence.
+pub(crate) async fn post_once(
+    attempt: Attempt,
+    find: impl Future<Output = Result<Option<MessageId>, SendError>>,
+    post: impl Future<Output = Result<MessageId, SendError>>,
+) -> Result<MessageId, SendError> {
+    if attempt == Attempt::Repeated {
+        match find.await {
+            Ok(Some(message)) => return Ok(message),
+            Ok(None) | Err(SendError::Refused(_) | SendError::Rejected(_)) => {}
+            Err(error @ (SendError::RateLimited(_) | SendError::Unavailable(_))) => return Err(error),
+        }
+    }
+    post.await
+}
+
+/// A code block of Markdown, which the text cannot end.
+pub(crate) fn code_block(text: &str) -> String {
+    format!("```\n{}\n```", text.replace("```", "'''"))
+}

@@ -1,0 +1,127 @@
+//! Problems that are states and not events, and whether the problem of an incident still exists.
+
+use super::signal::Signal;
+use super::{Facts, Incident, outage};
+use regrow_control::doctor::resources::Capacity;
+use regrow_control::features::deploy::Deploy;
+use regrow_control::features::pool;
+use regrow_model::observed::WorldErrorKind;
+use regrow_model::plan::{Held, Rule};
+use regrow_model::registry::{Checks, Health};
+use regrow_model::spec::Topic;
+use regrow_model::{Kind, Ref, View};
+use std::time::Duration;
+
+/// A disk with less free space counts as full.
+const DISK_FREE_PERCENT_MIN: u64 = 5;
+
+/// A job that fails again after so long is a new incident. It is less than a day, so a nightly job is reported each night.
+const JOB_FAILURE_KEPT: Duration = Duration::from_secs(12 * 3_600);
+
+/// The state of an incident's problem.
+pub(super) enum Condition {
+    /// It exists, or nothing is known yet.
+    Present,
+    /// It is gone.
+    Cleared,
+    /// There is nothing to wait for: the incident is forgotten without another message.
+    Expired,
+}
+
+pub(super) fn of(incident: &Incident, facts: &Facts<'_>) -> Condition {
+    let (Facts { view, readings, now, .. }, Ref { kind, name }) = (facts, &incident.object);
+    let is_present = match incident.topic {
+        Topic::NodeLost => view.is_unreachable(name),
+        Topic::DiskFull if *kind == Kind::Cluster => readings.is_store_full.unwrap_or(true),
+        Topic::DiskFull => view.tags(name).is_some() && readings.disks.get(name).is_none_or(is_full),
+        Topic::JobFailed if readings.successes.get(name).is_some_and(|at| *at > incident.last_failure) => false,
+        Topic::JobFailed if now.since(incident.last_failure) > JOB_FAILURE_KEPT => return Condition::Expired,
+        Topic::JobFailed => view.jobs.contains_key(name),
+        Topic::Held if *kind == Kind::Cluster => held(facts).is_some(),
+        Topic::Failed | Topic::Held | Topic::RolledBack => is_unhealthy(view, &incident.object),
+        Topic::Drift => view.deploy_states.get(name).is_some_and(|state| !state.drift.is_empty()),
+        Topic::Healed => false,
+    };
+    if is_present { Condition::Present } else { Condition::Cleared }
+}
+
+/// The full disks, or else a store that has reached its quota.
+pub(super) fn full_disks(facts: &Facts<'_>) -> Vec<Signal> {
+    let signal = |kind, name, text| Signal::new(Topic::DiskFull, Ref::new(kind, name), text, facts.now);
+    let mut signals = Vec::new();
+    for (node, disk) in &facts.readings.disks {
+        if is_full(disk) && facts.view.tags(node).is_some() {
+            let text = format!("{} of {} MiB are free for the data folder", disk.free >> 20, disk.total >> 20);
+            signals.push(signal(Kind::Node, node, text));
+        }
+    }
+    if signals.is_empty() && facts.readings.is_store_full == Some(true) {
+        signals.push(signal(
+            Kind::Cluster,
+            facts.cluster,
+            "the store refuses writes: see `regrow store status`".into(),
+        ));
+    }
+    signals
+}
+
+/// The first change that a safety limit holds back.
+pub(super) fn held<'a>(facts: &Facts<'a>) -> Option<&'a Held> {
+    facts.held.iter().find(|held| match held.rule {
+        Rule::Freeze | Rule::Budget | Rule::MinHealthy | Rule::UnknownRecord => true,
+        Rule::Placement | Rule::Data => !facts.view.members.keys().any(|node| facts.view.is_unreachable(node)),
+        // These are intended, or follow from a failure that has its own incident.
+        Rule::Pause
+        | Rule::After
+        | Rule::Drain
+        | Rule::SecondSource
+        | Rule::Quarantine
+        | Rule::Guard
+        | Rule::Wave
+        | Rule::Backoff
+        | Rule::KnownBad
+        | Rule::Image => false,
+    })
+}
+
+fn is_full(disk: &Capacity) -> bool {
+    disk.free < disk.total / 100 * DISK_FREE_PERCENT_MIN
+}
+
+fn is_unhealthy(view: &View, object: &Ref) -> bool {
+    let name = &object.name;
+    let fail = |checks: &Checks| checks.values().any(|check| check.status != Health::Passing);
+    match object.kind {
+        Kind::Group if let Some(state) = view.machine_states.get(name) => {
+            !state.problems.is_empty()
+                || state.machines.values().filter(|it| it.serves()).count() < state.target as usize
+        }
+        Kind::Pool => view.pools.get(name).filter(|_| pool::spec_of(view, name).is_some()).is_some_and(|pool| {
+            pool.is_empty || pool.problem.is_some() || pool.claims.values().any(|claim| claim.problem.is_some())
+        }),
+        Kind::Group => view.groups.get(name).is_some_and(|group| {
+            view.assignments_of(name).filter(|(id, _)| view.is_healthy(id)).count() < group.spec.size as usize
+        }),
+        Kind::Service => {
+            view.registrations.of(name.as_str()).any(|(_, endpoint)| fail(&endpoint.checks))
+                || outage::is_service_down(view, name)
+        }
+        Kind::Template => view.template_status.iter().any(|((template, node), status)| {
+            template == name && status.problem.is_some() && view.nodes.contains_key(node)
+        }),
+        Kind::Node => {
+            let docker = view.images.get(name).and_then(|images| images.no_docker.as_ref());
+            view.backups.get(name).is_some_and(|backup| backup.failure.is_some())
+                || docker.is_some_and(|error| error.kind != WorldErrorKind::NotFound)
+                || view.registered_nodes.iter().any(|(id, node)| id.to_name() == *name && fail(&node.checks))
+        }
+        Kind::Image => {
+            let mut images = view.images.values().flat_map(|node| &node.images);
+            images.any(|(pinned, image)| image.failure.is_some() && Ref::image(pinned) == *object)
+        }
+        // The incident that collects what exceeds the limit.
+        Kind::Cluster => view.groups.keys().any(|group| is_unhealthy(view, &Ref::new(Kind::Group, group))),
+        Kind::Deploy => Deploy::of(view, name).is_ok_and(Deploy::is_failing),
+        Kind::Instance | Kind::Job | Kind::Schedule | Kind::Secret | Kind::Cache => false,
+    }
+}

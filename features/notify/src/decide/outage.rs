@@ -1,0 +1,54 @@
+//! Outages: nothing of a group or a service serves. They are found by their state, because no event need lead to one.
+
+use super::signal::Signal;
+use regrow_control::features::{registry, span};
+use regrow_model::spec::Topic;
+use regrow_model::{Kind, Name, Ref, Time, View};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// An outage is reported after so long at the latest, unless it is the first start of a group.
+const PATIENCE_MAX: Duration = Duration::from_secs(45);
+
+/// Since when each object is down.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Outages(BTreeMap<Ref, Time>);
+
+impl Outages {
+    /// Notes what is down now, and reports what has been so for too long.
+    pub(super) fn observe(&mut self, view: &View, now: Time) -> Vec<Signal> {
+        let (before, mut signals) = (std::mem::take(&mut self.0), Vec::new());
+        for (object, patience) in down(view).filter(|_| view.halt.is_none()) {
+            let since = before.get(&object).copied().unwrap_or(now);
+            if now.since(since) >= patience {
+                let what = if object.kind == Kind::Group { "instance" } else { "endpoint" };
+                let text = format!("{object} has had no healthy {what} for {}", span(now.since(since)));
+                signals.push(Signal::new(Topic::Failed, object.clone(), text, now));
+            }
+            self.0.insert(object, since);
+        }
+        signals
+    }
+}
+
+/// The groups and services that are down, each with the time after which that is reported.
+fn down(view: &View) -> impl Iterator<Item = (Ref, Duration)> {
+    let groups = view
+        .groups
+        .iter()
+        .filter(|(name, group)| group.spec.size > 0 && !view.assignments_of(name).any(|(id, _)| view.is_healthy(id)));
+    let groups = groups.map(|(name, group)| {
+        let has_run = view.group_status.get(name).is_some_and(|status| status.good.is_some());
+        let start = group.spec.update.health_within.0;
+        (Ref::new(Kind::Group, name), if has_run { start.min(PATIENCE_MAX) } else { start })
+    });
+    let services = view.registrations.services().filter_map(|service| Name::new(service).ok());
+    let services = services.filter(|service| is_service_down(view, service));
+    groups.chain(services.map(|service| (Ref::new(Kind::Service, &service), PATIENCE_MAX)))
+}
+
+/// Whether a service has registered endpoints, and none in rotation.
+pub(super) fn is_service_down(view: &View, service: &Name) -> bool {
+    registry::registered(view, service.as_str()).next().is_some() && registry::in_rotation(view, service) == 0
+}

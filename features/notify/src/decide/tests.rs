@@ -1,0 +1,288 @@
+//! Shows what a target is sent while the planners heal a cluster. The ledger goes through JSON after every round, as it
+//! does when the leader changes.
+
+use super::ledger::INCIDENTS_MAX;
+use super::*;
+use regrow_control::doctor::resources::Capacity;
+use regrow_control::features::job::RunRequest;
+use regrow_control::features::job::order::order;
+use regrow_control::world::{World, id, name};
+use regrow_model::event::{Draft, EventKind};
+use regrow_model::run::{Run, State};
+use regrow_model::spec::{NotifyTarget, Topic};
+use regrow_model::{CauseId, Digest, EventId, Recorded, RunId, Time};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+struct Scene {
+    world: World,
+    target: NotifyTarget,
+    ledger: Ledger,
+    readings: Readings,
+    response: Result<MessageId, SendError>,
+    attempts: Vec<Delivery>,
+}
+
+fn slack(channel: &str) -> Value {
+    json!({"slack": {"token": {"env": "T"}, "channel": channel}, "resolve_after": "1m"})
+}
+
+fn teams(on: Value) -> Value {
+    json!({"teams": {"url": {"env": "U"}}, "resolve_after": "1m", "on": on})
+}
+
+impl Scene {
+    /// A group `web` on three nodes, which had a failure before the target was added.
+    fn new(target: Value) -> Scene {
+        let mut world = World::web(json!({"size": 6, "placement": {"nodes": ["n1", "n2", "n3"]}}));
+        world.nodes(3);
+        world.job("backup", json!({"exec": {"command": ["true"]}}));
+        world.settle();
+        world.kill(&id("web-0"));
+        world.pass(120 * SECOND);
+        let (target, ledger) = (serde_json::from_value(target).expect("a target"), Ledger::new(world.now));
+        world.pass(SECOND);
+        Scene {
+            world,
+            target,
+            ledger,
+            readings: Readings::default(),
+            response: Ok(MessageId::default()),
+            attempts: Vec::new(),
+        }
+    }
+
+    fn pass(&mut self, seconds: u32) {
+        let cluster = &name("shop");
+        for _ in 0..seconds {
+            let held = &self.world.pass(SECOND).held;
+            let World { view, events, now, .. } = &self.world;
+            self.ledger
+                .observe(&self.target, &Facts { cluster, view, held, events, readings: &self.readings, now: *now });
+            if let Some(delivery) = self.ledger.prepare(&name("ops"), &self.target, cluster, *now) {
+                self.attempts.push(delivery);
+                self.ledger.settle(self.response.clone(), *now);
+            }
+            self.ledger = serde_json::from_value(json!(self.ledger)).expect("it reads back");
+        }
+    }
+
+    fn event(&mut self, kind: EventKind, object: &str, cause: &CauseId) {
+        let events = vec![Draft::new(kind, object.parse().expect("an object"), "why", cause)];
+        self.world.commit(Recorded { changes: Vec::new(), events });
+    }
+
+    fn run_ends(&mut self, state: State) {
+        let now = self.world.now;
+        let order = order(&self.world.view, &name("backup"), &RunRequest::default(), "ann", now).expect("an order");
+        self.readings.add_run(&Run { state, ended: Some(now), ..Run::waiting(RunId::new(now, 0), order, now, now) });
+    }
+
+    fn posts(&self) -> Vec<&str> {
+        self.attempts.iter().filter(|it| it.operation == Operation::Post).map(|it| it.notice.title.as_str()).collect()
+    }
+
+    fn open(&self) -> Vec<Topic> {
+        self.ledger.open_incidents(&name("shop")).iter().map(|notice| notice.topic).collect()
+    }
+}
+
+#[test]
+fn history_and_planned_changes_are_not_reported() {
+    let mut scene = Scene::new(slack("#ops"));
+    scene.world.group("web", json!({"command": ["v2"]}));
+    scene.pass(400);
+    assert_eq!(scene.attempts, []);
+}
+
+#[test]
+fn an_outage_without_a_failure_is_reported_until_it_ends() {
+    let mut scene = Scene::new(slack("#ops"));
+    let size = |scene: &mut Scene, size| scene.world.group("web", json!({"size": size}));
+    size(&mut scene, 0);
+    scene.pass(100);
+    assert_eq!(scene.open(), [], "nothing is wanted");
+    // A check that never passes is no event.
+    scene.world.broken.insert("v1".into());
+    size(&mut scene, 2);
+    scene.pass(25);
+    assert_eq!(scene.open(), [], "it may still be starting");
+    scene.pass(10);
+    assert_eq!(scene.posts(), ["[shop] group/web has failed"]);
+    scene.pass(300);
+    assert_eq!(scene.open(), [Topic::Failed]);
+    scene.world.broken.clear();
+    scene.pass(200);
+    assert_eq!((scene.open(), scene.posts().len()), (vec![], 1));
+}
+
+#[test]
+fn a_crash_loop_is_one_message_with_few_replies() {
+    let mut scene = Scene::new(slack("#ops"));
+    scene.world.crashing.insert("v1".into());
+    scene.pass(200);
+    assert_eq!(scene.open(), [Topic::Failed]);
+    scene.world.crashing.clear();
+    scene.pass(400);
+    assert_eq!(scene.posts(), ["[shop] group/web has failed"]);
+    let last = &scene.attempts.iter().rfind(|it| matches!(it.operation, Operation::Edit(_))).expect("an edit").notice;
+    assert!(last.resolved.is_some() && last.events > 100, "{last:?}");
+    assert!(scene.attempts.len() < 20, "{}", scene.attempts.len());
+    assert_eq!(scene.ledger.incidents, []);
+}
+
+#[test]
+fn a_target_that_cannot_edit_hears_of_flapping_at_its_start_and_end() {
+    for (on, expected) in [(Value::Null, &[false, true][..]), (json!(["failed"]), &[false]), (json!(["held"]), &[])] {
+        let mut scene = Scene::new(teams(on));
+        for _ in 0..4 {
+            scene.world.sick.insert(id("web-1"));
+            scene.pass(5);
+            scene.world.sick.clear();
+            scene.pass(40);
+        }
+        scene.pass(60);
+        assert_eq!(scene.attempts.iter().map(|it| it.notice.resolved.is_some()).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
+fn a_rollback_renames_the_incident_of_its_failures() {
+    let mut scene = Scene::new(slack("#ops"));
+    scene.world.crashing.insert("v2".into());
+    scene.world.group("web", json!({"command": ["v2"]}));
+    scene.pass(30);
+    assert_eq!((scene.posts().len(), scene.open()), (1, vec![Topic::RolledBack]));
+    assert_eq!(scene.attempts.last().expect("a delivery").notice.title, "[shop] group/web was rolled back");
+}
+
+#[test]
+fn a_lost_node_is_one_incident_with_all_that_follows() {
+    let mut scene = Scene::new(slack("#ops"));
+    scene.world.lose("n2");
+    let cause = scene.world.view.members[&name("n2")].cause.clone();
+    scene.event(EventKind::MemberFailed, "node/n2", &cause);
+    scene.event(EventKind::Failing, "service/db", &cause);
+    scene.event(EventKind::NodeDead, "node/n2", &cause);
+    scene.pass(400);
+    assert_eq!((scene.posts(), scene.open()), (vec!["[shop] node/n2 is lost"], vec![Topic::NodeLost]));
+    assert!(scene.attempts[1].notice.body().contains("instance/web-"), "{:?}", scene.attempts);
+}
+
+#[test]
+fn a_change_that_is_held_for_long_is_reported() {
+    let mut scene = Scene::new(teams(Value::Null));
+    scene.world.governor(json!({"budget": {"changes": 1, "per": "1h"}}));
+    scene.world.group("web", json!({"command": ["v2"]}));
+    scene.pass(290);
+    assert_eq!(scene.open(), []);
+    scene.pass(100);
+    assert_eq!(scene.posts(), ["[shop] cluster/shop has changes that are held back"]);
+}
+
+#[test]
+fn a_job_fails_until_it_succeeds_or_half_a_day_has_passed() {
+    let mut scene = Scene::new(teams(Value::Null));
+    for (hours, state, posts, open) in [
+        (0, State::Cancelled, 0, 0),
+        (0, State::Failed, 1, 1),
+        (1, State::TimedOut, 1, 1),
+        (24, State::Lost, 2, 1),
+        (0, State::Succeeded, 2, 0),
+    ] {
+        scene.world.pass(hours * 3_600 * SECOND);
+        scene.pass(1);
+        scene.run_ends(state);
+        scene.pass(70);
+        assert_eq!((scene.posts().len(), scene.open().len()), (posts, open), "{state}");
+    }
+}
+
+#[test]
+fn a_disk_is_full_until_it_is_measured_with_room() {
+    let mut scene = Scene::new(slack("#ops"));
+    for (free, open) in [(Some(50), 0), (Some(49), 1), (None, 1), (Some(500), 0)] {
+        scene.readings.disks = free.map(|free| (name("n1"), Capacity { free, total: 1_000 })).into_iter().collect();
+        scene.pass(70);
+        assert_eq!(scene.open().len(), open, "{free:?}");
+    }
+    scene.readings.is_store_full = Some(true);
+    scene.pass(5);
+    assert_eq!(
+        scene.posts(),
+        ["[shop] node/n1 is running out of space", "[shop] cluster/shop is running out of space"]
+    );
+}
+
+#[test]
+fn a_delivery_is_repeated_unchanged_unless_it_was_rejected() {
+    for (error, attempts) in [
+        (SendError::Unavailable(String::new()), 6),
+        (SendError::Refused(String::new()), 6),
+        (SendError::RateLimited(30 * SECOND), 2),
+        (SendError::Rejected(String::new()), 1),
+    ] {
+        let mut scene = Scene::new(slack("#ops"));
+        scene.response = Err(error);
+        scene.world.crashing.insert("v1".into());
+        scene.pass(40);
+        assert_eq!(scene.attempts, vec![scene.attempts[0].clone(); attempts], "{:?}", scene.response);
+    }
+}
+
+#[test]
+fn a_ledger_is_bounded_while_its_target_is_unreachable() {
+    let mut scene = Scene::new(slack("#ops"));
+    scene.response = Err(SendError::Unavailable(String::new()));
+    let cause = scene.world.cause();
+    for round in 0..3 {
+        (0..200).for_each(|n| scene.event(EventKind::Failing, &format!("service/s{round}-{n}"), &cause));
+        scene.pass(70);
+        assert_eq!(scene.ledger.incidents.len(), INCIDENTS_MAX + 1);
+        assert!(json!(scene.ledger).to_string().len() < 50_000);
+    }
+}
+
+#[test]
+fn another_channel_gets_the_open_incidents() {
+    let mut scene = Scene::new(slack("#ops"));
+    scene.run_ends(State::Failed);
+    scene.pass(5);
+    scene.target = serde_json::from_value(slack("#alerts")).expect("a target");
+    scene.pass(5);
+    assert_eq!(scene.posts(), ["[shop] job/backup has failed"; 2]);
+    assert_eq!(scene.attempts.iter().map(|it| it.id).collect::<BTreeSet<Digest>>().len(), 2);
+}
+
+#[test]
+fn each_event_is_new_once_even_if_it_is_committed_late() {
+    let mut cursor = Cursor::new(CauseId::new(Time(10), u64::MAX).born());
+    let mut advance = |at| cursor.advance(&EventId::new(Time(at), 0, &name("n1")));
+    assert_eq!([9, 12, 10, 12].map(&mut advance), [false, true, true, false]);
+    assert!((100..1_000).all(&mut advance));
+    assert!(!(0..1_000).any(advance));
+}
+
+#[test]
+fn a_commit_that_is_rolled_back_takes_over_the_incident_of_its_group() {
+    let mut scene = Scene::new(slack("#ops"));
+    let [crash, commit, edit] = [(); 3].map(|()| scene.world.cause());
+    scene.event(EventKind::Exited, "instance/web-0", &crash);
+    scene.pass(2);
+    let verdict = "commit 1 was rolled back: service/front: web-0 fails its check";
+    let events = vec![Draft::new(EventKind::DeployFailed, "deploy/app".parse().expect("an object"), verdict, &commit)];
+    scene.world.commit(Recorded { changes: Vec::new(), events });
+    scene.event(EventKind::RolledBack, "group/web", &crash);
+    scene.event(EventKind::Drifted, "deploy/app", &edit);
+    scene.pass(10);
+    assert_eq!(scene.posts(), ["[shop] group/web has failed", "[shop] deploy/app was changed by hand"]);
+    assert!(
+        scene
+            .attempts
+            .iter()
+            .any(|it| it.notice.title == "[shop] deploy/app has failed" && it.notice.summary.ends_with(verdict))
+    );
+}
