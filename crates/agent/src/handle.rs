@@ -63,7 +63,7 @@ pub struct Shared {
     pub(crate) store_contact: StoreContact,
     pub(crate) timed_store: Arc<TimedStore>,
     pub(crate) tasks: Statuses,
-    pub(crate) phase: watch::Sender<Phase>,
+    pub phase: watch::Sender<Phase>,
     pub(crate) last_usage: Mutex<Option<(tokio::time::Instant, NodeUsage)>>,
     /// How far this node's clock is from the cluster's.
     pub(crate) clock_offset: watch::Sender<Option<Offset>>,

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 /// What decides which background tasks run.
 #[derive(Clone, Default)]
 pub struct Role {
-    pub(crate) leads: bool,
+    pub leads: bool,
     /// `None`: no spec was applied.
     pub cluster: Option<Arc<Cluster>>,
 }

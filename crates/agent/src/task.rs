@@ -45,7 +45,7 @@ impl<T: Send + 'static> TaskSet<T> {
     }
 
     /// Panics as soon as one of the tasks has, so that the background task that owns the set is restarted.
-    pub(crate) async fn propagate_panics(&mut self) -> std::convert::Infallible {
+    pub async fn propagate_panics(&mut self) -> std::convert::Infallible {
         while let Some(ended) = self.0.join_next().await {
             if let Err(Ok(panic)) = ended.map_err(tokio::task::JoinError::try_into_panic) {
                 std::panic::resume_unwind(panic);

@@ -13,14 +13,12 @@
 //!   ([`regrow_model::observed::WorldErrorKind`]) and a text that says what, to what, and why.
 
 pub mod allocator;
-pub mod aws;
 mod checks;
 pub mod clock;
 pub mod confd;
 pub mod deploy;
 pub mod doctor;
 mod durable;
-pub mod ec2;
 pub mod error;
 pub mod exec;
 mod files;
@@ -41,7 +39,6 @@ mod port;
 mod probe;
 mod proc;
 mod program;
-pub mod prometheus;
 mod provider;
 pub mod run;
 mod secrets;

@@ -31,7 +31,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_agent::serf::start(setup),
         regrow_notify::start(setup),
         regrow_agent::deploy::start(agent),
-        regrow_agent::machines::start(agent),
+        regrow_ec2::start(agent),
         Feature { apis: vec![regrow_api::cache::api(cache)], ..Feature::default() },
         regrow_page::start(agent, logins, archive),
     ])

@@ -99,7 +99,7 @@ impl Snapshot {
 }
 
 impl Task {
-    pub(super) fn new(context: Arc<Context>, name: Name, mut snapshots: watch::Receiver<Arc<Snapshot>>) -> Task {
+    pub fn new(context: Arc<Context>, name: Name, mut snapshots: watch::Receiver<Arc<Snapshot>>) -> Task {
         snapshots.mark_changed();
         Task { context, name, snapshots }
     }

@@ -78,7 +78,7 @@ impl Identity {
         self.all.borrow().first().unwrap_or(&self.own).clone()
     }
 
-    pub(super) fn header(&self, revision: Revision) -> ResponseHeader {
+    pub fn header(&self, revision: Revision) -> ResponseHeader {
         ResponseHeader { cluster_id: self.cluster, member_id: self.member, revision: revision.0, raft_term: TERM }
     }
 }

@@ -7,7 +7,7 @@ use super::builder::{Builder, numbered};
 use super::ec2::{Api, filter, pairs, snapshots};
 use crate::error::{Error, Result};
 use crate::program;
-use regrow_node::aws::{Client, Element};
+use regrow_ec2::client::aws::{Client, Element};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt;

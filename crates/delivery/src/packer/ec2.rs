@@ -7,7 +7,7 @@ use crate::error::{Cannot, Error, Result};
 use crate::scratch::Leftover;
 use crate::{Scratch, program};
 use base64::Engine;
-use regrow_node::aws::{AwsError, Client, Element, Service};
+use regrow_ec2::client::aws::{AwsError, Client, Element, Service};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

@@ -22,7 +22,7 @@ pub use template::{Plan, Summary, Template};
 
 use crate::error::{Error, Result};
 use crate::{Scratch, say};
-use regrow_node::aws::Client;
+use regrow_ec2::client::aws::Client;
 use serde::Serialize;
 use tokio::runtime::Handle;
 

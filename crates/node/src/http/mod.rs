@@ -108,9 +108,9 @@ pub struct Response {
     /// Its code.
     pub code: u16,
     /// Code and reason, as the server wrote them: `404 Not Found`.
-    pub(crate) status: String,
+    pub status: String,
     /// Its `Location` header.
-    pub(crate) location: Option<String>,
+    pub location: Option<String>,
     /// Its `Retry-After` header.
     pub retry_after: Option<std::time::Duration>,
     /// The beginning of the body.
@@ -119,12 +119,12 @@ pub struct Response {
 
 impl Response {
     /// Whether the code is 2xx.
-    pub(crate) fn is_success(&self) -> bool {
+    pub fn is_success(&self) -> bool {
         (200..300).contains(&self.code)
     }
 
     /// The status, and for a failure the first line of the body.
-    pub(crate) fn summary(&self) -> String {
+    pub fn summary(&self) -> String {
         let body = String::from_utf8_lossy(&self.body);
         match body.lines().map(str::trim).find(|line| !line.is_empty() && !self.is_success()) {
             Some(reason) => format!("{}: {}", self.status, cut(reason)),

@@ -34,7 +34,6 @@ mod monitor;
 mod node;
 mod pause;
 mod plan;
-mod pool;
 mod prune;
 mod query;
 mod redis;
@@ -84,7 +83,7 @@ enum Command {
     Down(down::Down),
     Deploy(deploy::Deploy),
     Group(group::Group),
-    Pool(pool::Pool),
+    Pool(regrow_ec2::cli::Pool),
     Service(service::Service),
     Dns(dns::Dns),
     Template(template::Template),

@@ -39,7 +39,7 @@ impl Session {
         })
     }
 
-    pub(super) fn describe(&self) -> Value {
+    pub fn describe(&self) -> Value {
         json!({
             "ID": self.id, "Name": self.name, "Node": self.node, "LockDelay": self.release.delay_ms * 1_000_000,
             "Behavior": if self.release.deletes { "delete" } else { "release" }, "TTL": self.ttl,

@@ -1,6 +1,7 @@
 //! Carries out the calls of a controller.
 
-use crate::Handle;
+use crate::client::{Ec2, prometheus};
+use regrow_agent::Handle;
 use regrow_api::AgentError;
 use regrow_api::jobs::Jobs;
 use regrow_control::features::job::order::RunRequest;
@@ -9,8 +10,6 @@ use regrow_model::Name;
 use regrow_model::machines::MachineGroupState;
 use regrow_model::run::State;
 use regrow_node::clock::now;
-use regrow_node::ec2::Ec2;
-use regrow_node::prometheus;
 use std::sync::Arc;
 
 /// What the calls for one committed state need.

@@ -1,6 +1,6 @@
 //! What EC2 announces to the spot instance that this runs on.
 
-use crate::aws::Metadata;
+use super::aws::Metadata;
 use regrow_model::Time;
 use regrow_model::machines::Notice;
 use std::time::Duration;

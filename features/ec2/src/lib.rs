@@ -2,14 +2,13 @@
 //!
 //! The leader runs a task for each `group`. Each spot instance reads its own `notices`.
 
-mod calls;
-mod group;
-mod notices;
+pub mod cli;
+pub mod client;
+mod tasks;
 
-use super::Handle;
-use super::task::TaskSet;
-use crate::jobs::JobsApi;
-use crate::{Feature, Task, Ticker};
+use regrow_agent::jobs::JobsApi;
+use regrow_agent::task::TaskSet;
+use regrow_agent::{Feature, Handle, Task, Ticker};
 use regrow_api::jobs::Jobs;
 use regrow_control::reconcile::Reconciler;
 use regrow_model::Name;
@@ -22,8 +21,8 @@ use tokio::task::AbortHandle;
 pub fn start(agent: &Handle) -> Feature {
     let tasks = vec![
         Task::new("machines", agent.clone(), supervise).on_change(Duration::from_millis(500)),
-        Task::new("spot-notices", agent.clone(), notices::run).every(notices::INTERVAL),
-        Task::with_spec("address-pools", |it| &it.pools, agent.clone(), crate::pools::run).on_leader(),
+        Task::new("spot-notices", agent.clone(), tasks::notices::run).every(tasks::notices::INTERVAL),
+        Task::with_spec("address-pools", |it| &it.pools, agent.clone(), tasks::pools::run).on_leader(),
     ];
     Feature { tasks, ..Feature::default() }
 }
@@ -35,7 +34,9 @@ async fn supervise(agent: Handle, mut ticker: Ticker) {
     while let Ok(groups) = agent.look(led_groups).await {
         running.retain(|_, task| !task.is_finished());
         for name in groups {
-            running.entry(name.clone()).or_insert_with(|| tasks.spawn(group::run(agent.clone(), jobs.clone(), name)));
+            running
+                .entry(name.clone())
+                .or_insert_with(|| tasks.spawn(tasks::group::run(agent.clone(), jobs.clone(), name)));
         }
         tokio::select! {
             () = ticker.tick() => {}

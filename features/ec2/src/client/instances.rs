@@ -1,7 +1,7 @@
 //! Launching, listing and terminating instances.
 
+use super::aws::{Element, Service};
 use super::{Ec2, Parameters, classify, incomplete};
-use crate::aws::{Element, Service};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use regrow_control::features::machines::{CloudError, Instance, InstanceState, user_data};

@@ -19,7 +19,7 @@ const POLL: Duration = Duration::from_millis(200);
 ///   regrow pool release office printer-3
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Pool {
+pub struct Pool {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -50,7 +50,7 @@ struct Change {
 }
 
 impl Pool {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {
             Verb::Ls { json } => {

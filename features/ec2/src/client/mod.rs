@@ -4,14 +4,16 @@
 //! Source: the API references of EC2, version 2016-11-15, and of Elastic Load Balancing, version 2015-12-01.
 
 mod addresses;
+pub mod aws;
 mod instances;
 mod notice;
 mod prices;
+pub(crate) mod prometheus;
 mod targets;
 
 pub use notice::notice;
 
-use crate::aws::{AwsError, Client, Element, Service};
+use aws::{AwsError, Client, Element, Service};
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
 
 /// Codes which say that another pool or the other market may have a machine.

@@ -1,22 +1,22 @@
 //! On a spot instance, reads EC2's notices and records them for the leader.
 
-use crate::{Handle, Ticker};
+use crate::client::aws::Metadata;
+use regrow_agent::{Handle, Ticker};
 use regrow_control::features::machines::{Request, watches_notices};
 use regrow_control::reconcile::Command;
 use regrow_model::machines::Notice;
-use regrow_node::aws::Metadata;
 use regrow_node::clock::now;
 use std::time::Duration;
 
 /// As AWS recommends.
-pub(super) const INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const INTERVAL: Duration = Duration::from_secs(5);
 
-pub(super) async fn run(agent: Handle, mut ticker: Ticker) {
+pub(crate) async fn run(agent: Handle, mut ticker: Ticker) {
     let mut metadata = Metadata::new();
     while let Ok(node) = agent.look(|it| watches_notices(it.view(), it.node()).then(|| it.node().clone())).await {
         if let Some(node) = node {
             let result = match &mut metadata {
-                Some(metadata) => regrow_node::ec2::notice(metadata, now()).await,
+                Some(metadata) => crate::client::notice(metadata, now()).await,
                 None => Err("AWS_EC2_METADATA_DISABLED is set".to_owned()),
             };
             let result = match result {

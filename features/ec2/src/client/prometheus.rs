@@ -1,8 +1,8 @@
 //! An instant query of Prometheus, with one number as its result. Source: Prometheus's HTTP API, `/api/v1/query`.
 
-use crate::http::tls::Tls;
-use crate::http::{self, ReadMode, Request, Target};
 use ::http::header::AUTHORIZATION;
+use regrow_node::http::tls::Tls;
+use regrow_node::http::{self, ReadMode, Request, Target};
 use regrow_text::Secret;
 use serde_json::Value;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! On the leader, keeps EC2's elastic IPs in line with the claims of pools. `control::features::pool` decides.
 
-use super::Handle;
-use crate::Ticker;
+use crate::client::Ec2;
+use regrow_agent::{Handle, Ticker};
 use regrow_api::{Agent, AgentError};
 use regrow_backoff::Backoff;
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
@@ -10,7 +10,6 @@ use regrow_control::reconcile::Command;
 use regrow_model::Name;
 use regrow_model::desired::Cluster;
 use regrow_model::pool::{ClaimPhase, PoolState};
-use regrow_node::ec2::Ec2;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -33,7 +32,7 @@ struct PoolTask {
     errors: BTreeMap<IpAddr, String>,
 }
 
-pub(super) async fn run(agent: Handle, cluster: Arc<Cluster>, ticker: Ticker) {
+pub(crate) async fn run(agent: Handle, cluster: Arc<Cluster>, ticker: Ticker) {
     let elastic =
         cluster.pools.iter().filter_map(|(name, pool)| Some((name.clone(), Ec2::new(pool.elastic.as_ref()?))));
     let tasks = elastic.map(|(name, ec2)| PoolTask { agent: agent.clone(), name, ec2, errors: BTreeMap::new() });

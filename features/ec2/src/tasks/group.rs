@@ -1,15 +1,15 @@
 //! Drives the controller of one group: decide, commit, call.
 
 use super::calls::Caller;
-use crate::Handle;
-use crate::task::TaskSet;
+use crate::client::Ec2;
+use regrow_agent::Handle;
+use regrow_agent::task::TaskSet;
 use regrow_api::Agent;
 use regrow_api::jobs::Jobs;
 use regrow_control::features::machines::{Controller, GroupView, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
 use regrow_node::clock::now;
-use regrow_node::ec2::Ec2;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ const TICK: Duration = Duration::from_millis(500);
 const VIEW_WAIT: Duration = Duration::from_millis(50);
 
 /// Runs while this agent leads and the group exists.
-pub(super) async fn run(agent: Handle, jobs: Arc<dyn Jobs>, group: Name) {
+pub(crate) async fn run(agent: Handle, jobs: Arc<dyn Jobs>, group: Name) {
     let (mut controller, mut calls, mut regions) = (Controller::default(), TaskSet::new(), BTreeMap::new());
     while let Some(facts) = facts(&agent, &group).await {
         while let Some(Ok((call, result))) = calls.try_join_next() {
