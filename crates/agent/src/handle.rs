@@ -62,7 +62,7 @@ pub struct Shared {
     pub inbox: mpsc::Sender<Message>,
     pub(crate) store_contact: StoreContact,
     pub(crate) timed_store: Arc<TimedStore>,
-    pub(crate) tasks: Statuses,
+    pub tasks: Statuses,
     pub phase: watch::Sender<Phase>,
     pub(crate) last_usage: Mutex<Option<(tokio::time::Instant, NodeUsage)>>,
     /// How far this node's clock is from the cluster's.

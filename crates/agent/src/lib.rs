@@ -10,7 +10,6 @@ mod backups;
 mod beside_loop;
 pub mod config;
 mod data_slots;
-pub mod deploy;
 mod docker;
 mod doctor;
 mod driver;

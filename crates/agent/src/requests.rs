@@ -159,7 +159,7 @@ impl Agent for Handle {
 
 impl Handle {
     /// The Docker of each node.
-    pub(crate) fn docker(&self) -> DockerApi {
+    pub fn docker(&self) -> DockerApi {
         DockerApi {
             agent: self.clone(),
             world: self.world.clone(),

@@ -22,7 +22,6 @@ pub mod access;
 pub mod agent;
 pub mod cache;
 pub mod consul;
-pub mod deploy;
 pub mod dns;
 pub mod docker;
 pub mod doctor;

@@ -13,7 +13,7 @@ pub fn is_hmac(secret: Option<&Secret>, message: &[u8], hex: &[u8]) -> bool {
 }
 
 /// Whether `sent` is the secret itself.
-pub(crate) fn is_secret(secret: Option<&Secret>, sent: &[u8]) -> bool {
+pub fn is_secret(secret: Option<&Secret>, sent: &[u8]) -> bool {
     let secret = bytes(secret);
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
     hmac::verify(&key, sent, hmac::sign(&key, secret).as_ref()).is_ok() && !secret.is_empty()

@@ -17,7 +17,7 @@ use regrow_api::{
     mount::Api,
     wire::{AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery},
 };
-use regrow_api::{deploy, logs, secrets};
+use regrow_api::{logs, secrets};
 use regrow_control::features::registry;
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::{
@@ -29,6 +29,7 @@ use regrow_control::{
     status::{Drained, Status as Overview, usage::Usage},
 };
 use regrow_control::{doctor::Finding, features::image::unused::Resource};
+use regrow_deploy::api;
 use regrow_gossip::{Coordinate, Input, KeyOp, KeyReport, QueryRequest};
 use regrow_model::registry::Id;
 use regrow_model::{
@@ -193,16 +194,16 @@ impl regrow_api::Doctor for Unavailable {
     }
 }
 
-impl deploy::Deploys for Unavailable {
+impl api::Deploys for Unavailable {
     fn list(&self) -> regrow_api::Answer<'_, Vec<regrow_control::features::deploy::DeployDetails>> {
         unavailable()
     }
 
-    fn diff(&self, _: Name, _: deploy::Revision) -> regrow_api::Answer<'_, deploy::Diff> {
+    fn diff(&self, _: Name, _: api::Revision) -> regrow_api::Answer<'_, api::Diff> {
         unavailable()
     }
 
-    fn plan_back(&self, _: Name, _: deploy::Revision) -> regrow_api::Answer<'_, deploy::Diff> {
+    fn plan_back(&self, _: Name, _: api::Revision) -> regrow_api::Answer<'_, api::Diff> {
         unavailable()
     }
 

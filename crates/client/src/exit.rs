@@ -95,3 +95,8 @@ pub fn say(text: impl Display) {
 pub fn colours() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) && rustix::termios::isatty(std::io::stdout())
 }
+
+/// Why data from the agent's view of the store is old.
+pub fn old(reason: &str) -> Failure {
+    Failure::new(Code::Unreachable, format!("the agent cannot reach the store, so this is not current: {reason}"))
+}

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 const RECORD_BYTES_MAX: u64 = 1 << 20;
 
 /// Writes `value` as JSON to `path`: complete or not at all, and still there after a power cut.
-pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> io::Result<()> {
+pub fn write_json(path: &Path, value: &impl Serialize) -> io::Result<()> {
     let temporary = path.with_extension("new");
     let mut file = File::create(&temporary)?;
     file.write_all(&serde_json::to_vec(value)?)?;
@@ -68,7 +68,7 @@ pub(crate) fn try_read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Opti
 }
 
 /// Makes the names in the folder that holds `path` durable.
-pub(crate) fn sync_folder_of(path: &Path) -> io::Result<()> {
+pub fn sync_folder_of(path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(folder) if !folder.as_os_str().is_empty() => File::open(folder)?.sync_all(),
         _ => File::open(".")?.sync_all(),
@@ -83,7 +83,7 @@ pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
 }
 
 /// Makes a new file, in place of one that is there, for this user alone: it may hold what others may not read.
-pub(crate) fn create_private(path: &Path) -> io::Result<File> {
+pub fn create_private(path: &Path) -> io::Result<File> {
     remove(path)?;
     File::options().write(true).create_new(true).mode(0o600).open(path)
 }

@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::unix::pipe;
 
 /// Longest time of a program that does not use the network.
-pub(crate) const LOCAL_TIMEOUT: Duration = Duration::from_secs(120);
+pub const LOCAL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Most output: the files of a commit, and a header for each.
 const STDOUT_BYTES_MAX: usize = TREE_BYTES_MAX + (1 << 20);
@@ -21,7 +21,7 @@ const STDOUT_BYTES_MAX: usize = TREE_BYTES_MAX + (1 << 20);
 const NOISE: [&str; 5] = ["hint:", "@", "Please make sure", "and the repository exists", "Could not read from remote"];
 
 /// A program with `PATH` and `HOME` of the agent, and nothing else of its environment.
-pub(crate) fn command(program: &str) -> Command {
+pub fn command(program: &str) -> Command {
     let mut command = Command::new(program);
     command.env_clear().envs(base_environment()).env("LC_ALL", "C").current_dir("/");
     command
@@ -30,7 +30,7 @@ pub(crate) fn command(program: &str) -> Command {
 /// Runs it with `input`, and returns its standard output. When the future is dropped, all that it started is killed.
 ///
 /// Errors: its standard error on one line.
-pub(crate) async fn output(command: &mut Command, input: &[u8], timeout: Duration) -> Result<Vec<u8>, String> {
+pub async fn output(command: &mut Command, input: &[u8], timeout: Duration) -> Result<Vec<u8>, String> {
     let ran = tokio::time::timeout(timeout, run(command, input)).await;
     let program = command.get_program().display();
     match ran {

@@ -30,7 +30,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_agent::registry::start(setup).await,
         regrow_agent::serf::start(setup),
         regrow_notify::start(setup),
-        regrow_agent::deploy::start(agent),
+        regrow_deploy::start(agent),
         regrow_ec2::start(agent),
         Feature { apis: vec![regrow_api::cache::api(cache)], ..Feature::default() },
         regrow_page::start(agent, logins, archive),

@@ -26,7 +26,7 @@ pub struct Status {
 
 /// The status of each task, by its name. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct Statuses(watch::Sender<BTreeMap<&'static str, watch::Receiver<Status>>>);
+pub struct Statuses(watch::Sender<BTreeMap<&'static str, watch::Receiver<Status>>>);
 
 impl Statuses {
     pub(super) fn add(&self, name: &'static str, status: watch::Receiver<Status>) {

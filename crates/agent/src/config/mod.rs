@@ -9,7 +9,7 @@ use clap::Args;
 use jobs::JobSettings;
 use registry::{RegistryFlags, RegistrySettings};
 use regrow_api::access::Rates;
-use regrow_client::credentials::{Access, Endpoints, without_password};
+use regrow_client::credentials::{Access, Endpoints};
 use regrow_client::exit::Failure;
 use regrow_client::keys::Folder;
 use regrow_encryption::MasterKeySource;

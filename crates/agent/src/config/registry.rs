@@ -46,7 +46,7 @@ pub struct RegistryFlags {
 /// What the flags come to.
 #[derive(Clone, Debug)]
 pub struct RegistrySettings {
-    pub(crate) folder: Option<PathBuf>,
+    pub folder: Option<PathBuf>,
     /// `None`: [`DNS_DEFAULT`] if it is free.
     pub(crate) dns_address: Option<ListenAddress>,
     pub(crate) dns: DnsConfig,

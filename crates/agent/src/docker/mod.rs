@@ -18,7 +18,7 @@ use regrow_node::{LocalImage, Login, World};
 use std::collections::BTreeSet;
 
 /// Answers requests about the Docker of any node.
-pub(super) struct DockerApi {
+pub struct DockerApi {
     pub(super) agent: Handle,
     pub(super) world: World,
     pub(super) others: OtherAgents,

@@ -22,7 +22,7 @@ const WARNINGS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl DockerApi {
     /// Looks up the images of a spec whose names are new for their groups.
-    pub(crate) async fn pin(&self, resolved: &mut Resolved) -> Result<(), AgentError> {
+    pub async fn pin(&self, resolved: &mut Resolved) -> Result<(), AgentError> {
         for (name, group) in &resolved.spec.groups {
             let Some(image) = group.image.as_ref().filter(|image| !resolved.images.contains_key(*image)) else {
                 continue;

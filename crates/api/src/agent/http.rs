@@ -318,7 +318,7 @@ async fn group_logs(
     Ok(lines(agent.logs(OutputOf::Group(name(&group)?), query).await?))
 }
 
-pub(crate) async fn command(agent: &Shared, command: Command) -> Changed {
+pub async fn command(agent: &Shared, command: Command) -> Changed {
     let answer = agent.command(command).await?;
     let applied = Applied {
         differences: answer.differences,

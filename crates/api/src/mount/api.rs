@@ -96,7 +96,7 @@ impl Api {
         &self.paths
     }
 
-    pub(super) fn permissions(&self) -> &'static [Permission] {
+    pub fn permissions(&self) -> &'static [Permission] {
         self.permissions
     }
 

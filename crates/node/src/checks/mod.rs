@@ -9,10 +9,10 @@ pub(crate) mod protocol;
 pub(crate) mod registered;
 pub(crate) mod request;
 
-use crate::deploy::Release;
 use crate::http::{self, Target};
 use crate::probe;
 use crate::provider::docker::Containers;
+use crate::release::Release;
 use crate::secrets::SecretReader;
 use clock::Clock;
 use regrow_model::plan::CheckTarget;

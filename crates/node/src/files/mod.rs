@@ -23,9 +23,9 @@ mod swap;
 
 pub(crate) use swap::resemble;
 
-use crate::deploy::Release;
 use crate::error::{error, failed, io_error};
 use crate::exec::{self, Exec, Leftovers};
+use crate::release::Release;
 use crate::secrets::{MemoryFolder, SecretReader};
 use kept::SavedSet;
 use regrow_model::action::File;

@@ -18,7 +18,7 @@ mod regrow;
 mod sink;
 mod ssh;
 
-use crate::deploy::Release;
+use crate::release::Release;
 use folder::Folder;
 use process::{Ended, StopConditions};
 use regrow_control::features::job::policy::{End, Halt};

@@ -10,8 +10,8 @@ pub(crate) use mask::Mask;
 pub(crate) use memory::MemoryFolder;
 pub(crate) use workload::{fill_workload, remove_files};
 
-use crate::deploy::Release;
 use crate::error::error;
+use crate::release::Release;
 use aho_corasick::AhoCorasick;
 use base64::Engine;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};

@@ -1,8 +1,8 @@
 //! The secrets of an instance: in its variables, or in files `INSTANCE.INCARNATION/VARIABLE` of the folder in memory.
 
 use super::{MemoryFolder, SecretReader};
-use crate::deploy::Release;
 use crate::error::io_error;
+use crate::release::Release;
 use regrow_model::container::Mount;
 use regrow_model::observed::WorldError;
 use regrow_model::{InstanceId, Workload};

@@ -1,10 +1,10 @@
-use super::plan::{differences, print_plan};
 use super::replace_cluster::ReplaceCluster;
 use clap::Args;
 use regrow_api::wire::Applied;
 use regrow_client::bundle;
 use regrow_client::confirm::can_ask;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_client::plan::{differences, print_plan};
 use regrow_client::target::Target;
 use regrow_control::features::deploy::Progress;
 use regrow_control::status::{GroupStatus, Overall, Status};
@@ -149,7 +149,7 @@ pub(super) async fn until_answers_healthy(target: &Target, wait: Duration) -> Re
         let left = wait.saturating_sub(start.elapsed());
         let failure = match tokio::time::timeout(left, client.get::<Status>("/api/status")).await {
             Ok(Ok(status)) => match (&status.store_outage, failed_node(&status)) {
-                (Some(outage), _) => super::status::old(&outage.reason),
+                (Some(outage), _) => regrow_client::exit::old(&outage.reason),
                 (None, Some(node)) => {
                     let message = format!("node {node} has failed, and its instances are not replaced yet");
                     Failure::new(Code::TimedOut, message)

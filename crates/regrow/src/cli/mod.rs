@@ -6,7 +6,6 @@ mod apply;
 mod audit;
 mod completions;
 mod delivery;
-mod deploy;
 mod dns;
 mod doctor;
 mod down;
@@ -81,7 +80,7 @@ enum Command {
     Events(events::Events),
     Notify(regrow_notify::cli::Notify),
     Down(down::Down),
-    Deploy(deploy::Deploy),
+    Deploy(regrow_deploy::cli::Deploy),
     Group(group::Group),
     Pool(regrow_ec2::cli::Pool),
     Service(service::Service),

@@ -115,7 +115,7 @@ async fn ls(target: &Target, json: bool) -> Result<(), Failure> {
     let services = match client.get::<Status>("/api/status").await {
         Ok(status) => {
             if let Some(outage) = &status.store_outage {
-                say(format!("Warning: {}", super::status::old(&outage.reason)));
+                say(format!("Warning: {}", regrow_client::exit::old(&outage.reason)));
             }
             status.services
         }

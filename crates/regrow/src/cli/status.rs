@@ -1,7 +1,7 @@
 use super::apply;
 use clap::Args;
 use regrow_client::connection::Client;
-use regrow_client::exit::{Code, Failure, colours, print, print_json};
+use regrow_client::exit::{Failure, colours, old, print, print_json};
 use regrow_client::target::Target;
 use regrow_control::status::usage::Usage;
 use regrow_control::status::{self, StoreOutage, render, render_wide};
@@ -45,11 +45,6 @@ fn current(outage: Option<StoreOutage>) -> Result<(), Failure> {
         None => Ok(()),
         Some(StoreOutage { reason, .. }) => Err(old(&reason)),
     }
-}
-
-/// Why data from the agent's view of the store is old.
-pub(super) fn old(reason: &str) -> Failure {
-    Failure::new(Code::Unreachable, format!("the agent cannot reach the store, so this is not current: {reason}"))
 }
 
 impl Status {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 impl Inventory {
     /// Puts a group below another one. `place`: where that is said.
-    pub(super) fn link(&mut self, parent: usize, child: usize, place: Option<&Position>) {
+    pub fn link(&mut self, parent: usize, child: usize, place: Option<&Position>) {
         if self.groups[child].place.is_none() {
             self.groups[child].place = place.cloned();
         }

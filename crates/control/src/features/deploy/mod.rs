@@ -10,7 +10,6 @@
 //!
 //! Caveats: a rollback restores definitions and files, not the data that the failed version has changed.
 
-pub mod build;
 mod changes;
 mod drift;
 mod edit;
@@ -21,7 +20,7 @@ mod rollout;
 pub mod settings;
 mod status;
 #[cfg(test)]
-mod tests;
+pub mod tests;
 
 pub use history::{Fetched, next_to_build};
 pub use request::{DeployError, Request};
@@ -38,7 +37,7 @@ static NO_RELEASE: Release = Release { objects: BTreeMap::new() };
 /// The records of one deploy.
 #[derive(Clone, Copy)]
 pub struct Deploy<'a> {
-    view: &'a View,
+    pub view: &'a View,
     /// Its name.
     pub name: &'a Name,
     /// Its settings.
@@ -155,7 +154,7 @@ impl<'a> Deploy<'a> {
     }
 
     /// The release of the last healthy commit.
-    fn current(self) -> &'a Release {
+    pub fn current(self) -> &'a Release {
         self.state.current.as_ref().and_then(|current| self.release(current.release)).unwrap_or(&NO_RELEASE)
     }
 

@@ -1,22 +1,22 @@
 //! The planner with the group and instance planners, a repository in memory, and nodes that check out at once.
 
-use super::build::Build;
 use super::*;
 use crate::apply;
 use crate::world::{Fate, World, name};
+use regrow_deploy::decide::Build;
 use regrow_model::deploy::{CommitFile, CommitFiles, CommitId, CommitInfo, Verdict};
 use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
 use std::time::Duration;
 
-pub(super) struct Shop {
-    pub(super) world: World,
+pub struct Shop {
+    pub world: World,
     commits: BTreeMap<CommitId, CommitFiles>,
     /// Nodes that do not check anything out.
     slow: BTreeSet<Name>,
 }
 
 /// Files by path. A text that begins with `->` is a link.
-pub(super) fn files(spec: &str, others: &[(&str, &str)]) -> CommitFiles {
+pub fn files(spec: &str, others: &[(&str, &str)]) -> CommitFiles {
     let spec = format!("{{cluster: prod, {spec}}}");
     let file = |text: &str| match text.strip_prefix("->") {
         Some(target) => CommitFile::Link(target.to_owned()),
@@ -38,7 +38,7 @@ fn spec(web: &str, api: &str) -> String {
 }
 
 impl Shop {
-    pub(super) fn new(settings: &str) -> Shop {
+    pub fn new(settings: &str) -> Shop {
         let mut shop = Shop { world: World::new(), commits: BTreeMap::new(), slow: BTreeSet::new() };
         shop.world.broken.insert("broken".to_owned());
         shop.apply(settings, "").expect("applied");
@@ -54,11 +54,11 @@ impl Shop {
         Ok(())
     }
 
-    pub(super) fn deploy(&self) -> Deploy<'_> {
+    pub fn deploy(&self) -> Deploy<'_> {
         Deploy::of(&self.world.view, &name("shop")).expect("the deploy")
     }
 
-    pub(super) fn build(&self, files: &CommitFiles) -> Result<Build, String> {
+    pub fn build(&self, files: &CommitFiles) -> Result<Build, String> {
         Build::read(&name("prod"), self.deploy().wanted, files, |bytes| Ok(String::from_utf8_lossy(bytes).into_owned()))
     }
 
@@ -67,7 +67,7 @@ impl Shop {
         self.world.commit(request.work_out(&self.world.view, &name("shop"), &cause, self.world.now).expect("accepted"));
     }
 
-    pub(super) fn push_files(&mut self, files: CommitFiles, continues: bool) -> &mut Shop {
+    pub fn push_files(&mut self, files: CommitFiles, continues: bool) -> &mut Shop {
         let id = CommitId::try_from(format!("{:08}", self.commits.len()).repeat(5)).expect("an id");
         self.commits.insert(id.clone(), files);
         let result =
@@ -102,7 +102,7 @@ impl Shop {
         }
     }
 
-    pub(super) fn pass(&mut self, seconds: u64) {
+    pub fn pass(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.work();
             self.world.pass(Duration::from_secs(1));

@@ -27,7 +27,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// A copy of a pool's record, with the events of its changes.
-struct Edit<'a> {
+pub struct Edit<'a> {
     view: &'a View,
     name: &'a Name,
     spec: &'a spec::Pool,

@@ -5,9 +5,9 @@
 
 use super::engine::{Engine, RECONNECT_EVERY};
 use super::record::State;
-use crate::deploy::Release;
 use crate::logs::Reader;
 use crate::provider::process::record::Folder;
+use crate::release::Release;
 use crate::secrets::SecretReader;
 use crate::shim::{self, Keep, line};
 use bollard::container::LogOutput;

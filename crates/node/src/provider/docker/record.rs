@@ -27,7 +27,7 @@ pub struct State {
     pub secrets: Vec<regrow_model::secret::SecretVersion>,
     /// A mounted path of a deployed commit, whose decrypted files are masked too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) release: Option<String>,
+    pub release: Option<String>,
     /// When its start began.
     pub since: Time,
     /// The port inside that is published.

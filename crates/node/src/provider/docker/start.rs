@@ -3,10 +3,10 @@
 use super::engine::{refused, status};
 use super::record::{self, State};
 use super::{Containers, create, image, leftovers, output};
-use crate::deploy::Release;
 use crate::error::{error, failed, io_error};
 use crate::provider::process::record::now;
 use crate::provider::process::unseen;
+use crate::release::Release;
 use bollard::Docker;
 use bollard::models::NetworkConnectRequest;
 use bollard::query_parameters::CreateContainerOptionsBuilder;

@@ -1,9 +1,9 @@
 //! `regrow redis create --launch`: starts the servers of a Redis cluster as a group of the agent.
 
-use super::super::plan::differences;
 use regrow_api::wire::Applied;
 use regrow_client::bundle;
 use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::plan::differences;
 use regrow_client::target::Target;
 use regrow_control::apply::Verb;
 use regrow_control::status::Status;

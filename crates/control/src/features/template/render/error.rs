@@ -16,7 +16,7 @@ pub struct Position {
 
 impl Position {
     /// The file as a whole.
-    pub(super) fn file(file: &str) -> Position {
+    pub fn file(file: &str) -> Position {
         Position { file: file.to_owned(), line: None, column: None }
     }
 

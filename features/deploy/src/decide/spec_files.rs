@@ -2,7 +2,7 @@
 
 use super::Decode;
 use super::files::follow;
-use crate::apply::{self, ResolveErrors, Resolved};
+use regrow_control::apply::{self, ResolveErrors, Resolved};
 use regrow_model::Name;
 use regrow_model::deploy::{CommitFile, CommitFiles, Tree, TreeEntry};
 use regrow_model::spec::{self, Diagnostic, SourceFile, Spec};

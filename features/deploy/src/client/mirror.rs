@@ -4,10 +4,10 @@
 //! of the system or the user.
 
 use super::{Remote, cannot};
-use crate::program::{self, LOCAL_TIMEOUT};
 use regrow_control::features::deploy::Fetched;
 use regrow_model::deploy::{CommitId, CommitInfo};
 use regrow_model::limits::COMMITS_KEPT;
+use regrow_node::program::{self, LOCAL_TIMEOUT};
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};

@@ -3,11 +3,10 @@
 //! `git`, `ssh`, `gpg`, `age` and `sops` do the work. Errors are sentences for people, without secrets.
 
 mod decrypt;
-mod folder;
+pub mod folder;
 pub mod forge;
 mod mirror;
 mod objects;
-mod release;
 mod remote;
 mod signature;
 
@@ -15,12 +14,11 @@ pub use decrypt::decrypt;
 pub use folder::DeployFolder;
 pub use mirror::Mirror;
 pub use objects::ReadError;
-pub(crate) use release::Release;
 pub use remote::Remote;
 
 use std::path::Path;
 
 /// `cannot VERB PATH: why`.
 fn cannot<'a>(verb: &'a str, path: &'a Path) -> impl Fn(std::io::Error) -> String + 'a {
-    move |source| crate::error::io_error(format!("cannot {verb} {}", path.display()), &source).text
+    move |source| regrow_node::error::io_error(format!("cannot {verb} {}", path.display()), &source).text
 }

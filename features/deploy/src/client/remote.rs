@@ -107,7 +107,7 @@ fn local(git: &mut Command, path: &Path, private: &Path) -> Result<String, Strin
 /// Writes a private file as OpenSSH needs it: a line feed after each line, and no carriage returns.
 pub(super) fn write_lines(path: &Path, text: &str) -> Result<(), String> {
     let lines: String = text.trim().lines().flat_map(|line| [line.trim(), "\n"]).collect();
-    crate::durable::create_private(path)
+    regrow_node::durable::create_private(path)
         .and_then(|mut file| file.write_all(lines.as_bytes()))
         .map_err(cannot("write", path))
 }

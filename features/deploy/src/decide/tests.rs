@@ -1,7 +1,7 @@
 //! What a changed file touches, where written paths go, and which commits are refused.
 
-use crate::features::deploy::tests::{Shop, files};
-use crate::world::name;
+use regrow_control::features::deploy::tests::{Shop, files};
+use regrow_control::world::name;
 use regrow_model::deploy::TreeEntry;
 
 #[test]

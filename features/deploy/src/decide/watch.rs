@@ -1,7 +1,7 @@
 //! Which files of a commit each object depends on. In doubt a file counts: a needless restart is seen, a missed one is not.
 
 use super::files::{follow, prefixes, secret_files};
-use crate::apply::Resolved;
+use regrow_control::apply::Resolved;
 use regrow_model::deploy::{Tree, TreeEntry, join};
 use regrow_model::spec::{self, CheckKind, Provider};
 use regrow_model::{Definition, Digest, Ref};

@@ -1,12 +1,12 @@
 //! The status of a commit at GitHub, GitLab, Gitea and Forgejo.
 
-use crate::http::tls::Tls;
-use crate::http::{self, ReadMode, Request, Target};
 use ::http::HeaderValue;
 use ::http::header::{AUTHORIZATION, CONTENT_TYPE};
 use regrow_model::deploy::{Commit, GitUrl, Verdict};
 use regrow_model::desired;
 use regrow_model::spec::{Forge, ForgeStatus};
+use regrow_node::http::tls::Tls;
+use regrow_node::http::{self, ReadMode, Request, Target};
 use regrow_text::Secret;
 use serde_json::{Value, json};
 use std::path::Path;

@@ -1,14 +1,15 @@
 //! The routes below `/api/deploys`.
 
-use super::{Deploys, Diff, Pause, Revision};
-use crate::Agent;
-use crate::agent::http::command;
-use crate::mount::{Api, Permission, name, not_found, read};
-use crate::wire::Refusal;
+use super::{Diff, Pause, Revision};
+use crate::context::Context;
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{MethodRouter, get, post};
+use regrow_api::Agent;
+use regrow_api::agent::http::command;
+use regrow_api::mount::{Api, Permission, name, not_found, read};
+use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_control::features::deploy::{DeployDetails, DeployError, Request};
 use regrow_control::reconcile::Command;
@@ -22,7 +23,7 @@ type Answered<T> = Result<Json<T>, Refusal>;
 
 #[derive(Clone)]
 pub struct Backend {
-    pub deploys: Arc<dyn Deploys>,
+    pub deploys: Arc<Context>,
     pub agent: Arc<dyn Agent>,
 }
 

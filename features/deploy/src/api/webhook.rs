@@ -4,13 +4,13 @@
 //! do, and a replayed request causes one needless fetch. The response does not wait for the fetch.
 
 use super::http::Backend;
-use crate::mount::{Api, CrossOrigin, Permission};
-use crate::signature::{is_hmac, is_secret};
-use crate::wire::{Refusal, RefusalKind};
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::routing::post;
+use regrow_api::mount::{Api, CrossOrigin, Permission};
+use regrow_api::signature::{is_hmac, is_secret};
+use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::Asked;
 use regrow_control::features::deploy::Request;
 use regrow_control::reconcile::Command;

@@ -10,8 +10,8 @@ mod spec_files;
 mod tests;
 mod watch;
 
-use super::Deploy;
-use crate::apply::{self, Resolved};
+use regrow_control::apply::{self, Resolved};
+use regrow_control::features::deploy::Deploy;
 use regrow_model::deploy::{CommitFiles, Release, ReleaseObject, Tree, UsedFiles};
 use regrow_model::limits::RELEASE_BYTES_MAX;
 use regrow_model::{Definition, Digest, Name, Ref, desired};

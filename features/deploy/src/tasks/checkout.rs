@@ -1,11 +1,11 @@
 //! Keeps the trees of a deploy on this node, and reports the files in them that were edited.
 
-use super::context::{Context, Task};
-use super::file_store::FileError;
+use crate::client::{DeployFolder, decrypt};
+use crate::context::{Context, Task};
+use crate::file_store::FileError;
 use regrow_control::features::deploy::{Deploy, Request};
 use regrow_model::Digest;
 use regrow_model::deploy::{Checkout, TreeEntry};
-use regrow_node::deploy::{DeployFolder, decrypt};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -16,7 +16,7 @@ const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// Edited files that a node reports.
 const EDITED_MAX: usize = 10;
 
-pub(super) async fn run(mut task: Task) -> Option<()> {
+pub(crate) async fn run(mut task: Task) -> Option<()> {
     let (mut due, mut done) = (Instant::now(), None);
     loop {
         let snapshot = task.next().await?;

@@ -1,12 +1,12 @@
 //! What the tasks of deploys work with.
 
 use super::file_store::FileStore;
-use crate::Handle;
+use crate::client::{Mirror, Remote};
+use regrow_agent::Handle;
 use regrow_api::{Agent, AgentError};
 use regrow_control::features::deploy::Request;
 use regrow_control::reconcile::{Command, Reconciler};
 use regrow_model::{Name, View, desired, spec};
-use regrow_node::deploy::{Mirror, Remote};
 use regrow_store::Store;
 use regrow_text::Secret;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use tokio::sync::watch;
 const STORE_RETRY: Duration = Duration::from_secs(2);
 
 /// Shared by all deploys of an agent.
-pub(super) struct Context {
+pub struct Context {
     pub(super) agent: Handle,
     store: Arc<dyn Store>,
     /// The folder with a mirror for each deploy.

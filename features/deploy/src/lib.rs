@@ -4,19 +4,19 @@
 //! They do not wait for each other: a forge that is down holds up no rollout. Each reads the records and submits what
 //! it found, so it can be stopped at any time.
 
-mod api;
-mod builder;
-mod checkout;
+pub mod api;
+pub mod cli;
+pub mod client;
 mod context;
-mod fetcher;
+pub mod decide;
 mod file_store;
-mod reporter;
+mod requests;
+mod tasks;
 
-use super::Handle;
-use super::task::TaskSet;
-use crate::{Feature, Ticker};
 use context::{Context, Snapshot, Task};
 use futures_util::FutureExt;
+use regrow_agent::task::TaskSet;
+use regrow_agent::{Feature, Handle, Ticker};
 use regrow_model::{CauseId, Name};
 use regrow_store::Store;
 use std::collections::BTreeMap;
@@ -38,9 +38,13 @@ struct Running {
 /// Starts deploys from git.
 pub fn start(agent: &Handle) -> Feature {
     let context = Arc::new(Context::new(agent.clone(), agent.store.clone(), agent.data.join("git")));
-    let backend = regrow_api::deploy::http::Backend { deploys: context.clone(), agent: Arc::new(agent.clone()) };
-    let apis = vec![regrow_api::deploy::http::api(backend.clone()), regrow_api::deploy::webhook::api(backend)];
-    Feature { tasks: vec![crate::Task::new("deploys", context, supervise).on_change(TICK)], apis, ..Feature::default() }
+    let backend = api::http::Backend { deploys: context.clone(), agent: Arc::new(agent.clone()) };
+    let apis = vec![api::http::api(backend.clone()), api::webhook::api(backend)];
+    Feature {
+        tasks: vec![regrow_agent::Task::new("deploys", context, supervise).on_change(TICK)],
+        apis,
+        ..Feature::default()
+    }
 }
 
 async fn supervise(context: Arc<Context>, mut ticker: Ticker) {
@@ -63,11 +67,11 @@ async fn supervise(context: Arc<Context>, mut ticker: Ticker) {
             }
             let (task, mut tasks) = (Task::new(context.clone(), name.clone(), snapshots.subscribe()), TaskSet::new());
             if *leads {
-                tasks.spawn(fetcher::run(task.clone()));
-                tasks.spawn(builder::run(task.clone()));
-                tasks.spawn(reporter::run(task.clone()));
+                tasks.spawn(tasks::fetcher::run(task.clone()));
+                tasks.spawn(tasks::builder::run(task.clone()));
+                tasks.spawn(tasks::reporter::run(task.clone()));
             }
-            tasks.spawn(checkout::run(task));
+            tasks.spawn(tasks::checkout::run(task));
             running.insert(name.clone(), Running { settings: wanted.cause.clone(), leads: *leads, tasks });
         }
         running.values_mut().for_each(|it| _ = it.tasks.propagate_panics().now_or_never());

@@ -1,8 +1,8 @@
 //! The secrets that a commit has brought along: its encrypted files, which are plain in its checkout.
 
-use super::folder::{DECRYPTED_MODE, Stamps};
 use regrow_model::Digest;
 use regrow_text::Secret;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -10,9 +10,9 @@ use std::sync::{Arc, OnceLock};
 /// A larger file is data rather than a password, key or file of settings, and is not masked.
 const SECRET_BYTES_MAX: u64 = 64 << 10;
 
-/// The folder of one tree in a [`DeployFolder`](super::DeployFolder).
+/// The checkout of one commit.
 #[derive(Clone, Debug)]
-pub(crate) struct Release {
+pub struct Release {
     folder: PathBuf,
     /// The decrypted files, once the list of all files has been read: checks ask every second, and the list can be long.
     secret_files: Arc<OnceLock<Vec<PathBuf>>>,
@@ -46,3 +46,11 @@ impl Release {
         Some(self.secret_files.get_or_init(|| decrypted.map(|(path, _)| self.folder.join(path)).collect()))
     }
 }
+
+/// The mode of decrypted files, and of no others.
+pub const DECRYPTED_MODE: u32 = 0o600;
+
+/// Size, mode, and time of modification in seconds and nanoseconds.
+pub type Stamp = (u64, u32, i64, i64);
+
+pub type Stamps = BTreeMap<String, Stamp>;

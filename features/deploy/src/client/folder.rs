@@ -10,9 +10,10 @@
 //! Only files that are still as they were written are ever deleted. Others are moved to `saved`. All methods block.
 
 use super::cannot;
-use crate::{durable, owner};
 use regrow_model::deploy::{Tree, TreeEntry};
 use regrow_model::{Digest, desired};
+use regrow_node::release::{DECRYPTED_MODE, Stamp, Stamps};
+use regrow_node::{durable, owner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, Write};
@@ -22,13 +23,6 @@ use std::time::{Duration, SystemTime};
 
 /// An unused tree stays for this time, and so do this many of them: a job may still run in one.
 const UNUSED_KEPT: (Duration, usize) = (Duration::from_secs(3_600), 5);
-
-/// The mode of decrypted files, and of no others.
-pub(super) const DECRYPTED_MODE: u32 = 0o600;
-
-/// Size, mode, and time of modification in seconds and nanoseconds.
-type Stamp = (u64, u32, i64, i64);
-pub(super) type Stamps = BTreeMap<String, Stamp>;
 
 /// The folder, locked against other agents on the same machine.
 #[derive(Debug)]

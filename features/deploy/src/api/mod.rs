@@ -11,28 +11,9 @@
 pub mod http;
 pub mod webhook;
 
-use crate::Answer;
 use regrow_control::apply::Difference;
-use regrow_control::features::deploy::DeployDetails;
-use regrow_model::Name;
 use regrow_model::deploy::CommitId;
-use regrow_text::Secret;
 use serde::{Deserialize, Serialize};
-
-/// Reads deploys. Changes go through [`crate::Agent::command`]. Errors: `NotFound`, there is no such deploy or commit.
-pub trait Deploys: Send + Sync + 'static {
-    /// All of them.
-    fn list(&self) -> Answer<'_, Vec<DeployDetails>>;
-
-    /// What deploying a revision would change. Default: the head of the branch. `Unavailable`: it cannot be fetched.
-    fn diff(&self, name: Name, revision: Revision) -> Answer<'_, Diff>;
-
-    /// What going back would change.
-    fn plan_back(&self, name: Name, revision: Revision) -> Answer<'_, Diff>;
-
-    /// The secret of a deploy's webhook; `None` if it has none, or does not exist.
-    fn webhook(&self, name: Name) -> Answer<'_, Option<Secret>>;
-}
 
 /// Which commit is meant.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

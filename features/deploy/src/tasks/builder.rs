@@ -1,18 +1,18 @@
 //! Turns the next queued commit into a release, and keeps the files in the store that releases need.
 
 use super::checkout;
-use super::context::{Context, Task};
-use super::file_store::FileError;
-use regrow_control::features::deploy::build::Build;
+use crate::client::ReadError;
+use crate::context::{Context, Task};
+use crate::decide::Build;
+use crate::file_store::FileError;
 use regrow_control::features::deploy::{Deploy, Request, next_to_build};
 use regrow_model::deploy::{CommitFile, CommitFiles, CommitId, Release};
 use regrow_model::{Key, Name};
-use regrow_node::deploy::ReadError;
 use std::collections::BTreeSet;
 use std::path::Path;
 
 /// Why a commit has no release.
-pub(super) enum BuildError {
+pub(crate) enum BuildError {
     /// It gets this as its verdict.
     Refused(String),
     /// The mirror or the store has failed. Retryable.
@@ -32,7 +32,7 @@ impl From<FileError> for BuildError {
     }
 }
 
-pub(super) async fn run(mut task: Task) -> Option<()> {
+pub(crate) async fn run(mut task: Task) -> Option<()> {
     let mut kept = None;
     loop {
         let snapshot = task.next().await?;
@@ -62,7 +62,7 @@ pub(super) async fn run(mut task: Task) -> Option<()> {
 }
 
 /// Reads and checks a commit that was fetched.
-pub(super) async fn read(
+pub(crate) async fn read(
     context: &Context,
     cluster: &Name,
     deploy: Deploy<'_>,

@@ -2,9 +2,9 @@
 
 use super::Mirror;
 use super::remote::write_lines;
-use crate::program::{self, LOCAL_TIMEOUT};
 use regrow_model::deploy::CommitId;
 use regrow_model::spec::Signers;
+use regrow_node::program::{self, LOCAL_TIMEOUT};
 use std::path::Path;
 
 /// What the types of ssh keys begin with.

@@ -1,6 +1,6 @@
 //! Fetches a deploy's branch: at its interval, and when a webhook or an operator asks.
 
-use super::context::{Context, Task};
+use crate::context::{Context, Task};
 use regrow_control::features::deploy::{Deploy, Fetched, Request};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 /// The wait after the first failure. It doubles up to the interval, so that a push is not late for one lost packet.
 const RETRY_MIN: Duration = Duration::from_secs(2);
 
-pub(super) async fn run(mut task: Task) -> Option<()> {
+pub(crate) async fn run(mut task: Task) -> Option<()> {
     let (mut due, mut retry) = (Instant::now(), RETRY_MIN);
     loop {
         let snapshot = task.next().await?;

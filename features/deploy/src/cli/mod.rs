@@ -2,8 +2,8 @@ mod diff;
 mod ls;
 mod wait;
 
+use crate::api::{Diff, Pause, Revision};
 use clap::{Args, Subcommand};
-use regrow_api::deploy::{Diff, Pause, Revision};
 use regrow_api::wire::Applied;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
@@ -24,7 +24,7 @@ use wait::Wait;
 ///   regrow deploy back shop 3f9a1c07
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Deploy {
+pub struct Deploy {
     #[command(subcommand)]
     command: Command,
 }
@@ -96,7 +96,7 @@ struct WhichCommit {
 }
 
 impl Deploy {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = &target.client()?;
         let all: Vec<DeployDetails> = client.get("/api/deploys").await?;
         match self.command {

@@ -1,7 +1,7 @@
 //! Decrypts a file of a repository with `age` or `sops`.
 
-use crate::program::{self, LOCAL_TIMEOUT};
 use regrow_model::deploy::Encryption;
+use regrow_node::program::{self, LOCAL_TIMEOUT};
 use regrow_text::Secret;
 use std::path::Path;
 

@@ -1,11 +1,11 @@
 //! Sends verdicts to the forge, until it has taken them.
 
-use super::context::{Context, Task};
+use crate::client::forge::{StatusError, Statuses};
+use crate::context::{Context, Task};
 use regrow_control::features::deploy::{Deploy, Request};
 use regrow_model::Name;
 use regrow_model::deploy::Commit;
 use regrow_node::clock::now;
-use regrow_node::deploy::forge::{StatusError, Statuses};
 use std::time::Duration;
 
 /// The first and the longest wait after a failure.
@@ -15,7 +15,7 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(3_600);
 /// A verdict of this age is given up when it fails once more.
 const AGE_MAX: Duration = Duration::from_secs(24 * 3_600);
 
-pub(super) async fn run(mut task: Task) -> Option<()> {
+pub(crate) async fn run(mut task: Task) -> Option<()> {
     let mut failures = 0_u32;
     loop {
         let snapshot = task.next().await?;

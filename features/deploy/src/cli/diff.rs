@@ -1,9 +1,9 @@
 //! `regrow deploy diff`.
 
-use crate::cli::plan::differences;
-use regrow_api::deploy::{Diff, Revision};
+use crate::api::{Diff, Revision};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, print_json};
+use regrow_client::plan::differences;
 use regrow_control::features::deploy::DeployDetails;
 use serde_json::json;
 

@@ -1,0 +1,6 @@
+//! The tasks of one deploy.
+
+pub(crate) mod builder;
+pub(crate) mod checkout;
+pub(crate) mod fetcher;
+pub(crate) mod reporter;
