@@ -43,7 +43,6 @@ mod published;
 mod queue;
 mod quota;
 pub mod record_store;
-pub mod registry;
 mod requests;
 mod revocation;
 mod runtime;

@@ -56,7 +56,7 @@ pub(super) struct Urls {
 impl Listeners {
     /// Binds the Unix socket in the data folder, and the TCP listeners that the settings ask for. Writes their
     /// addresses to `doors.json`, with the address of a store elsewhere. `own`: the address of this node's instances.
-    pub(super) async fn bind(
+    pub async fn bind(
         data: &Path,
         settings: &Settings,
         own: IpAddr,
@@ -149,7 +149,7 @@ impl Listeners {
     }
 
     /// Starts to serve the HTTP API, and the listeners of features.
-    pub(super) fn serve(&mut self, routes: Router, servers: Vec<BoxFuture<'static, ()>>) {
+    pub fn serve(&mut self, routes: Router, servers: Vec<BoxFuture<'static, ()>>) {
         if let Some(listener) = self.unix.take() {
             self.serving.spawn(http::serve(listener, routes.clone()));
         }

@@ -26,7 +26,7 @@ use tokio::task::JoinHandle;
 const LEAVE_MAX: Duration = Duration::from_secs(8);
 
 /// What runs since the node has joined, and must be ended in order.
-pub(crate) struct Joined {
+pub struct Joined {
     pub(crate) agent: Handle,
     pub(crate) driver: JoinHandle<Ending>,
     pub(crate) tasks: Tasks,
@@ -41,7 +41,7 @@ pub(crate) struct Joined {
 pub struct Runtime {
     pub(crate) joined: Joined,
     pub settings: Settings,
-    pub(crate) listeners: Listeners,
+    pub listeners: Listeners,
     pub drained: Vec<BoxFuture<'static, ()>>,
     pub(crate) flush: Vec<BoxFuture<'static, ()>>,
 }

@@ -31,7 +31,7 @@ pub struct Setup {
     pub switch: Switch,
     /// The store in this node's data folder.
     pub hosted: Hosted,
-    pub(crate) joined: Joined,
+    pub joined: Joined,
 }
 
 impl Setup {

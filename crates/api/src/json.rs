@@ -4,12 +4,12 @@
 const VALUES_MAX: usize = 500_000;
 
 /// Refuses a text with too many values. Whether it is JSON is left to the parser.
-pub(crate) fn bounded(text: &[u8]) -> Result<&[u8], String> {
+pub fn bounded(text: &[u8]) -> Result<&[u8], String> {
     at_most(VALUES_MAX, text)
 }
 
 /// The same with a lower limit, for a request that never needs more.
-pub(crate) fn at_most(values_max: usize, text: &[u8]) -> Result<&[u8], String> {
+pub fn at_most(values_max: usize, text: &[u8]) -> Result<&[u8], String> {
     let (mut values, mut is_string, mut is_escaped) = (0, false, false);
     for byte in text {
         match byte {

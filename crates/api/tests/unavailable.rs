@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use regrow_api::consul::ConsulBackend;
 use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
 use regrow_api::login::{Logins, Methods, Proof, Session};
-use regrow_api::registry::{Catalogs, ServiceRegistry};
 use regrow_api::{
     Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf,
     access::tokens::Registry,
@@ -18,6 +16,8 @@ use regrow_api::{
     wire::{AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery},
 };
 use regrow_api::{logs, secrets};
+use regrow_consul::api::ConsulBackend;
+use regrow_consul::registrations::{Catalogs, ServiceRegistry};
 use regrow_control::features::registry;
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::{

@@ -177,7 +177,7 @@ impl World {
         self.view.put(record, revision);
     }
 
-    pub(crate) fn service(&mut self, service: &str, spec: Value) {
+    pub fn service(&mut self, service: &str, spec: Value) {
         let spec = serde_json::from_value(spec).expect("a service's spec");
         let cause = self.cause();
         self.put(Record::DesiredService(name(service), desired::Service { spec, cause }));
@@ -211,7 +211,7 @@ impl World {
         self.put(Record::DesiredJob(name(job), Box::new(desired::Job { spec, root: "/srv".into(), cause })));
     }
 
-    pub(crate) fn template(&mut self, template: &str, services: &[&str]) {
+    pub fn template(&mut self, template: &str, services: &[&str]) {
         let spec = serde_json::from_value(json!({"source": "a", "destination": "b"})).expect("a template's spec");
         let cause = self.cause();
         let wanted = desired::Template {
@@ -297,7 +297,7 @@ impl World {
     }
 
     /// Carries out one plan, one action an object, as `fate` says of each, and gives back whether any was.
-    pub(crate) fn round(&mut self, mut fate: impl FnMut(&Planned) -> Fate) -> (Plan, bool) {
+    pub fn round(&mut self, mut fate: impl FnMut(&Planned) -> Fate) -> (Plan, bool) {
         let plan = self.plan();
         let mut busy = BTreeSet::new();
         let mut moved = false;

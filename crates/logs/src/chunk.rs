@@ -11,7 +11,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Chunk {
+pub struct Chunk {
     pub(crate) span: Span,
     pub(crate) bytes: u64,
 }

@@ -108,7 +108,7 @@ impl Log {
     }
 
     /// How many lines are kept, and how many were ever appended.
-    pub(crate) fn counts(&self) -> (u64, u64) {
+    pub fn counts(&self) -> (u64, u64) {
         let Files { chunks, head } = &*lock(&self.files);
         (head.span.count + chunks.iter().map(|chunk| chunk.span.count).sum::<u64>(), head.span.end())
     }
@@ -118,7 +118,7 @@ impl Log {
         head.bytes + chunks.iter().map(|chunk| chunk.bytes).sum::<u64>()
     }
 
-    pub(crate) fn first_chunk(&self) -> Option<Chunk> {
+    pub fn first_chunk(&self) -> Option<Chunk> {
         lock(&self.files).chunks.front().copied()
     }
 

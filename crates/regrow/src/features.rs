@@ -7,7 +7,7 @@ use regrow_client::exit::Failure;
 /// Starts an agent with all features.
 pub(crate) async fn start_agent(settings: Settings) -> Result<Runtime, Failure> {
     let bound = Bound::new(settings).await?;
-    let dns = regrow_agent::registry::serve_dns_early(&bound);
+    let dns = regrow_consul::serve_dns_early(&bound);
     let mut setup = tokio::select! {
         setup = bound.join() => setup?,
         never = dns => match never {},
@@ -27,7 +27,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         logs,
         regrow_agent::etcd::start(setup).await?,
         regrow_agent::jobs::start(setup, archive.clone()).await?,
-        regrow_agent::registry::start(setup).await,
+        regrow_consul::start(setup).await,
         regrow_agent::serf::start(setup),
         regrow_notify::start(setup),
         regrow_deploy::start(agent),

@@ -29,7 +29,7 @@ pub struct Status {
 pub struct Statuses(watch::Sender<BTreeMap<&'static str, watch::Receiver<Status>>>);
 
 impl Statuses {
-    pub(super) fn add(&self, name: &'static str, status: watch::Receiver<Status>) {
+    pub fn add(&self, name: &'static str, status: watch::Receiver<Status>) {
         self.0.send_modify(|all| assert!(all.insert(name, status).is_none(), "two tasks are called {name}"));
     }
 
@@ -42,7 +42,7 @@ impl Statuses {
         self.all().iter().map(|(name, status)| status.finding(name, now)).collect()
     }
 
-    pub(crate) fn write(&self, page: &mut Page) {
+    pub fn write(&self, page: &mut Page) {
         let all = self.all();
         let mut write = |name, kind, help, value: fn(&Status) -> Option<f64>| {
             let mut metric = page.metric(name, kind, help);

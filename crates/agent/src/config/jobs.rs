@@ -30,7 +30,7 @@ pub struct JobSettings {
     /// Runs at a time; 0: no worker.
     pub(crate) room: u32,
     /// What the worker has.
-    pub(crate) labels: Vec<Name>,
+    pub labels: Vec<Name>,
     /// Where the queue is.
     pub(crate) place: QueueLocation,
     /// How long runs may go on when the worker is to end.

@@ -1,5 +1,6 @@
 //! The agent's settings, from flags, environment variables and the settings file, in this order of precedence.
 
+pub mod dns;
 pub(crate) mod jobs;
 pub mod registry;
 
@@ -284,7 +285,7 @@ pub struct Settings {
     pub(crate) quota: Quota,
     pub(crate) master_key: MasterKeySource,
     pub access: Access,
-    pub(crate) gossip: Option<GossipSettings>,
+    pub gossip: Option<GossipSettings>,
     /// Prefix of the keys that list members; `None`: they are not listed.
     pub(crate) member_prefix: Option<String>,
     pub(crate) rpc: Option<SocketAddr>,

@@ -1,8 +1,8 @@
 //! The agent's flags for DNS and the service registry.
 
+use super::dns::DnsConfig;
 use crate::config::{ListenAddress, comma_list, span};
 use clap::Args;
-use regrow_api::dns::DnsConfig;
 use regrow_client::exit::Failure;
 use regrow_model::Name;
 use regrow_model::duration::Span;
@@ -48,8 +48,8 @@ pub struct RegistryFlags {
 pub struct RegistrySettings {
     pub folder: Option<PathBuf>,
     /// `None`: [`DNS_DEFAULT`] if it is free.
-    pub(crate) dns_address: Option<ListenAddress>,
-    pub(crate) dns: DnsConfig,
+    pub dns_address: Option<ListenAddress>,
+    pub dns: DnsConfig,
 }
 
 impl RegistryFlags {

@@ -19,8 +19,8 @@ use std::collections::BTreeSet;
 
 /// Answers requests about the Docker of any node.
 pub struct DockerApi {
-    pub(super) agent: Handle,
-    pub(super) world: World,
+    pub agent: Handle,
+    pub world: World,
     pub(super) others: OtherAgents,
     pub(super) secrets: Secrets,
 }

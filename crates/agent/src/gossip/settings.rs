@@ -75,7 +75,7 @@ impl GossipSettings {
 
 /// The settings that gossip runs with.
 #[derive(Clone, Debug)]
-pub(crate) struct GossipSettings {
+pub struct GossipSettings {
     /// Where to listen, UDP and TCP alike.
     pub(crate) bind: SocketAddr,
     /// Where others reach us, when that is not where we listen. Port 0: the one that is listened on.

@@ -17,7 +17,7 @@ mod keys;
 mod peer;
 mod peer_user;
 pub(crate) mod rate;
-pub(crate) mod repeats;
+pub mod repeats;
 mod request_context;
 pub(crate) mod share;
 mod store;

@@ -6,7 +6,7 @@ use regrow_store::RangeRequest;
 const READS_MAX: i32 = 4;
 
 /// Refuses reads that overlap more than [`READS_MAX`] deep.
-pub(crate) fn check<'a>(reads: impl IntoIterator<Item = &'a RangeRequest>) -> Result<(), String> {
+pub fn check<'a>(reads: impl IntoIterator<Item = &'a RangeRequest>) -> Result<(), String> {
     // At one key, the ranges that end before it come first, then those that begin, then the single keys that end.
     let mut edges: Vec<(&[u8], u8, i32)> = Vec::new();
     for read in reads.into_iter().filter(|read| !read.count_only) {

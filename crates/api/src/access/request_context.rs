@@ -49,7 +49,7 @@ impl RequestContext {
     }
 
     /// Whether the caller may read or change an object. A refusal is logged.
-    pub(crate) fn may_object(&self, access: Access, kind: Kind, name: &str) -> Result<(), Refused> {
+    pub fn may_object(&self, access: Access, kind: Kind, name: &str) -> Result<(), Refused> {
         let did = if access == Access::Write { "change" } else { "read" };
         let what = || Target::Named(format!("{}/{name}", kind.as_str()));
         self.may(&Asked::Object(access, kind, name), did, what).map(drop)

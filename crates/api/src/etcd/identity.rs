@@ -74,7 +74,7 @@ impl Identity {
 
     /// The member that clients take for the leader. Every member takes writes, but clients expect one leader, and the
     /// same one wherever they ask.
-    pub(super) fn leader(&self) -> Member {
+    pub fn leader(&self) -> Member {
         self.all.borrow().first().unwrap_or(&self.own).clone()
     }
 

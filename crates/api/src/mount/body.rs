@@ -55,7 +55,7 @@ pub fn name(text: &str) -> Result<Name, Refusal> {
 }
 
 /// A response that sends each line as soon as it is there.
-pub(crate) fn lines(lines: Lines) -> Response {
+pub fn lines(lines: Lines) -> Response {
     let stream = futures_util::stream::unfold(lines, |mut lines| async move {
         let mut line = lines.recv().await?;
         line.push('\n');

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// Why a request failed: an extension of its response, for the audit log.
 #[derive(Clone)]
-pub(crate) struct FailureReason(pub(crate) String);
+pub struct FailureReason(pub String);
 
 /// Longest path in the audit log, characters.
 const PATH_LENGTH_MAX: usize = 256;

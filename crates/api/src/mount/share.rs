@@ -24,14 +24,14 @@ const BODY_BYTES_FREE: usize = 64 << 10;
 
 /// The place that a request holds. It is among the extensions of the request, unless its caller has no share.
 #[derive(Clone)]
-pub(crate) struct Share {
+pub struct Share {
     claim: Claim,
     held: Arc<Mutex<Option<OwnedSemaphorePermit>>>,
 }
 
 impl Share {
     /// Frees the place while the request only waits.
-    pub(crate) async fn released<T>(&self, wait: impl Future<Output = T>) -> T {
+    pub async fn released<T>(&self, wait: impl Future<Output = T>) -> T {
         self.replace(None);
         let result = wait.await;
         self.replace(Some(self.claim.take().await));

@@ -111,12 +111,7 @@ pub enum CommandError {
 
 impl Command {
     /// Works it out against a view.
-    pub(super) fn work_out(
-        &self,
-        view: &View,
-        cause: &CauseId,
-        now: Time,
-    ) -> Result<(Vec<Difference>, Recorded), OrderError> {
+    pub fn work_out(&self, view: &View, cause: &CauseId, now: Time) -> Result<(Vec<Difference>, Recorded), OrderError> {
         let plain = |recorded| {
             apply::understood(view, &recorded)?;
             apply::supported(view, &recorded)?;

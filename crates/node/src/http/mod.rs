@@ -57,7 +57,7 @@ impl Target {
     }
 
     /// `path` of an endpoint.
-    pub(crate) fn endpoint(address: &str, port: u16, path: &str) -> Result<Target, String> {
+    pub fn endpoint(address: &str, port: u16, path: &str) -> Result<Target, String> {
         let slash = if path.starts_with('/') { "" } else { "/" };
         let authority = authority(address, port);
         let target = Target { is_secure: false, address: authority.clone(), authority, path: format!("{slash}{path}") };

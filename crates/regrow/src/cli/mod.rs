@@ -6,7 +6,6 @@ mod apply;
 mod audit;
 mod completions;
 mod delivery;
-mod dns;
 mod doctor;
 mod down;
 mod event;
@@ -40,7 +39,6 @@ mod replace_cluster;
 mod rtt;
 mod schema;
 mod secret;
-mod service;
 mod status;
 mod store;
 mod tags;
@@ -83,8 +81,8 @@ enum Command {
     Deploy(regrow_deploy::cli::Deploy),
     Group(group::Group),
     Pool(regrow_ec2::cli::Pool),
-    Service(service::Service),
-    Dns(dns::Dns),
+    Service(regrow_consul::cli::service::Service),
+    Dns(regrow_consul::cli::dns::Dns),
     Template(template::Template),
     Pause(pause::Pause),
     Resume(pause::Resume),

@@ -1,0 +1,74 @@
+//! Consul's HTTP API, below `/v1`.
+//!
+//! **Flow.** Reads of nodes, services and checks are answered from the agent's catalog, and changes go to the
+//! [`ServiceRegistry`]. Keys and sessions are in the store. Members, events and coordinates come from gossip.
+//!
+//! **Guarantees.** An index is a revision of the store, so it means the same on every agent and after a restart. A
+//! change is in this agent's answers when its request returns.
+//!
+//! Why so: `docs/design/0060-registry.md`.
+
+mod agent;
+mod blocking;
+mod call;
+mod catalog;
+mod coordinate;
+mod error;
+mod event;
+mod filter;
+mod health;
+mod kv;
+mod operator;
+mod query;
+mod register;
+mod routes;
+mod session;
+mod wire;
+
+pub use event::Events;
+pub use routes::api;
+pub use session::reap as reap_sessions;
+
+use crate::registry::RegistryApi;
+use regrow_api::membership::Membership;
+
+use regrow_api::{Agent, Metrics};
+use regrow_store::Store;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+
+/// What only this API works with.
+pub struct ConsulBackend {
+    /// The name that clients know the cluster by.
+    pub datacenter: String,
+    /// The store.
+    pub store: Arc<dyn Store>,
+    /// The last user events.
+    pub events: Events,
+}
+
+/// The state of the handlers.
+pub struct Consul {
+    datacenter: String,
+    store: Arc<dyn Store>,
+    events: Events,
+    registry: Arc<RegistryApi>,
+    agent: Arc<dyn Agent>,
+    membership: Option<Arc<dyn Membership>>,
+    metrics: Arc<dyn Metrics>,
+    responses: blocking::ResponseCache,
+    waking: Semaphore,
+}
+
+impl Consul {
+    pub fn new(
+        ConsulBackend { datacenter, store, events }: ConsulBackend,
+        registry: Arc<RegistryApi>,
+        agent: Arc<dyn Agent>,
+        membership: Option<Arc<dyn Membership>>,
+        metrics: Arc<dyn Metrics>,
+    ) -> Consul {
+        let (responses, waking) = (blocking::ResponseCache::default(), Semaphore::new(blocking::WAKING_MAX));
+        Consul { datacenter, store, events, registry, agent, membership, metrics, responses, waking }
+    }
+}

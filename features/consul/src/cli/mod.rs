@@ -1,0 +1,4 @@
+//! `regrow service` and `regrow dns`.
+
+pub mod dns;
+pub mod service;

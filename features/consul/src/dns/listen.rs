@@ -1,0 +1,113 @@
+//! The UDP and TCP listeners. They have a thread of their own, so that a busy agent delays no answer, and a flood of
+//! queries no repair.
+
+use super::cache::Cache;
+use super::forward::{self, read_frame, write_frame};
+use super::responder::{QUERY_BYTES_MAX, Reply, Responder, Transport};
+use super::udp::Udp;
+use crate::registrations::Catalogs;
+use regrow_agent::config::dns::DnsConfig;
+use regrow_api::listener::DnsListener;
+use regrow_model::registry::Id;
+use std::collections::VecDeque;
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, oneshot};
+use tokio::task::JoinHandle;
+
+/// Most TCP connections. One more closes the oldest, so idle clients cannot lock others out.
+const CONNECTIONS_MAX: usize = 512;
+/// Time for a client to send a query over TCP and to take its answer.
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Most queries over UDP that wait for a forwarder. Further ones are dropped, which also ends a loop of forwarders.
+const FORWARDS_MAX: usize = 256;
+/// The pause after an error of a socket, as when there are too many open files.
+const ERROR_PAUSE: Duration = Duration::from_millis(10);
+/// Answers queries until the future is dropped. `own`: this node. Errors: the thread cannot be set up.
+pub async fn serve(listener: &DnsListener, config: DnsConfig, catalogs: Catalogs, own: Id) -> io::Result<()> {
+    let responder = Arc::new(Responder::new(config, catalogs, own));
+    let (udp, tcp) = (listener.udp.try_clone()?, listener.tcp.try_clone()?);
+    let (mut result, ended) = oneshot::channel();
+    std::thread::Builder::new().name("dns".to_owned()).spawn(move || {
+        let serving = async {
+            tcp.set_nonblocking(true)?;
+            tokio::spawn(serve_udp(Arc::new(Udp::new(udp)?), responder.clone()));
+            tokio::spawn(serve_tcp(TcpListener::from_std(tcp)?, responder));
+            result.closed().await;
+            Ok(())
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let served = runtime.and_then(|runtime| runtime.block_on(serving));
+        let _ = result.send(served);
+    })?;
+    ended.await.map_err(io::Error::other)?
+}
+
+async fn serve_udp(udp: Arc<Udp>, responder: Arc<Responder>) {
+    let forwards = Arc::new(Semaphore::new(FORWARDS_MAX));
+    let [mut for_trusted, mut for_others] = [(); 2].map(|()| Cache::new(responder.catalogs.clone()));
+    // One byte more shows that a packet is too large.
+    let mut buffer = [0; QUERY_BYTES_MAX as usize + 1];
+    loop {
+        let Ok((length, route)) = udp.receive(&mut buffer).await else {
+            tokio::time::sleep(ERROR_PAUSE).await;
+            continue;
+        };
+        let (query, client) = (&buffer[..length], route.client.ip());
+        let cache = if responder.trusts(client) { &mut for_trusted } else { &mut for_others };
+        if let Some(answer) = cache.get(query) {
+            udp.send(answer, route);
+            continue;
+        }
+        match responder.reply(query, client, Transport::Udp) {
+            None => {}
+            Some(Reply::Ready(response)) => {
+                cache.encode(query, response).iter().for_each(|bytes| udp.send(bytes, route))
+            }
+            Some(Reply::Forward(response, request)) => {
+                let Ok(permit) = forwards.clone().try_acquire_owned() else { continue };
+                let (udp, responder) = (udp.clone(), responder.clone());
+                tokio::spawn(async move {
+                    let response = forward::complete(response, *request, &responder.config.forwarders, Transport::Udp);
+                    response.await.encode().iter().for_each(|bytes| udp.send(bytes, route));
+                    drop(permit);
+                });
+            }
+        }
+    }
+}
+
+async fn serve_tcp(listener: TcpListener, responder: Arc<Responder>) {
+    let mut connections: VecDeque<JoinHandle<()>> = VecDeque::new();
+    loop {
+        let Ok((mut stream, client)) = listener.accept().await else {
+            tokio::time::sleep(ERROR_PAUSE).await;
+            continue;
+        };
+        connections.retain(|connection| !connection.is_finished());
+        connections.drain(..connections.len().saturating_sub(CONNECTIONS_MAX - 1)).for_each(|oldest| oldest.abort());
+        let responder = responder.clone();
+        connections.push_back(tokio::spawn(async move {
+            let _ = stream.set_nodelay(true);
+            while let Ok(Some(())) =
+                tokio::time::timeout(EXCHANGE_TIMEOUT, exchange(&mut stream, client.ip(), &responder)).await
+            {
+            }
+        }));
+    }
+}
+
+/// Answers one query. `None`: the connection is to be closed.
+async fn exchange(stream: &mut TcpStream, client: IpAddr, responder: &Responder) -> Option<()> {
+    let query = read_frame(stream, QUERY_BYTES_MAX).await.ok()?;
+    let response = match responder.reply(&query, client, Transport::Tcp)? {
+        Reply::Ready(response) => response,
+        Reply::Forward(response, request) => {
+            forward::complete(response, *request, &responder.config.forwarders, Transport::Tcp).await
+        }
+    };
+    write_frame(stream, &response.encode()?).await.ok()
+}

@@ -1,0 +1,84 @@
+//! The service registry of an agent: its catalog, its checks, its service files, and the sessions of Consul's API.
+
+pub mod api;
+pub mod cli;
+mod dns;
+pub mod registrations;
+mod registry;
+mod tasks;
+
+use api::{Consul, ConsulBackend};
+use futures_util::FutureExt;
+use registry::RegistryApi;
+use regrow_agent::config::registry::DNS_DEFAULT;
+use regrow_agent::{Bound, Feature, Setup, Task, Ticker, source};
+use regrow_api::membership::Membership;
+
+use regrow_control::doctor::Finding;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// How long DNS queries wait for an agent that starts.
+const QUICK_START: Duration = Duration::from_secs(2);
+
+/// Starts the registry, Consul's API and DNS.
+pub async fn start(setup: &mut Setup) -> Feature {
+    let (agent, settings) = (&setup.agent, &setup.settings.registry);
+    let (registry, events) = (RegistryApi::new(agent.clone(), settings.folder.clone()), api::Events::default());
+    registry.until_listed().await;
+    let mut tasks = vec![
+        Task::new("registered-checks", registry.clone(), tasks::checks::run),
+        Task::new("service-files", registry.clone(), tasks::files::follow),
+        Task::new("consul-sessions", registry.clone(), reap_sessions).on_leader(),
+    ];
+    tasks.extend(agent.gossip.clone().map(|gossip| {
+        let state = (events.clone(), gossip, registry.clone());
+        Task::new("consul-events", state, |(events, gossip, registry), _| events.follow(gossip.events(), registry))
+    }));
+    let backend = ConsulBackend { datacenter: settings.dns.datacenter.clone(), store: agent.store.clone(), events };
+    let membership = agent.gossip.clone().map(|it| Arc::new(it) as Arc<dyn Membership>);
+    let consul = Consul::new(backend, registry.clone(), Arc::new(agent.clone()), membership, Arc::new(agent.clone()));
+    let lacks_dns = settings.dns_address.is_none() && setup.listeners.dns.is_none();
+    let (config, catalogs, node) = (settings.dns.clone(), registry.catalogs(), registry.node());
+    let dns = setup.listeners.dns.take().map(async move |listener| {
+        if let Err(error) = dns::serve(&listener, config, catalogs, node).await {
+            tracing::error!("DNS has ended: {error}");
+        }
+    });
+    Feature {
+        tasks,
+        apis: vec![api::api(consul), registrations::http::api(registry.clone())],
+        servers: dns.into_iter().map(FutureExt::boxed).collect(),
+        findings: source((registry, lacks_dns), findings),
+        ..Feature::default()
+    }
+}
+
+/// Serves DNS without a catalog while an agent waits for its store: SERVFAIL for the zones, and other names are forwarded.
+/// During a quick start, queries wait in the kernel and get their real answers.
+pub fn serve_dns_early(bound: &Bound) -> impl Future<Output = Infallible> + use<> {
+    let (listener, config, node) =
+        (bound.listeners.dns.clone(), bound.settings.registry.dns.clone(), (&bound.settings.node).into());
+    async move {
+        tokio::time::sleep(QUICK_START).await;
+        if let Some(listener) = listener {
+            let _ = dns::serve(&listener, config, watch::channel(Arc::default()).1, node).await;
+        }
+        std::future::pending().await
+    }
+}
+
+async fn reap_sessions(registry: Arc<RegistryApi>, _: Ticker) {
+    api::reap_sessions(&*registry.agent.store, &*registry).await;
+}
+
+async fn findings((registry, lacks_dns): (Arc<RegistryApi>, bool)) -> Vec<Finding> {
+    let wrong = |why| Finding::problem(format!("--services: {why}")).with_fix("correct the file, or remove it");
+    let dns = lacks_dns.then(|| {
+        Finding::problem(format!("DNS is off: {DNS_DEFAULT} was taken when the agent started"))
+            .with_fix("free the port or set --dns, then: systemctl restart regrow")
+    });
+    tasks::files::wrong_files(registry.folder.clone()).await.into_iter().map(wrong).chain(dns).collect()
+}

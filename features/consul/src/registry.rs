@@ -1,0 +1,123 @@
+//! The registry as the APIs and its own tasks use it.
+
+use crate::registrations::Catalogs;
+use crate::tasks::files;
+use regrow_agent::Handle;
+use regrow_agent::handle::order;
+use regrow_api::{Agent, AgentError};
+use regrow_control::features::registry::{Operation, Request};
+use regrow_control::reconcile::Command;
+use regrow_model::key::LEADER;
+use regrow_model::registry::Id;
+use regrow_model::{CauseId, Revision};
+use regrow_node::clock::now;
+use regrow_store::{RangeRequest, Store};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+/// How long the catalog may take to reach a revision.
+const CATCH_UP_MAX: Duration = Duration::from_secs(5);
+
+/// When a TTL check had its last heartbeat. It is locked while a heartbeat or an expiry is recorded, so that they are
+/// recorded in their order.
+type Heartbeat = tokio::sync::Mutex<Instant>;
+
+/// See the module.
+pub struct RegistryApi {
+    pub(super) agent: Handle,
+    /// The folder of service files.
+    pub(super) folder: Option<PathBuf>,
+    heartbeats: Mutex<BTreeMap<Id, Weak<Heartbeat>>>,
+}
+
+impl RegistryApi {
+    pub(crate) fn new(agent: Handle, folder: Option<PathBuf>) -> Arc<RegistryApi> {
+        Arc::new(RegistryApi { agent, folder, heartbeats: Mutex::default() })
+    }
+
+    /// That of a check, for as long as it is held.
+    pub(super) fn heartbeat(&self, check: &Id) -> Arc<Heartbeat> {
+        let mut all = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
+        all.get(check).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let heartbeat = Arc::new(Heartbeat::new(Instant::now()));
+            all.retain(|_, other| other.strong_count() > 0);
+            all.insert(check.clone(), Arc::downgrade(&heartbeat));
+            heartbeat
+        })
+    }
+
+    /// Works a request out against the view as it is, and commits it.
+    pub(super) async fn commit(&self, request: Request) -> Result<(), AgentError> {
+        if let Some(revision) = self.agent.command(Command::Registry(Box::new(request))).await?.revision {
+            // It is committed, however late the catalog is.
+            let _ = timeout(CATCH_UP_MAX, self.reach(revision)).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until this node is in the catalog. Before that, nothing can be registered on it.
+    pub(crate) async fn until_listed(&self) {
+        drop(timeout(CATCH_UP_MAX, self.catalogs().wait_for(|catalog| catalog.nodes.contains_key(&self.node()))).await);
+    }
+
+    async fn reach(&self, revision: Revision) {
+        drop(self.agent.published.revision.clone().wait_for(|reached| *reached >= revision).await);
+    }
+}
+
+impl RegistryApi {
+    /// This node.
+    pub(crate) fn node(&self) -> Id {
+        (&self.agent.node).into()
+    }
+
+    /// The catalog. It stays as it is while the store does not answer.
+    pub(crate) fn catalogs(&self) -> Catalogs {
+        self.agent.published.catalogs.clone()
+    }
+
+    /// Commits a change, and returns when this agent's catalog has it.
+    pub(crate) async fn change(&self, request: Request) -> Result<(), AgentError> {
+        let Operation::Heartbeat { check, .. } = &request.operation else {
+            self.catch_up().await?;
+            return self.commit(request).await;
+        };
+        // It counts even if the store is down, so that no service expires when the store is back.
+        let mut last = self.heartbeat(check).lock_owned().await;
+        *last = Instant::now();
+        self.commit(request).await
+    }
+
+    /// What a change would do, as the messages of its events.
+    pub(crate) async fn preview(&self, request: Request) -> Result<Vec<String>, AgentError> {
+        self.catch_up().await?;
+        let recorded = self.agent.look(move |it| request.work_out(it.view(), &CauseId::new(now(), 0))).await?;
+        let recorded = recorded.map_err(|error| order(&error.into()))?;
+        Ok(recorded.events.iter().map(|event| format!("{}: {}", event.object, event.message)).collect())
+    }
+
+    /// Waits until the catalog has all that was committed before the call. Returns the store's revision.
+    pub(crate) async fn catch_up(&self) -> Result<Revision, AgentError> {
+        self.agent.check_store()?;
+        let caught_up = timeout(CATCH_UP_MAX, async {
+            let read = self.agent.store.range(RangeRequest::key(LEADER)).await.map_err(|error| error.to_string())?;
+            self.reach(Revision(read.revision.0)).await;
+            Ok(Revision(read.revision.0))
+        });
+        let late = |_| Err(format!("the store did not answer within {CATCH_UP_MAX:?}"));
+        caught_up.await.unwrap_or_else(late).map_err(AgentError::Unavailable)
+    }
+
+    /// Reads the service files again. The error names those that are wrong.
+    pub(crate) async fn reload(&self) -> Result<(), AgentError> {
+        files::register(self, &files::read(self.folder.clone()).await?).await
+    }
+
+    /// For how long the store has not answered; `None`: it answers.
+    pub(crate) fn store_silence(&self) -> Option<Duration> {
+        self.agent.store_outage().map(|outage| now().since(outage.since))
+    }
+}

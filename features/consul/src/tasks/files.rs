@@ -1,0 +1,128 @@
+//! Registers what the service files in a folder define.
+//!
+//! They are applied when they change, when this node's record is written again (after a start, or a lost lease), and on
+//! a reload. A file that is wrong keeps what it had registered.
+
+use crate::RegistryApi;
+use crate::registrations::definition;
+use regrow_agent::Ticker;
+use regrow_api::AgentError;
+use regrow_control::features::registry::{Definitions, Operation, Request};
+use regrow_model::Key;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A change counts when it has lasted so long: editors remove a file before they write it again.
+const SETTLE: Duration = Duration::from_millis(200);
+
+/// The text of each file by its name, or why it cannot be read.
+type Files = BTreeMap<String, Result<String, String>>;
+
+/// Follows the folder until the agent ends. Without one, it removes what files registered before.
+pub(crate) async fn follow(registry: Arc<RegistryApi>, mut ticker: Ticker) {
+    let look = async || read(registry.folder.clone()).await.map_err(|error| error.to_string());
+    let mut applied = None;
+    while let Ok(joined) = registry.agent.look(|it| it.view().revision_of(&Key::Node(it.node().clone()))).await {
+        let seen = (joined, look().await);
+        if applied.as_ref() != Some(&seen) {
+            tokio::time::sleep(SETTLE).await;
+            if seen.1 != look().await {
+                continue;
+            }
+            let result = match &seen.1 {
+                Ok(files) => register(&registry, files).await,
+                Err(why) => Err(AgentError::Usage(why.clone())),
+            };
+            match result {
+                Err(AgentError::Unavailable(_)) => {}
+                Ok(()) if registry.folder.is_none() => return,
+                Ok(()) => applied = Some(seen),
+                Err(error) => {
+                    error.to_string().lines().for_each(|line| tracing::warn!("--services: {line}"));
+                    applied = Some(seen);
+                }
+            }
+        }
+        ticker.tick().await;
+    }
+}
+
+pub(crate) async fn read(folder: Option<PathBuf>) -> Result<Files, AgentError> {
+    let Some(folder) = folder else { return Ok(Files::new()) };
+    let files = tokio::task::spawn_blocking(move || {
+        read_folder(&folder).map_err(|error| AgentError::Usage(format!("cannot read {}: {error}", folder.display())))
+    });
+    files.await.map_err(|error| AgentError::Unavailable(error.to_string()))?
+}
+
+fn read_folder(folder: &Path) -> std::io::Result<Files> {
+    let mut files = Files::new();
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let text = match name.to_ascii_lowercase().rsplit_once('.').filter(|_| !name.starts_with('.')) {
+            Some((_, "json")) if !entry.path().is_file() => Err("it is not a file".to_owned()),
+            Some((_, "json")) => regrow_text::read(&entry.path()).map_err(|error| error.to_string()),
+            Some((_, "hcl")) if defines_services(&entry.path()) => Err("HCL is not read: write it as JSON".to_owned()),
+            _ => continue,
+        };
+        files.insert(name, text);
+    }
+    Ok(files)
+}
+
+/// Whether a file of HCL has more than the settings of Consul's agent.
+fn defines_services(path: &Path) -> bool {
+    let is_block = |line: &str| {
+        matches!(line.trim().split([' ', '=', '{']).next(), Some("service" | "services" | "check" | "checks"))
+    };
+    path.is_file() && regrow_text::read(path).is_ok_and(|text| text.lines().any(is_block))
+}
+
+/// A line for each file that is not used.
+pub(crate) async fn wrong_files(folder: Option<PathBuf>) -> Vec<String> {
+    read(folder).await.map_or_else(|error| vec![error.to_string()], |files| parse(&files).1)
+}
+
+/// What the good files define, and a line for each of the others.
+fn parse(files: &Files) -> (Operation, Vec<String>) {
+    let (mut definitions, mut unreadable, mut problems) = (Definitions::default(), BTreeSet::new(), Vec::new());
+    for (name, text) in files {
+        if let Err(why) = text.clone().and_then(|text| add(&mut definitions, name, &text)) {
+            problems.push(format!("{name} is not used: {why}"));
+            unreadable.insert(name.clone());
+        }
+    }
+    (Operation::Files { definitions, unreadable }, problems)
+}
+
+/// Registers the good files. The error names the others.
+pub(crate) async fn register(registry: &RegistryApi, files: &Files) -> Result<(), AgentError> {
+    let (operation, mut problems) = parse(files);
+    match registry.change(Request { node: registry.node(), operation }).await {
+        Ok(()) => {}
+        Err(error @ AgentError::Unavailable(_)) => return Err(error),
+        Err(error) => problems.push(format!("no file is used: {error}")),
+    }
+    if problems.is_empty() { Ok(()) } else { Err(AgentError::Usage(problems.join("\n"))) }
+}
+
+fn add(all: &mut Definitions, name: &str, text: &str) -> Result<(), String> {
+    // As after a write to a full disk.
+    if text.trim().is_empty() {
+        return Err("it is empty: remove it to deregister its services".to_owned());
+    }
+    let Definitions { mut endpoints, mut checks } = definition::file(text)?;
+    let twice = endpoints.keys().find_map(|id| Some((id, all.endpoints.get(id)?.file.as_ref()?)));
+    let twice = twice.or_else(|| checks.keys().find_map(|id| Some((id, all.checks.get(id)?.1.file.as_ref()?))));
+    if let Some((id, other)) = twice {
+        return Err(format!("{other} defines {id} too: give each its own `id`"));
+    }
+    endpoints.values_mut().for_each(|endpoint| endpoint.file = Some(name.to_owned()));
+    checks.values_mut().for_each(|(_, check)| check.file = Some(name.to_owned()));
+    all.endpoints.extend(endpoints);
+    all.checks.extend(checks);
+    Ok(())
+}

@@ -1,0 +1,4 @@
+//! Runs registered checks, and follows the service files.
+
+pub(crate) mod checks;
+pub(crate) mod files;
