@@ -22,7 +22,7 @@ pub enum Message {
 
 impl Message {
     /// A stop of this node that nobody waits for.
-    pub(super) fn stop(node: &Name) -> Message {
+    pub fn stop(node: &Name) -> Message {
         let command = Command::NodeGoal { node: node.clone(), goal: Some(NodeGoal::Stop), why: None };
         Message::Ask(Box::new(command), oneshot::channel().0)
     }

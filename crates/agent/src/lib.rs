@@ -48,7 +48,6 @@ mod revocation;
 mod runtime;
 pub mod samples;
 mod secrets;
-pub mod serf;
 mod service_manager;
 mod setup;
 mod staged_commits;

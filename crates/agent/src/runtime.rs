@@ -27,19 +27,19 @@ const LEAVE_MAX: Duration = Duration::from_secs(8);
 
 /// What runs since the node has joined, and must be ended in order.
 pub struct Joined {
-    pub(crate) agent: Handle,
+    pub agent: Handle,
     pub(crate) driver: JoinHandle<Ending>,
-    pub(crate) tasks: Tasks,
+    pub tasks: Tasks,
     pub(crate) journal: Journal,
     pub(crate) lease: Lease,
-    pub(crate) record: Node,
+    pub record: Node,
     pub(crate) store_member: MemberProcess,
     pub(crate) is_alone: bool,
 }
 
 /// An agent with all its features.
 pub struct Runtime {
-    pub(crate) joined: Joined,
+    pub joined: Joined,
     pub settings: Settings,
     pub listeners: Listeners,
     pub drained: Vec<BoxFuture<'static, ()>>,

@@ -35,7 +35,6 @@ pub mod metrics;
 pub mod mount;
 pub mod pools;
 pub mod secrets;
-pub mod serf;
 pub mod signature;
 pub mod wire;
 

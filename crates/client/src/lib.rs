@@ -10,6 +10,7 @@ pub mod each_node;
 pub mod exit;
 pub mod format;
 pub mod keys;
+pub mod node;
 pub mod plan;
 pub mod progress;
 pub mod run_log;

@@ -237,7 +237,7 @@ impl World {
     }
 
     /// The template's guard refuses the newest state of a service.
-    pub(crate) fn refuse(&mut self, template: &str, service: &str) {
+    pub fn refuse(&mut self, template: &str, service: &str) {
         let key = (name(template), name("n1"));
         let mut status = observed::Template::clone(&self.view.template_status[&key]);
         let index = self.view.revision_of(&Key::Service(name(service)));

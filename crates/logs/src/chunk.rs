@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Copy, Debug)]
 pub struct Chunk {
     pub(crate) span: Span,
-    pub(crate) bytes: u64,
+    pub bytes: u64,
 }
 
 impl Chunk {
@@ -26,7 +26,7 @@ impl Chunk {
     }
 
     /// `None` for other files.
-    pub(crate) fn of(entry: &DirEntry) -> Option<Chunk> {
+    pub fn of(entry: &DirEntry) -> Option<Chunk> {
         let name = entry.file_name();
         let mut numbers = name.to_str()?.strip_suffix(".chunk")?.split('-');
         let mut next = || numbers.next()?.parse().ok();
@@ -40,7 +40,7 @@ impl Chunk {
     }
 
     /// Decompresses into `lines`. Returns `false` instead if the file was dropped, or its index rules out the query.
-    pub(crate) fn read(&self, folder: &Path, query: &Query, lines: &mut Vec<u8>) -> io::Result<bool> {
+    pub fn read(&self, folder: &Path, query: &Query, lines: &mut Vec<u8>) -> io::Result<bool> {
         let Some(mut file) = file::if_exists(File::open(self.path(folder)))? else { return Ok(false) };
         if !query.may_match(&Index::decode(&mut file)?) {
             return Ok(false);

@@ -28,7 +28,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_agent::etcd::start(setup).await?,
         regrow_agent::jobs::start(setup, archive.clone()).await?,
         regrow_consul::start(setup).await,
-        regrow_agent::serf::start(setup),
+        regrow_serf::start(setup),
         regrow_notify::start(setup),
         regrow_deploy::start(agent),
         regrow_ec2::start(agent),

@@ -1,6 +1,6 @@
 //! The `regrow` binary: parse, load, wire, run.
 
-mod cli;
+pub mod cli;
 mod features;
 
 use std::process::ExitCode;

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 const RESTART: Backoff = Backoff::secs(1, 60);
 
 /// The background tasks of an agent. They end when this is dropped.
-pub(crate) struct Tasks {
+pub struct Tasks {
     running: TaskSet,
     published: Published,
     pub(crate) statuses: Statuses,

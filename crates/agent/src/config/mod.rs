@@ -288,8 +288,8 @@ pub struct Settings {
     pub gossip: Option<GossipSettings>,
     /// Prefix of the keys that list members; `None`: they are not listed.
     pub(crate) member_prefix: Option<String>,
-    pub(crate) rpc: Option<SocketAddr>,
-    pub(crate) rpc_auth: Option<Secret>,
+    pub rpc: Option<SocketAddr>,
+    pub rpc_auth: Option<Secret>,
     /// Access of other users on this machine while there are no keys.
     pub(crate) local_users: LocalUsers,
     /// Listeners accept other machines without credentials while there are no keys.

@@ -117,7 +117,7 @@ impl GossipHandle {
     }
 
     /// Ends the threads, without a leave; returns when all is on disk.
-    pub(crate) async fn stop(&self) {
+    pub async fn stop(&self) {
         let _ = self.asks.send(Ask::Stop).await;
         let thread = self.thread.lock().ok().and_then(|mut thread| thread.take());
         if let Some(thread) = thread {

@@ -68,7 +68,7 @@ pub(crate) struct GossipFlags {
 
 impl GossipSettings {
     /// The tags that this node starts with.
-    pub(crate) fn tags(&self) -> BTreeMap<String, String> {
+    pub fn tags(&self) -> BTreeMap<String, String> {
         self.tags.clone().into_iter().collect()
     }
 }
@@ -81,12 +81,12 @@ pub struct GossipSettings {
     /// Where others reach us, when that is not where we listen. Port 0: the one that is listened on.
     pub(crate) advertise: Option<SocketAddr>,
     /// Whom to meet, as `host[:port]`.
-    pub(crate) join: Vec<String>,
-    pub(super) tags: Tags,
+    pub join: Vec<String>,
+    pub tags: Tags,
     /// The keys, and the file that they are kept in.
-    pub(super) keys: Option<(Keyring, PathBuf)>,
+    pub keys: Option<(Keyring, PathBuf)>,
     pub(super) handlers: Vec<Handler>,
-    pub(super) limits: MessageLimits,
+    pub limits: MessageLimits,
 }
 
 impl GossipFlags {

@@ -218,7 +218,7 @@ impl Guard {
     }
 
     /// The caller who holds a token.
-    pub(crate) fn token_holder(&self, token: &str) -> Arc<Caller> {
+    pub fn token_holder(&self, token: &str) -> Arc<Caller> {
         let Some(closed) = self.credentials() else { return self.without_peer() };
         if !is_token(token) {
             return Caller::rejected("this is not a token of Regrow's: `regrow token create` makes one".to_owned());
@@ -242,7 +242,7 @@ impl Guard {
     }
 
     /// The caller at the other end of a connection, without a token.
-    pub(crate) fn by_connection(&self, peer: &Peer) -> Arc<Caller> {
+    pub fn by_connection(&self, peer: &Peer) -> Arc<Caller> {
         match (&self.0.rule, &peer.certificate, peer.origin) {
             (Rule::ByCredentials(_), Some(certificate), _) => Caller::certificate(certificate),
             // Only its owner and root can open the socket. The kernel usually says which of them it is.

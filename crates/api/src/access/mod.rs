@@ -32,7 +32,7 @@ pub use guard::Guard;
 pub(crate) use keys::TlsSession;
 pub use keys::{HANDSHAKES_MAX, Keys, Material};
 pub use peer::{Certificate, CertificateKind, NODE, Origin, Peer};
-pub(crate) use peer_user::peer_user;
+pub use peer_user::peer_user;
 pub use rate::Rates;
 pub use request_context::RequestContext;
 pub(crate) use store::GuardedStore;

@@ -37,7 +37,7 @@ struct Found {
 }
 
 /// The user whose process holds the other end; `None`: it is not known.
-pub(crate) fn peer_user(stream: &TcpStream) -> Option<u32> {
+pub fn peer_user(stream: &TcpStream) -> Option<u32> {
     let ours = canonical(stream.local_addr().ok()?);
     let theirs = canonical(stream.peer_addr().ok()?);
     let inode = rustix::fs::fstat(stream).ok()?.st_ino;

@@ -20,7 +20,7 @@ pub struct RequestContext {
 }
 
 impl RequestContext {
-    pub(crate) fn new(caller: Arc<Caller>, from: Source, audit: Audit) -> RequestContext {
+    pub fn new(caller: Arc<Caller>, from: Source, audit: Audit) -> RequestContext {
         RequestContext { caller, from, audit }
     }
 

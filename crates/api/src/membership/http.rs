@@ -169,7 +169,7 @@ async fn retag(State(shared): State<Shared>, body: Bytes) -> Answered<Nothing> {
 }
 
 /// The present tags of this agent.
-pub(crate) fn own_tags(list: &MemberList) -> regrow_gossip::wire::Tags {
+pub fn own_tags(list: &MemberList) -> regrow_gossip::wire::Tags {
     list.members.iter().find(|member| member.name == list.name).map(|me| me.tags.clone()).unwrap_or_default()
 }
 

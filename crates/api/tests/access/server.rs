@@ -2,17 +2,16 @@
 
 use std::{sync::Arc, time::SystemTime};
 
-use regrow_api::{
-    access::{Audit, Guard, audit::Queue},
-    etcd::{EtcdApi, Identity, serve},
-    http,
-    mount::mount,
-    serf,
-};
+use regrow_api::access::audit::Queue;
+use regrow_api::access::{Audit, Guard};
+use regrow_api::etcd::{EtcdApi, Identity, serve};
+use regrow_api::http;
+use regrow_api::mount::mount;
 use regrow_model::{
     Kind, Time,
     access::{Grant, Revoked, Role, Seal, Token},
 };
+use regrow_serf::api;
 use regrow_store::{Engine, Options, PutRequest, Store};
 use tempfile::TempDir;
 use tokio::{
@@ -98,8 +97,8 @@ impl Server {
         let mut serving = JoinSet::new();
         serving.spawn(serve(one, EtcdApi::new(store, Identity::new("test", Vec::new()), guard.clone())));
         serving.spawn(http::serve(two, mount(apis(Arc::new(Unavailable)), guard.clone())));
-        let rpc_api = serf::RpcApi { membership: Arc::new(Unavailable), auth: None, guard: guard.clone() };
-        serving.spawn(serf::serve(three, rpc_api));
+        let rpc_api = api::RpcApi { membership: Arc::new(Unavailable), auth: None, guard: guard.clone() };
+        serving.spawn(api::serve(three, rpc_api));
         Server { _folder: folder, engine, guard, queue, etcd, http, rpc, _serving: serving }
     }
 

@@ -1,9 +1,9 @@
-use super::node;
 use clap::Args;
 use regrow_agent::is_in_use;
 use regrow_api::wire::Applied;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, say};
+use regrow_client::node;
 use regrow_client::target::Target;
 use regrow_control::status::Status;
 use regrow_model::Name;

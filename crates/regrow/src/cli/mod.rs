@@ -8,12 +8,10 @@ mod completions;
 mod delivery;
 mod doctor;
 mod down;
-mod event;
 mod events;
 mod example;
 mod exec;
 mod explain;
-mod gossip;
 mod group;
 mod grouped_help;
 mod image;
@@ -21,27 +19,21 @@ mod import;
 mod init;
 mod inventory;
 mod job;
-mod join;
 mod key;
 mod kv;
 mod login;
 mod logs;
 mod man;
-mod members;
-mod monitor;
-mod node;
+pub mod node;
 mod pause;
 mod plan;
 mod prune;
-mod query;
 mod redis;
 mod replace_cluster;
-mod rtt;
 mod schema;
 mod secret;
 mod status;
 mod store;
-mod tags;
 mod template;
 mod token;
 mod up;
@@ -104,17 +96,17 @@ enum Command {
     Agent(agent::Agent),
     Init(init::Init),
     Node(node::Node),
-    Members(members::Members),
-    Join(join::Join),
-    Leave(join::Leave),
-    ForceLeave(join::ForceLeave),
-    Reachability(query::Reachability),
-    Rtt(rtt::Rtt),
-    Tags(tags::Tags),
-    Event(event::Event),
-    Query(query::Query),
-    Gossip(gossip::Gossip),
-    Monitor(monitor::Monitor),
+    Members(regrow_serf::cli::members::Members),
+    Join(regrow_serf::cli::join::Join),
+    Leave(regrow_serf::cli::join::Leave),
+    ForceLeave(regrow_serf::cli::join::ForceLeave),
+    Reachability(regrow_serf::cli::query::Reachability),
+    Rtt(regrow_serf::cli::rtt::Rtt),
+    Tags(regrow_serf::cli::tags::Tags),
+    Event(regrow_serf::cli::event::Event),
+    Query(regrow_serf::cli::query::Query),
+    Gossip(regrow_serf::cli::gossip::Gossip),
+    Monitor(regrow_serf::cli::monitor::Monitor),
     Key(key::Key),
     Token(token::Token),
     Secret(secret::Secret),

@@ -19,7 +19,7 @@ const KILL_WAIT_MAX: Duration = Duration::from_secs(10);
 
 impl Containers {
     /// Stops an incarnation, or finds it gone.
-    pub(crate) async fn stop(&self, instance: &InstanceId, incarnation: u64, signal: &str, grace: Duration) -> Outcome {
+    pub async fn stop(&self, instance: &InstanceId, incarnation: u64, signal: &str, grace: Duration) -> Outcome {
         let _slot = self.lock(instance).await;
         let stopped = async {
             if let Some(watched) = self.watched(instance, incarnation) {

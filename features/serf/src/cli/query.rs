@@ -14,7 +14,7 @@ use std::time::Duration;
 ///   regrow query --node web-1 --tag role=web --timeout 2s uptime
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Query {
+pub struct Query {
     /// Name of the query
     #[arg(value_name = "NAME")]
     name: String,
@@ -42,7 +42,7 @@ pub(super) struct Query {
 }
 
 impl Query {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let mut tags = BTreeMap::new();
         for tag in &self.tag {
             let (name, regex) =
@@ -89,14 +89,14 @@ fn told(line: &str) -> Result<Told, Failure> {
 ///   regrow reachability --timeout 10s
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Reachability {
+pub struct Reachability {
     /// How long to wait for acknowledgements. Default: as for `regrow query`
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     timeout: Option<Duration>,
 }
 
 impl Reachability {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         let members: Vec<MemberLine> = client.get("/api/members").await?;
         let living = members.into_iter().filter(|member| matches!(member.status.as_str(), "alive" | "suspect"));

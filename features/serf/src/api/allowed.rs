@@ -1,7 +1,7 @@
 //! What each request asks for, and how it is logged.
 
 use super::request::{KeyVerb, Request};
-use crate::access::{Refused, Target};
+use regrow_api::access::{Refused, Target};
 use regrow_control::access::{Access, Asked};
 use regrow_model::Kind;
 

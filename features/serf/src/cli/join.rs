@@ -1,7 +1,7 @@
-use super::node;
 use clap::Args;
 use regrow_api::membership::wire::{JoinRequest as Wanted, JoinResponse as Joined};
 use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::node;
 use regrow_client::target::Target;
 use regrow_control::status::Status;
 use regrow_model::desired::NodeGoal;
@@ -17,7 +17,7 @@ use std::time::Duration;
 ///   regrow join web-1.example:7946 web-2.example:7946
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Join {
+pub struct Join {
     /// Members to contact, as HOST[:PORT]. Default port: 7946
     #[arg(value_name = "ADDR", required = true)]
     addresses: Vec<String>,
@@ -27,7 +27,7 @@ pub(super) struct Join {
 }
 
 impl Join {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let wanted = Wanted { addresses: self.addresses, replay: self.replay };
         let client = target.client()?;
         let joined: Joined = client.post("/api/join", &wanted).await?;
@@ -49,14 +49,14 @@ impl Join {
 /// drain`. To return to the cluster, run `regrow join`.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Leave {
+pub struct Leave {
     /// How long to wait until the instances have moved
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = humantime::parse_duration)]
     wait: Duration,
 }
 
 impl Leave {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         let status: Status = client.get("/api/status").await?;
         if let Some(here) = status.node.filter(|_| status.nodes.len() > 1) {
@@ -78,7 +78,7 @@ impl Leave {
 ///   regrow force-leave web-3 --prune
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct ForceLeave {
+pub struct ForceLeave {
     /// Name of the member
     #[arg(value_name = "NAME")]
     name: String,
@@ -88,13 +88,15 @@ pub(super) struct ForceLeave {
 }
 
 impl ForceLeave {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let wanted = regrow_api::membership::wire::ForceLeave { name: self.name, prune: self.prune };
         let client = target.client()?;
         match client.post::<Map<String, Value>>("/api/gossip/force-leave", &wanted).await {
             // After a restart, gossip does not know nodes that failed before. The store does.
             Err(failure) if failure.code == Code::NotFound => match wanted.name.parse() {
-                Ok(name) => super::node::order(&client, &name, "stop", None).await.map(drop).map_err(|_| failure),
+                Ok(name) => {
+                    regrow_client::node::order(&client, &name, "stop", None).await.map(drop).map_err(|_| failure)
+                }
                 Err(_) => Err(failure),
             },
             left => left.map(drop),

@@ -3,10 +3,10 @@
 use super::request::{self, Header, KeyVerb, Query, Request};
 use super::stream::{self, Records};
 use super::{RpcApi, allowed, body};
-use crate::access::{Caller, Outcome, Peer, RequestContext, Source};
-use crate::membership::http::own_tags;
-use crate::membership::{MemberList, MembershipError};
 use regex::{Regex, RegexBuilder};
+use regrow_api::access::{Caller, Outcome, Peer, RequestContext, Source};
+use regrow_api::membership::http::own_tags;
+use regrow_api::membership::{MemberList, MembershipError};
 use regrow_control::access::Identity;
 use regrow_gossip::limits::FILTER_REGEX_BYTES_MAX;
 use regrow_gossip::wire::{Filter, Key, Reader, Tags, WireError, Writer};

@@ -1,8 +1,11 @@
 //! Serf's RPC.
 
-use crate::{Feature, Setup};
+pub mod api;
+pub mod cli;
+
+use api::{RpcApi, serve};
 use futures_util::FutureExt;
-use regrow_api::serf::{RpcApi, serve};
+use regrow_agent::{Feature, Setup};
 use std::sync::Arc;
 
 /// Serves Serf's RPC, unless it or gossip is off.
