@@ -13,7 +13,6 @@ mod data_slots;
 mod docker;
 mod doctor;
 mod driver;
-pub mod etcd;
 pub mod events;
 mod feature;
 mod folder;
@@ -53,7 +52,7 @@ mod setup;
 mod staged_commits;
 mod start;
 mod store_contact;
-mod store_location;
+pub mod store_location;
 mod store_members;
 pub mod task;
 mod tidy;
@@ -71,7 +70,6 @@ pub use service_manager::is_there as has_service_manager;
 pub use setup::Setup;
 pub use start::Bound;
 pub use store_location::SOCKET as STORE_SOCKET;
-pub use store_location::record_cluster_id;
 
 /// Regrow's own program, also when its file was replaced by an upgrade meanwhile (proc(5)).
 pub const OWN_PROGRAM: &str = "/proc/self/exe";

@@ -41,12 +41,12 @@ pub struct Listeners {
     socket: PathBuf,
     serving: TaskSet,
     /// Where other nodes reach them.
-    pub(super) urls: Urls,
+    pub urls: Urls,
 }
 
 /// URLs of an agent's listeners for other nodes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Urls {
+pub struct Urls {
     /// The HTTP API; `None` if only this machine reaches it.
     pub(super) http: Option<String>,
     /// The etcd API; empty if only this machine reaches it.
@@ -180,7 +180,7 @@ impl Listeners {
     }
 
     /// Closes all listeners and connections.
-    pub(super) fn close(mut self) {
+    pub fn close(mut self) {
         self.serving.abort_all();
         let _ = std::fs::remove_file(&self.socket);
     }

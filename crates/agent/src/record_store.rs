@@ -40,7 +40,7 @@ const COMMIT_MAX: Duration = Duration::from_secs(3);
 
 /// The lease that the agent's own records are put under.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Lease(Arc<AtomicI64>);
+pub struct Lease(Arc<AtomicI64>);
 
 impl Lease {
     pub(super) fn set(&self, id: LeaseId) {

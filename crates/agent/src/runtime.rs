@@ -31,7 +31,7 @@ pub struct Joined {
     pub(crate) driver: JoinHandle<Ending>,
     pub tasks: Tasks,
     pub(crate) journal: Journal,
-    pub(crate) lease: Lease,
+    pub lease: Lease,
     pub record: Node,
     pub(crate) store_member: MemberProcess,
     pub(crate) is_alone: bool,

@@ -6,17 +6,13 @@
 
 use super::secrets::Keychain;
 use crate::quota::Quota;
-use crate::record_store::{TXN_OPS_MAX, unavailable};
+use crate::record_store::TXN_OPS_MAX;
 use regrow_client::credentials::{Access, Endpoints};
 use regrow_client::exit::{Code, Failure};
 use regrow_encryption::EncryptedDisk;
-use regrow_model::key::CLUSTER_ID;
 use regrow_store::disk::RealDisk;
 use regrow_store::relocate::{COPY, MOVED, Origin, Standing, StoreAddress, Switch, Ways, is_store_of};
-use regrow_store::{
-    Compare, CompareOp, CompareTarget, Engine, Error, Op, OpResponse, Options, PutRequest, RangeRequest, RangeResponse,
-    Store, TxnRequest,
-};
+use regrow_store::{Engine, Error, Options, RangeRequest, Store};
 use std::io::Write;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -184,43 +180,6 @@ pub(super) async fn find(
     Ok((Switch::new(origin, standing, places), hosted))
 }
 
-/// The cluster's id for clients of the etcd API, which all agents on a store tell alike: the recorded one.
-///
-/// Without a record it is `own` if the store is hosted here. Otherwise it is what the store itself tells, so that clients
-/// can change between its members and agents, and is recorded.
-pub(super) async fn cluster_id(
-    store: &dyn Store,
-    elsewhere: Option<&Endpoints>,
-    access: &Access,
-    own: u64,
-) -> Result<u64, Failure> {
-    if let Some(endpoints) = elsewhere {
-        let told = access.open(endpoints, "--store")?.cluster().await.map_err(unavailable)?;
-        return record_cluster_id(store, told).await.map_err(unavailable);
-    }
-    let found = store.range(RangeRequest::key(CLUSTER_ID)).await.map_err(unavailable)?;
-    Ok(recorded(&found).unwrap_or(own))
-}
-
-/// Records the id that a store tells, unless it has a record; the id in force.
-pub async fn record_cluster_id(store: &dyn Store, told: u64) -> Result<u64, Error> {
-    let value = serde_json::to_vec(&format!("{told:x}")).expect("a text always serialises");
-    let request = TxnRequest {
-        compare: vec![Compare::new(CLUSTER_ID, CompareOp::Equal, CompareTarget::Version(0))],
-        success: vec![Op::Put(PutRequest::new(CLUSTER_ID, value))],
-        failure: vec![Op::Range(RangeRequest::key(CLUSTER_ID))],
-    };
-    match store.txn(request).await?.responses.first() {
-        Some(OpResponse::Range(found)) => Ok(recorded(found).unwrap_or(told)),
-        _ => Ok(told),
-    }
-}
-
-fn recorded(found: &RangeResponse) -> Option<u64> {
-    let id: String = serde_json::from_slice(&found.kvs.first()?.value).ok()?;
-    u64::from_str_radix(&id, 16).ok()
-}
-
 /// A hosted store, unless it is a copy that is not finished: then others have the truth.
 async fn whole(data: &Path, engine: Result<Engine, Error>) -> Result<Engine, Failure> {
     let engine = engine.map_err(|error| opening(data, &error))?;
@@ -252,7 +211,7 @@ fn read(path: &Path) -> Result<Option<Standing>, Failure> {
     })
 }
 
-pub(crate) fn opening(data: &Path, error: &Error) -> Failure {
+pub fn opening(data: &Path, error: &Error) -> Failure {
     let mut message = format!("cannot open the store in {}: {error}", data.display());
     let mut source = std::error::Error::source(error);
     while let Some(cause) = source {

@@ -10,10 +10,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use regrow_api::{
-    access::{Audit, Guard, audit::Queue},
-    etcd::{EtcdApi, Identity, serve},
-};
+use regrow_api::access::audit::Queue;
+use regrow_api::access::{Audit, Guard};
+use regrow_etcd_api::api::{EtcdApi, Identity, serve};
 use regrow_model::{
     Time,
     access::{Grant, Role, Seal, Token},

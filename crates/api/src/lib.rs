@@ -23,7 +23,6 @@ pub mod agent;
 pub mod cache;
 pub mod docker;
 pub mod doctor;
-pub mod etcd;
 pub mod http;
 pub mod jobs;
 pub mod json;

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::stream::poll_fn;
 use regrow_api::access::{Audit, Guard};
-use regrow_api::etcd::{EtcdApi, Identity, limits, serve};
+use regrow_etcd_api::api::{EtcdApi, Identity, limits, serve};
 use regrow_store::{
     BoxFuture, Engine, LeaseGrantRequest, LeaseId, Options, PutRequest, RangeRequest, Remote, Store,
     clock::ManualClock,

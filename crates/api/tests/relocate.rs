@@ -11,7 +11,7 @@ use std::{
 };
 
 use regrow_api::access::{Audit, Guard};
-use regrow_api::etcd::{EtcdApi, Identity, serve};
+use regrow_etcd_api::api::{EtcdApi, Identity, serve};
 use regrow_store::{
     BoxFuture, Compare, CompareOp, CompareTarget, Engine, Error, LeaseGrantRequest, LeaseId, LeaseTimeToLiveRequest,
     Op, Options, PutRequest, RangeRequest, Remote, Revision, Store, TxnRequest, WatchItem, WatchRequest,

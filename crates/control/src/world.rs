@@ -526,13 +526,13 @@ impl World {
         panic!("asks to look again all the time:\n{}", lines(&self.plan()));
     }
 
-    pub(crate) fn told(&self, kind: EventKind) -> Vec<String> {
+    pub fn told(&self, kind: EventKind) -> Vec<String> {
         let told = self.events.iter().filter(|(_, event)| event.kind == kind);
         told.map(|(_, event)| format!("{}: {}", event.object, event.message)).collect()
     }
 
     /// Slots with life, first word of the command, and port of what serves.
-    pub(crate) fn serving(&self) -> Vec<String> {
+    pub fn serving(&self) -> Vec<String> {
         let serving = self.view.assignments.iter().filter(|(id, _)| self.serves(id));
         serving
             .map(|(id, wanted)| {

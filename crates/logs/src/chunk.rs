@@ -17,7 +17,7 @@ pub struct Chunk {
 }
 
 impl Chunk {
-    pub(crate) fn write(folder: &Path, span: Span, lines: &[u8]) -> io::Result<Chunk> {
+    pub fn write(folder: &Path, span: Span, lines: &[u8]) -> io::Result<Chunk> {
         let content =
             [Index::of(lines).encode()?, file::frame(&lz4_flex::block::compress_prepend_size(lines))].concat();
         let chunk = Chunk { span, bytes: content.len() as u64 };
@@ -34,7 +34,7 @@ impl Chunk {
         Some(Chunk { span, bytes: entry.metadata().ok()?.len() })
     }
 
-    pub(crate) fn path(&self, folder: &Path) -> PathBuf {
+    pub fn path(&self, folder: &Path) -> PathBuf {
         let Span { first, count, oldest, newest } = self.span;
         folder.join(format!("{first:012}-{count}-{oldest}-{newest}.chunk"))
     }

@@ -45,8 +45,8 @@ pub struct Lines {
 pub struct Span {
     pub first: u64,
     pub count: u64,
-    pub(crate) oldest: u64,
-    pub(crate) newest: u64,
+    pub oldest: u64,
+    pub newest: u64,
 }
 
 impl Stream {

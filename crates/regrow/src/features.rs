@@ -25,7 +25,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
     Ok(vec![
         access,
         logs,
-        regrow_agent::etcd::start(setup).await?,
+        regrow_etcd_api::start(setup).await?,
         regrow_agent::jobs::start(setup, archive.clone()).await?,
         regrow_consul::start(setup).await,
         regrow_serf::start(setup),

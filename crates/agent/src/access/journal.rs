@@ -81,7 +81,7 @@ impl Journal {
     }
 
     /// Writes what still waits, and syncs.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         let (entries, lost) = self.queue.take_now();
         let mut files = lock(&self.files);
         if !entries.is_empty() {

@@ -27,7 +27,7 @@ impl Tasks {
         Tasks { running: TaskSet::new(), published, statuses: Statuses::default() }
     }
 
-    pub(crate) fn start(&mut self, task: Task) {
+    pub fn start(&mut self, task: Task) {
         let status = watch::Sender::new(Status { is_leaders: task.is_leaders, ..Status::default() });
         self.statuses.add(task.name, status.subscribe());
         let changes = self.published.changes.clone();

@@ -67,7 +67,7 @@ impl Task {
     }
 
     /// The body; `None`: it does not run in this role.
-    pub(super) fn start(&self, role: &Role, ticker: Ticker) -> Option<BoxFuture<'static, ()>> {
+    pub fn start(&self, role: &Role, ticker: Ticker) -> Option<BoxFuture<'static, ()>> {
         if self.is_leaders && !role.leads { None } else { (self.body)(role, ticker) }
     }
 

@@ -28,18 +28,18 @@ const PLACE_BYTES_MAX: usize = 2_048;
 #[derive(Clone, Debug)]
 pub struct JobSettings {
     /// Runs at a time; 0: no worker.
-    pub(crate) room: u32,
+    pub room: u32,
     /// What the worker has.
     pub labels: Vec<Name>,
     /// Where the queue is.
-    pub(crate) place: QueueLocation,
+    pub place: QueueLocation,
     /// How long runs may go on when the worker is to end.
     pub drain: Duration,
 }
 
 /// Where the queue is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum QueueLocation {
+pub enum QueueLocation {
     /// In the agent's store.
     Store,
     /// In a Redis, by its URL.

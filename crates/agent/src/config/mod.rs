@@ -277,13 +277,13 @@ pub struct Settings {
     pub address: Option<IpAddr>,
     pub data: PathBuf,
     pub http: Option<SocketAddr>,
-    pub(crate) etcd: Option<SocketAddr>,
+    pub etcd: Option<SocketAddr>,
     pub(crate) etcd_legacy: Option<SocketAddr>,
     /// `None`: this agent hosts the store.
     pub store: Option<Endpoints>,
     /// Size limit of the store that this agent hosts, or could host.
-    pub(crate) quota: Quota,
-    pub(crate) master_key: MasterKeySource,
+    pub quota: Quota,
+    pub master_key: MasterKeySource,
     pub access: Access,
     pub gossip: Option<GossipSettings>,
     /// Prefix of the keys that list members; `None`: they are not listed.
@@ -294,7 +294,7 @@ pub struct Settings {
     pub(crate) local_users: LocalUsers,
     /// Listeners accept other machines without credentials while there are no keys.
     pub(crate) insecure: bool,
-    pub(crate) rates: Rates,
+    pub rates: Rates,
     pub jobs: JobSettings,
     pub registry: RegistrySettings,
     /// `None`: clients are not asked for credentials.

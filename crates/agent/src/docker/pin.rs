@@ -38,7 +38,7 @@ impl DockerApi {
     }
 
     /// What the image of a group means now. `None`: there is no such group, which the order itself says better.
-    pub(crate) async fn newest(&self, name: &Name) -> Result<Option<String>, AgentError> {
+    pub async fn newest(&self, name: &Name) -> Result<Option<String>, AgentError> {
         let asked = name.clone();
         let Some(group) = self.agent.look(move |it| it.view().groups.get(&asked).cloned()).await? else {
             return Ok(None);

@@ -94,7 +94,7 @@ impl GossipHandle {
     }
 
     /// How many members are alive or suspect, this one included.
-    pub(crate) async fn living(&self) -> Result<usize, MembershipError> {
+    pub async fn living(&self) -> Result<usize, MembershipError> {
         self.look(|gossip| gossip.stats().living).await
     }
 

@@ -35,7 +35,7 @@ impl MemberHistory {
     }
 
     /// Keeps one.
-    pub(crate) fn keep(&self, event: &TimedEvent) {
+    pub fn keep(&self, event: &TimedEvent) {
         let Some((name, text)) = about(&event.event) else { return };
         let Ok(mut kept) = self.kept.lock() else { return };
         if !kept.contains_key(&name) && kept.len() >= MEMBERS_MAX {

@@ -62,7 +62,7 @@ impl Journal {
     }
 
     /// Writes that it was.
-    pub(super) fn done(&mut self, id: u64) -> io::Result<()> {
+    pub fn done(&mut self, id: u64) -> io::Result<()> {
         self.pending.remove(&id);
         self.done += 1;
         if self.done >= DONE_MAX {

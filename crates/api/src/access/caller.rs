@@ -160,7 +160,7 @@ impl Caller {
     }
 
     /// Whether the token is narrowed to some keys or kinds.
-    pub(crate) fn is_narrowed(&self) -> bool {
+    pub fn is_narrowed(&self) -> bool {
         matches!(&self.identity, Ok(Identity::Token { grant, .. }) if grant.is_narrowed())
     }
 

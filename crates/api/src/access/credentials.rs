@@ -46,7 +46,7 @@ impl<'a> Credentials<'a> {
     }
 
     /// A copy, to compare later requests with.
-    pub(crate) fn to_stored(self) -> StoredCredentials {
+    pub fn to_stored(self) -> StoredCredentials {
         StoredCredentials { authorization: self.authorization.map(Into::into), token: self.token.map(Into::into) }
     }
 }
@@ -57,7 +57,7 @@ fn password(encoded: &str) -> String {
 }
 
 /// The credentials of an earlier request on the same connection. They are never printed.
-pub(crate) struct StoredCredentials {
+pub struct StoredCredentials {
     authorization: Option<Box<[u8]>>,
     token: Option<Box<[u8]>>,
 }
@@ -65,7 +65,7 @@ pub(crate) struct StoredCredentials {
 impl StoredCredentials {
     /// Whether they are the same. The comparison need not take constant time: only the client that sent them can
     /// measure it.
-    pub(crate) fn matches(&self, sent: Credentials<'_>) -> bool {
+    pub fn matches(&self, sent: Credentials<'_>) -> bool {
         self.authorization.as_deref() == sent.authorization && self.token.as_deref() == sent.token
     }
 }

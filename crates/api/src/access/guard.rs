@@ -23,9 +23,9 @@ pub struct Guard(Arc<Inner>, Arc<RateLimits>);
 
 /// The limits on requests, by listener.
 #[derive(Default)]
-pub(crate) struct RateLimits {
+pub struct RateLimits {
     pub(crate) http: Option<RateLimit>,
-    pub(crate) etcd: Option<RateLimit>,
+    pub etcd: Option<RateLimit>,
 }
 
 struct Inner {
@@ -114,7 +114,7 @@ impl Guard {
         )
     }
 
-    pub(crate) fn rates(&self) -> &RateLimits {
+    pub fn rates(&self) -> &RateLimits {
         &self.1
     }
 
@@ -131,7 +131,7 @@ impl Guard {
     }
 
     /// Whether a connection may do everything, whatever its requests have for credentials.
-    pub(crate) fn is_open_to(&self, peer: Option<&Peer>) -> bool {
+    pub fn is_open_to(&self, peer: Option<&Peer>) -> bool {
         match &self.0.rule {
             Rule::Open => true,
             Rule::ByUser { .. } => peer.is_some_and(|peer| self.by_connection(peer).is_unrestricted()),
@@ -202,7 +202,7 @@ impl Guard {
     }
 
     /// The caller of a request whose connection is not known.
-    pub(crate) fn without_peer(&self) -> Arc<Caller> {
+    pub fn without_peer(&self) -> Arc<Caller> {
         match &self.0.rule {
             Rule::Open => self.0.anybody.clone(),
             Rule::ByUser { others, .. } => Caller::of(Identity::LocalUser { uid: None, may: *others }),

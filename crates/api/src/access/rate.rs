@@ -26,14 +26,14 @@ pub struct Rates {
 }
 
 /// One limit, counted for each key.
-pub(crate) struct RateLimit {
+pub struct RateLimit {
     counters: DefaultKeyedRateLimiter<Key>,
     requests: AtomicUsize,
 }
 
 /// Who is counted.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub(crate) enum Key {
+pub enum Key {
     /// An address, and on this machine the user.
     Client(IpAddr, Option<u32>),
     Login(String),
@@ -73,12 +73,12 @@ impl RateLimit {
     }
 
     /// The agent's owner and other nodes have no limit: repairs must work during a flood.
-    pub(crate) fn exempts(caller: &Caller) -> bool {
+    pub fn exempts(caller: &Caller) -> bool {
         matches!(caller.identity(), Some(Identity::Owner | Identity::Node { .. }))
     }
 
     /// Counts a request for its client, and for its login.
-    pub(crate) fn admit(&self, peer: Option<&Peer>, caller: &Caller) -> Result<(), TooMany> {
+    pub fn admit(&self, peer: Option<&Peer>, caller: &Caller) -> Result<(), TooMany> {
         let is_login = matches!(
             caller.identity(),
             Some(Identity::Token { .. } | Identity::Client { .. } | Identity::Person { .. })
@@ -87,7 +87,7 @@ impl RateLimit {
         keys.iter().flatten().filter(|_| !RateLimit::exempts(caller)).try_for_each(|key| self.count(key))
     }
 
-    pub(crate) fn count(&self, key: &Key) -> Result<(), TooMany> {
+    pub fn count(&self, key: &Key) -> Result<(), TooMany> {
         if self.requests.fetch_add(1, Ordering::Relaxed).is_multiple_of(FORGET_EVERY) {
             self.counters.retain_recent();
         }

@@ -17,7 +17,7 @@ pub(super) const UNREAD_KIB_MAX: usize = 16 << 10;
 
 /// Requests of a similar cost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Lane {
+pub enum Lane {
     /// They cost little, and mostly wait.
     Small,
     /// They cost as much as the cluster holds, and are answered from memory.
@@ -51,11 +51,11 @@ impl Lane {
 
 /// One lane of one caller.
 #[derive(Clone)]
-pub(crate) struct Claim(Arc<Semaphore>);
+pub struct Claim(Arc<Semaphore>);
 
 impl Claim {
     /// `None`: the caller may apply a spec, and so could use up the machine anyway.
-    pub(crate) fn new(context: &RequestContext, lane: Lane) -> Option<Claim> {
+    pub fn new(context: &RequestContext, lane: Lane) -> Option<Claim> {
         let caller = context.caller();
         if caller.may_apply() {
             return None;
@@ -75,7 +75,7 @@ impl Claim {
     }
 
     /// Waits for a place. It is free again when the result is dropped.
-    pub(crate) async fn take(&self) -> OwnedSemaphorePermit {
+    pub async fn take(&self) -> OwnedSemaphorePermit {
         self.take_many(1).await
     }
 

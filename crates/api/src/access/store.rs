@@ -26,7 +26,7 @@ use super::{
 };
 
 /// See the module.
-pub(crate) struct GuardedStore {
+pub struct GuardedStore {
     inner: Arc<dyn Store>,
     context: RequestContext,
     /// Permissions were checked before; changes are still logged.
@@ -34,13 +34,13 @@ pub(crate) struct GuardedStore {
 }
 
 impl GuardedStore {
-    pub(crate) fn new(inner: Arc<dyn Store>, context: RequestContext) -> GuardedStore {
+    pub fn new(inner: Arc<dyn Store>, context: RequestContext) -> GuardedStore {
         GuardedStore { inner, context, is_checked: false }
     }
 
     /// For an API that has checked the permissions of a request itself, and needs more keys than the caller may see to
     /// answer it.
-    pub(crate) fn already_checked(inner: Arc<dyn Store>, context: RequestContext) -> GuardedStore {
+    pub fn already_checked(inner: Arc<dyn Store>, context: RequestContext) -> GuardedStore {
         GuardedStore { inner, context, is_checked: true }
     }
 

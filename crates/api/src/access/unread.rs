@@ -18,26 +18,26 @@ const COUNTED_KIB_MAX: usize = UNREAD_KIB_MAX / 4;
 
 /// The unread responses of one caller.
 #[derive(Clone)]
-pub(crate) struct Unread(Claim);
+pub struct Unread(Claim);
 
 impl Unread {
     /// `None`: the caller has no share.
-    pub(crate) fn of(context: &RequestContext) -> Option<Unread> {
+    pub fn of(context: &RequestContext) -> Option<Unread> {
         Claim::new(context, Lane::UnreadKib).map(Unread)
     }
 
     /// Waits until a response of `bytes` fits. It counts until the result is dropped.
-    pub(crate) async fn count(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    pub async fn count(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         Some(self.0.take_many(counted_kib(bytes)?).await)
     }
 
     /// The same, but fails instead of waiting.
-    pub(crate) fn try_count(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>, TryAcquireError> {
+    pub fn try_count(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>, TryAcquireError> {
         counted_kib(bytes).map(|kib| self.0.try_take_many(kib)).transpose()
     }
 
     /// The same bytes, counted until the last of them has been sent.
-    pub(crate) async fn hold(&self, bytes: Bytes) -> Bytes {
+    pub async fn hold(&self, bytes: Bytes) -> Bytes {
         match self.count(bytes.len()).await {
             Some(counted) => Bytes::from_owner(Held(bytes, counted)),
             None => bytes,
@@ -46,7 +46,7 @@ impl Unread {
 
     /// The same for a response. One that is larger than it counts keeps the `place` of its request too. A stream has no size
     /// and is not in memory, so it is not counted.
-    pub(crate) async fn hold_response(&self, response: Response, place: Option<OwnedSemaphorePermit>) -> Response {
+    pub async fn hold_response(&self, response: Response, place: Option<OwnedSemaphorePermit>) -> Response {
         if response.body().size_hint().exact().is_none_or(|bytes| bytes <= FREE_BYTES as u64) {
             return response;
         }

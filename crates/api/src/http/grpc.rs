@@ -12,7 +12,7 @@ use tonic::Status;
 const HEAD: usize = 5;
 
 /// Whether a request is a call of gRPC whose messages are not compressed.
-pub(crate) fn is_uncompressed(request: &Request<RecvStream>) -> bool {
+pub fn is_uncompressed(request: &Request<RecvStream>) -> bool {
     let headers = request.headers();
     let is_grpc =
         headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
@@ -21,7 +21,7 @@ pub(crate) fn is_uncompressed(request: &Request<RecvStream>) -> bool {
 }
 
 /// The messages that a client sends with one call.
-pub(crate) struct Messages {
+pub struct Messages {
     body: RecvStream,
     received: Bytes,
     /// Most bytes of one message.
@@ -29,12 +29,12 @@ pub(crate) struct Messages {
 }
 
 impl Messages {
-    pub(crate) fn new(body: RecvStream, bytes_max: usize) -> Self {
+    pub fn new(body: RecvStream, bytes_max: usize) -> Self {
         Self { body, received: Bytes::new(), bytes_max }
     }
 
     /// The message of a call that takes one.
-    pub(crate) async fn only(mut self) -> Result<Bytes, Status> {
+    pub async fn only(mut self) -> Result<Bytes, Status> {
         let message = self.next().await?.ok_or_else(truncated)?;
         match self.next().await? {
             None => Ok(message),
@@ -43,7 +43,7 @@ impl Messages {
     }
 
     /// The next message; `None`: the client has sent all.
-    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, Status> {
+    pub async fn next(&mut self) -> Result<Option<Bytes>, Status> {
         let mut more = BytesMut::new();
         loop {
             let received = if more.is_empty() { &self.received[..] } else { &more };
@@ -95,12 +95,12 @@ fn length(received: &[u8], bytes_max: usize) -> Result<Option<usize>, Status> {
 }
 
 /// Decodes a message.
-pub(crate) fn decoded<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
+pub fn decoded<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
     T::decode(bytes).map_err(|error| Status::internal(error.to_string()))
 }
 
 /// Appends a message.
-pub(crate) fn encode(message: &impl Message, bytes: &mut BytesMut) -> Result<(), Status> {
+pub fn encode(message: &impl Message, bytes: &mut BytesMut) -> Result<(), Status> {
     let len = message.encoded_len();
     let head = u32::try_from(len).map_err(|_| Status::out_of_range("the answer has more than 4 GiB"))?;
     bytes.reserve(HEAD + len);

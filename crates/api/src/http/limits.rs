@@ -9,16 +9,16 @@ pub(crate) const CONNECTIONS_MAX: usize = 8192;
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time for the body of a request.
-pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(60);
+pub const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Bytes of the headers of one request.
 pub(crate) const HEADERS_BYTES_MAX: usize = 16 * 1024;
 
 /// Calls open at once on one HTTP/2 connection. An etcd client has one for each request in flight and each watch
 /// stream, and jetcd has a stream for each watch; at the limit all other requests of that client wait too. So this is
-/// more than the watches that [`crate::etcd::limits::WATCHES_MAX`] allows, which refuses further ones with an error.
+/// more than the watches that [`regrow_etcd_api::api::limits::WATCHES_MAX`] allows, which refuses further ones with an error.
 /// *etcd*: 2^32 - 1.
-pub(crate) const STREAMS_MAX: u32 = 200_000;
+pub const STREAMS_MAX: u32 = 200_000;
 
 /// Bytes that a client may send on one connection before the server has read them. *HTTP/2's* default is 64 KiB, and a
 /// large put would have to wait for that several times.

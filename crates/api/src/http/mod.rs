@@ -13,10 +13,10 @@
 //! connection, bytes of headers, and bytes that wait to be read or sent. A ping finds connections whose client is gone.
 
 mod authority;
-pub(crate) mod grpc;
+pub mod grpc;
 mod http2;
-pub(crate) mod limits;
-pub(crate) mod response;
+pub mod limits;
+pub mod response;
 mod rewind;
 mod write_buffer;
 
@@ -42,7 +42,7 @@ use limits::{CONNECTIONS_MAX, HANDSHAKE_TIMEOUT, HEADERS_BYTES_MAX};
 use rewind::Rewind;
 
 /// What answers the requests of one connection.
-pub(crate) trait ConnectionApi: Send + Sync {
+pub trait ConnectionApi: Send + Sync {
     /// The routes for a request with these headers.
     fn routes(&self, headers: &HeaderMap) -> Router;
 
@@ -54,13 +54,13 @@ pub(crate) trait ConnectionApi: Send + Sync {
 }
 
 /// A request over HTTP/2, and the way to send its response.
-pub(crate) struct Call {
-    pub(crate) request: Request<RecvStream>,
-    pub(crate) respond: SendResponse<Bytes>,
+pub struct Call {
+    pub request: Request<RecvStream>,
+    pub respond: SendResponse<Bytes>,
 }
 
 /// Makes the API of a connection. The extensions say where it comes from; see [`crate::access::Peer`].
-pub(crate) type MakeApi = Arc<dyn Fn(&Extensions) -> Arc<dyn ConnectionApi> + Send + Sync>;
+pub type MakeApi = Arc<dyn Fn(&Extensions) -> Arc<dyn ConnectionApi> + Send + Sync>;
 
 impl ConnectionApi for Router {
     fn routes(&self, _: &HeaderMap) -> Router {
@@ -82,7 +82,7 @@ pub async fn serve(listener: impl Into<Listener>, routes: Router) {
 
 /// Serves the connections of a listener until the future is dropped, which closes them. Each connection gets an API of
 /// its own.
-pub(crate) async fn serve_each(listener: Listener, make_api: MakeApi) {
+pub async fn serve_each(listener: Listener, make_api: MakeApi) {
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
     loop {

@@ -81,7 +81,7 @@ async fn send(response: Response, mut respond: SendResponse<Bytes>) -> Result<()
 }
 
 /// Sends bytes as fast as the client's flow control window allows.
-pub(crate) async fn send_data(stream: &mut SendStream<Bytes>, mut data: Bytes) -> Result<(), h2::Error> {
+pub async fn send_data(stream: &mut SendStream<Bytes>, mut data: Bytes) -> Result<(), h2::Error> {
     while !data.is_empty() {
         stream.reserve_capacity(data.len());
         while stream.capacity() == 0 {

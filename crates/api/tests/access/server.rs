@@ -4,9 +4,9 @@ use std::{sync::Arc, time::SystemTime};
 
 use regrow_api::access::audit::Queue;
 use regrow_api::access::{Audit, Guard};
-use regrow_api::etcd::{EtcdApi, Identity, serve};
 use regrow_api::http;
 use regrow_api::mount::mount;
+use regrow_etcd_api::api::{EtcdApi, Identity, serve};
 use regrow_model::{
     Kind, Time,
     access::{Grant, Revoked, Role, Seal, Token},

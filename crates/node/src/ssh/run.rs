@@ -195,7 +195,7 @@ impl Ssh {
     }
 
     /// Asks `ssh` whether there is a connection to a host that it keeps for further commands.
-    pub(super) async fn is_kept(&self, target: &Target) -> SharedConnection {
+    pub async fn is_kept(&self, target: &Target) -> SharedConnection {
         // Also where we keep none: the user's own configuration may.
         let log = self.folder.log();
         let mut command = super::program();
@@ -211,7 +211,7 @@ impl Ssh {
 
 /// Whether a connection is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SharedConnection {
+pub enum SharedConnection {
     Yes,
     No,
     /// Neither we nor the user's configuration keep any.

@@ -20,7 +20,6 @@ mod init;
 mod inventory;
 mod job;
 mod key;
-mod kv;
 mod login;
 mod logs;
 mod man;
@@ -33,7 +32,6 @@ mod replace_cluster;
 mod schema;
 mod secret;
 mod status;
-mod store;
 mod template;
 mod token;
 mod up;
@@ -114,8 +112,8 @@ enum Command {
     Logout(login::Logout),
     Access(access::Access),
     Audit(audit::Audit),
-    Kv(Box<kv::Kv>),
-    Store(Box<store::Store>),
+    Kv(Box<regrow_etcd_api::cli::kv::Kv>),
+    Store(Box<regrow_etcd_api::cli::store::Store>),
     Redis(Box<redis::Redis>),
     Example(example::Example),
     Schema(schema::Schema),

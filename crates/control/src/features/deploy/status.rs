@@ -112,7 +112,7 @@ impl<'a> Deploy<'a> {
         }
     }
 
-    pub(crate) fn progress(self) -> Progress {
+    pub fn progress(self) -> Progress {
         let state = self.state;
         let awaits_fetch = state.head.is_none() && state.fetch_error.is_none();
         let applies = |progress: &Progress| match progress {

@@ -22,7 +22,7 @@ const OLDER_GRACE: Duration = Duration::from_secs(5);
 
 impl Containers {
     /// Starts a container, or finds the one that this incarnation has already.
-    pub(crate) async fn start(
+    pub async fn start(
         self: &Arc<Self>,
         instance: &InstanceId,
         incarnation: u64,

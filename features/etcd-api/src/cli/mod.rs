@@ -1,0 +1,4 @@
+//! `regrow kv` and `regrow store`.
+
+pub mod kv;
+pub mod store;

@@ -1,0 +1,66 @@
+//! `regrow store`: the store as a whole.
+
+mod compact;
+mod relocate;
+mod replicate;
+mod restore;
+mod snapshot;
+mod status;
+
+use clap::{Args, Subcommand};
+use regrow_client::exit::Failure;
+use regrow_client::target::Target;
+
+/// Show, back up, restore, compact, move and replicate the store
+#[derive(Args)]
+pub struct Store {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Subcommand)]
+enum Verb {
+    Status(status::Status),
+    Snapshot(snapshot::Snapshot),
+    Restore(restore::Restore),
+    Compact(compact::Compact),
+    Move(relocate::Move),
+    Replicate(replicate::Replicate),
+}
+
+impl Store {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+        let data = target.data.as_deref();
+        match self.verb {
+            Verb::Status(verb) => verb.run(&verb.store.open(data)?, data).await,
+            Verb::Replicate(verb) => {
+                let source = verb.store.open(data)?;
+                verb.run(&source, target).await
+            }
+            Verb::Snapshot(verb) => verb.run(&verb.store.open(data)?).await,
+            Verb::Restore(verb) => verb.run(target).await,
+            Verb::Move(verb) => verb.run(&verb.store.open(data)?, data).await,
+            Verb::Compact(verb) => verb.run(&verb.store.open(data)?).await,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::size;
+
+    /// Sizes have a unit that leaves few figures.
+    #[test]
+    fn sizes() {
+        for (bytes, expect) in [
+            (0, "0 B"),
+            (999, "999 B"),
+            (1024, "1.0 KiB"),
+            (20_480, "20.0 KiB"),
+            (1 << 31, "2.0 GiB"),
+            (1 << 60, "1048576 TiB"),
+        ] {
+            assert_eq!(size(bytes), expect);
+        }
+    }
+}

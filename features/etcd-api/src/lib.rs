@@ -1,0 +1,63 @@
+//! The store as a member of an etcd cluster.
+
+pub mod api;
+pub mod cli;
+pub mod cluster_id;
+
+use api::{EtcdApi, Identity, Member, serve};
+use cluster_id::cluster_id;
+use futures_util::FutureExt;
+use regrow_agent::store_location::{Hosted, opening};
+use regrow_agent::{Feature, Handle, Setup, Task, Ticker};
+use regrow_api::access::{Audit, Guard};
+use regrow_client::exit::Failure;
+use regrow_model::View;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::UnixListener;
+use tokio::sync::watch;
+
+/// Serves the etcd API on its listeners, and the store in the data folder on its socket.
+pub async fn start(setup: &mut Setup) -> Result<Feature, Failure> {
+    let Setup { agent, settings, listeners, .. } = setup;
+    let own = Identity::new(agent.node.as_str(), listeners.etcd_urls.clone());
+    let cluster = cluster_id(&*agent.store, settings.store.as_ref(), &settings.access, own.cluster()).await?;
+    let (members, known) = watch::channel(agent.look(|it| members_of(it.view())).await.unwrap_or_default());
+    let api = EtcdApi::new(Arc::new(setup.switch.clone()), own.among(cluster, known), setup.guard.clone());
+    let mut servers: Vec<_> = listeners.etcd.drain(..).map(|listener| serve(listener, api.clone()).boxed()).collect();
+    let hosted = listeners.hosted_store.take();
+    servers.extend(hosted.map(|listener| serve_hosted(listener, setup.hosted.clone(), agent.clone()).boxed()));
+    let task = Task::new("etcd-members", (agent.clone(), members), follow_members);
+    let tasks = vec![task.every(Duration::from_secs(60)).on_change(Duration::from_millis(200))];
+    Ok(Feature { tasks, servers, ..Feature::default() })
+}
+
+async fn follow_members((agent, members): (Handle, watch::Sender<Vec<Member>>), mut ticker: Ticker) {
+    while let Ok(current) = agent.look(|it| members_of(it.view())).await {
+        members.send_replace(current);
+        ticker.tick().await;
+    }
+}
+
+/// The agents that serve the etcd API for clients on other nodes, by name.
+fn members_of(view: &View) -> Vec<Member> {
+    let serving = view.nodes.iter().filter(|(_, node)| !node.away && !node.etcd.is_empty());
+    serving.map(|(name, node)| Member { name: name.to_string(), urls: node.etcd.clone() }).collect()
+}
+
+/// The store is opened for the first client. Its connection is closed, and it connects again.
+async fn serve_hosted(listener: UnixListener, hosted: Hosted, agent: Handle) {
+    let engine = loop {
+        if let Err(error) = listener.accept().await {
+            return tracing::error!(%error, "cannot serve the hosted store's socket");
+        }
+        match hosted.open() {
+            Ok(engine) => break engine,
+            Err(error) => tracing::error!("{}", opening(&agent.data, &error)),
+        }
+    };
+    // Another identity than that of the agent's etcd API, which may forward to a store elsewhere.
+    let identity = Identity::new(&format!("{}/hosted", agent.node), Vec::new());
+    // Only the owner of the data folder can open the socket.
+    serve(listener, EtcdApi::new(Arc::new(engine), identity, Guard::open(Audit::off()))).await;
+}
