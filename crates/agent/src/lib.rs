@@ -4,8 +4,8 @@
 //! [`Bound::join`] takes the node's place in the cluster and starts the loop. Features then get the [`Setup`], and each hands back
 //! a [`Feature`]. [`Setup::serve`] starts their tasks and serves their routes, and [`Runtime::run`] waits for the end.
 
-mod access;
-mod background;
+pub mod access;
+pub mod background;
 mod backups;
 mod beside_loop;
 pub mod config;
@@ -30,7 +30,6 @@ mod listeners;
 mod listing;
 pub mod log_archive;
 pub mod logging;
-pub mod logins;
 mod logs;
 mod lookups;
 mod metrics;
@@ -46,7 +45,7 @@ mod requests;
 mod revocation;
 mod runtime;
 pub mod samples;
-mod secrets;
+pub mod secrets;
 mod service_manager;
 mod setup;
 mod staged_commits;

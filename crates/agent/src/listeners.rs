@@ -48,7 +48,7 @@ pub struct Listeners {
 #[derive(Clone, Debug, Default)]
 pub struct Urls {
     /// The HTTP API; `None` if only this machine reaches it.
-    pub(super) http: Option<String>,
+    pub http: Option<String>,
     /// The etcd API; empty if only this machine reaches it.
     pub(super) etcd: Vec<String>,
 }

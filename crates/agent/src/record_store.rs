@@ -47,7 +47,7 @@ impl Lease {
         self.0.store(id.0, Ordering::Relaxed);
     }
 
-    pub(super) fn get(&self) -> LeaseId {
+    pub fn get(&self) -> LeaseId {
         LeaseId(self.0.load(Ordering::Relaxed))
     }
 }

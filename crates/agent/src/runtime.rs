@@ -30,7 +30,7 @@ pub struct Joined {
     pub agent: Handle,
     pub(crate) driver: JoinHandle<Ending>,
     pub tasks: Tasks,
-    pub(crate) journal: Journal,
+    pub journal: Journal,
     pub lease: Lease,
     pub record: Node,
     pub(crate) store_member: MemberProcess,

@@ -27,7 +27,6 @@ pub mod http;
 pub mod jobs;
 pub mod json;
 pub mod listener;
-pub mod login;
 pub mod logs;
 pub mod membership;
 pub mod metrics;

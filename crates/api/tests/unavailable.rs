@@ -2,20 +2,17 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use regrow_access::api::login::{Logins, Methods, Proof, Session};
+use regrow_access::api::tokens::Registry;
 use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
-use regrow_api::login::{Logins, Methods, Proof, Session};
-use regrow_api::{
-    Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf,
-    access::tokens::Registry,
-    jobs::{
-        Jobs,
-        wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine},
-    },
-    membership::{JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent},
-    mount::Api,
-    wire::{AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery},
+use regrow_api::jobs::Jobs;
+use regrow_api::jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
+use regrow_api::membership::{JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent};
+use regrow_api::mount::Api;
+use regrow_api::wire::{
+    AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery,
 };
-use regrow_api::{logs, secrets};
+use regrow_api::{Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf, logs, secrets};
 use regrow_consul::api::ConsulBackend;
 use regrow_consul::registrations::{Catalogs, ServiceRegistry};
 use regrow_control::features::registry;

@@ -26,7 +26,6 @@ mod haproxy;
 pub mod http;
 pub mod inventory;
 pub mod log_server;
-pub mod login;
 mod logs;
 pub mod lookup;
 mod open_files;

@@ -46,7 +46,7 @@ impl Output {
     }
 
     /// The text just as it came; bytes that are no UTF-8 are replaced.
-    pub(crate) fn whole(&self) -> String {
+    pub fn whole(&self) -> String {
         let mut bytes = self.head.clone();
         if self.dropped {
             bytes.extend_from_slice(GAP.as_bytes());

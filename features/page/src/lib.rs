@@ -7,6 +7,7 @@ pub mod scripts;
 
 use api::{LogSource, Snapshot};
 use events::EventCache;
+use regrow_access::api::login::LimitedLogins;
 use regrow_agent::jobs::JobsApi;
 use regrow_agent::log_archive::LogArchive;
 use regrow_agent::record_store::RecordStore;
@@ -14,7 +15,6 @@ use regrow_agent::task::spawn;
 use regrow_agent::{Feature, Handle};
 use regrow_api::jobs::Jobs;
 use regrow_api::jobs::wire::RunsQuery;
-use regrow_api::login::LimitedLogins;
 use regrow_api::wire::UsageQuery;
 use regrow_api::{Agent, AgentError, Lines};
 use regrow_control::explain::{Explanation, explain};

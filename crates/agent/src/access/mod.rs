@@ -4,7 +4,7 @@ mod fair_share;
 mod follow;
 mod journal;
 
-pub(super) use journal::Journal;
+pub use journal::Journal;
 
 use crate::background::{Task, Tasks};
 use crate::config::Settings;
@@ -74,7 +74,7 @@ async fn record_first_token(data: &Path, store: &dyn Store) -> Result<(), Error>
 }
 
 /// Reads a token's id and record from a key and its value. A wrong record is ignored, with a warning.
-pub(crate) fn record(key: &[u8], value: &[u8]) -> Option<(String, Token)> {
+pub fn record(key: &[u8], value: &[u8]) -> Option<(String, Token)> {
     let id = std::str::from_utf8(key).ok()?.strip_prefix(TOKENS)?;
     match serde_json::from_slice(value) {
         Ok(token) => Some((id.to_owned(), token)),

@@ -22,7 +22,7 @@ pub struct DockerApi {
     pub agent: Handle,
     pub world: World,
     pub(super) others: OtherAgents,
-    pub(super) secrets: Secrets,
+    pub secrets: Secrets,
 }
 
 /// Reads the password for a registry on this node.

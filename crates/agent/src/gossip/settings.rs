@@ -77,7 +77,7 @@ impl GossipSettings {
 #[derive(Clone, Debug)]
 pub struct GossipSettings {
     /// Where to listen, UDP and TCP alike.
-    pub(crate) bind: SocketAddr,
+    pub bind: SocketAddr,
     /// Where others reach us, when that is not where we listen. Port 0: the one that is listened on.
     pub(crate) advertise: Option<SocketAddr>,
     /// Whom to meet, as `host[:port]`.

@@ -108,7 +108,7 @@ impl Caller {
     }
 
     /// The holder of a certificate. Its listener closes the connection when the certificate is revoked.
-    pub(super) fn certificate(certificate: &Certificate) -> Arc<Caller> {
+    pub fn certificate(certificate: &Certificate) -> Arc<Caller> {
         let name = certificate.subject.clone();
         Caller::of(match &certificate.kind {
             CertificateKind::Node => Identity::Node { name },

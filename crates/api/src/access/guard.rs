@@ -24,7 +24,7 @@ pub struct Guard(Arc<Inner>, Arc<RateLimits>);
 /// The limits on requests, by listener.
 #[derive(Default)]
 pub struct RateLimits {
-    pub(crate) http: Option<RateLimit>,
+    pub http: Option<RateLimit>,
     pub etcd: Option<RateLimit>,
 }
 

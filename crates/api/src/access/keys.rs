@@ -163,7 +163,7 @@ async fn refuse_plain_http(mut stream: TcpStream) -> io::Result<()> {
 #[derive(Debug)]
 pub struct TlsSession {
     chain: Vec<CertificateDer<'static>>,
-    pub(crate) certificate: Option<Arc<Certificate>>,
+    pub certificate: Option<Arc<Certificate>>,
     material: watch::Receiver<Arc<Material>>,
 }
 

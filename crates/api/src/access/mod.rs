@@ -21,7 +21,6 @@ pub mod repeats;
 mod request_context;
 pub mod share;
 mod store;
-pub mod tokens;
 pub mod unread;
 
 pub use audit::{Audit, Outcome, Source, Target};

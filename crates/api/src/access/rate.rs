@@ -48,7 +48,7 @@ pub struct TooMany {
 
 impl Key {
     /// `None`: the Unix socket. A machine with IPv6 has a whole /64.
-    pub(crate) fn of(peer: &Peer) -> Option<Key> {
+    pub fn of(peer: &Peer) -> Option<Key> {
         let Origin::Tcp { remote, user, .. } = peer.origin else { return None };
         Some(match remote.ip().to_canonical() {
             IpAddr::V6(ip) => Key::Client(Ipv6Addr::from_bits(ip.to_bits() >> 64 << 64).into(), user),
@@ -64,7 +64,7 @@ impl RateLimit {
         RateLimit::new(Quota::per_second(rate).allow_burst(rate.saturating_mul(BURST_SECONDS)))
     }
 
-    pub(crate) fn per_minute(rate: u32) -> RateLimit {
+    pub fn per_minute(rate: u32) -> RateLimit {
         RateLimit::new(Quota::per_minute(NonZeroU32::new(rate).unwrap_or(NonZeroU32::MIN)))
     }
 

@@ -23,7 +23,7 @@ pub struct CertificateInfo {
     pub issuer: String,
     pub from: i64,
     pub until: i64,
-    pub(crate) public_key: Vec<u8>,
+    pub public_key: Vec<u8>,
 }
 
 /// Whether a certificate can be used.

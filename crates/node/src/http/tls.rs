@@ -75,7 +75,7 @@ pub async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// The settings of a client that trusts these authorities.
-pub(crate) async fn trusting(ca: Option<PathBuf>) -> Result<Arc<ClientConfig>, String> {
+pub async fn trusting(ca: Option<PathBuf>) -> Result<Arc<ClientConfig>, String> {
     let read = move || ca.map_or_else(of_system, |ca| config(Some(&ca)).map(Arc::new));
     crate::blocking(read).await.map_err(|error| error.text)?
 }

@@ -1,9 +1,7 @@
 //! The command line. One verb, one file; its doc comment is its help.
 
-mod access;
 mod agent;
 mod apply;
-mod audit;
 mod completions;
 mod delivery;
 mod doctor;
@@ -16,11 +14,8 @@ mod group;
 mod grouped_help;
 mod image;
 mod import;
-mod init;
 mod inventory;
 mod job;
-mod key;
-mod login;
 mod logs;
 mod man;
 pub mod node;
@@ -33,7 +28,6 @@ mod schema;
 mod secret;
 mod status;
 mod template;
-mod token;
 mod up;
 mod worker;
 
@@ -92,7 +86,7 @@ enum Command {
     SshConfig(inventory::SshConfig),
     Hosts(inventory::Hosts),
     Agent(agent::Agent),
-    Init(init::Init),
+    Init(regrow_access::cli::init::Init),
     Node(node::Node),
     Members(regrow_serf::cli::members::Members),
     Join(regrow_serf::cli::join::Join),
@@ -105,13 +99,13 @@ enum Command {
     Query(regrow_serf::cli::query::Query),
     Gossip(regrow_serf::cli::gossip::Gossip),
     Monitor(regrow_serf::cli::monitor::Monitor),
-    Key(key::Key),
-    Token(token::Token),
+    Key(regrow_access::cli::key::Key),
+    Token(regrow_access::cli::token::Token),
     Secret(secret::Secret),
-    Login(login::Login),
-    Logout(login::Logout),
-    Access(access::Access),
-    Audit(audit::Audit),
+    Login(regrow_access::cli::login::Login),
+    Logout(regrow_access::cli::login::Logout),
+    Access(regrow_access::cli::access::Access),
+    Audit(regrow_access::cli::audit::Audit),
     Kv(Box<regrow_etcd_api::cli::kv::Kv>),
     Store(Box<regrow_etcd_api::cli::store::Store>),
     Redis(Box<redis::Redis>),

@@ -23,9 +23,9 @@ pub(crate) use login::refused;
 
 use crate::DashboardApi;
 use crate::scripts::runner::ScriptRunner;
+use regrow_access::api::login::LimitedLogins;
 use regrow_agent::samples::Sample;
 use regrow_api::jobs::Jobs;
-use regrow_api::login::LimitedLogins;
 use regrow_api::logs::Logs;
 use regrow_api::mount::{Api, CrossOrigin, FORM_BYTES_MAX, Permission};
 

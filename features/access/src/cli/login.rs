@@ -1,5 +1,5 @@
+use crate::api::login::{Methods, Session};
 use clap::Args;
-use regrow_api::login::{Methods, Session};
 use regrow_client::confirm::ask_hidden;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, say};
@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 ///   regrow login
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Login {
+pub struct Login {
     /// The account's name in LDAP or Active Directory
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
@@ -32,10 +32,10 @@ pub(super) struct Login {
 ///   regrow logout --agent https://10.0.0.11:8500
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Logout {}
+pub struct Logout {}
 
 impl Login {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let ((client, address), folder) = (with_saved_login(target)?, saved_login::folder()?);
         folder.create()?;
         let session: Session = match (self.user, client.get::<Methods>("/api/login").await?) {
@@ -70,7 +70,7 @@ impl Login {
 }
 
 impl Logout {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let (client, address) = with_saved_login(target)?;
         if saved_login::token(&address).is_none() {
             say("You are not logged in there.");

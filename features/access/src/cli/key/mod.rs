@@ -26,7 +26,7 @@ pub(super) fn days() -> RangedI64ValueParser<u32> {
 /// folder has the private key of the certificate authority.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Key {
+pub struct Key {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -41,7 +41,7 @@ enum Verb {
 }
 
 impl Key {
-    pub(super) fn run(self, target: &Target) -> Result<(), Failure> {
+    pub fn run(self, target: &Target) -> Result<(), Failure> {
         match self.verb {
             Verb::Node(verb) => verb.run(target),
             Verb::Client(verb) => verb.run(target),

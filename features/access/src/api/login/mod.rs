@@ -10,12 +10,12 @@
 
 pub mod http;
 
-use crate::access::rate::{Key, RateLimit, TooMany};
-use crate::access::{Outcome, Peer, RequestContext, Target};
-use crate::wire::{Refusal, RefusalKind};
-use crate::{AgentError, Answer};
+use crate::backend::LoginsApi;
 use icu_normalizer::DecomposingNormalizerBorrowed;
-use regrow_control::access::Person;
+use regrow_api::AgentError;
+use regrow_api::access::rate::{Key, RateLimit, TooMany};
+use regrow_api::access::{Outcome, Peer, RequestContext, Target};
+use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_model::Time;
 use regrow_model::access::Role;
 use regrow_text::Secret;
@@ -28,22 +28,6 @@ const CLIENT_ATTEMPTS: u32 = 120;
 const NAME_ATTEMPTS: u32 = 10;
 /// Longest name or password.
 const FIELD_BYTES_MAX: usize = 1024;
-
-/// The directory, the OpenID provider, and the sessions.
-pub trait Logins: Send + Sync + 'static {
-    /// How people can log in. Errors: `Refused`, the agent has no keys.
-    fn methods(&self) -> Answer<'_, Methods>;
-    /// Begins a session; `None`: a device code is not confirmed yet. Errors: `Refused`, the proof does not count.
-    fn log_in(&self, proof: Proof) -> Answer<'_, Option<Session>>;
-    /// Ends the session of this token. Other tokens stay valid.
-    fn log_out(&self, token: Secret) -> Answer<'_, ()>;
-    /// Where a browser logs in at the provider.
-    fn authorization_url(&self, redirect: String, state: String, verifier: Secret) -> Answer<'_, String>;
-    /// Begins a login on another device.
-    fn device_code(&self) -> Answer<'_, serde_json::Value>;
-    /// Those of a name, or everybody.
-    fn people(&self, name: Option<String>) -> Answer<'_, Vec<Person>>;
-}
 
 /// The ways to log in, beside tokens.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -89,13 +73,13 @@ pub struct Session {
 
 /// Logins, behind limits against guessing. The API and the web page share it.
 pub struct LimitedLogins {
-    pub logins: Arc<dyn Logins>,
+    pub logins: Arc<LoginsApi>,
     clients: RateLimit,
     names: RateLimit,
 }
 
 impl LimitedLogins {
-    pub fn new(logins: Arc<dyn Logins>) -> Arc<LimitedLogins> {
+    pub fn new(logins: Arc<LoginsApi>) -> Arc<LimitedLogins> {
         Arc::new(LimitedLogins {
             logins,
             clients: RateLimit::per_minute(CLIENT_ATTEMPTS),
@@ -114,7 +98,7 @@ impl LimitedLogins {
     pub async fn log_in(&self, context: &RequestContext, proof: Proof) -> Result<Option<Session>, Refusal> {
         if matches!(&proof, Proof::Password(name, password) if name.len().max(password.expose().len()) > FIELD_BYTES_MAX)
         {
-            return Err(crate::mount::usage(format!("a name or password has at most {FIELD_BYTES_MAX} bytes")));
+            return Err(regrow_api::mount::usage(format!("a name or password has at most {FIELD_BYTES_MAX} bytes")));
         }
         let session = self.logins.log_in(proof).await;
         match &session {

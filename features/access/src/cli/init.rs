@@ -20,7 +20,7 @@ use std::net::IpAddr;
 ///   regrow init --node web-1 --address 10.0.0.11 --address web-1.example.net
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Init {
+pub struct Init {
     /// This node's name. Default: the host's name
     #[arg(long, env = "REGROW_NODE", value_name = "NAME")]
     node: Option<String>,
@@ -33,7 +33,7 @@ pub(super) struct Init {
 }
 
 impl Init {
-    pub(super) fn run(self, target: &Target) -> Result<(), Failure> {
+    pub fn run(self, target: &Target) -> Result<(), Failure> {
         let data = data_folder(target.data.as_deref(), true);
         let node = node_name(self.node.as_deref())?;
         let names = keys::names(node.as_str(), &self.address)?;

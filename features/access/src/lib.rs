@@ -1,13 +1,16 @@
 //! Tokens and logins with company accounts.
 
+pub mod api;
 mod backend;
-mod recheck;
+pub mod cli;
+mod client;
 mod sessions;
+mod tasks;
 mod tokens;
 
-use crate::{Feature, Setup};
+use api::login::LimitedLogins;
 use backend::LoginsApi;
-use regrow_api::login::LimitedLogins;
+use regrow_agent::{Feature, Setup};
 use std::sync::Arc;
 use tokens::Tokens;
 
@@ -16,11 +19,8 @@ pub fn start(setup: &Setup) -> (Feature, Arc<LimitedLogins>) {
     let agent = &setup.agent;
     let tokens = Arc::new(Tokens::new(agent.store.clone(), setup.guard.clone(), setup.journal().clone()));
     let logins = Arc::new(LoginsApi { agent: agent.clone(), tokens: tokens.clone(), secrets: agent.secrets.clone() });
-    let tasks = setup.settings.keys.iter().map(|_| recheck::task(logins.clone())).collect();
+    let tasks = setup.settings.keys.iter().map(|_| tasks::task(logins.clone())).collect();
     let logins = LimitedLogins::new(logins);
-    let apis = vec![
-        regrow_api::access::tokens::api(tokens, Arc::new(agent.clone())),
-        regrow_api::login::http::api(logins.clone()),
-    ];
+    let apis = vec![api::tokens::api(tokens, Arc::new(agent.clone())), api::login::http::api(logins.clone())];
     (Feature { tasks, apis, ..Feature::default() }, logins)
 }

@@ -3,13 +3,13 @@
 //! Nothing is kept between two requests, so any node can finish a login, and the provider can change its keys at any time.
 
 use super::id_token::{self, Expected};
-use crate::http::tls::Tls;
-use crate::http::{self, ReadMode, Request, Target};
 use ::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use regrow_control::access::Person;
 use regrow_model::spec::{Oidc, is_loopback_url};
+use regrow_node::http::tls::Tls;
+use regrow_node::http::{self, ReadMode, Request, Target};
 use regrow_text::Secret;
 use serde_json::Value;
 use std::path::{Path, PathBuf};

@@ -16,7 +16,7 @@ use regrow_model::access::Role;
 ///   regrow access ls
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Access {
+pub struct Access {
     #[command(subcommand)]
     verb: Verb,
     /// Print JSON
@@ -48,7 +48,7 @@ enum Verb {
 }
 
 impl Access {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {
             Verb::Who { name } => {

@@ -16,7 +16,7 @@ use std::time::{Duration, SystemTime};
 ///   regrow audit --json | jq 'select(.outcome == "refused")'
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Audit {
+pub struct Audit {
     /// Show the last COUNT entries
     #[arg(long, value_name = "COUNT", default_value_t = 100)]
     last: usize,
@@ -32,7 +32,7 @@ pub(super) struct Audit {
 }
 
 impl Audit {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let who = self.who.map(|who| format!("&who={}", escaped(&who))).unwrap_or_default();
         let path = format!("/api/audit?last={}&follow={}{who}", self.last, self.follow);
         let show = |line: &str| print(&if self.json { format!("{line}\n") } else { text(line) });

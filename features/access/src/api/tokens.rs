@@ -8,34 +8,22 @@
 //! | `POST /api/tokens/{id}/revoke` | the [`TokenLine`] as it is then |
 //! | `GET /api/audit?last=&follow=&who=` | a line of the log a line |
 
-use super::RequestContext;
-use crate::mount::{Api, Permission, lines, name, read};
-use crate::wire::{AuditQuery, CreatedToken, Refusal, TokenLine, TokenRequest};
-use crate::{Agent, AgentError, BoxFuture, Lines};
+use crate::tokens::Tokens;
 use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json};
+use regrow_api::access::RequestContext;
+use regrow_api::mount::{Api, Permission, lines, name, read};
+use regrow_api::wire::{AuditQuery, CreatedToken, Refusal, TokenLine, TokenRequest};
+use regrow_api::{Agent, AgentError};
 use regrow_control::access::Asked;
-use regrow_model::Name;
 use regrow_model::feature::Feature;
 use std::sync::Arc;
 
-type Shared = Arc<dyn Registry>;
+type Shared = Arc<Tokens>;
 type Answered<T> = Result<Json<T>, Refusal>;
-
-/// Where tokens are kept, as the API uses it.
-pub trait Registry: Send + Sync + 'static {
-    /// All tokens, revoked and expired ones too.
-    fn list(&self) -> BoxFuture<'_, Result<Vec<TokenLine>, AgentError>>;
-    /// Creates a token. `by`: the caller's name.
-    fn create(&self, request: TokenRequest, by: String) -> BoxFuture<'_, Result<CreatedToken, AgentError>>;
-    /// Revokes a token for good. `by`: the caller's name.
-    fn revoke(&self, id: Name, by: String) -> BoxFuture<'_, Result<TokenLine, AgentError>>;
-    /// Lines of the audit log.
-    fn audit(&self, query: AuditQuery) -> BoxFuture<'_, Result<Lines, AgentError>>;
-}
 
 const PERMISSIONS: &[Permission] = &[
     ("/api/tokens/*", |request| Asked::Credentials(request.access())),

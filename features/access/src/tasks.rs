@@ -2,12 +2,12 @@
 
 use super::backend::LoginsApi;
 use super::tokens::{TokenRecord, unavailable};
-use crate::background::{Task, Ticker};
+use crate::client::Directory;
+use regrow_agent::background::{Task, Ticker};
 use regrow_api::AgentError;
 use regrow_control::access::Person;
 use regrow_model::access::{Grant, Login, Role, Token};
 use regrow_node::clock::now;
-use regrow_node::login::Directory;
 use std::sync::Arc;
 use std::time::Instant;
 

@@ -1,15 +1,15 @@
 //! The routes of logins below `/api`.
 
 use super::{LimitedLogins, Methods, Proof, Session};
-use crate::access::{Credentials, Peer, RequestContext};
-use crate::mount::{Api, FORM_BYTES_MAX, Permission, usage};
-use crate::wire::Refusal;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Query, State};
 use axum::http::HeaderMap;
 use axum::response::Result;
 use axum::routing::{get, post};
 use axum::{Extension, Json};
+use regrow_api::access::{Credentials, Peer, RequestContext};
+use regrow_api::mount::{Api, FORM_BYTES_MAX, Permission, usage};
+use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked, Person};
 use regrow_text::Secret;
 use serde::Deserialize;

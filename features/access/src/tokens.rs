@@ -1,9 +1,10 @@
 //! The registry of tokens, in the store.
 
-use crate::access::{Journal, record};
-use regrow_api::access::{Guard, tokens::Registry};
+use regrow_agent::access::{Journal, record};
+use regrow_api::access::Guard;
+
 use regrow_api::wire::{AuditQuery, CreatedToken, TokenLine, TokenRequest, TokenState};
-use regrow_api::{AgentError, BoxFuture, Lines};
+use regrow_api::{AgentError, Lines};
 use regrow_model::access::{Revoked, Seal, TOKENS, Token};
 use regrow_model::limits::{TOKEN_NOTE_BYTES_MAX, TOKEN_PREFIX_BYTES_MAX, TOKEN_PREFIXES_MAX, TOKENS_MAX};
 use regrow_model::{Name, Time};
@@ -21,7 +22,7 @@ const TRIES_MAX: usize = 8;
 /// Longest lifetime of a token that expires: 10 years.
 const SECONDS_MAX: u64 = 10 * 365 * 24 * 3600;
 
-pub(super) struct Tokens {
+pub struct Tokens {
     store: Arc<dyn Store>,
     pub(super) guard: Guard,
     journal: Journal,
@@ -137,25 +138,27 @@ impl Tokens {
     }
 }
 
-impl Registry for Tokens {
-    fn list(&self) -> BoxFuture<'_, Result<Vec<TokenLine>, AgentError>> {
-        Box::pin(async move {
-            let at = now();
-            let all = self.all().await.map_err(unavailable)?;
-            Ok(all.iter().map(|kept| line(&kept.id, &kept.token, at)).collect())
-        })
+impl Tokens {
+    /// All tokens, revoked and expired ones too.
+    pub(crate) async fn list(&self) -> Result<Vec<TokenLine>, AgentError> {
+        let at = now();
+        let all = self.all().await.map_err(unavailable)?;
+        Ok(all.iter().map(|kept| line(&kept.id, &kept.token, at)).collect())
     }
 
-    fn create(&self, request: TokenRequest, by: String) -> BoxFuture<'_, Result<CreatedToken, AgentError>> {
-        Box::pin(self.make(request, by))
+    /// Creates a token. `by`: the caller's name.
+    pub(crate) async fn create(&self, request: TokenRequest, by: String) -> Result<CreatedToken, AgentError> {
+        self.make(request, by).await
     }
 
-    fn revoke(&self, id: Name, by: String) -> BoxFuture<'_, Result<TokenLine, AgentError>> {
-        Box::pin(self.take_back(id, by))
+    /// Revokes a token for good. `by`: the caller's name.
+    pub(crate) async fn revoke(&self, id: Name, by: String) -> Result<TokenLine, AgentError> {
+        self.take_back(id, by).await
     }
 
-    fn audit(&self, query: AuditQuery) -> BoxFuture<'_, Result<Lines, AgentError>> {
-        Box::pin(self.journal.lines(query))
+    /// Lines of the audit log.
+    pub(crate) async fn audit(&self, query: AuditQuery) -> Result<Lines, AgentError> {
+        self.journal.lines(query).await
     }
 }
 

@@ -1,15 +1,15 @@
 //! Checks what somebody logs in with, as the spec's `access` says.
 
 use super::tokens::Tokens;
-use crate::Handle;
-use crate::secrets::Secrets;
-use regrow_api::login::{Logins, Methods, Proof, Session};
-use regrow_api::{AgentError, Answer};
+use crate::api::login::{Methods, Proof, Session};
+use crate::client::{Directory, Provider};
+use regrow_agent::Handle;
+use regrow_agent::secrets::Secrets;
+use regrow_api::AgentError;
 use regrow_control::access::Person;
 use regrow_model::access::{Grant, Login};
 use regrow_model::spec;
 use regrow_node::clock::now;
-use regrow_node::login::{Directory, Provider};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use std::time::Duration;
 /// A wrong password is answered after this time, so that the time does not tell whether the name exists.
 const REFUSAL_TAKES: Duration = Duration::from_secs(1);
 
-pub(crate) struct LoginsApi {
+pub struct LoginsApi {
     pub(super) agent: Handle,
     pub(super) tokens: Arc<Tokens>,
     pub(super) secrets: Secrets,
@@ -132,39 +132,46 @@ impl LoginsApi {
     }
 }
 
-impl Logins for LoginsApi {
-    fn methods(&self) -> Answer<'_, Methods> {
-        Box::pin(async {
-            if !self.tokens.guard.asks_for_credentials() {
-                return Err(AgentError::Refused(
-                    "this agent has no keys, and so no logins: `regrow init` makes them".to_owned(),
-                ));
-            }
-            let (access, _) = self.settings().await?;
-            Ok(Methods { ldap: access.ldap.is_some(), oidc: access.oidc.is_some() })
-        })
+impl LoginsApi {
+    /// How people can log in. Errors: `Refused`, the agent has no keys.
+    pub async fn methods(&self) -> Result<Methods, AgentError> {
+        if !self.tokens.guard.asks_for_credentials() {
+            return Err(AgentError::Refused(
+                "this agent has no keys, and so no logins: `regrow init` makes them".to_owned(),
+            ));
+        }
+        let (access, _) = self.settings().await?;
+        Ok(Methods { ldap: access.ldap.is_some(), oidc: access.oidc.is_some() })
     }
 
-    fn log_in(&self, proof: Proof) -> Answer<'_, Option<Session>> {
-        Box::pin(self.begin(proof))
+    /// Begins a session; `None`: a device code is not confirmed yet. Errors: `Refused`, the proof does not count.
+    pub async fn log_in(&self, proof: Proof) -> Result<Option<Session>, AgentError> {
+        self.begin(proof).await
     }
 
-    fn log_out(&self, token: Secret) -> Answer<'_, ()> {
-        Box::pin(async move { self.tokens.end_session(&token).await })
+    /// Ends the session of this token. Other tokens stay valid.
+    pub async fn log_out(&self, token: Secret) -> Result<(), AgentError> {
+        self.tokens.end_session(&token).await
     }
 
-    fn authorization_url(&self, redirect: String, state: String, verifier: Secret) -> Answer<'_, String> {
-        Box::pin(async move {
-            self.provider().await?.authorization_url(&redirect, &state, &verifier).map_err(AgentError::Unavailable)
-        })
+    /// Where a browser logs in at the provider.
+    pub async fn authorization_url(
+        &self,
+        redirect: String,
+        state: String,
+        verifier: Secret,
+    ) -> Result<String, AgentError> {
+        self.provider().await?.authorization_url(&redirect, &state, &verifier).map_err(AgentError::Unavailable)
     }
 
-    fn device_code(&self) -> Answer<'_, serde_json::Value> {
-        Box::pin(async { self.provider().await?.device_code().await.map_err(AgentError::Refused) })
+    /// Begins a login on another device.
+    pub(crate) async fn device_code(&self) -> Result<serde_json::Value, AgentError> {
+        self.provider().await?.device_code().await.map_err(AgentError::Refused)
     }
 
-    fn people(&self, name: Option<String>) -> Answer<'_, Vec<Person>> {
-        Box::pin(self.find(name))
+    /// Those of a name, or everybody.
+    pub(crate) async fn people(&self, name: Option<String>) -> Result<Vec<Person>, AgentError> {
+        self.find(name).await
     }
 }
 

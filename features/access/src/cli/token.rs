@@ -21,7 +21,7 @@ use std::time::{Duration, SystemTime};
 ///   regrow token revoke ci
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Token {
+pub struct Token {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -88,7 +88,7 @@ fn secret(text: &str) -> Result<String, &'static str> {
 }
 
 impl Token {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {
             Verb::Create { name, role, prefix, kind, job, service, secret, expires, note, json } => {

@@ -1,0 +1,4 @@
+//! The routes for tokens and logins.
+
+pub mod login;
+pub mod tokens;
