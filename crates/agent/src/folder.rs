@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// A data folder that is this agent's alone while this lives.
-pub(super) struct Folder {
+pub struct Folder {
     id: String,
     lock: File,
 }
@@ -54,7 +54,7 @@ pub fn is_in_use(data: &Path) -> bool {
 }
 
 /// Makes the folder if need be, and closes what others may not read although the folder was made by hand; its absolute path.
-pub(super) fn open(data: &Path) -> Result<PathBuf, Failure> {
+pub fn open(data: &Path) -> Result<PathBuf, Failure> {
     let refuse = |error: std::io::Error| {
         let hint = "name another with --data";
         Failure::failed(format!("cannot use the data folder {}: {error}\n  {hint}", data.display()))
@@ -70,7 +70,7 @@ pub(super) fn open(data: &Path) -> Result<PathBuf, Failure> {
 }
 
 /// Takes the folder for this agent. The embedded store has its own lock; this one is for agents without.
-pub(super) fn claim(data: &Path) -> Result<Folder, Failure> {
+pub fn claim(data: &Path) -> Result<Folder, Failure> {
     let path = data.join("agent.id");
     let refuse = |error: std::io::Error| Failure::failed(format!("cannot use {}: {error}", path.display()));
     let mut options = File::options();

@@ -28,7 +28,7 @@ impl Message {
     }
 
     /// A halt that nobody waits for.
-    pub(super) fn halt() -> Message {
+    pub fn halt() -> Message {
         Message::Ask(Box::new(Command::Halt), oneshot::channel().0)
     }
 }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 /// The clock of queues and workers.
-pub(crate) fn clock() -> Clock {
+pub fn clock() -> Clock {
     Arc::new(regrow_node::clock::now)
 }
 
 /// Opens a queue. `store`: where it is if it is in a store; `moved`: told when that has gone to another place.
-pub(super) async fn open(
+pub async fn open(
     place: &QueueLocation,
     store: Arc<dyn Store>,
     moved: watch::Receiver<u64>,
@@ -24,7 +24,7 @@ pub(super) async fn open(
 }
 
 /// An error with all of its causes, in one line.
-pub(crate) fn told(error: &Error) -> String {
+pub fn told(error: &Error) -> String {
     let mut text = error.to_string();
     let mut source = std::error::Error::source(error);
     while let Some(cause) = source {

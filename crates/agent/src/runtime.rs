@@ -43,7 +43,7 @@ pub struct Runtime {
     pub settings: Settings,
     pub listeners: Listeners,
     pub drained: Vec<BoxFuture<'static, ()>>,
-    pub(crate) flush: Vec<BoxFuture<'static, ()>>,
+    pub flush: Vec<BoxFuture<'static, ()>>,
 }
 
 impl Runtime {

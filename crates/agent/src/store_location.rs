@@ -142,7 +142,7 @@ fn write(data: &Path, name: &str, bytes: &[u8]) -> std::io::Result<()> {
 }
 
 /// The store: where it was moved to, else where `store` says, which says it too afterwards; `None`: hosted here.
-pub(super) async fn find(
+pub async fn find(
     data: &Path,
     store: &mut Option<Endpoints>,
     access: &Access,

@@ -24,7 +24,6 @@ pub mod cache;
 pub mod docker;
 pub mod doctor;
 pub mod http;
-pub mod jobs;
 pub mod json;
 pub mod listener;
 pub mod logs;

@@ -47,13 +47,13 @@ pub fn api(agent: Shared) -> Api {
 }
 
 /// Errors: `NotFound`.
-pub(crate) async fn status(agent: &dyn Agent, name: &Name) -> Result<PoolStatus, Refusal> {
+pub async fn status(agent: &dyn Agent, name: &Name) -> Result<PoolStatus, Refusal> {
     let found = agent.status().await?.pools.into_iter().find(|pool| pool.name == *name);
     found.ok_or_else(|| not_found(PoolError::NotFound(name.clone()).to_string()))
 }
 
 /// Changes a pool, and returns when [`status`] shows the change.
-pub(crate) async fn change(agent: &dyn Agent, pool: &Name, request: Request) -> Result<CauseId, Refusal> {
+pub async fn change(agent: &dyn Agent, pool: &Name, request: Request) -> Result<CauseId, Refusal> {
     let answer = agent.command(Command::Pool(pool.clone(), Box::new(request))).await?;
     for _ in 0..LOOKS.0 {
         if Some(agent.status().await?.revision) >= answer.revision {

@@ -5,8 +5,6 @@ use std::{collections::BTreeMap, sync::Arc};
 use regrow_access::api::login::{Logins, Methods, Proof, Session};
 use regrow_access::api::tokens::Registry;
 use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
-use regrow_api::jobs::Jobs;
-use regrow_api::jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use regrow_api::membership::{JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent};
 use regrow_api::mount::Api;
 use regrow_api::wire::{
@@ -28,6 +26,8 @@ use regrow_control::{
 use regrow_control::{doctor::Finding, features::image::unused::Resource};
 use regrow_deploy::api;
 use regrow_gossip::{Coordinate, Input, KeyOp, KeyReport, QueryRequest};
+use regrow_jobs::api::Jobs;
+use regrow_jobs::api::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use regrow_model::registry::Id;
 use regrow_model::{
     Name, Plan, Ref, RunId,

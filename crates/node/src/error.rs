@@ -36,7 +36,7 @@ pub(crate) fn kind_of(source: &io::Error) -> WorldErrorKind {
 }
 
 /// The system's words for an error, without Rust's `(os error N)`, as a lower-case fragment.
-pub(crate) fn reason(source: &io::Error) -> String {
+pub fn reason(source: &io::Error) -> String {
     let text = source.to_string();
     let text = text.split(" (os error").next().unwrap_or(&text);
     let mut letters = text.chars();

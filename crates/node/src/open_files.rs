@@ -25,7 +25,7 @@ pub fn raise() {
 }
 
 /// Gives a child that has just been started the limit of before.
-pub(crate) fn restore(pid: u32) {
+pub fn restore(pid: u32) {
     if let Some(before) = BEFORE.get() {
         // One that is gone needs no limit.
         let _ = prlimit(Some(crate::signal::pid(pid)), Resource::Nofile, *before);

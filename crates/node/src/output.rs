@@ -67,7 +67,7 @@ pub(crate) fn condense(text: String, bytes_max: usize) -> String {
 }
 
 /// Cuts a text at `bytes_max` bytes, on a character's border.
-pub(crate) fn cut(mut text: String, bytes_max: usize) -> String {
+pub fn cut(mut text: String, bytes_max: usize) -> String {
     if text.len() > bytes_max {
         text.truncate(text.floor_char_boundary(bytes_max));
     }

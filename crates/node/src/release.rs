@@ -20,7 +20,7 @@ pub struct Release {
 
 impl Release {
     /// The one that a path is in, going by its name alone.
-    pub(crate) fn around(path: &str) -> Option<Release> {
+    pub fn around(path: &str) -> Option<Release> {
         let is_tree = |folder: &&Path| {
             let name = folder.file_name().and_then(|name| Digest::parse(name.to_str()?));
             name.is_some() && folder.parent().is_some_and(|parent| parent.ends_with("releases"))
@@ -30,7 +30,7 @@ impl Release {
     }
 
     /// The texts of its decrypted files. Blocks.
-    pub(crate) fn decrypted(&self) -> Vec<Secret> {
+    pub fn decrypted(&self) -> Vec<Secret> {
         let files = self.secret_files().into_iter().flatten();
         let small = files.filter(|path| path.metadata().is_ok_and(|it| it.len() <= SECRET_BYTES_MAX));
         small.filter_map(|path| Secret::read(path).ok()).collect()

@@ -26,7 +26,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         access,
         logs,
         regrow_etcd_api::start(setup).await?,
-        regrow_agent::jobs::start(setup, archive.clone()).await?,
+        regrow_jobs::start(setup, archive.clone()).await?,
         regrow_consul::start(setup).await,
         regrow_serf::start(setup),
         regrow_notify::start(setup),

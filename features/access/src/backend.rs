@@ -19,19 +19,19 @@ use std::time::Duration;
 const REFUSAL_TAKES: Duration = Duration::from_secs(1);
 
 pub struct LoginsApi {
-    pub(super) agent: Handle,
+    pub agent: Handle,
     pub(super) tokens: Arc<Tokens>,
-    pub(super) secrets: Secrets,
+    pub secrets: Secrets,
 }
 
 impl LoginsApi {
     /// The settings, and the spec's folder.
-    pub(super) async fn settings(&self) -> Result<(spec::Access, String), AgentError> {
+    pub async fn settings(&self) -> Result<(spec::Access, String), AgentError> {
         let look = self.agent.look(|it| it.view().cluster.as_ref().map(|it| (it.access.clone(), it.root.clone())));
         Ok(look.await?.unwrap_or_default())
     }
 
-    pub(super) async fn directory(&self) -> Result<Directory, AgentError> {
+    pub async fn directory(&self) -> Result<Directory, AgentError> {
         let (access, root) = self.settings().await?;
         let ldap = access.ldap.ok_or_else(|| AgentError::Usage("the spec has no `access.ldap`".to_owned()))?;
         let password =

@@ -29,7 +29,7 @@ pub struct Tokens {
 }
 
 /// The record of a token, with its id.
-pub(super) struct TokenRecord {
+pub struct TokenRecord {
     pub(super) id: Name,
     pub(super) token: Token,
     pub(super) revision: Revision,
@@ -40,7 +40,7 @@ impl Tokens {
         Tokens { store, guard, journal }
     }
 
-    pub(super) async fn all(&self) -> Result<Vec<TokenRecord>, Error> {
+    pub async fn all(&self) -> Result<Vec<TokenRecord>, Error> {
         let mut pages = Pages::of(&*self.store, TOKENS, Revision(0));
         let mut all = Vec::new();
         while let Some(kv) = pages.next().await? {
@@ -102,7 +102,7 @@ impl Tokens {
 
     /// Writes a record if the present one is still that of revision `was` (0: there is none). Returns the new revision;
     /// `None`: there is another record.
-    pub(super) async fn write(&self, id: &Name, token: &Token, was: Revision) -> Result<Option<Revision>, Error> {
+    pub async fn write(&self, id: &Name, token: &Token, was: Revision) -> Result<Option<Revision>, Error> {
         let value = serde_json::to_vec(token).expect("model types always serialise");
         let as_it_was = Compare::new(key(id), CompareOp::Equal, CompareTarget::ModRevision(was));
         let put = Op::Put(PutRequest::new(key(id), value));
@@ -140,14 +140,14 @@ impl Tokens {
 
 impl Tokens {
     /// All tokens, revoked and expired ones too.
-    pub(crate) async fn list(&self) -> Result<Vec<TokenLine>, AgentError> {
+    pub async fn list(&self) -> Result<Vec<TokenLine>, AgentError> {
         let at = now();
         let all = self.all().await.map_err(unavailable)?;
         Ok(all.iter().map(|kept| line(&kept.id, &kept.token, at)).collect())
     }
 
     /// Creates a token. `by`: the caller's name.
-    pub(crate) async fn create(&self, request: TokenRequest, by: String) -> Result<CreatedToken, AgentError> {
+    pub async fn create(&self, request: TokenRequest, by: String) -> Result<CreatedToken, AgentError> {
         self.make(request, by).await
     }
 

@@ -6,11 +6,11 @@ pub mod cli;
 pub mod client;
 mod tasks;
 
-use regrow_agent::jobs::JobsApi;
 use regrow_agent::task::TaskSet;
 use regrow_agent::{Feature, Handle, Task, Ticker};
-use regrow_api::jobs::Jobs;
 use regrow_control::reconcile::Reconciler;
+use regrow_jobs::JobsApi;
+use regrow_jobs::api::Jobs;
 use regrow_model::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

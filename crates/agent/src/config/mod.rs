@@ -1,7 +1,7 @@
 //! The agent's settings, from flags, environment variables and the settings file, in this order of precedence.
 
 pub mod dns;
-pub(crate) mod jobs;
+pub mod jobs;
 pub mod registry;
 
 use crate::gossip::{self, GossipFlags, GossipSettings};

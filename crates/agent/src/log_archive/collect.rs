@@ -44,7 +44,7 @@ impl LogArchive {
     }
 
     /// Archives the lines of a run on their way to its log in the queue, up to its `output_mib`.
-    pub(crate) async fn record_run(&self, run: &Run, mut from: mpsc::Receiver<run::Line>, to: Output) {
+    pub async fn record_run(&self, run: &Run, mut from: mpsc::Receiver<run::Line>, to: Output) {
         let (id, error, mut batch) = (run.id.to_string(), LastError::default(), Vec::new());
         let mut room = (run.order.output_mib as usize) << 20;
         while room > 0 && from.recv_many(&mut batch, RUN_LINES_MAX).await > 0 {

@@ -37,7 +37,7 @@ impl LogArchive {
     }
 
     /// Ships the last lines of a node that may never start again. The rest waits for its next start.
-    pub(crate) async fn flush(self) {
+    pub async fn flush(self) {
         if self.shippers.borrow().is_empty() {
             return;
         }

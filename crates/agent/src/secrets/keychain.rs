@@ -15,7 +15,7 @@ use tokio::sync::watch;
 
 /// The master keys and the sealed secrets. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Keychain {
+pub struct Keychain {
     pub(crate) masters: Arc<MasterKeys>,
     pub(super) records: watch::Sender<Arc<Records>>,
 }
@@ -29,12 +29,12 @@ pub(super) struct Records {
 }
 
 impl Keychain {
-    pub(crate) fn new(source: MasterKeySource) -> Keychain {
+    pub fn new(source: MasterKeySource) -> Keychain {
         Keychain { masters: Arc::new(MasterKeys::new(source)), records: watch::Sender::default() }
     }
 
     /// Copies the records, if they have changed.
-    pub(crate) fn follow(&self, view: &View) {
+    pub fn follow(&self, view: &View) {
         let (known, encrypts_store) = (self.records.borrow().clone(), encrypts_store(view));
         if (&known.keyring, known.encrypts_store) != (&view.keyring, encrypts_store) {
             self.records.send_replace(Arc::new(Records {
@@ -61,7 +61,7 @@ impl Keychain {
         Ok(())
     }
 
-    pub(crate) fn reader(&self) -> SecretReader {
+    pub fn reader(&self) -> SecretReader {
         let keychain = self.clone();
         SecretReader::new(move |secret| {
             keychain.open(&secret.name, Some(secret.number)).map_err(|error| error.to_string())
@@ -80,7 +80,7 @@ impl Keychain {
     }
 
     /// Runs what may read the master key, which can take long.
-    pub(super) async fn blocking<T: Send + 'static>(
+    pub async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Keychain) -> io::Result<T> + Send + 'static,
     ) -> Result<T, String> {

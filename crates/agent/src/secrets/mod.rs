@@ -8,7 +8,7 @@ pub(crate) mod reader;
 mod rotation;
 
 pub(super) use api::{SecretsApi, keyring};
-pub(crate) use keychain::Keychain;
+pub use keychain::Keychain;
 pub(super) use node::task as keyring_task;
 pub use reader::Secrets;
 

@@ -28,7 +28,7 @@ impl Secrets {
     }
 
     /// `store`: `None` on a worker that knows no store.
-    pub(crate) fn of_worker(store: Option<Arc<dyn Store>>, keychain: Keychain) -> Secrets {
+    pub fn of_worker(store: Option<Arc<dyn Store>>, keychain: Keychain) -> Secrets {
         Secrets { store, keychain, is_standalone: true }
     }
 

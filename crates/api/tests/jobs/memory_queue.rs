@@ -1,12 +1,11 @@
 //! A queue in memory that keeps runs, and has them go on as a test says.
 
-use regrow_api::AgentError;
-use regrow_api::BoxFuture;
-use regrow_api::jobs::Jobs;
-use regrow_api::jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
+use regrow_api::{AgentError, BoxFuture};
 use regrow_control::features::job::OrderError;
 use regrow_control::features::job::order::{RunRequest, due, order};
 use regrow_control::features::job::schedule::next_after;
+use regrow_jobs::api::Jobs;
+use regrow_jobs::api::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use regrow_model::key::Record;
 use regrow_model::run::{Line, Run, RunResult, State, Worker};
 use regrow_model::spec::{Job, Schedule};
@@ -244,7 +243,7 @@ impl Jobs for MemoryQueue {
         Box::pin(async move {
             tokio::select! {
                 () = notified => {}
-                () = tokio::time::sleep(regrow_api::jobs::POLL_INTERVAL) => {}
+                () = tokio::time::sleep(regrow_jobs::api::POLL_INTERVAL) => {}
             }
         })
     }

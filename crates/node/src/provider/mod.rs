@@ -1,7 +1,7 @@
 //! What runs instances: a folder for each provider, and the one place that chooses between them.
 
 pub(crate) mod docker;
-pub(crate) mod process;
+pub mod process;
 mod reload;
 
 use crate::error::{error, failed};

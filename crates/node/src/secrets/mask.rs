@@ -28,7 +28,7 @@ const MASK_LOOSE_BYTES_MIN: usize = 8;
 const SECRET_BASE64_BYTES_MAX: usize = 8 << 10;
 
 /// Finds secrets.
-pub(crate) struct Mask {
+pub struct Mask {
     /// The secrets as they are.
     plain: AhoCorasick,
     /// The same and their base64, reduced to what every form has.
@@ -45,7 +45,7 @@ struct Pattern {
 }
 
 /// What was found in a text.
-pub(crate) struct SecretRanges {
+pub struct SecretRanges {
     /// Where secrets are; sorted, and apart from each other.
     ranges: Vec<Range<usize>>,
     /// Where the beginning of a secret begins that the text ends with; and whether it is most of that secret.
@@ -60,7 +60,7 @@ impl SecretRanges {
     }
 
     /// Whether the text ends in the middle of what may be a secret.
-    pub(crate) fn may_go_on(&self) -> bool {
+    pub fn may_go_on(&self) -> bool {
         self.begun.is_some()
     }
 }
@@ -72,7 +72,7 @@ impl std::fmt::Debug for Mask {
 }
 
 impl Mask {
-    pub(crate) fn new<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> Mask {
+    pub fn new<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> Mask {
         let (mut plain, mut patterns) = (BTreeSet::<String>::new(), BTreeSet::new());
         for value in secrets.into_iter().map(Secret::expose) {
             for part in parts(value).iter().map(|part| part.trim()).filter(|part| part.len() >= SECRET_BYTES_MIN) {
@@ -97,17 +97,17 @@ impl Mask {
     }
 
     /// Whether there is nothing to look for.
-    pub(crate) fn is_idle(&self) -> bool {
+    pub fn is_idle(&self) -> bool {
         self.plain.patterns_len() == 0
     }
 
     /// A text without secrets.
-    pub(crate) fn masked(&self, text: String) -> String {
+    pub fn masked(&self, text: String) -> String {
         if self.is_idle() { text } else { self.look(text.as_bytes()).masked(text, false) }
     }
 
     /// Whether there is a secret in it.
-    pub(crate) fn is_in(&self, bytes: &[u8]) -> bool {
+    pub fn is_in(&self, bytes: &[u8]) -> bool {
         // In pieces, which overlap by more than any form of a secret takes.
         let longest = self.patterns.iter().map(|pattern| pattern.text.len()).max().unwrap_or(0);
         let overlap = 16 * longest;
@@ -125,7 +125,7 @@ impl Mask {
     }
 
     /// Looks for secrets.
-    pub(crate) fn look(&self, text: &[u8]) -> SecretRanges {
+    pub fn look(&self, text: &[u8]) -> SecretRanges {
         let mut ranges: Vec<Range<usize>> = self.plain.find_overlapping_iter(text).map(|found| found.range()).collect();
         let units = reduced(text);
         let bytes: Vec<u8> = units.iter().map(|unit| unit.byte).collect();
@@ -161,7 +161,7 @@ const PIECE_BYTES: usize = 256 << 10;
 impl SecretRanges {
     /// The text without what was found, with as many lines as before. `is_cut`: what follows is not known, so most of a
     /// secret at its end counts as one.
-    pub(crate) fn masked(mut self, text: String, is_cut: bool) -> String {
+    pub fn masked(mut self, text: String, is_cut: bool) -> String {
         if let Some((from, true)) = self.begun.filter(|_| is_cut) {
             self.ranges.retain(|range| range.end <= from);
             self.ranges.push(from..text.len());

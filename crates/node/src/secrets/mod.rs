@@ -6,7 +6,7 @@ mod memory;
 mod parts;
 mod workload;
 
-pub(crate) use mask::Mask;
+pub use mask::Mask;
 pub(crate) use memory::MemoryFolder;
 pub(crate) use workload::{fill_workload, remove_files};
 
@@ -62,7 +62,7 @@ impl SecretReader {
     }
 
     /// What hides these secrets, and the decrypted files of this release; `None` if there are none.
-    pub(crate) async fn mask(
+    pub async fn mask(
         &self,
         secrets: Vec<SecretVersion>,
         release: Option<Release>,
@@ -80,7 +80,7 @@ impl SecretReader {
     }
 
     /// A text without these secrets. If one of them cannot be read, it is the reason for that instead.
-    pub(crate) async fn masked(&self, text: String, secrets: Vec<SecretVersion>, release: Option<Release>) -> String {
+    pub async fn masked(&self, text: String, secrets: Vec<SecretVersion>, release: Option<Release>) -> String {
         match self.mask(secrets, release).await {
             Ok(Some(mask)) => mask.look(text.as_bytes()).masked(text, true),
             Ok(None) => text,

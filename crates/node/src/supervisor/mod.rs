@@ -22,16 +22,16 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 /// First argument of the holder.
-pub(crate) const HOLD: &str = "hold";
+pub const HOLD: &str = "hold";
 /// First argument of the launcher.
 pub const LAUNCH: &str = "launch";
 
 /// How long a run lives after the beginning of its worker's last good beat: a second less than the worker's lease, and
 /// two more than a worker waits before it gives up by itself (`regrow_queue::limits`).
-pub(crate) const LIFE: Duration = Duration::from_secs(7);
+pub const LIFE: Duration = Duration::from_secs(7);
 
 /// What a program that was killed by the supervisor is told to have ended with, as shells have it: 128 and SIGKILL.
-pub(crate) const KILLED: u8 = 137;
+pub const KILLED: u8 = 137;
 
 /// What a program that cannot be run is told to have ended with, as shells have it.
 pub const NOT_RUN: u8 = 127;
@@ -51,7 +51,7 @@ pub fn supervisor_main(words: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 /// The monotonic clock, milliseconds: the same for all processes of a machine.
-pub(crate) fn monotonic_millis() -> u64 {
+pub fn monotonic_millis() -> u64 {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     let (seconds, nanos) = (u64::try_from(now.tv_sec).unwrap_or(0), u64::try_from(now.tv_nsec).unwrap_or(0));
     seconds * 1_000 + nanos / 1_000_000

@@ -1,7 +1,7 @@
 //! The program that tests run: as `shim …` and `supervisor …`, and as an agent and a worker that can be killed.
 
+use regrow_jobs::client::Runs;
 use regrow_model::{Action, Workload, process::Process};
-use regrow_node::run::Runs;
 use regrow_node::{ShimCommand, World, shim_main, supervisor_main};
 use std::io::Write;
 use std::path::PathBuf;

@@ -2,9 +2,9 @@
 
 use base64::Engine;
 use regrow_control::features::job::policy::{End, Halt};
+use regrow_jobs::client::Runs;
 use regrow_model::Name;
 use regrow_model::run::{HostOutcome, Line, Order, Run, RunEvent, State, StepState, Stream};
-use regrow_node::run::Runs;
 use regrow_testing::needs;
 use regrow_text::Secret;
 use serde_json::{Value, json};

@@ -15,7 +15,6 @@ mod grouped_help;
 mod image;
 mod import;
 mod inventory;
-mod job;
 mod logs;
 mod man;
 pub mod node;
@@ -29,7 +28,6 @@ mod secret;
 mod status;
 mod template;
 mod up;
-mod worker;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use regrow_client::exit::{Failure, report};
@@ -79,9 +77,9 @@ enum Command {
     Packer(delivery::Packer),
     Run(delivery::Run),
     Cache(delivery::Cache),
-    Job(job::Job),
+    Job(regrow_jobs::cli::job::Job),
     Exec(Box<exec::Exec>),
-    Worker(worker::Worker),
+    Worker(regrow_jobs::cli::worker::Worker),
     Inventory(inventory::Inventory),
     SshConfig(inventory::SshConfig),
     Hosts(inventory::Hosts),

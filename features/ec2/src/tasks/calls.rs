@@ -3,9 +3,9 @@
 use crate::client::{Ec2, prometheus};
 use regrow_agent::Handle;
 use regrow_api::AgentError;
-use regrow_api::jobs::Jobs;
 use regrow_control::features::job::order::RunRequest;
 use regrow_control::features::machines::{Call, CloudError, CloudErrorKind, Reply, hook_parameters};
+use regrow_jobs::api::Jobs;
 use regrow_model::Name;
 use regrow_model::machines::MachineGroupState;
 use regrow_model::run::State;

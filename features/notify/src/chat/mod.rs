@@ -27,9 +27,9 @@ mod worker;
 
 use crate::client::{Credentials, Pacer};
 use crate::decide::SendError;
-use regrow_agent::jobs::JobsApi;
 use regrow_agent::{Handle, Ticker};
 use regrow_api::access::Audit;
+use regrow_jobs::JobsApi;
 use regrow_model::desired::Cluster;
 use regrow_model::spec::{Chat, Secret};
 use regrow_store::Store;

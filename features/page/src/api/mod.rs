@@ -25,9 +25,9 @@ use crate::DashboardApi;
 use crate::scripts::runner::ScriptRunner;
 use regrow_access::api::login::LimitedLogins;
 use regrow_agent::samples::Sample;
-use regrow_api::jobs::Jobs;
 use regrow_api::logs::Logs;
 use regrow_api::mount::{Api, CrossOrigin, FORM_BYTES_MAX, Permission};
+use regrow_jobs::api::Jobs;
 
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::{HeaderMap, header};

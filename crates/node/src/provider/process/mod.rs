@@ -5,7 +5,7 @@
 //! never taken for an instance.
 
 mod data;
-pub(crate) mod record;
+pub mod record;
 mod start;
 mod stop;
 mod watch;

@@ -185,7 +185,7 @@ pub(crate) struct Launch {
 }
 
 /// The clock.
-pub(crate) fn now() -> Time {
+pub fn now() -> Time {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     Time(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }

@@ -4,8 +4,8 @@ use super::{Sources, nodes};
 use crate::api::layout::{Content, Refresh};
 use crate::api::widgets::{card, count, url};
 use maud::html;
-use regrow_api::jobs::allowed;
 use regrow_api::wire::Refusal;
+use regrow_jobs::api::allowed;
 use regrow_model::Kind;
 
 const SHOWN_MAX: usize = 100;

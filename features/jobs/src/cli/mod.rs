@@ -1,0 +1,4 @@
+//! `regrow job` and `regrow worker`.
+
+pub mod job;
+pub mod worker;

@@ -1,0 +1,75 @@
+//! The job server of an agent: the queue of runs, who tends it, who works on it, and its API.
+//!
+//! **Flow.** Every agent tends the queue. Where runs are wanted, a [`Worker`] claims them, and its
+//! [`JobRunner`] reads their secrets and runs them. [`JobsApi`] turns requests to the API into
+//! orders on the cluster as the loop sees it. [`work_alone`] is a worker without an agent.
+//!
+//! **Guarantees.** Those of `regrow_queue`; what a run is given as a secret is read when it starts and is in no message.
+//!
+//! **Assumptions.** A run needs no agent: where the agent's lease is lost the queue goes on by itself.
+//!
+//! **Errors.** A queue that cannot be reached holds nothing else up; who asks for it is told so.
+
+pub mod api;
+mod backend;
+pub mod cli;
+pub mod client;
+mod runner;
+mod standalone;
+mod tasks;
+mod workers;
+
+pub use backend::JobsApi;
+pub use standalone::{Standalone, work_alone};
+
+use client::Runs;
+use futures_util::FutureExt;
+use regrow_agent::config::jobs::JobSettings;
+use regrow_agent::log_archive::LogArchive;
+use regrow_agent::{Feature, OWN_PROGRAM, Phase, Setup, Task};
+use regrow_client::exit::Failure;
+use regrow_queue::worker;
+use runner::JobRunner;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use workers::Worker;
+
+/// Starts the job server, and this node's worker if it has one. What runs of an earlier agent have left is ended first.
+pub async fn start(setup: &Setup, logs: LogArchive) -> Result<Feature, Failure> {
+    let agent = &setup.agent;
+    let runs = Runs::open(agent.data.join("runs"), OWN_PROGRAM.into()).map_err(Failure::failed)?;
+    runs.clean().await;
+    let JobSettings { room, labels, drain, .. } = setup.settings.jobs.clone();
+    let drained = (room > 0).then(|| {
+        let settings = worker::Settings { node: agent.node.clone(), labels, room, drain };
+        let runner = JobRunner::new(runs, agent.secrets.clone(), Some(logs));
+        work(Worker::start(&agent.queue, settings, runner), agent.phases()).boxed()
+    });
+    let tasks = vec![
+        Task::new("job-queue", agent.clone(), tasks::cluster::tend),
+        Task::new("hooks", agent.clone(), tasks::hooks::follow)
+            .every(Duration::from_secs(10))
+            .on_change(tasks::hooks::POLL),
+    ];
+    let jobs = Arc::new(JobsApi::new(agent.clone()));
+    let apis = vec![
+        api::http::api(jobs.clone()),
+        api::webhooks::api(jobs.clone()),
+        api::ansible::api(jobs, Arc::new(agent.clone())),
+    ];
+    Ok(Feature { tasks, apis, drained, ..Feature::default() })
+}
+
+async fn work(mut worker: Worker, mut phases: watch::Receiver<Phase>) {
+    loop {
+        tokio::select! {
+            () = worker.ended() => return,
+            Ok(()) = phases.changed() => match *phases.borrow_and_update() {
+                Phase::Running => {}
+                Phase::Draining => worker.drain(),
+                Phase::Stopping => worker.stop(),
+            },
+        }
+    }
+}
