@@ -15,7 +15,7 @@ pub struct Folder {
 
 impl Folder {
     /// Tells this data folder from every other: the same after a restart. 36 characters of a UUID.
-    pub(super) fn id(&self) -> &str {
+    pub fn id(&self) -> &str {
         &self.id
     }
 

@@ -27,7 +27,7 @@ impl OtherAgents {
 }
 
 /// The URL of a node's agent. The error says why it has none, and what to do.
-pub(super) fn url(view: &View, node: &Name) -> Result<String, String> {
+pub fn url(view: &View, node: &Name) -> Result<String, String> {
     if view.is_unreachable(node) {
         return Err("the node has failed: try again when it is back".to_owned());
     }
@@ -43,7 +43,7 @@ pub(super) fn url(view: &View, node: &Name) -> Result<String, String> {
 }
 
 /// Refuses a forwarded request that was meant for another node.
-pub(super) fn check_addressee(node: Option<&Name>, own: &Name) -> Result<(), AgentError> {
+pub fn check_addressee(node: Option<&Name>, own: &Name) -> Result<(), AgentError> {
     match node {
         Some(node) if node != own => Err(AgentError::Refused(format!(
             "this is the agent of node {own}, not of {node}: give each agent its own --address"
@@ -53,7 +53,7 @@ pub(super) fn check_addressee(node: Option<&Name>, own: &Name) -> Result<(), Age
 }
 
 /// What another agent refused, or why it did not answer. Leaves out hints for the command line.
-pub(super) fn refused(failure: Failure) -> AgentError {
+pub fn refused(failure: Failure) -> AgentError {
     let text = failure.message.lines().next().unwrap_or_default().to_owned();
     match failure.code {
         Code::Usage => AgentError::Usage(text),

@@ -1,10 +1,9 @@
 //! The requests that APIs and commands make of the agent.
 
 use super::docker::DockerApi;
-use super::events;
-use super::logs::Logs;
-use super::secrets::{self};
+use super::{events, secrets};
 use crate::handle::{Handle, order};
+use crate::output::Logs;
 use regrow_api::wire::{EventsQuery, LogsQuery, RenderedFile, RenderedTemplate, UsageQuery};
 use regrow_api::{Agent, AgentError, BoxFuture, Lines, OutputOf};
 use regrow_control::apply::{self, Difference, Replication, Resolved};

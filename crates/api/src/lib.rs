@@ -26,7 +26,6 @@ pub mod doctor;
 pub mod http;
 pub mod json;
 pub mod listener;
-pub mod logs;
 pub mod membership;
 pub mod metrics;
 pub mod mount;

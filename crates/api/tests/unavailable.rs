@@ -10,7 +10,7 @@ use regrow_api::mount::Api;
 use regrow_api::wire::{
     AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery,
 };
-use regrow_api::{Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf, logs, secrets};
+use regrow_api::{Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf, secrets};
 use regrow_consul::api::ConsulBackend;
 use regrow_consul::registrations::{Catalogs, ServiceRegistry};
 use regrow_control::features::registry;
@@ -28,6 +28,7 @@ use regrow_deploy::api;
 use regrow_gossip::{Coordinate, Input, KeyOp, KeyReport, QueryRequest};
 use regrow_jobs::api::Jobs;
 use regrow_jobs::api::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
+use regrow_logs::api;
 use regrow_model::registry::Id;
 use regrow_model::{
     Name, Plan, Ref, RunId,
@@ -316,14 +317,14 @@ impl Notifications for Unavailable {
     }
 }
 
-impl logs::Logs for Unavailable {
-    fn search(&self, _: logs::SearchRequest) -> regrow_api::Answer<'_, logs::SearchResponse> {
+impl api::Logs for Unavailable {
+    fn search(&self, _: api::SearchRequest) -> regrow_api::Answer<'_, api::SearchResponse> {
         unavailable()
     }
-    fn status(&self, _: logs::StatusQuery) -> regrow_api::Answer<'_, logs::LogsStatus> {
+    fn status(&self, _: api::StatusQuery) -> regrow_api::Answer<'_, api::LogsStatus> {
         unavailable()
     }
-    fn load(&self, _: logs::LoadRequest) -> regrow_api::Answer<'_, regrow_logs::ship::Reply> {
+    fn load(&self, _: api::LoadRequest) -> regrow_api::Answer<'_, regrow_logs::ship::Reply> {
         unavailable()
     }
 }

@@ -25,7 +25,6 @@ mod handler;
 mod haproxy;
 pub mod http;
 pub mod inventory;
-pub mod log_server;
 mod logs;
 pub mod lookup;
 pub mod open_files;

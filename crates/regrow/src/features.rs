@@ -19,7 +19,7 @@ pub(crate) async fn start_agent(settings: Settings) -> Result<Runtime, Failure> 
 pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
     let agent = &setup.agent.clone();
     let (access, logins) = regrow_access::start(setup);
-    let (logs, archive) = regrow_agent::log_archive::start(agent)?;
+    let (logs, archive) = regrow_logs::tasks::start(agent)?;
     let cache = regrow_cache::Cache::new(agent.data.join("cache"));
     cache.remove_uploads();
     Ok(vec![

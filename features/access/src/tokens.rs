@@ -30,8 +30,8 @@ pub struct Tokens {
 
 /// The record of a token, with its id.
 pub struct TokenRecord {
-    pub(super) id: Name,
-    pub(super) token: Token,
+    pub id: Name,
+    pub token: Token,
     pub(super) revision: Revision,
 }
 
@@ -96,7 +96,7 @@ impl Tokens {
         self.delete(oldest.id.as_str()).await.map_err(unavailable)
     }
 
-    pub(super) async fn delete(&self, id: &str) -> Result<(), Error> {
+    pub async fn delete(&self, id: &str) -> Result<(), Error> {
         self.store.delete_range(DeleteRangeRequest::key(key(id))).await.map(drop)
     }
 

@@ -1,9 +1,9 @@
 //! Has runs carried out for the worker: with their secrets, and from the step where an earlier try was.
 
 use crate::client::Runs;
-use regrow_agent::log_archive::LogArchive;
 use regrow_agent::secrets::Secrets;
 use regrow_control::features::job::policy::End;
+use regrow_logs::tasks::LogArchive;
 use regrow_model::run::{Line, Run, RunEvent, RunResult, State, StepState, Task};
 use regrow_model::{Name, RunId};
 use regrow_queue::{BoxFuture, Output, Runner, Stop};

@@ -34,7 +34,7 @@ impl Worker {
     }
 
     /// Takes no more runs, and prints those that it waits for.
-    pub(super) fn drain(&self) {
+    pub fn drain(&self) {
         self.call.send_replace(Call::Drain);
         let running = self.runner.under_way();
         let mut lines: Vec<String> =

@@ -8,7 +8,6 @@ pub mod scripts;
 use api::{LogSource, Snapshot};
 use events::EventCache;
 use regrow_access::api::login::LimitedLogins;
-use regrow_agent::log_archive::LogArchive;
 use regrow_agent::record_store::RecordStore;
 use regrow_agent::task::spawn;
 use regrow_agent::{Feature, Handle};
@@ -21,6 +20,7 @@ use regrow_control::status::usage::Usage;
 use regrow_jobs::JobsApi;
 use regrow_jobs::api::Jobs;
 use regrow_jobs::api::wire::RunsQuery;
+use regrow_logs::tasks::LogArchive;
 use regrow_model::{Name, Plan, Ref};
 use regrow_node::clock::now;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ pub fn start(agent: &Handle, logins: Arc<LimitedLogins>, logs: LogArchive) -> Fe
     let (jobs, scripts) =
         (Arc::new(JobsApi::new(agent.clone())), Arc::new(scripts::runner::ScriptRunner(agent.clone())));
     let dashboard = Arc::new(DashboardApi::new(agent.clone(), jobs.clone(), agent.records.clone()));
-    let (agent, logs, streams) = (Arc::new(agent.clone()), Arc::new(logs), Default::default());
+    let (agent, logs, streams) = (Arc::new(agent.clone()), logs, Default::default());
     let pages = api::Pages { dashboard, agent, jobs, scripts: scripts.clone(), logins, logs, streams };
     let apis = api::apis(pages).into_iter().chain([scripts::api(scripts)]).collect();
     Feature { apis, ..Feature::default() }

@@ -3,13 +3,13 @@
 use crate::api::LogSource;
 use regrow_agent::Handle;
 use regrow_agent::task::spawn;
-use regrow_api::logs::without_colours;
 use regrow_api::wire::LogsQuery;
 use regrow_api::{Agent, AgentError, Lines, OutputOf};
 use regrow_client::exit::plain;
 use regrow_client::run_log;
 use regrow_jobs::api::Jobs;
 use regrow_jobs::api::wire::LogPiece;
+use regrow_logs::api::without_colours;
 use regrow_model::RunId;
 use regrow_model::run::Line;
 use serde_json::Value;

@@ -64,7 +64,7 @@ pub fn log_query(text: &str) {
             .map(|query| query.matches(&Line { text, ..Line::default() }))
             .map_err(|it| it.to_string()),
     );
-    let _ = regrow_logs::parse_time(query);
+    let _ = regrow_node::clock::parse_time(query);
 }
 
 fn template(name: &str, source: &str) {

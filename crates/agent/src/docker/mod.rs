@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 pub struct DockerApi {
     pub agent: Handle,
     pub world: World,
-    pub(super) others: OtherAgents,
+    pub others: OtherAgents,
     pub secrets: Secrets,
 }
 

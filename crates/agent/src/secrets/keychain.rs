@@ -46,7 +46,7 @@ impl Keychain {
     }
 
     /// The same for a worker, which has no view.
-    pub(crate) async fn load(&self, store: &dyn Store) -> Result<(), String> {
+    pub async fn load(&self, store: &dyn Store) -> Result<(), String> {
         let mut view = View::default();
         for found in store
             .range(RangeRequest::prefix(SECRETS))
@@ -69,7 +69,7 @@ impl Keychain {
     }
 
     /// The newest value of a secret.
-    pub(crate) async fn newest(&self, name: Name) -> Result<Secret, String> {
+    pub async fn newest(&self, name: Name) -> Result<Secret, String> {
         self.blocking(move |keychain| keychain.open(&name, None)).await
     }
 

@@ -15,7 +15,6 @@ mod grouped_help;
 mod image;
 mod import;
 mod inventory;
-mod logs;
 mod man;
 pub mod node;
 mod pause;
@@ -55,7 +54,7 @@ enum Command {
     Apply(apply::Apply),
     Plan(plan::Plan),
     Status(status::Status),
-    Logs(logs::Logs),
+    Logs(regrow_logs::cli::Logs),
     Explain(explain::Explain),
     Events(events::Events),
     Notify(regrow_notify::cli::Notify),

@@ -25,9 +25,9 @@ use crate::DashboardApi;
 use crate::scripts::runner::ScriptRunner;
 use regrow_access::api::login::LimitedLogins;
 use regrow_agent::samples::Sample;
-use regrow_api::logs::Logs;
 use regrow_api::mount::{Api, CrossOrigin, FORM_BYTES_MAX, Permission};
 use regrow_jobs::api::Jobs;
+use regrow_logs::tasks::LogArchive;
 
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::{HeaderMap, header};
@@ -73,7 +73,7 @@ pub struct Pages {
     pub jobs: Arc<dyn Jobs>,
     pub scripts: Arc<ScriptRunner>,
     pub logins: Arc<LimitedLogins>,
-    pub logs: Arc<dyn Logs>,
+    pub logs: LogArchive,
     pub streams: live::Streams,
 }
 

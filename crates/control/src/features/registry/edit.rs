@@ -38,7 +38,7 @@ impl<'a> Edit<'a> {
     }
 
     /// The endpoint that a check belongs to; `None`: the node.
-    pub(super) fn owner(&self, check: &Id) -> Result<Option<Id>, RegistryError> {
+    pub fn owner(&self, check: &Id) -> Result<Option<Id>, RegistryError> {
         if self.node.checks.contains_key(check) {
             return Ok(None);
         }

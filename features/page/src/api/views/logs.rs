@@ -6,9 +6,9 @@ use crate::api::viewer::Fields;
 use crate::api::widgets::{self, card, clock, count, sentence, url};
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use regrow_api::logs::{self, SearchRequest, SearchResponse, without_colours};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
+use regrow_logs::api::{self, SearchRequest, SearchResponse, without_colours};
 use regrow_logs::{Hit, Source, Stream, rfc3339};
 use regrow_model::Time;
 
@@ -38,7 +38,7 @@ async fn search(Sources { pages, viewer, .. }: Sources<'_>) -> Result<SearchResp
         histogram: true,
         ..SearchRequest::default()
     };
-    logs::search_as(&*pages.logs, viewer.context.caller(), request).await
+    api::search_as(&pages.logs, viewer.context.caller(), request).await
 }
 
 fn form(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {

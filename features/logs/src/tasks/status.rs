@@ -1,9 +1,9 @@
 //! What the nodes keep and have shipped.
 
 use super::{LogArchive, blocking};
-use crate::other_agents;
+use crate::api::{LogsStatus, NodeLogs, StatusQuery};
+use regrow_agent::other_agents;
 use regrow_api::AgentError;
-use regrow_api::logs::{LogsStatus, NodeLogs, StatusQuery};
 use regrow_client::connection::Client;
 use regrow_model::Name;
 use std::collections::BTreeMap;

@@ -105,9 +105,3 @@ impl Span {
 pub fn rfc3339(time: u64) -> String {
     format!("{:.3}", jiff::Timestamp::from_millisecond(time.cast_signed()).unwrap_or_default())
 }
-
-/// Reads a time with its offset, as `date -Is` prints it, or a date, which stands for its midnight in UTC.
-pub fn parse_time(text: &str) -> Option<std::time::SystemTime> {
-    let time = text.parse::<jiff::Timestamp>().or_else(|_| format!("{text}T00:00:00Z").parse()).ok()?;
-    (time >= jiff::Timestamp::UNIX_EPOCH).then(|| time.into())
-}

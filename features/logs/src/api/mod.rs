@@ -10,17 +10,17 @@ mod wire;
 
 pub use wire::{LoadRequest, LoadStep, LogsStatus, NodeLogs, SearchRequest, SearchResponse, Shipping, StatusQuery};
 
-use crate::Answer;
-use crate::access::{Caller, RequestContext};
-use crate::mount::{Api, Permission, read};
-use crate::wire::Refusal;
+use crate::ship::Reply;
+use crate::tasks::LogArchive;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Query, State};
 use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regex::Regex;
+use regrow_api::access::{Caller, RequestContext};
+use regrow_api::mount::{Api, Permission, read};
+use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
-use regrow_logs::ship::Reply;
 use regrow_model::Kind;
 use std::sync::{Arc, LazyLock};
 
@@ -33,16 +33,6 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/logs/load", |_| Asked::Objects(Access::Write, Kind::Cluster)),
 ];
 
-/// The archives of the nodes, and the targets that they ship to.
-pub trait Logs: Send + Sync + 'static {
-    /// Errors: `Usage`, a wrong query or time; `NotFound`, nothing has the name.
-    fn search(&self, request: SearchRequest) -> Answer<'_, SearchResponse>;
-    /// What each node keeps and has shipped.
-    fn status(&self, query: StatusQuery) -> Answer<'_, LogsStatus>;
-    /// One step of a bulk load. Errors: `Refused`, another load is not over; `Unavailable`, the server or the store failed.
-    fn load(&self, request: LoadRequest) -> Answer<'_, Reply>;
-}
-
 /// Output without the codes for a terminal's colours and cursor.
 pub fn without_colours(text: &str) -> String {
     static CODES: LazyLock<Regex> = LazyLock::new(|| Regex::new("\x1b\\[[0-9;?]*[A-Za-z]").expect("a pattern"));
@@ -51,7 +41,7 @@ pub fn without_colours(text: &str) -> String {
 
 /// Searches what the caller may read.
 pub async fn search_as(
-    logs: &dyn Logs,
+    logs: &LogArchive,
     caller: &Caller,
     mut request: SearchRequest,
 ) -> Result<SearchResponse, Refusal> {
@@ -65,7 +55,7 @@ pub async fn search_as(
     Ok(logs.search(request).await?)
 }
 
-pub fn api(logs: Arc<dyn Logs>) -> Api {
+pub fn api(logs: Arc<LogArchive>) -> Api {
     Api::new("/api/logs", PERMISSIONS)
         .route("/api/logs/search", post(search))
         .route("/api/logs/status", get(status))
@@ -73,7 +63,7 @@ pub fn api(logs: Arc<dyn Logs>) -> Api {
         .with_state(logs)
 }
 
-type Backend = State<Arc<dyn Logs>>;
+type Backend = State<Arc<LogArchive>>;
 
 async fn search(
     logs: Backend,

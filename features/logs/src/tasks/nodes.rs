@@ -1,9 +1,9 @@
 //! Asks all nodes at once.
 
 use super::LogArchive;
-use crate::other_agents;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use regrow_agent::other_agents;
 use regrow_api::AgentError;
 use regrow_client::connection::Client;
 use regrow_model::{Name, Standing};

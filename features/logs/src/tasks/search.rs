@@ -1,12 +1,12 @@
 //! A search of all nodes. Each scans its own archive, and the agent that was asked merges what they found.
 
 use super::{LogArchive, blocking};
-use crate::logs::parse_time;
-use crate::other_agents;
+use crate::api::{SearchRequest, SearchResponse};
+use crate::{Query, Search, Source, histogram};
+use regrow_agent::other_agents;
+use regrow_agent::output::parse_time;
 use regrow_api::AgentError;
-use regrow_api::logs::{SearchRequest, SearchResponse};
 use regrow_client::connection::Client;
-use regrow_logs::{Query, Search, Source, histogram};
 use regrow_model::secret::is_covered;
 use regrow_model::{InstanceId, Name, View};
 use regrow_node::clock::now;

@@ -1,12 +1,12 @@
 //! One task for each target, so that a target that is down delays no other. Each holds one batch in memory.
 
 use super::{LastError, LogArchive, blocking};
-use crate::Ticker;
-use regrow_api::logs::Shipping;
-use regrow_logs::ship::{Delivery, Encoder, Outbox};
+use crate::api::Shipping;
+use crate::client;
+use crate::ship::{Delivery, Encoder, Outbox};
+use regrow_agent::Ticker;
 use regrow_model::Name;
 use regrow_model::desired::Cluster;
-use regrow_node::log_server;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -65,7 +65,7 @@ impl Shipper {
         let outbox = self.on_disk(move || Outbox::open(archive, name.as_str(), only)).await;
         let outbox = self.outbox.get_or_init(|| Arc::new(outbox));
         let (cluster, node) = (self.cluster.name.to_string(), logs.agent.node.to_string());
-        let encoder = Encoder { protocol: log_server::protocol(target), cluster, node };
+        let encoder = Encoder { protocol: client::protocol(target), cluster, node };
         loop {
             let (reader, writer, encoder) = (outbox.clone(), outbox.clone(), encoder.clone());
             let batch = self.on_disk(move || reader.read(&encoder)).await;

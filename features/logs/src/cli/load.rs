@@ -1,10 +1,10 @@
 //! `regrow logs load`. The agent has the target's credentials, so all requests go through it.
 
-use regrow_api::logs::{LoadRequest, LoadStep};
+use crate::api::{LoadRequest, LoadStep};
+use crate::ship::{Delivery, Document, Reply, Verdict};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_client::progress::Progress;
-use regrow_logs::ship::{Delivery, Document, Reply, Verdict};
 use regrow_model::{Digest, Name};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};

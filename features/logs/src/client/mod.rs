@@ -5,13 +5,13 @@ mod syslog;
 
 pub use index::IndexSettings;
 
-use crate::http::tls::Tls;
-use crate::http::{ReadMode, Request, Response, Target};
-use crate::secrets::Mask;
+use crate::ship::{Document, Protocol, Reply, Verdict};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use http::{HeaderValue, header};
-use regrow_logs::ship::{Document, Protocol, Reply, Verdict};
 use regrow_model::spec::{LogProtocol, LogTarget};
+use regrow_node::http::tls::Tls;
+use regrow_node::http::{ReadMode, Request, Response, Target};
+use regrow_node::secrets::Mask;
 use regrow_text::Secret;
 use std::path::Path;
 use std::time::Duration;
@@ -96,7 +96,7 @@ impl LogServer {
         }
         let (target, tls) = (&Target::url(url)?, self.tls.clone());
         let request = Request { target, method, headers, body: body.as_bytes(), tls, mode: ReadMode::Whole };
-        let mut response = self.in_time(crate::http::send(request, RESPONSE_BYTES_MAX)).await?;
+        let mut response = self.in_time(regrow_node::http::send(request, RESPONSE_BYTES_MAX)).await?;
         if !response.is_success() {
             response.status = self.mask.masked(response.status);
             response.body = self.mask.masked(String::from_utf8_lossy(&response.body).into()).into();

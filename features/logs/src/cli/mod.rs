@@ -37,7 +37,7 @@ use std::collections::BTreeMap;
 #[command(override_usage = "regrow logs [OPTIONS] <NAME> [QUERY]...
        regrow logs --status
        regrow logs load --into <TARGET> <FILE>...")]
-pub(super) struct Logs {
+pub struct Logs {
     /// An instance, such as web-0, a group, a job, or the cluster
     #[arg(required_unless_present = "status")]
     name: Option<String>,
@@ -82,7 +82,7 @@ pub(super) struct Logs {
 const FILTERS: [&str; 7] = ["follow", "tail", "limit", "since", "until", "grep", "histogram"];
 
 impl Logs {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let Some(name) = &self.name else { return status::show(&target.client()?, self.node, self.json).await };
         let how_to_load = "to load files: regrow logs load --into TARGET FILE...";
         match self.into {

@@ -11,15 +11,14 @@ mod search;
 mod ship;
 mod status;
 
-use super::Handle;
-use crate::{Feature, Task, source};
-use regrow_api::Answer;
-use regrow_api::logs::{LoadRequest, Logs, LogsStatus, SearchRequest, SearchResponse, StatusQuery};
+use crate::api::{LoadRequest, LogsStatus, SearchRequest, SearchResponse, StatusQuery};
+use crate::client::LogServer;
+use crate::ship::Reply;
+use crate::{Archive, Collector};
+use regrow_agent::{Feature, Handle, Task, source};
+use regrow_api::AgentError;
 use regrow_client::exit::{Failure, plain};
-use regrow_logs::ship::Reply;
-use regrow_logs::{Archive, Collector};
 use regrow_model::spec::LogTarget;
-use regrow_node::log_server::LogServer;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +59,7 @@ pub fn start(agent: &Handle) -> Result<(Feature, LogArchive), Failure> {
     ];
     let feature = Feature {
         tasks,
-        apis: vec![regrow_api::logs::api(Arc::new(logs.clone()))],
+        apis: vec![crate::api::api(Arc::new(logs.clone()))],
         metrics: source(logs.clone(), metrics::page),
         flush: Some(Box::pin(logs.clone().flush())),
         ..Feature::default()
@@ -80,17 +79,20 @@ impl LogArchive {
     }
 }
 
-impl Logs for LogArchive {
-    fn search(&self, request: SearchRequest) -> Answer<'_, SearchResponse> {
-        Box::pin(self.search_nodes(request))
+impl LogArchive {
+    /// Errors: `Usage`, a wrong query or time; `NotFound`, nothing has the name.
+    pub(crate) async fn search(&self, request: SearchRequest) -> Result<SearchResponse, AgentError> {
+        self.search_nodes(request).await
     }
 
-    fn status(&self, query: StatusQuery) -> Answer<'_, LogsStatus> {
-        Box::pin(self.status_of_nodes(query))
+    /// What each node keeps and has shipped.
+    pub async fn status(&self, query: StatusQuery) -> Result<LogsStatus, AgentError> {
+        self.status_of_nodes(query).await
     }
 
-    fn load(&self, request: LoadRequest) -> Answer<'_, Reply> {
-        Box::pin(self.load_step(request))
+    /// One step of a bulk load. Errors: `Refused`, another load is not over; `Unavailable`, the server or the store failed.
+    pub async fn load(&self, request: LoadRequest) -> Result<Reply, AgentError> {
+        self.load_step(request).await
     }
 }
 

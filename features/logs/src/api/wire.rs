@@ -1,7 +1,7 @@
 //! Requests and responses. Times in numbers are milliseconds since 1970.
 
-use regrow_logs::ship::{Counts, Document};
-use regrow_logs::{Found, Positions, Usage};
+use crate::ship::{Counts, Document};
+use crate::{Found, Positions, Usage};
 use regrow_model::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub struct SearchRequest {
     /// A group, an instance, a job, or the cluster. Default: the cluster.
     pub name: Option<Name>,
-    /// See [`regrow_logs::Query`].
+    /// See [`crate::Query`].
     pub query: String,
     /// A regular expression that the line must match too.
     pub grep: Option<String>,

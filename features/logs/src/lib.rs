@@ -11,8 +11,11 @@
 //! Calls block on the disk, and none uses the network. Times are milliseconds since 1970.
 //! Why so: `docs/design/0064-logs.md`.
 
+pub mod api;
 mod archive;
 mod chunk;
+pub mod cli;
+mod client;
 mod file;
 mod found;
 mod head;
@@ -26,10 +29,11 @@ mod search;
 pub mod ship;
 mod source;
 mod tail;
+pub mod tasks;
 
 pub use archive::{Archive, Positions, Retention, Usage};
 pub use found::{Found, Hit};
-pub use line::{Line, Lines, Stream, parse_time, rfc3339};
+pub use line::{Line, Lines, Stream, rfc3339};
 pub use log::Log;
 pub use query::{Query, QueryError};
 pub use search::Search;

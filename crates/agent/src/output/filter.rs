@@ -107,11 +107,13 @@ impl Filter {
 }
 
 /// A duration before now, or a time.
-pub(crate) fn time(text: &str, now: SystemTime) -> Result<SystemTime, String> {
+pub fn time(text: &str, now: SystemTime) -> Result<SystemTime, String> {
     let wrong = || format!("`{text}` is neither a duration, such as 10m, nor a time, such as 2026-12-01T02:30:00Z");
     match humantime::parse_duration(text) {
         Ok(length) => now.checked_sub(length).map(|time| time.max(SystemTime::UNIX_EPOCH)).ok_or_else(wrong),
-        Err(_) => humantime::parse_rfc3339_weak(text).ok().or_else(|| regrow_logs::parse_time(text)).ok_or_else(wrong),
+        Err(_) => {
+            humantime::parse_rfc3339_weak(text).ok().or_else(|| regrow_node::clock::parse_time(text)).ok_or_else(wrong)
+        }
     }
 }
 

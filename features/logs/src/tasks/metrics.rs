@@ -1,10 +1,10 @@
 //! The metrics of this node's archive of logs, and of its shippers.
 
 use super::LogArchive;
-use regrow_api::logs::Shipping;
+use crate::Usage;
+use crate::api::Shipping;
 use regrow_control::metrics::MetricKind::{Counter, Gauge};
 use regrow_control::metrics::Page;
-use regrow_logs::Usage;
 
 pub(super) async fn page(logs: LogArchive) -> Page {
     let mut page = Page::default();

@@ -14,7 +14,7 @@
 mod files;
 mod filter;
 
-pub(super) use filter::time as parse_time;
+pub use filter::time as parse_time;
 
 use super::other_agents::{self, OtherAgents};
 use super::record_store::RecordStore;

@@ -1,11 +1,11 @@
 //! `regrow logs --status`.
 
-use regrow_api::logs::LogsStatus;
+use crate::Usage;
+use crate::api::LogsStatus;
+use crate::ship::Counts;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, plain, print, print_json, say};
 use regrow_client::format::{columns, size};
-use regrow_logs::Usage;
-use regrow_logs::ship::Counts;
 use regrow_model::Name;
 use std::fmt::Display;
 

@@ -1,11 +1,11 @@
 //! Searches the archives, and prints matches or their counts.
 
 use super::{Logs, check_complete};
-use regrow_api::logs::{SearchRequest, SearchResponse, without_colours};
+use crate::api::{SearchRequest, SearchResponse, without_colours};
+use crate::{Hit, Stream, rfc3339};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_client::format;
-use regrow_logs::{Hit, Stream, rfc3339};
 use regrow_model::{Name, Time};
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -5,15 +5,15 @@
 //! process is killed. There is one record: a second load could take the first one's settings for the original ones.
 
 use super::{LastError, LogArchive};
-use crate::Ticker;
-use crate::json_key::JsonKey;
+use crate::api::{LoadRequest, LoadStep};
+use crate::client::IndexSettings;
+use crate::ship::{Document, Reply, Verdict};
+use regrow_agent::Ticker;
+use regrow_agent::json_key::JsonKey;
 use regrow_api::AgentError::{self, NotFound, Refused, Unavailable};
-use regrow_api::logs::{LoadRequest, LoadStep};
-use regrow_logs::ship::{Document, Reply, Verdict};
 use regrow_model::Name;
 use regrow_model::desired::Cluster;
 use regrow_model::spec::{LogProtocol, LogTarget};
-use regrow_node::log_server::IndexSettings;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,9 +1,9 @@
 //! Lines go into the archive, and leave it by the limits of their group.
 
 use super::{LastError, LogArchive, blocking};
-use crate::Ticker;
+use crate::{Line, Lines, Retention, Source, Stream};
+use regrow_agent::Ticker;
 use regrow_client::run_log;
-use regrow_logs::{Line, Lines, Retention, Source, Stream};
 use regrow_model::View;
 use regrow_model::run::{self, Run};
 use regrow_node::clock::now;
