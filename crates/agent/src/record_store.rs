@@ -43,7 +43,7 @@ const COMMIT_MAX: Duration = Duration::from_secs(3);
 pub struct Lease(Arc<AtomicI64>);
 
 impl Lease {
-    pub(super) fn set(&self, id: LeaseId) {
+    pub fn set(&self, id: LeaseId) {
         self.0.store(id.0, Ordering::Relaxed);
     }
 
@@ -147,7 +147,7 @@ impl RecordStore {
     }
 
     /// What this agent has recorded since it started.
-    pub(super) fn tally(&self) -> Tally {
+    pub fn tally(&self) -> Tally {
         self.tally.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

@@ -100,7 +100,7 @@ impl Bound {
             http,
             hosts_store: switch.is_hosted(),
             etcd,
-            host_keys: regrow_node::inventory::host_keys(),
+            host_keys: regrow_node::host_keys::host_keys(),
         };
         let gossip = prepared.map(|prepared| prepared.start(settings.node.as_str(), &data)).transpose()?;
 

@@ -13,7 +13,6 @@
 pub mod access;
 pub mod apply;
 pub mod doctor;
-pub mod exec;
 pub mod explain;
 pub mod features;
 pub mod governor;

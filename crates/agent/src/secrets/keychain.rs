@@ -17,12 +17,12 @@ use tokio::sync::watch;
 #[derive(Clone)]
 pub struct Keychain {
     pub(crate) masters: Arc<MasterKeys>,
-    pub(super) records: watch::Sender<Arc<Records>>,
+    pub records: watch::Sender<Arc<Records>>,
 }
 
 /// The part of the view that is about secrets.
 #[derive(Default)]
-pub(super) struct Records {
+pub struct Records {
     pub(super) keyring: Option<Entry<Keyring>>,
     pub(super) encrypts_store: bool,
     secrets: BTreeMap<Name, Entry<StoredSecret>>,

@@ -21,7 +21,7 @@ mod kept;
 mod stage;
 mod swap;
 
-pub(crate) use swap::resemble;
+pub use swap::resemble;
 
 use crate::error::{error, failed, io_error};
 use crate::exec::{self, Exec, Leftovers};

@@ -270,7 +270,7 @@ fn write(content: &[u8], member: &Member, path: &Path) -> Result<(), WorldError>
 
 /// Gives a file that is coming its mode, and, unless it is `owned` already, the owner of the one that it replaces, as far as
 /// this process may. Where the group cannot be kept, another one may do no more than everybody.
-pub(crate) fn resemble(file: &File, replaced: &Path, owned: bool, mode: u32, keeps_mode: bool) -> io::Result<()> {
+pub fn resemble(file: &File, replaced: &Path, owned: bool, mode: u32, keeps_mode: bool) -> io::Result<()> {
     let mut mode = mode & 0o7777;
     if let Some(there) = fs::metadata(replaced).ok().filter(fs::Metadata::is_file) {
         let has_group = owned || keep_owner(file, &there)?;

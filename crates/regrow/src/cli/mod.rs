@@ -8,13 +8,11 @@ mod doctor;
 mod down;
 mod events;
 mod example;
-mod exec;
 mod explain;
 mod group;
 mod grouped_help;
 mod image;
 mod import;
-mod inventory;
 mod man;
 pub mod node;
 mod pause;
@@ -77,11 +75,11 @@ enum Command {
     Run(delivery::Run),
     Cache(delivery::Cache),
     Job(regrow_jobs::cli::job::Job),
-    Exec(Box<exec::Exec>),
+    Exec(Box<regrow_hosts::cli::exec::Exec>),
     Worker(regrow_jobs::cli::worker::Worker),
-    Inventory(inventory::Inventory),
-    SshConfig(inventory::SshConfig),
-    Hosts(inventory::Hosts),
+    Inventory(regrow_hosts::cli::inventory::Inventory),
+    SshConfig(regrow_hosts::cli::inventory::SshConfig),
+    Hosts(regrow_hosts::cli::inventory::Hosts),
     Agent(agent::Agent),
     Init(regrow_access::cli::init::Init),
     Node(node::Node),

@@ -4,7 +4,7 @@ use super::limits::{MESSAGE_BYTES_MAX, NAME_BYTES_MAX, RECAP_HOSTS_MAX};
 use super::process::{self, OutputHandlers, Program};
 use super::sink::Sink;
 use super::{TaskResult, Try, failed_hosts, folder};
-use regrow_control::exec::report::{Ending, HostResult};
+use regrow_hosts::decide::report::{Ending, HostResult};
 use regrow_model::run::{HostOutcome, Line, Recap, RunEvent, SshTask, Stream};
 use regrow_node::output::cut;
 use serde::Deserialize;

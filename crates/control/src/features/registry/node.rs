@@ -39,7 +39,7 @@ impl Node {
     }
 
     /// Stands in for a node that has left and still has endpoints.
-    pub(super) fn left(name: &Id) -> Node {
+    pub fn left(name: &Id) -> Node {
         let checks = [(Id::derived(AGENT_CHECK), agent_check(Health::Critical, "the node has left"))].into();
         Node { name: name.clone(), host: Host::default(), has_agent: false, checks, coordinate: None }
     }

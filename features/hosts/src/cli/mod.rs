@@ -1,0 +1,4 @@
+//! `regrow exec`, `inventory`, `ssh-config` and `hosts`.
+
+pub mod exec;
+pub mod inventory;
