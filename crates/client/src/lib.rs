@@ -9,6 +9,7 @@ pub mod credentials;
 pub mod each_node;
 pub mod exit;
 pub mod format;
+pub mod imported;
 pub mod keys;
 pub mod node;
 pub mod plan;

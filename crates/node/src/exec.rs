@@ -27,23 +27,23 @@ const READ_BYTES: usize = 4 << 10;
 
 /// A program to be run.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Exec<'a> {
+pub struct Exec<'a> {
     /// Program and arguments.
-    pub(crate) command: &'a [String],
+    pub command: &'a [String],
     /// Working directory.
-    pub(crate) directory: &'a str,
+    pub directory: &'a str,
     /// Environment in addition to `PATH`, `HOME`, `LANG`.
-    pub(crate) environment: &'a [(&'a str, String)],
+    pub environment: &'a [(&'a str, String)],
     /// Longest that it may take.
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
     /// What becomes of its process group when it ends in time: a check must leave nothing behind, a reload may start
     /// something.
-    pub(crate) leftovers: Leftovers,
+    pub leftovers: Leftovers,
 }
 
 /// What becomes of processes that outlive the program that started them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Leftovers {
+pub enum Leftovers {
     /// They are killed.
     Kill,
     /// They live on, and their output is discarded.
@@ -52,16 +52,16 @@ pub(crate) enum Leftovers {
 
 /// A program that has ended.
 #[derive(Debug)]
-pub(crate) struct Ran {
+pub struct Ran {
     /// How.
-    pub(crate) status: ExitStatus,
+    pub status: ExitStatus,
     /// Both its outputs as they came, at most [`limits::OUTPUT_BYTES_MAX`] bytes: their beginning and their end.
     pub(crate) output: String,
 }
 
 impl Ran {
     /// How it ended and what it said, for people.
-    pub(crate) fn says(&self) -> String {
+    pub fn says(&self) -> String {
         let ended = match (self.status.code(), self.status.signal()) {
             (Some(code), _) => format!("exited with code {code}"),
             (None, Some(signal)) => format!("was ended by signal {signal}"),
@@ -106,7 +106,7 @@ pub(crate) fn shown(command: &[String]) -> String {
 
 /// Runs a program in a process group of its own. An error means that it could not be run or took too long; how it
 /// ended is [`Ran::status`].
-pub(crate) async fn run(exec: Exec<'_>) -> Result<Ran, WorldError> {
+pub async fn run(exec: Exec<'_>) -> Result<Ran, WorldError> {
     run_as(exec, None).await
 }
 

@@ -15,7 +15,6 @@
 pub mod allocator;
 mod checks;
 pub mod clock;
-pub mod confd;
 pub mod doctor;
 pub mod durable;
 pub mod error;

@@ -18,7 +18,7 @@ pub fn user(name: &str) -> Result<User, WorldError> {
 }
 
 /// Ids of `user` or `user:group`; without a group it is the user's own.
-pub(crate) fn ids(owner: &str) -> Result<(Uid, Gid), WorldError> {
+pub fn ids(owner: &str) -> Result<(Uid, Gid), WorldError> {
     match owner.split_once(':') {
         None => user(owner).map(|user| (user.uid, user.gid)),
         Some((name, group_name)) => {

@@ -32,7 +32,7 @@ pub struct Tokens {
 pub struct TokenRecord {
     pub id: Name,
     pub token: Token,
-    pub(super) revision: Revision,
+    pub revision: Revision,
 }
 
 impl Tokens {

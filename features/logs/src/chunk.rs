@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Chunk {
-    pub(crate) span: Span,
+    pub span: Span,
     pub bytes: u64,
 }
 

@@ -40,7 +40,7 @@ const CHECK_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The templates' files of one node.
 #[derive(Clone, Debug)]
-pub(crate) struct Files {
+pub struct Files {
     folder: Arc<Path>,
     secrets: SecretReader,
     memory: MemoryFolder,
@@ -48,7 +48,7 @@ pub(crate) struct Files {
 
 impl Files {
     /// Completes every swap that a crash cut short.
-    pub(crate) fn open(data: &Path, secrets: SecretReader) -> Files {
+    pub fn open(data: &Path, secrets: SecretReader) -> Files {
         let files = Files { folder: data.join("templates").into(), secrets, memory: MemoryFolder::of(data) };
         for entry in std::fs::read_dir(&files.folder).into_iter().flatten().flatten() {
             if let Err(error) = swap::complete(&entry.path(), &files.secrets) {
@@ -64,7 +64,7 @@ impl Files {
     }
 
     /// Stages, checks, keeps and swaps in a set.
-    pub(crate) async fn install(
+    pub async fn install(
         &self,
         template: &Name,
         digest: Digest,
@@ -138,20 +138,14 @@ impl Files {
     }
 
     /// An error without the secrets of a kept set: programs quote the line that they do not understand.
-    pub(crate) async fn masked(
-        &self,
-        template: &Name,
-        digest: Digest,
-        directory: &str,
-        error: WorldError,
-    ) -> WorldError {
+    pub async fn masked(&self, template: &Name, digest: Digest, directory: &str, error: WorldError) -> WorldError {
         let members = SavedSet::find(&self.of(template), digest).into_iter().flat_map(|kept| kept.members);
         let secrets = members.flat_map(|member| member.secrets).map(|it| it.secret).collect();
         WorldError { text: self.secrets.masked(error.text, secrets, Release::around(directory)).await, ..error }
     }
 
     /// Puts a kept set back in place.
-    pub(crate) async fn restore(&self, template: &Name, digest: Digest) -> Result<(), WorldError> {
+    pub async fn restore(&self, template: &Name, digest: Digest) -> Result<(), WorldError> {
         let (folder, name, secrets) = (self.of(template), template.clone(), self.secrets.clone());
         crate::blocking(move || {
             let kept = SavedSet::find(&folder, digest).ok_or_else(|| {

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 
 /// `regrow-DIGEST` in `/run`, `$XDG_RUNTIME_DIR` or `/dev/shm`: the first that is a writable tmpfs.
 #[derive(Clone, Debug)]
-pub(crate) struct MemoryFolder(Option<PathBuf>);
+pub struct MemoryFolder(Option<PathBuf>);
 
 impl MemoryFolder {
     /// The folder of the agent with this data folder. It is not created yet.
-    pub(crate) fn of(data: &Path) -> MemoryFolder {
+    pub fn of(data: &Path) -> MemoryFolder {
         let runtime = std::env::var_os("XDG_RUNTIME_DIR").filter(|_| !rustix::process::geteuid().is_root());
         let mut places = ["/run".into()].into_iter().chain(runtime).chain(["/dev/shm".into()]).map(PathBuf::from);
         let is_tmpfs =
@@ -26,12 +26,12 @@ impl MemoryFolder {
     }
 
     /// The folder of this user's commands that run without an agent.
-    pub(crate) fn of_user() -> MemoryFolder {
+    pub fn of_user() -> MemoryFolder {
         MemoryFolder::of(format!("user {}", rustix::process::geteuid().as_raw()).as_ref())
     }
 
     /// Creates a folder in it.
-    pub(crate) fn create(&self, name: &str, mode: u32) -> Result<PathBuf, WorldError> {
+    pub fn create(&self, name: &str, mode: u32) -> Result<PathBuf, WorldError> {
         let no_tmpfs = || error(WorldErrorKind::Other, "files with secrets need a tmpfs at /run or /dev/shm");
         let top = self.0.as_ref().ok_or_else(no_tmpfs)?;
         for (folder, mode) in [(top.clone(), 0o711), (top.join(name), mode)] {
@@ -49,7 +49,7 @@ impl MemoryFolder {
     }
 
     /// Removes the folders with these names.
-    pub(crate) fn remove(&self, which: impl Fn(&str) -> bool) {
+    pub fn remove(&self, which: impl Fn(&str) -> bool) {
         let entries = self.0.iter().filter(|top| is_ours(top)).flat_map(fs::read_dir).flatten().flatten();
         for entry in entries.filter(|entry| entry.file_name().to_str().is_some_and(&which)) {
             let _ = fs::remove_dir_all(entry.path());

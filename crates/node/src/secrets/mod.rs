@@ -7,7 +7,7 @@ mod parts;
 mod workload;
 
 pub use mask::Mask;
-pub(crate) use memory::MemoryFolder;
+pub use memory::MemoryFolder;
 pub(crate) use workload::{fill_workload, remove_files};
 
 use crate::error::error;

@@ -12,7 +12,7 @@ mod explain;
 mod group;
 mod grouped_help;
 mod image;
-mod import;
+pub mod import;
 mod man;
 pub mod node;
 mod pause;
@@ -23,7 +23,6 @@ mod replace_cluster;
 mod schema;
 mod secret;
 mod status;
-mod template;
 mod up;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -62,7 +61,7 @@ enum Command {
     Pool(regrow_ec2::cli::Pool),
     Service(regrow_consul::cli::service::Service),
     Dns(regrow_consul::cli::dns::Dns),
-    Template(template::Template),
+    Template(regrow_confd::cli::Template),
     Pause(pause::Pause),
     Resume(pause::Resume),
     Image(image::Image),
@@ -121,7 +120,7 @@ pub(crate) fn main() -> ExitCode {
         Some("supervisor") => return regrow_node::supervisor_main(words),
         _ => {}
     }
-    let words = template::with_two_dashes(std::env::args_os().collect());
+    let words = regrow_confd::cli::with_two_dashes(std::env::args_os().collect());
     let cli = match Cli::from_arg_matches(&grouped_help::add(Cli::command()).get_matches_from(words)) {
         Ok(cli) => cli,
         Err(error) => error.exit(),

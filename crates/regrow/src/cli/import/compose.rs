@@ -1,8 +1,9 @@
 //! `regrow import compose`.
 
-use super::{absolute, folder_of, write_new};
+use super::folder_of;
 use clap::Args;
 use regrow_client::exit::{Code, Failure, plain, print, say};
+use regrow_client::imported::{absolute, write_new};
 use regrow_compose::{FILE_NAMES, Input, Severity};
 use std::path::{Path, PathBuf};
 

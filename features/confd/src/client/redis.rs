@@ -1,6 +1,6 @@
 //! Keys from Redis: strings, and the fields of a hash that a resource names.
 
-use regrow_confd::keys::Values;
+use crate::decide::keys::Values;
 use regrow_redis_client::connection::{Connection, Dialer, Error};
 use regrow_redis_client::resp::{Command, Value};
 use regrow_redis_client::url::{Endpoint, Url};

@@ -2,10 +2,10 @@
 
 use super::backend::Backend;
 use super::runner::Runner;
+use crate::Settings;
 use clap::Args;
 use regrow_client::exit::{Failure, plain, say};
 use regrow_client::target::Target;
-use regrow_confd::Settings;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -77,7 +77,7 @@ impl Run {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let settings = self.settings()?;
         let confdir = settings.confdir.clone().unwrap_or(CONFDIR.into());
-        regrow_node::confd::resource_files(&confdir).map_err(Failure::usage)?;
+        crate::client::resource_files(&confdir).map_err(Failure::usage)?;
         regrow_agent::logging::start(
             regrow_agent::config::node_name(None).or_else(|_| regrow_agent::config::node_name(Some("local")))?,
         );
@@ -105,7 +105,7 @@ impl Run {
 }
 
 /// The command line with a second dash before the flags of `template run`: scripts that start confd write `-onetime`.
-pub(in crate::cli) fn with_two_dashes(mut words: Vec<OsString>) -> Vec<OsString> {
+pub fn with_two_dashes(mut words: Vec<OsString>) -> Vec<OsString> {
     let Some(start) = words.windows(2).position(|pair| pair == ["template", "run"]) else { return words };
     // After `--`, the words are those of another program.
     if words[..start].iter().any(|word| word == "--") {
@@ -125,7 +125,7 @@ pub(in crate::cli) fn with_two_dashes(mut words: Vec<OsString>) -> Vec<OsString>
 }
 
 /// Reads the named file, or the folder's `confd.toml` if there is one.
-pub(in crate::cli) fn read_settings(confdir: &Path, named: Option<&Path>) -> Result<Settings, Failure> {
+pub(crate) fn read_settings(confdir: &Path, named: Option<&Path>) -> Result<Settings, Failure> {
     let path = named.map_or(confdir.join("confd.toml"), Path::to_owned);
     let text = match regrow_text::read(&path) {
         Err(error) if error.is_missing() && named.is_none() => String::new(),

@@ -1,11 +1,11 @@
 //! `regrow import confd`.
 
-use super::{absolute, write_new};
-use crate::cli::template::read_confd_settings;
+use super::read_confd_settings;
+use crate::client::{read_resource, resource_files};
 use clap::Args;
 use regrow_client::exit::{Failure, plain, print, say};
+use regrow_client::imported::{absolute, write_new};
 use regrow_model::Name;
-use regrow_node::confd::{read_resource, resource_files};
 use std::path::PathBuf;
 
 /// Translate confd's conf.d/*.toml into the templates of a spec
@@ -17,7 +17,7 @@ use std::path::PathBuf;
 ///   regrow import confd /etc/confd --cluster shop --output regrow.yaml
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Confd {
+pub struct Confd {
     /// The folder with conf.d and templates
     #[arg(value_name = "DIR", default_value = "/etc/confd")]
     confdir: PathBuf,
@@ -33,7 +33,7 @@ pub(super) struct Confd {
 }
 
 impl Confd {
-    pub(super) fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), Failure> {
         let settings = read_confd_settings(&self.confdir, None)?;
         if settings.noop || settings.sync_only {
             say(
@@ -54,7 +54,7 @@ impl Confd {
             return Err(Failure::usage(format!("{}/conf.d has no *.toml", self.confdir.display())));
         }
         let sources = absolute(&self.confdir.join("templates"))?;
-        let translation = regrow_confd::translate(&self.cluster, &sources, &resources).map_err(Failure::usage)?;
+        let translation = crate::translate(&self.cluster, &sources, &resources).map_err(Failure::usage)?;
         self.output.map_or_else(|| print(&translation.spec), |path| write_new(&path, &translation.spec))?;
         translation.notes.iter().for_each(say);
         say(

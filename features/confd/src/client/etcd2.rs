@@ -1,9 +1,9 @@
 //! Keys from the API of etcd 2. In an etcd 3 they are apart from those of its own API.
 
-use crate::http::tls::Tls;
-use crate::http::{self, ReadMode, Request, Target};
+use crate::decide::keys::Values;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use regrow_confd::keys::Values;
+use regrow_node::http::tls::Tls;
+use regrow_node::http::{self, ReadMode, Request, Target};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;

@@ -1,12 +1,12 @@
 //! Where `regrow template run` gets its keys.
 
+use crate::Settings;
+use crate::client::{etcd2, read_key_files, redis};
+use crate::decide::keys::{self, Values};
 use regrow_client::credentials::Access;
 use regrow_client::exit::Failure;
 use regrow_client::store_target::StoreTarget;
 use regrow_client::target::Target;
-use regrow_confd::Settings;
-use regrow_confd::keys::{self, Values};
-use regrow_node::confd::{etcd2, read_key_files, redis};
 use regrow_store::{RangeRequest, Remote, Revision, Store, WatchItem, WatchRequest};
 use regrow_text::Secret;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Reads `conf.d`, `templates`, and the files of the backend `file`.
 
-use regrow_confd::Resource;
-use regrow_confd::keys::{self, Values};
+use crate::Resource;
+use crate::decide::keys::{self, Values};
 use regrow_control::features::template::matches_pattern;
 use std::path::{Path, PathBuf};
 
@@ -37,7 +37,7 @@ fn files(folder: &Path, pattern: &str, depth: usize) -> Result<Vec<PathBuf>, Str
     let entries = std::fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let mut all = Vec::new();
     for entry in
-        entries.map_err(|error| format!("cannot read {}: {}", folder.display(), crate::error::reason(&error)))?
+        entries.map_err(|error| format!("cannot read {}: {}", folder.display(), regrow_node::error::reason(&error)))?
     {
         let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
         match path.is_dir() {

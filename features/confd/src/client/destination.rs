@@ -3,12 +3,12 @@
 //! The file on disk is the only lasting state. From the swap until the reload has succeeded, a folder in memory has the
 //! file from before. If that folder is there at the next run, the reload is still due.
 
-use crate::exec::{self, Exec, Leftovers};
-use crate::files::Files;
-use crate::secrets::{Mask, MemoryFolder, SecretReader};
-use regrow_confd::Resource;
+use crate::Resource;
 use regrow_model::action::File;
 use regrow_model::{Digest, Name, Outcome};
+use regrow_node::exec::{self, Exec, Leftovers};
+use regrow_node::files::Files;
+use regrow_node::secrets::{Mask, MemoryFolder, SecretReader};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
 use std::fs;
@@ -37,7 +37,7 @@ impl Destination<'_> {
     pub fn is_in_place(&self) -> bool {
         let File { destination, content, mode, keeps_mode, owner, .. } = &self.file;
         let Some(found) = fs::metadata(destination).ok().filter(fs::Metadata::is_file) else { return false };
-        let has_owner = |owner: &str| crate::owner::ids(owner) == Ok((found.uid().into(), found.gid().into()));
+        let has_owner = |owner: &str| regrow_node::owner::ids(owner) == Ok((found.uid().into(), found.gid().into()));
         (*keeps_mode || found.mode() & 0o7777 == *mode)
             && owner.as_deref().is_none_or(has_owner)
             && fs::read(destination).is_ok_and(|bytes| bytes == content.as_bytes())
@@ -102,10 +102,10 @@ impl Destination<'_> {
         let File { destination, content, mode, keeps_mode, owner, .. } = &self.file;
         let mut staged = NamedTempFile::with_prefix_in(".regrow-", folder)?;
         staged.write_all(content.as_bytes())?;
-        if let Some((user, group)) = owner.as_deref().and_then(|owner| crate::owner::ids(owner).ok()) {
+        if let Some((user, group)) = owner.as_deref().and_then(|owner| regrow_node::owner::ids(owner).ok()) {
             fchown(&staged, Some(user.as_raw()), Some(group.as_raw()))?;
         }
-        crate::files::resemble(staged.as_file(), destination.as_ref(), owner.is_some(), *mode, *keeps_mode)?;
+        regrow_node::files::resemble(staged.as_file(), destination.as_ref(), owner.is_some(), *mode, *keeps_mode)?;
         Ok(staged)
     }
 

@@ -1,14 +1,14 @@
 //! The loop of `regrow template run`. Each round reads the tree and the keys again. A resource that fails holds up no other.
 
 use super::backend::Backend;
+use crate::client::{Destination, read_resource, resource_files};
+use crate::decide::keys::Values;
+use crate::{Resource, Settings};
 use regrow_client::exit::{Failure, print};
-use regrow_confd::keys::Values;
-use regrow_confd::{Resource, Settings};
 use regrow_model::action::File;
 use regrow_model::lookup::{self, Answer};
 use regrow_model::view::Local;
 use regrow_model::{Digest, Time};
-use regrow_node::confd::{Destination, read_resource, resource_files};
 use regrow_node::lookup::Resolver;
 use regrow_text::Secret;
 use std::collections::{BTreeMap, BTreeSet};

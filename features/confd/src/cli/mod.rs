@@ -1,8 +1,10 @@
 mod backend;
+pub mod import;
 mod run;
 mod runner;
 
-pub(super) use run::{read_settings as read_confd_settings, with_two_dashes};
+pub(super) use run::read_settings as read_confd_settings;
+pub use run::with_two_dashes;
 
 use clap::{Args, Subcommand};
 use regrow_api::wire::RenderedTemplate;
@@ -20,7 +22,7 @@ use regrow_model::Name;
 ///   regrow template run --confdir /etc/confd
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Template {
+pub struct Template {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -47,7 +49,7 @@ enum Verb {
 }
 
 impl Template {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
         match self.verb {
             Verb::Run(command) => command.run(target).await,
             Verb::Ls { json } => {

@@ -3,14 +3,13 @@
 //! `regrow template run` renders resources with [`Resource::render`], and `regrow import confd` calls [`translate`].
 //! Errors are sentences for people. Source: the documentation of confd 0.16.
 
-mod import;
-pub mod keys;
-mod resource;
-mod settings;
+pub mod cli;
+mod client;
+mod decide;
 
-pub use import::{Translation, translate};
-pub use resource::Resource;
-pub use settings::Settings;
+pub use decide::import::{Translation, translate};
+pub use decide::resource::Resource;
+pub use decide::settings::Settings;
 
 /// Reads TOML. Keys ignore case, as in confd. An error does not quote its line, which may have a password.
 fn from_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {

@@ -1,6 +1,6 @@
 //! A file of `conf.d`.
 
-use crate::keys::{Values, join};
+use super::keys::{Values, join};
 use regrow_control::features::template::{self, RenderError, RenderedSet};
 use regrow_model::lookup::Lookup;
 use regrow_model::view::{Local, UserKey};
@@ -21,10 +21,10 @@ pub struct Resource {
     /// A shell command; empty for none.
     pub reload_cmd: String,
     check_cmd: String,
-    pub(crate) keys: Vec<String>,
-    pub(crate) prefix: String,
+    pub keys: Vec<String>,
+    pub prefix: String,
     /// After [`Resource::parse`], four octal digits.
-    pub(crate) mode: Option<String>,
+    pub mode: Option<String>,
     uid: Option<u32>,
     gid: Option<u32>,
     owner: Option<String>,
