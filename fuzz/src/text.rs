@@ -11,7 +11,7 @@ const PLAN: (usize, usize) = (100 << 20, 64);
 const QUERY: (usize, usize) = (32 << 20, 64);
 
 pub fn all() -> Vec<Target> {
-    let compose = include_bytes!("../../crates/compose/tests/shop.yaml").to_vec();
+    let compose = include_bytes!("../../features/compose/tests/shop.yaml").to_vec();
     vec![
         text("spec", PLAN, regrow_fuzz_text::spec),
         text("jinja", PLAN, regrow_fuzz_text::jinja),
