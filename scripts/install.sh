@@ -60,7 +60,7 @@ test) for_test ;;
 soak)
     for_test
     packages+=(bazel-bootstrap golang-go ruby ruby-bundler)
-    extras+=("opensearch conda opensearch=3" "python-redis pypi crates/redis/tests/redis_py.requirements.txt redis==5.0.8")
+    extras+=("opensearch conda opensearch=3" "python-redis pypi features/redis/tests/redis_py.requirements.txt redis==5.0.8")
     ;;
 bench)
     packages=(

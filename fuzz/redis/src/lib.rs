@@ -3,20 +3,20 @@
 // The toolbox names the client's crate; here both are one.
 extern crate self as regrow_redis_client;
 
-#[path = "../../../crates/redis/src/rdb/mod.rs"]
+#[path = "../../../features/redis/src/rdb/mod.rs"]
 pub mod rdb;
-#[path = "../../../crates/redis/src/rebuild.rs"]
+#[path = "../../../features/redis/src/rebuild.rs"]
 pub mod rebuild;
 #[path = "../../../crates/redis-client/src/resp/mod.rs"]
 pub mod resp;
 
-#[path = "../../../crates/redis/src/replication/entries.rs"]
+#[path = "../../../features/redis/src/replication/entries.rs"]
 #[allow(dead_code, reason = "here streams are read and not followed")]
 mod entries;
-#[path = "../../../crates/redis/src/proxy/frame.rs"]
+#[path = "../../../features/redis/src/proxy/frame.rs"]
 #[allow(dead_code, reason = "here answers are read and not passed on")]
 mod frame;
-#[path = "../../../crates/redis/src/proxy/request.rs"]
+#[path = "../../../features/redis/src/proxy/request.rs"]
 #[allow(dead_code, reason = "here requests are read and not answered")]
 mod request;
 
