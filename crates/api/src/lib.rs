@@ -20,7 +20,6 @@
 
 pub mod access;
 pub mod agent;
-pub mod cache;
 pub mod docker;
 pub mod doctor;
 pub mod http;

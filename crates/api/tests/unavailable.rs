@@ -374,7 +374,7 @@ pub(crate) fn apis(jobs: Arc<dyn Jobs>) -> Vec<Api> {
         registry,
         jobs,
         docker: agent.clone(),
-        cache: regrow_cache::Cache::new("/dev/null/cache".into()),
+        cache: regrow_delivery::cache::Cache::new("/dev/null/cache".into()),
         secrets: agent.clone(),
         deploys: agent.clone(),
         doctor: agent.clone(),

@@ -43,7 +43,7 @@ pub struct World {
     pub now: Time,
     pub events: Vec<(EventId, Event)>,
     /// Pid and life of each process that is there.
-    pub(crate) processes: BTreeMap<InstanceId, (u64, u32)>,
+    pub processes: BTreeMap<InstanceId, (u64, u32)>,
     /// Instances whose checks fail.
     pub sick: BTreeSet<InstanceId>,
     /// Programs that cannot be started, and why.

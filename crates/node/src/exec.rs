@@ -56,7 +56,7 @@ pub struct Ran {
     /// How.
     pub status: ExitStatus,
     /// Both its outputs as they came, at most [`limits::OUTPUT_BYTES_MAX`] bytes: their beginning and their end.
-    pub(crate) output: String,
+    pub output: String,
 }
 
 impl Ran {

@@ -20,8 +20,6 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
     let agent = &setup.agent.clone();
     let (access, logins) = regrow_access::start(setup);
     let (logs, archive) = regrow_logs::tasks::start(agent)?;
-    let cache = regrow_cache::Cache::new(agent.data.join("cache"));
-    cache.remove_uploads();
     Ok(vec![
         access,
         logs,
@@ -32,7 +30,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_notify::start(setup),
         regrow_deploy::start(agent),
         regrow_ec2::start(agent),
-        Feature { apis: vec![regrow_api::cache::api(cache)], ..Feature::default() },
+        regrow_delivery::start(agent),
         regrow_page::start(agent, logins, archive),
     ])
 }

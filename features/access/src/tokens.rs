@@ -24,7 +24,7 @@ const SECONDS_MAX: u64 = 10 * 365 * 24 * 3600;
 
 pub struct Tokens {
     store: Arc<dyn Store>,
-    pub(super) guard: Guard,
+    pub guard: Guard,
     journal: Journal,
 }
 

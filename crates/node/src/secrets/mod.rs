@@ -41,7 +41,7 @@ impl SecretReader {
     }
 
     /// A rendered file with the values in place of the placeholders. Blocks.
-    pub(crate) fn fill(&self, content: Vec<u8>, placeholders: &[Placeholder]) -> Result<Vec<u8>, WorldError> {
+    pub fn fill(&self, content: Vec<u8>, placeholders: &[Placeholder]) -> Result<Vec<u8>, WorldError> {
         if placeholders.is_empty() {
             return Ok(content);
         }

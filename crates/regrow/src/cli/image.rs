@@ -34,7 +34,7 @@ pub(super) struct Image {
 
 #[derive(Subcommand)]
 enum Verb {
-    Build(super::delivery::BuildImage),
+    Build(regrow_delivery::cli::BuildImage),
     Push(Push),
 }
 

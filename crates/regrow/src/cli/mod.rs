@@ -3,7 +3,6 @@
 mod agent;
 mod apply;
 mod completions;
-mod delivery;
 mod doctor;
 mod down;
 mod events;
@@ -20,6 +19,7 @@ mod plan;
 mod prune;
 mod redis;
 mod replace_cluster;
+pub mod replica;
 mod schema;
 mod secret;
 mod status;
@@ -68,11 +68,11 @@ enum Command {
     Import(import::Import),
     Doctor(doctor::Doctor),
     Prune(prune::Prune),
-    Build(delivery::Build),
-    Package(delivery::Package),
-    Packer(delivery::Packer),
-    Run(delivery::Run),
-    Cache(delivery::Cache),
+    Build(regrow_delivery::cli::Build),
+    Package(regrow_delivery::cli::Package),
+    Packer(regrow_delivery::cli::Packer),
+    Run(regrow_delivery::cli::Run),
+    Cache(regrow_delivery::cli::Cache),
     Job(regrow_jobs::cli::job::Job),
     Exec(Box<regrow_hosts::cli::exec::Exec>),
     Worker(regrow_jobs::cli::worker::Worker),

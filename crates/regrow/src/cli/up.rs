@@ -39,7 +39,7 @@ pub(super) struct Up {
     #[command(flatten)]
     flags: Flags,
     #[command(flatten)]
-    replica: super::delivery::Replica,
+    replica: super::replica::Replica,
 }
 
 impl Up {
