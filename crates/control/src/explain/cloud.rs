@@ -1,12 +1,11 @@
-//! What the records say of groups of machines and of address pools.
+//! What the records say of groups of machines and of address pools: a summary, and lines with details.
 
-use super::state::State;
 use super::text::ago;
 use crate::features::machines::{MachineGroupStatus, MachineStatus};
 use crate::features::pool::{AddressStatus, PoolStatus};
 use regrow_model::{Name, Time, View};
 
-pub(super) fn machines(view: &View, name: &Name, now: Time) -> Option<State> {
+pub(super) fn machines(view: &View, name: &Name, now: Time) -> Option<(String, Vec<String>)> {
     let status = MachineGroupStatus::of(view, name, now)?;
     let line = |machine: &MachineStatus| {
         let MachineStatus { name, state, since, market, pool, .. } = machine;
@@ -17,10 +16,10 @@ pub(super) fn machines(view: &View, name: &Name, now: Time) -> Option<State> {
     let calls =
         format!("{} calls to AWS in the last minute, of at most {}", status.calls_last_minute, status.calls_per_minute);
     let lines = status.problems.iter().chain(&status.notes).cloned().chain(status.machines.iter().map(line));
-    Some(State { summary: status.summary(), lines: lines.chain([calls]).collect(), parts: Vec::new(), cause: None })
+    Some((status.summary(), lines.chain([calls]).collect()))
 }
 
-pub(super) fn pool(view: &View, name: &Name) -> Option<State> {
+pub(super) fn pool(view: &View, name: &Name) -> Option<(String, Vec<String>)> {
     let status = PoolStatus::of(view, name)?;
     let line = |address: &AddressStatus| {
         let holder = address.holder.as_ref().map(|holder| format!(", claimed by {holder}")).unwrap_or_default();
@@ -28,5 +27,5 @@ pub(super) fn pool(view: &View, name: &Name) -> Option<State> {
         format!("{} is {}{holder}{problem}", address.address, address.state())
     };
     let lines = status.addresses.iter().map(line).collect();
-    Some(State { summary: status.summary(), lines, parts: Vec::new(), cause: None })
+    Some((status.summary(), lines))
 }

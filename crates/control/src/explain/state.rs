@@ -22,10 +22,11 @@ pub(super) struct State {
 }
 
 pub(super) fn of(view: &View, object: &Ref, now: Time) -> State {
+    let plain = |(summary, lines)| State { summary, lines, parts: Vec::new(), cause: None };
     let mut state = match object.kind {
         Kind::Instance => object.instance_id().and_then(|id| instance(view, &id, now)),
-        Kind::Group => cloud::machines(view, &object.name, now).or_else(|| group(view, &object.name, now)),
-        Kind::Pool => cloud::pool(view, &object.name),
+        Kind::Group => cloud::machines(view, &object.name, now).map(plain).or_else(|| group(view, &object.name, now)),
+        Kind::Pool => cloud::pool(view, &object.name).map(plain),
         Kind::Service => service(view, &object.name, now),
         Kind::Template => template(view, &object.name, now),
         Kind::Node => node(view, &object.name, now),
@@ -41,12 +42,7 @@ pub(super) fn of(view: &View, object: &Ref, now: Time) -> State {
     if let Some((state, owner)) = state.as_mut().zip(owner(view, object).and_then(|name| Deploy::of(view, name).ok())) {
         state.lines.push(format!("comes from deploy/{}: {}", owner.name, owner.status(now).position()));
     }
-    state.unwrap_or_else(|| State {
-        summary: "is not there".to_owned(),
-        lines: Vec::new(),
-        parts: Vec::new(),
-        cause: None,
-    })
+    state.unwrap_or_else(|| plain(("is not there".to_owned(), Vec::new())))
 }
 
 fn deploy(deploy: Deploy<'_>, now: Time) -> State {
