@@ -165,7 +165,7 @@ fn group<'a>(view: &'a View, name: &Name) -> Result<&'a desired::Group, OrderErr
 /// Sets a group's size. It stays so until the spec is applied again.
 pub fn scale(view: &View, name: &Name, size: u32, cause: &CauseId) -> Result<Recorded, OrderError> {
     if let Some(old) = view.machine_groups.get(name) {
-        return machines::scale(name, old, size, cause);
+        return Ok(machines::scale(name, old, size, cause)?);
     }
     let old = group(view, name)?;
     if size > limits::GROUP_SIZE_MAX {

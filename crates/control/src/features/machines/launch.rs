@@ -1,17 +1,16 @@
 //! Which machines are launched: those that are missing, and those that replace others on purpose.
 
+use super::capacity::{batch, has_hint, kept, wanted, wanted_with_hints};
 use super::cloud_view::CloudView;
 use super::placement::{Pools, has_waited};
 use super::round::{BOOT, CAPACITY, Round};
-use regrow_model::machines::{Machine, MachineGroupState, MachinePhase, Market, Notice, PoolId};
-use regrow_model::{Digest, Name, Time};
-use std::collections::{BTreeMap, BTreeSet};
+use regrow_model::machines::{Machine, MachinePhase, Market, Notice, PoolId};
+use regrow_model::{Digest, Name};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Launches under way at a time: EC2's burst for RunInstances.
 const LAUNCHING_MAX: usize = 5;
-/// How long a rebalance hint keeps a spare. Most hints are followed by no interruption.
-const HINT_LIFE: Duration = Duration::from_secs(15 * 60);
 /// After a pool has refused, missing machines come on demand for so long: there is no time to try all pools.
 const FALLBACK: Duration = Duration::from_secs(30);
 /// From so many failed boots in a row, machines are launched one at a time, with a wait that doubles.
@@ -25,34 +24,6 @@ struct Launch {
     market: Market,
     pool: PoolId,
     replaces: Option<Name>,
-}
-
-/// Machines that must serve.
-pub(super) fn wanted(state: &MachineGroupState) -> usize {
-    if state.target == 0 { 0 } else { (state.target + state.spec().capacity.spare) as usize }
-}
-
-/// The same with a spare for each hint. A spare's own hint adds none.
-pub(super) fn wanted_with_hints(state: &MachineGroupState, kept: &BTreeMap<&Name, &Machine>, now: Time) -> usize {
-    wanted(state) + kept.values().filter(|machine| has_hint(machine, now)).count().min(wanted(state))
-}
-
-pub(super) fn has_hint(machine: &Machine, now: Time) -> bool {
-    machine.notice.rebalance.is_some_and(|at| now.since(at) < HINT_LIFE)
-}
-
-/// The machines that the group counts on: they serve or will, and no other is to take their place.
-pub(super) fn kept(state: &MachineGroupState, now: Time) -> BTreeMap<&Name, &Machine> {
-    let lasts = |(_, it): &(&Name, &Machine)| it.phase <= MachinePhase::Serving && it.notice.interruption.is_none();
-    let mut kept: BTreeMap<&Name, &Machine> = state.machines.iter().filter(lasts).collect();
-    let has_failed =
-        |it: &Machine| it.failing.as_ref().is_some_and(|(at, _)| now.since(*at) >= state.spec().replace_failing.0);
-    // When all fail at once, the cause is rarely in the machines: only some are replaced at a time.
-    let failed = kept.iter().filter(|(_, machine)| has_failed(machine)).map(|(name, _)| *name).take(batch(state));
-    let replaced = kept.values().filter(|machine| machine.failing.is_none()).filter_map(|it| it.replaces.as_ref());
-    let others: BTreeSet<&Name> = failed.chain(replaced).collect();
-    kept.retain(|name, _| !others.contains(name));
-    kept
 }
 
 pub(super) fn missing(round: &mut Round<'_>, seen: &CloudView) {
@@ -77,11 +48,6 @@ pub(super) fn report(round: &mut Round<'_>) {
     let boots = boots.map(|failed| format!("{} in a row have failed: {}", failed.count, failed.why));
     round.problem(CAPACITY, refusal.filter(|_| is_short));
     round.problem(BOOT, boots);
-}
-
-/// Machines that are replaced at a time: a quarter of the group.
-fn batch(state: &MachineGroupState) -> usize {
-    wanted(state).div_ceil(4).max(1)
 }
 
 fn next(round: &Round<'_>) -> Option<Launch> {

@@ -17,6 +17,7 @@
 //! Caveats: a machine that is lost without a notice is missing until its replacement has booted, unless there is a `spare`.
 
 mod calls;
+mod capacity;
 mod cloud;
 mod cloud_view;
 mod controller;

@@ -1,6 +1,6 @@
 //! What a controller has still to do, for `regrow plan` and `regrow status`.
 
-use super::launch;
+use super::capacity;
 use regrow_model::machines::MachinePhase;
 use regrow_model::plan::Rule;
 use regrow_model::{Held, Kind, Name, Ref, Time, View};
@@ -17,7 +17,7 @@ fn of_group(view: &View, name: &Name, now: Time) -> Option<Held> {
     let (wanted, state) = (view.machine_groups.get(name), view.machine_states.get(name));
     let count = match (wanted.map(|wanted| &wanted.spec), state) {
         (Some(spec), Some(state)) if state.spec() == spec => {
-            launch::wanted_with_hints(state, &launch::kept(state, now), now)
+            capacity::wanted_with_hints(state, &capacity::kept(state, now), now)
         }
         (Some(spec), _) if spec.capacity.target > 0 => (spec.capacity.target + spec.capacity.spare) as usize,
         _ => 0,

@@ -102,7 +102,7 @@ impl<'a> Pools<'a> {
 
     /// A spare is of little use in the pool that is at risk.
     fn has_hint(&self, pool: &CapacityPool) -> bool {
-        self.kept.iter().any(|machine| super::launch::has_hint(machine, self.now) && machine.pool == pool.id)
+        self.kept.iter().any(|machine| super::capacity::has_hint(machine, self.now) && machine.pool == pool.id)
     }
 
     /// After a refusal a pool waits, and is then tried with one machine.

@@ -1,6 +1,5 @@
 //! Changes to the records of machines, each as one transaction.
 
-use crate::apply::OrderError;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::machines::{MachineGroupState, Notice};
@@ -74,12 +73,12 @@ pub(crate) fn scale(
     old: &desired::MachineGroup,
     target: u32,
     cause: &CauseId,
-) -> Result<Recorded, OrderError> {
+) -> Result<Recorded, MachineError> {
     if old.spec.scaling.is_some() {
-        return Err(MachineError::Scaled(name.clone()).into());
+        return Err(MachineError::Scaled(name.clone()));
     }
     if target > limits::MACHINES_MAX {
-        return Err(MachineError::Size(target).into());
+        return Err(MachineError::Size(target));
     }
     let mut new = old.clone();
     match std::mem::replace(&mut new.spec.capacity.target, target) {

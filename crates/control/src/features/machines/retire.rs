@@ -1,6 +1,6 @@
 //! Which machines are drained: those that EC2 takes away, those that were replaced, and those that are too many.
 
-use super::launch::{kept, wanted, wanted_with_hints};
+use super::capacity::{kept, wanted, wanted_with_hints};
 use super::lifecycle::{LEAVE_TIME, ends_within};
 use super::round::Round;
 use regrow_model::Name;

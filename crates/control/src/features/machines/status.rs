@@ -1,7 +1,7 @@
 //! Groups of machines as `regrow status` shows them.
 
 use super::nodes::NodeFacts;
-use super::{cost, launch, placement};
+use super::{capacity, cost, placement};
 use regrow_model::machines::{Cost, Machine, MachineGroupState, MachinePhase, Market, PoolId};
 use regrow_model::price::Price;
 use regrow_model::{Name, Time, View};
@@ -91,12 +91,12 @@ impl MachineGroupStatus {
         let is_current = wanted.is_some_and(|it| it.version() == state.version && it.spec == *state.spec());
         let version = state.good.filter(|_| state.failure.is_some()).unwrap_or(state.version);
         let is_done = |(name, it): (&Name, &Machine)| it.serves() && (it.version == version || holds(name).is_some());
-        let most = launch::wanted_with_hints(state, &launch::kept(state, now), now);
+        let most = capacity::wanted_with_hints(state, &capacity::kept(state, now), now);
         let free = state.machines.keys().filter(|name| holds(name).is_none()).count();
         status.serving = state.machines.values().filter(|machine| machine.serves()).count();
         status.settled = is_current
             && state.machines.iter().all(is_done)
-            && status.serving >= launch::wanted(state)
+            && status.serving >= capacity::wanted(state)
             && (status.serving <= most || free == 0);
         status.machines = state.machines.iter().map(|(name, it)| machine(state, name, it, holds(name), now)).collect();
         Some(MachineGroupStatus {
@@ -145,7 +145,7 @@ fn machine(
     let failing = machine.failing.as_ref().filter(|_| machine.phase == MachinePhase::Serving);
     let reason = (failing.map(|(_, why)| why.clone()))
         .or_else(|| machine.notice.interruption.map(|end| format!("interrupted at {}", end.utc())))
-        .or_else(|| launch::has_hint(machine, now).then(|| "may be interrupted soon".to_owned()))
+        .or_else(|| capacity::has_hint(machine, now).then(|| "may be interrupted soon".to_owned()))
         .or_else(|| machine.replaces.as_ref().map(|old| format!("replaces {old}")));
     let kept = holds.map(|what| format!("is never retired: it has {what}"));
     MachineStatus {
