@@ -4,16 +4,14 @@
 use super::super::context::{Context, Member};
 use super::super::error::hint;
 use super::super::glob;
+use super::value::{Answer, CALL_STEPS, all, fault, from_json, int, list, map, paid, string, text};
 use super::{lookup, text, time};
-use gotmpl::{FuncMap, Result, TemplateError, Value};
+use gotmpl::{FuncMap, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Pays for a run of a named template. No source can name it.
 pub(super) const STEP: &str = "\0step";
-
-/// Steps that one call takes, of a function or of a named template: it is that much dearer than an iteration.
-pub(super) const CALL_STEPS: u64 = 10;
 
 /// Begins the names of functions that note a place. No source can name them.
 pub(super) const PLACE: &str = "\0place";
@@ -83,7 +81,7 @@ const OURS: [(&str, usize, usize); 51] = [
 ];
 
 /// The same as [`known`] for a spec. Every reader can see what its templates render to, so they cannot decrypt.
-pub(super) fn known_in_spec(name: &str) -> std::result::Result<(), String> {
+pub(super) fn known_in_spec(name: &str) -> Result<(), String> {
     known(name)?;
     match name.starts_with("cget") {
         true => Err(format!("`{name}` works only in `regrow template run`; in a spec, use the template's `secrets`")),
@@ -92,7 +90,7 @@ pub(super) fn known_in_spec(name: &str) -> std::result::Result<(), String> {
 }
 
 /// Whether a function is there; else why not, or which was perhaps meant.
-pub(super) fn known(name: &str) -> std::result::Result<(), String> {
+pub(super) fn known(name: &str) -> Result<(), String> {
     let engine = ENGINE.iter().chain(&ENGINE_MORE);
     let ours = OURS.iter().map(|(name, ..)| name);
     if engine.clone().chain(ours.clone()).any(|known| *known == name) {
@@ -141,12 +139,6 @@ fn arity(fewest: usize, most: usize) -> String {
         (fewest, most) => format!("{fewest} to {most} arguments"),
     }
 }
-
-pub(super) fn fault(message: String) -> TemplateError {
-    TemplateError::Exec(message)
-}
-
-type Answer = std::result::Result<Value, String>;
 
 fn call(context: &Context, name: &str, args: &[Value]) -> Answer {
     let string = |at: usize| string(args, at);
@@ -224,29 +216,6 @@ fn call(context: &Context, name: &str, args: &[Value]) -> Answer {
     })
 }
 
-/// A value that was built here, paid for by what printing it takes: maps that hold maps twice grow fast.
-pub(super) fn paid(context: &Context, value: Value) -> Answer {
-    context.budget.build(text::printed(&value))?;
-    Ok(value)
-}
-
-pub(super) fn string(args: &[Value], at: usize) -> std::result::Result<&str, String> {
-    let value = &args[at];
-    value.as_str().ok_or_else(|| format!("argument {} is {}, not a string", at + 1, value.type_name()))
-}
-
-pub(super) fn int(args: &[Value], at: usize) -> std::result::Result<i64, String> {
-    let value = &args[at];
-    value.as_int().ok_or_else(|| format!("argument {} is {}, not an int", at + 1, value.type_name()))
-}
-
-pub(super) fn list(args: &[Value], at: usize) -> std::result::Result<&[Value], String> {
-    match &args[at] {
-        Value::List(list) => Ok(list),
-        other => Err(format!("argument {} is {}, not a list", at + 1, other.type_name())),
-    }
-}
-
 fn sorted(list: &[Value], length: impl Fn(&Value) -> Option<usize>) -> Answer {
     if list.iter().any(|value| length(value).is_none()) {
         return Err("an element has no length to sort by".to_owned());
@@ -254,18 +223,6 @@ fn sorted(list: &[Value], length: impl Fn(&Value) -> Option<usize>) -> Answer {
     let mut list = list.to_vec();
     list.sort_by_key(|value| length(value));
     Ok(Value::List(list.into()))
-}
-
-pub(super) fn text(text: impl AsRef<str>) -> Value {
-    Value::String(text.as_ref().into())
-}
-
-pub(super) fn all(values: impl Iterator<Item = Value>) -> Value {
-    Value::List(values.collect())
-}
-
-pub(super) fn map<const N: usize>(entries: [(&str, Value); N]) -> Value {
-    Value::Map(Arc::new(entries.into_iter().map(|(key, value)| (key.into(), value)).collect()))
 }
 
 fn pair((key, value): (String, String)) -> Value {
@@ -284,20 +241,3 @@ fn member(member: &Member) -> Value {
         ("Tags", all(member.tags().iter().map(text))),
     ])
 }
-
-/// JSON as Go's `encoding/json` makes it of an empty interface: every number is a float.
-pub(super) fn from_json(value: &serde_json::Value) -> Value {
-    match value {
-        serde_json::Value::Null => Value::Nil,
-        serde_json::Value::Bool(bool) => Value::Bool(*bool),
-        serde_json::Value::Number(number) => Value::Float(number.as_f64().unwrap_or(f64::NAN)),
-        serde_json::Value::String(string) => text(string),
-        serde_json::Value::Array(list) => all(list.iter().map(from_json)),
-        serde_json::Value::Object(entries) => {
-            Value::Map(Arc::new(entries.iter().map(|(key, value)| (key.as_str().into(), from_json(value))).collect()))
-        }
-    }
-}
-
-/// The engine's result type, for functions that it calls itself.
-pub(super) type Called = Result<Value>;

@@ -2,7 +2,7 @@
 
 use super::super::absolute;
 use super::super::context::Context;
-use super::functions::{all, map, paid, text};
+use super::value::{all, map, paid, text};
 use gotmpl::Value;
 use regrow_model::lookup::{Answer, Lookup, SrvRecord};
 

@@ -5,6 +5,7 @@ mod lookup;
 mod text;
 pub(super) mod time;
 mod tree;
+mod value;
 
 use super::budget::{BoundedText, STEPS_MAX};
 use super::context::Context;

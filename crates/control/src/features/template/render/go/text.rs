@@ -1,8 +1,7 @@
 //! Functions that make text of text, and the engine's own ones with a bound on what they build.
 
-use super::functions::{CALL_STEPS, Called, all, fault, from_json, int, list, paid, string, text};
-use crate::features::template::render::budget::{BUILT_FILES_MAX, Limits};
-use crate::features::template::render::context::Context;
+use super::super::context::Context;
+use super::value::{Answer, CALL_STEPS, Called, all, fault, from_json, int, list, paid, printed, string, text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use gotmpl::{FuncMap, Template, TemplateError, Value};
@@ -13,8 +12,6 @@ const PRINT_ARGUMENTS_MAX: usize = 64;
 
 /// Most that one verb of `printf` adds by its width or precision: the engine's own bound.
 const PRINT_WIDTH_MAX: u64 = 1 << 16;
-
-type Answer = Result<Value, String>;
 
 /// confd's functions on text.
 pub(super) fn call(context: &Context, name: &str, args: &[Value]) -> Answer {
@@ -269,48 +266,6 @@ fn formatted(format: &str, args: &[Value]) -> u64 {
     let one = largest.saturating_mul(6).saturating_add(32).saturating_add(if wide { PRINT_WIDTH_MAX } else { 0 });
     let rest: u64 = args.iter().map(printed).fold(0, u64::saturating_add);
     verbs.saturating_mul(one).saturating_add(format.len() as u64).saturating_add(rest)
-}
-
-/// How deep maps may hold each other: printing or dropping deeper ones takes the stack.
-const DEPTH_MAX: u32 = 256;
-
-/// Bytes that a value takes, printed or kept, about; counts no further than anyone can pay, which is what one costs that is
-/// too deep.
-pub(super) fn printed(value: &Value) -> u64 {
-    fn count(value: &Value, depth: u32, left: &mut u64) {
-        if depth > DEPTH_MAX {
-            *left = 0;
-            return;
-        }
-        let own = match value {
-            Value::String(text) => text.len() as u64,
-            _ => 64,
-        };
-        *left = left.saturating_sub(own + 1);
-        match value {
-            Value::List(list) => list
-                .iter()
-                .take_while(|value| {
-                    count(value, depth + 1, left);
-                    *left > 0
-                })
-                .for_each(drop),
-            Value::Map(map) => {
-                for (key, value) in map.iter() {
-                    *left = left.saturating_sub(key.len() as u64);
-                    count(value, depth + 1, left);
-                    if *left == 0 {
-                        break;
-                    }
-                }
-            }
-            _ => {}
-        }
-    }
-    let most = Limits::APPLIED.files(2 * BUILT_FILES_MAX);
-    let mut left = most;
-    count(value, 0, &mut left);
-    most - left
 }
 
 /// Calls the engine's own function through a small source that applies it to a list; it builds `most` bytes at most.
