@@ -1,24 +1,13 @@
 //! What a set was rendered from, and whether that has changed: without rendering anything.
 
 use super::render::keys;
+use super::render::reads::{ALL_SERVICES, LOOKUP, ONE_KEY, REGISTERED, Reads};
 use crate::features::registry::{self, Endpoint};
 use regrow_model::lookup::Lookup;
 use regrow_model::observed::Inputs;
 use regrow_model::{CauseId, Digest, Entry, Key, Name, Ref, Revision, Time, View, desired, key, observed};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// Stands for the list of services as a whole in [`Reads::others`].
-pub(super) const ALL_SERVICES: &str = "/regrow/desired/service";
-
-/// Begins a single key of the users in [`Reads::others`].
-pub(super) const ONE_KEY: &str = "key:";
-
-/// Begins a lookup in [`Reads::others`]. JSON follows.
-pub(super) const LOOKUP: &str = "lookup:";
-
-/// Begins the entry for the registered endpoints of a service in [`Inputs::keys`].
-const REGISTERED: &str = "registered:";
+use std::collections::BTreeMap;
 
 /// What is below folders of users' keys, counted once for all templates of a plan.
 #[derive(Debug, Default)]
@@ -33,25 +22,6 @@ impl Folders {
             .fold((Revision::ZERO, 0), |(newest, count), (_, entry)| (newest.max(entry.revision), count + 1));
         self.0.borrow_mut().insert(folder.to_owned(), counted);
         counted
-    }
-}
-
-/// What a rendering looked at.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Reads {
-    /// Services, also those that are not there.
-    pub(super) services: BTreeSet<Name>,
-    /// Other records by key, [`ALL_SERVICES`], `env:NAME`, a user's key as `key:KEY`, and folders of users' keys.
-    pub(super) others: BTreeSet<String>,
-    /// How many of these are lookups.
-    pub(super) lookups: usize,
-}
-
-impl Reads {
-    /// What a recorded set had looked at.
-    pub(super) fn of(inputs: &Inputs) -> Reads {
-        let others = inputs.keys.keys().filter(|key| !key.starts_with(REGISTERED)).cloned().collect();
-        Reads { services: inputs.services.keys().cloned().collect(), others, ..Reads::default() }
     }
 }
 

@@ -1,7 +1,8 @@
 //! What templates ask DNS and the disk. A rendering with an unanswered question is thrown away, and done again with the answer.
 
 use super::inputs::{Folders, lookup_of};
-use super::render::{self, RenderError, RenderedSet, World};
+use super::render::RenderError;
+use super::set::{RenderedSet, render_with, world};
 use regrow_model::lookup::Lookup;
 use regrow_model::observed::Inputs;
 use regrow_model::{Entry, Name, Time, View, desired};
@@ -32,7 +33,7 @@ pub fn render_with_lookups(
     template: &Entry<desired::Template>,
     time: Time,
 ) -> (Result<RenderedSet, RenderError>, BTreeSet<Lookup>) {
-    let result = render::render_with(&Arc::new(World::new(view, node).at(time)), view, template, &Folders::default());
+    let result = render_with(&Arc::new(world(view, node).at(time)), view, template, &Folders::default());
     let asked = of(result.as_ref().map_or_else(|failure| &failure.inputs, |set| &set.inputs)).collect();
     (result.map_err(|failure| failure.error), asked)
 }

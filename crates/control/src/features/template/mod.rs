@@ -25,13 +25,15 @@ mod lookups;
 mod outcome;
 pub(crate) mod plan;
 mod render;
+mod set;
 
 pub use lookups::{lookups, render_with_lookups};
 pub use outcome::{forget, outcome, remember};
 pub use render::absolute;
 pub use render::keys::watched;
-pub use render::{Position, RenderError, RenderedSet, render, validate};
+pub use render::{Position, RenderError, validate};
 pub use render::{format_time, matches_pattern};
+pub use set::{RenderedSet, render};
 
 use regrow_model::{Name, Plan, Time, View};
 

@@ -7,7 +7,7 @@
 use super::Step;
 use super::tell::Readers;
 use crate::features::template::haproxy;
-use crate::features::template::render::RenderedSet;
+use crate::features::template::set::RenderedSet;
 use regrow_model::key::{Change as Write, Record};
 use regrow_model::observed::{self, Inputs};
 use regrow_model::{Action, Plan, Planned, Time};

@@ -4,8 +4,10 @@
 //! with the guarded ones as they were: one app that is down must not freeze the others in its load balancer.
 
 use super::Step;
-use crate::features::template::inputs::{self, Reads};
-use crate::features::template::render::{self, Failure, RenderedSet, World};
+use crate::features::template::inputs;
+use crate::features::template::render::World;
+use crate::features::template::render::reads::Reads;
+use crate::features::template::set::{Failure, RenderedSet, keeping, render_with, world};
 use regrow_model::observed::{Inputs, Rendered, Stage};
 use regrow_model::plan::Rule;
 use regrow_model::{Name, Plan};
@@ -44,12 +46,12 @@ impl Step<'_> {
     pub(super) fn rendered(&self) -> Result<RenderedSet, Box<Failure>> {
         let kept = self.kept_services();
         let Some(Rendered { inputs: loaded, .. }) = self.status.loaded.as_ref().filter(|_| !kept.is_empty()) else {
-            let world = self.world.get_or_init(|| Arc::new(World::new(self.view, self.node)));
-            return render::render_with(world, self.view, self.template, self.folders);
+            let world = self.world.get_or_init(|| Arc::new(world(self.view, self.node)));
+            return render_with(world, self.view, self.template, self.folders);
         };
-        let keep = |world: World, service: &Name| world.keeping(self.view, service, loaded.services[service]);
-        let world = Arc::new(kept.iter().fold(World::new(self.view, self.node), keep));
-        let mut set = render::render_with(&world, self.view, self.template, self.folders)?;
+        let keep = |world: World, service: &Name| keeping(world, self.view, service, loaded.services[service]);
+        let world = Arc::new(kept.iter().fold(world(self.view, self.node), keep));
+        let mut set = render_with(&world, self.view, self.template, self.folders)?;
         // So the guard goes on holding them, and a drain goes on waiting.
         kept.iter().for_each(|service| inputs::keep_service(&mut set.inputs, loaded, service));
         Ok(set)

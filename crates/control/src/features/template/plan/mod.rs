@@ -7,9 +7,11 @@ mod settle;
 mod tell;
 mod wave;
 
-use super::inputs::{self, Change, Folders, Reads};
+use super::inputs::{self, Change, Folders};
+use super::render::World;
 use super::render::keys::watched;
-use super::render::{RenderedSet, World};
+use super::render::reads::Reads;
+use super::set::RenderedSet;
 use regrow_model::key::{Change as Write, Record};
 use regrow_model::observed::{self, Inputs, Rendered, Stage};
 use regrow_model::plan::Rule;

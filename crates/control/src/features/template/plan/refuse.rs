@@ -2,7 +2,7 @@
 
 use super::Step;
 use crate::features::template::outcome;
-use crate::features::template::render::RenderedSet;
+use crate::features::template::set::RenderedSet;
 use regrow_model::observed::{self, Inputs, Problem, Stage};
 use regrow_model::{Digest, Kind, Plan, Ref};
 

@@ -3,11 +3,11 @@
 use super::budget::{Budget, Limits};
 use super::error::hint;
 use super::keys::{Keys, Pair, literal};
+use super::reads::{ALL_SERVICES, LOOKUP, ONE_KEY, Reads};
 use super::words::Words;
-use crate::features::registry::{self, Endpoint};
-use crate::features::template::inputs::{ALL_SERVICES, LOOKUP, ONE_KEY, Reads};
 use regrow_model::lookup::{Answer, Answers, LOOKUPS_MAX, Lookup};
 use regrow_model::observed::EndpointState;
+use regrow_model::registry::Registration;
 use regrow_model::{Entry, Key, Name, Revision, Time, View, desired, observed};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,52 +19,52 @@ use std::sync::Mutex;
 
 /// One endpoint that may be sent traffic.
 #[derive(Clone, Debug)]
-pub(super) enum Member {
+pub(crate) enum Member {
     Instance(Arc<observed::Endpoint>, Option<Arc<desired::Service>>),
-    Registered(Endpoint),
+    Registered { id: String, node: String, address: String, record: Arc<Registration> },
 }
 
 impl Member {
     pub(super) fn id(&self) -> String {
         match self {
             Member::Instance(endpoint, _) => endpoint.instance.to_string(),
-            Member::Registered(endpoint) => endpoint.unique_name(),
+            Member::Registered { id, .. } => id.clone(),
         }
     }
 
     pub(super) fn node(&self) -> &str {
         match self {
             Member::Instance(endpoint, _) => endpoint.node.as_str(),
-            Member::Registered(endpoint) => endpoint.node.name.as_str(),
+            Member::Registered { node, .. } => node,
         }
     }
 
     pub(super) fn address(&self) -> &str {
         match self {
             Member::Instance(endpoint, _) => &endpoint.address,
-            Member::Registered(endpoint) => endpoint.address(),
+            Member::Registered { address, .. } => address,
         }
     }
 
     pub(super) fn port(&self) -> u16 {
         match self {
             Member::Instance(endpoint, _) => endpoint.port,
-            Member::Registered(endpoint) => endpoint.record.port,
+            Member::Registered { record, .. } => record.port,
         }
     }
 
     pub(super) fn tags(&self) -> &[String] {
         match self {
             Member::Instance(_, service) => service.as_ref().map_or(&[], |service| &service.spec.tags),
-            Member::Registered(endpoint) => &endpoint.record.tags,
+            Member::Registered { record, .. } => &record.tags,
         }
     }
 }
 
-/// What all templates of a node read: the healthy endpoints of the whole view, without the view's lifetime. Copying
-/// takes pointers only; it is made once for each plan that renders anything.
+/// What all templates of a node read: the healthy endpoints of the whole view, without the view's lifetime. Records
+/// are shared, not copied. It is made once for each plan that renders anything.
 #[derive(Debug)]
-pub(in crate::features::template) struct World {
+pub(crate) struct World {
     services: BTreeMap<Name, Arc<[Member]>>,
     environment: BTreeMap<String, String>,
     cluster: String,
@@ -75,13 +75,13 @@ pub(in crate::features::template) struct World {
 }
 
 impl World {
-    pub(in crate::features::template) fn new(view: &View, node: &Name) -> World {
+    /// `registered`: the registered endpoints of a service that are in rotation.
+    pub(crate) fn new<I: Iterator<Item = Member>>(view: &View, node: &Name, registered: impl Fn(&Name) -> I) -> World {
         let known = view.services.keys().chain(view.service_index.keys()).chain(view.endpoints.keys());
         let members = |name: &Name| {
             let service = view.services.get(name).map(|service| service.value.clone());
             let instances = view.healthy(name).map(|(_, it)| Member::Instance(it.value.clone(), service.clone()));
-            let registered = registry::registered(view, name.as_str()).filter(Endpoint::is_in_rotation);
-            instances.chain(registered.map(Member::Registered)).collect()
+            instances.chain(registered(name)).collect()
         };
         let mut services: BTreeMap<Name, Arc<[Member]>> = BTreeMap::new();
         for name in known {
@@ -99,7 +99,13 @@ impl World {
     }
 
     /// The same with those endpoints of a service too that have left the rotation after revision `since`, and still exist.
-    pub(in crate::features::template) fn keeping(mut self, view: &View, name: &Name, since: Revision) -> World {
+    pub(crate) fn keeping(
+        mut self,
+        view: &View,
+        name: &Name,
+        since: Revision,
+        registered: impl Iterator<Item = Member>,
+    ) -> World {
         let service = view.services.get(name).map(|service| service.value.clone());
         let is_kept = |endpoint: &&Entry<observed::Endpoint>| match endpoint.state {
             EndpointState::Passing => true,
@@ -108,15 +114,12 @@ impl World {
         };
         let instances = view.endpoints.get(name).into_iter().flat_map(BTreeMap::values).filter(is_kept);
         let instances = instances.map(|it| Member::Instance(it.value.clone(), service.clone()));
-        // Nothing says when a registered endpoint has left the rotation. So all stay, or only the healthy ones.
-        let is_empty = registry::in_rotation(view, name) == 0;
-        let registered = registry::registered(view, name.as_str()).filter(|it| is_empty || it.is_in_rotation());
-        self.services.insert(name.clone(), instances.chain(registered.map(Member::Registered)).collect());
+        self.services.insert(name.clone(), instances.chain(registered).collect());
         self
     }
 
     /// The same with another time for `datetime`.
-    pub(in crate::features::template) fn at(self, applied: Time) -> World {
+    pub(crate) fn at(self, applied: Time) -> World {
         World { applied, ..self }
     }
 }

@@ -3,7 +3,7 @@
 //! The parsers limit how deep brackets and blocks nest. But a chain such as `a + b + c`, or of `elif`s, also becomes one level
 //! of the tree for each link, and whatever walks the tree would overflow the stack.
 
-use super::{Position, RenderError};
+use super::error::{Position, RenderError};
 use minijinja::machinery::{Token, tokenize};
 use minijinja::syntax::SyntaxConfig;
 

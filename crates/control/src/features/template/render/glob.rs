@@ -150,6 +150,16 @@ pub(super) fn join(parts: &[&str]) -> String {
     if joined.is_empty() { String::new() } else { clean(&joined.join("/")) }
 }
 
+/// A path of the spec from its folder on.
+pub fn absolute(root: &str, path: &str) -> String {
+    clean(&if path.starts_with('/') { path.to_owned() } else { format!("{root}/{path}") })
+}
+
+/// Whether a name matches a pattern of Go's `path.Match`. A malformed pattern matches nothing.
+pub fn matches_pattern(pattern: &str, name: &str) -> bool {
+    matches(pattern, name).unwrap_or(false)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

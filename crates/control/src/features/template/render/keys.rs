@@ -17,10 +17,7 @@ pub fn watched(spec: &spec::Template) -> Vec<String> {
 }
 
 /// The keys of one prefix with their entries, in order: the prefix itself and all below it as a folder.
-pub(in crate::features::template) fn below<'a>(
-    view: &'a View,
-    prefix: &'a str,
-) -> impl Iterator<Item = (&'a String, &'a UserKey)> {
+pub(crate) fn below<'a>(view: &'a View, prefix: &'a str) -> impl Iterator<Item = (&'a String, &'a UserKey)> {
     let folder = if prefix == "/" { "/".to_owned() } else { format!("{prefix}/") };
     let itself = view.keys.get_key_value(prefix).filter(|_| prefix != "/");
     itself.into_iter().chain(view.keys.range(folder.clone()..).take_while(move |(key, _)| key.starts_with(&folder)))
@@ -126,7 +123,7 @@ impl Keys {
         format!("{}{key}", self.prefix)
     }
 
-    /// What a search for names that begin with `start` depends on, as [`Reads`](super::super::inputs::Reads) names it:
+    /// What a search for names that begin with `start` depends on, as [`Reads`](super::reads::Reads) names it:
     /// a folder of the store, or the declared prefixes within reach.
     pub(super) fn searched(&self, start: &str) -> Vec<String> {
         let folder = &start[..start.rfind('/').map_or(0, |slash| slash + 1)];

@@ -3,7 +3,8 @@
 //! That is right only if the source copies the placeholder unchanged. To check it, the source is rendered again with other
 //! placeholders, and the results must differ in nothing else.
 
-use super::{Context, RenderError};
+use super::context::Context;
+use super::error::RenderError;
 use regrow_model::action::File;
 use regrow_model::desired;
 use regrow_model::secret::{Placeholder, SecretVersion};
@@ -30,7 +31,7 @@ pub(super) fn mark(
     }
     let other = |placeholder: &Placeholder| format!("[{}-]", placeholder.to_string().to_uppercase());
     let vars = placeholders(template).map(|(name, placeholder)| (name.clone(), other(&placeholder).into()));
-    let again = super::files(&Arc::new(context.again().with_vars(vars)), template)?;
+    let again = super::files::files(&Arc::new(context.again().with_vars(vars)), template)?;
     for (file, again) in files.iter_mut().zip(again) {
         file.secrets =
             placeholders(template).map(|(_, it)| it).filter(|it| file.content.contains(&it.to_string())).collect();

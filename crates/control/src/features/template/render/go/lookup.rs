@@ -1,7 +1,7 @@
 //! confd's functions that ask DNS, the disk or a keyring.
 
-use super::super::absolute;
 use super::super::context::Context;
+use super::super::glob::absolute;
 use super::value::{all, map, paid, text};
 use gotmpl::Value;
 use regrow_model::lookup::{Answer, Lookup, SrvRecord};

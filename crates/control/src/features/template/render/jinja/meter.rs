@@ -3,10 +3,9 @@
 //! The engine counts steps; one step of it can take all memory. Every text or list that a source builds is at most as large
 //! as a file may be, all of them together as [`BUILT_FILES_MAX`] files, results thrown away included.
 
-use super::refused;
-use crate::features::template::render::budget::Limits;
+use super::super::budget::Limits;
 use minijinja::value::{Object, Rest, Value, ValueKind, ValueOrKwargs};
-use minijinja::{Environment, Error, Output, State, escape_formatter, filters, functions};
+use minijinja::{Environment, Error, ErrorKind, Output, State, escape_formatter, filters, functions};
 use regrow_model::limits::RENDERED_BYTES_MAX;
 
 /// A source may build as much as so many full files. A text that grows by a piece for each of 10,000 endpoints
@@ -444,4 +443,8 @@ fn json(args: &[Value]) -> Result<u64, Error> {
     let indent = argument(args, 1, "indent").map_or(0, |indent| indent.as_usize().unwrap_or(2) as u64);
     let lines = bytes / 4 + 2;
     Ok(bytes.saturating_mul(ESCAPED).saturating_add(lines.saturating_mul(indent).saturating_mul(4)))
+}
+
+pub(super) fn refused(message: String) -> Error {
+    Error::new(ErrorKind::InvalidOperation, message)
 }

@@ -6,6 +6,7 @@ mod rewrite;
 use super::budget::STEPS_MAX;
 use super::context::{Context, Member};
 use super::error::{Position, RenderError, hint};
+use meter::refused;
 use minijinja::machinery::ast::Stmt;
 use minijinja::machinery::{self, CodeGenerator, eval, make_string_output};
 use minijinja::syntax::SyntaxConfig;
@@ -91,10 +92,6 @@ fn functions(environment: &mut Environment<'_>, context: &Arc<Context>) {
     environment.add_function("exists", move |key: &str| shared.exists(key).map_err(refused));
     let shared = context.clone();
     environment.add_function("ls", move |path: &str| shared.list(path).map_err(refused));
-}
-
-fn refused(message: String) -> Error {
-    Error::new(ErrorKind::InvalidOperation, message)
 }
 
 /// The names at the top: looked up one by one, so that only what is read counts as read.
