@@ -1,7 +1,8 @@
 //! A group with a record that this agent does not understand: its instances run on as they were assigned.
 
 use super::assign::wait;
-use super::{Cluster, leave};
+use super::cluster::Cluster;
+use super::leave;
 use crate::features::unknown;
 use regrow_model::desired::{Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};

@@ -1,6 +1,6 @@
 //! Taking an instance away: out of its pools, stopped, and its records removed.
 
-use super::Cluster;
+use super::cluster::Cluster;
 use super::pool::DrainState;
 use crate::features::service::endpoint;
 use crate::features::{Member, record};

@@ -18,6 +18,8 @@
 
 mod assign;
 mod balance;
+mod cluster;
+mod crash;
 mod exchange;
 mod halt;
 mod home;
@@ -39,13 +41,14 @@ pub(crate) use target::Target;
 
 use super::service::endpoint;
 use super::{Roster, member, record};
+use cluster::Cluster;
 use placement::Placements;
 use pool::Pools;
 use ready::Ready;
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::{Change, Key};
 use regrow_model::observed::Phase;
-use regrow_model::{CauseId, InstanceId, Kind, Name, Plan, Planned, Ref, Standing, Time, View, observed};
+use regrow_model::{CauseId, InstanceId, Kind, Name, Plan, Ref, Standing, Time, View, observed};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use turn::Turn;
@@ -91,20 +94,6 @@ pub fn plan(view: &View, now: Time) -> Plan {
     cluster.urgent.append(&mut plan.actions);
     plan.actions = cluster.urgent;
     plan
-}
-
-/// What the parts of this planner share during one plan.
-struct Cluster<'a> {
-    view: &'a View,
-    now: Time,
-    roster: &'a Roster<'a>,
-    places: Placements<'a>,
-    pools: Pools<'a>,
-    ready: Ready<'a>,
-    paused: bool,
-    /// Replacements of the dead: they come first.
-    urgent: Vec<Planned>,
-    plan: Plan,
 }
 
 /// Removes the parked slots whose node has not come back.

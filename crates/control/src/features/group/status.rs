@@ -1,20 +1,19 @@
 //! A group's status: which version is good, which is coming, which failed.
 
+use super::cluster::Cluster;
+use super::crash::{CRASHES_MAX, crashed, ending};
 use super::target::Target;
-use super::{Cluster, home, trial};
-use crate::features::instance::has_checks;
-use crate::features::{Member, Roster, image, record, span, unasked};
+use super::{home, trial};
+use crate::features::service::checks::has_checks;
+use crate::features::{Member, Roster, image, record, span};
 use regrow_model::desired::{self, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::{self, Bad, EndpointState, GoodGroup, Phase, Rollout, Stage};
+use regrow_model::observed::{self, Bad, EndpointState, GoodGroup, Rollout, Stage};
 use regrow_model::plan::{Held, Rule};
 use regrow_model::{CauseId, Kind, Name, Ref, Time, View, limits};
 use std::collections::BTreeMap;
 use std::time::Duration;
-
-/// Crashes in a row after which a version has failed that is being rolled out, or is on trial.
-pub(super) const CRASHES_MAX: u32 = 3;
 
 /// An instance that nothing checks has arrived when it has run this long: a program that cannot run ends sooner.
 const UNCHECKED_ARRIVES: Duration = Duration::from_secs(1);
@@ -226,19 +225,6 @@ fn failure(cluster: &mut Cluster<'_>, target: &Target<'_>, all: &[Member<'_>]) -
         cluster.plan.recheck(due);
     }
     None
-}
-
-/// A crash loop as the reason of a failure, and its chain.
-pub(super) fn crashed(member: &Member<'_>) -> (String, CauseId) {
-    let (crashes, last) = (member.assignment.crashes, ending(member).map(|how| format!(": {how}")).unwrap_or_default());
-    (format!("{} exited {crashes} times in a row{last}", member.id), member.assignment.cause.clone())
-}
-
-/// How the last life ended, for people.
-fn ending(member: &Member<'_>) -> Option<String> {
-    let instance = member.instance.filter(|instance| instance.phase == Phase::Exited)?;
-    let error = instance.error.as_ref().map(|error| error.text.clone());
-    error.or_else(|| instance.exit.as_ref().map(unasked))
 }
 
 /// What is wrong with it, for people: the first check that fails, or how it ended.

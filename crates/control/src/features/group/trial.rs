@@ -1,9 +1,9 @@
 //! The first minute of a version that is rolled out. A program can look healthy and crash as soon as it has loaded, so
 //! the version before it is kept until then. Each crash begins that minute again, and so does a rollback to the version.
 
-use super::status::{CRASHES_MAX, crashed};
+use super::crash::{CRASHES_MAX, crashed};
 use crate::features::Member;
-use crate::features::instance::has_checks;
+use crate::features::service::checks::has_checks;
 use regrow_model::desired::Goal;
 use regrow_model::observed::{self, GoodGroup};
 use regrow_model::{CauseId, Time, View};

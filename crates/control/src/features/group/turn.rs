@@ -2,17 +2,17 @@
 
 use super::assign::{Life, assignment, end, wait};
 use super::balance::Balance;
+use super::cluster::Cluster;
 use super::placement::Placement;
 use super::target::Target;
-use super::{Cluster, home, leave, status, trial};
+use super::{home, leave, status, trial};
 use crate::features::service::endpoint;
 use crate::features::{Member, ending, image, record, span};
 use regrow_model::desired::{self, Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
-use regrow_model::observed;
 use regrow_model::plan::{Held, Rule};
-use regrow_model::{CauseId, InstanceId, Kind, Name, Ref, Time};
+use regrow_model::{CauseId, InstanceId, Kind, Name, Ref, Time, observed};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

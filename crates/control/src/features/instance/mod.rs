@@ -23,6 +23,7 @@ pub use hooks::{Hooked, Wanted, hooked, wanted};
 pub use outcome::{ending, exited, outcome};
 pub(crate) use stop::superseded;
 
+use super::service::checks::has_checks;
 use super::service::endpoint;
 use super::{Member, Roster, deploy, image, record};
 use regrow_model::desired::Goal;
@@ -181,11 +182,6 @@ fn unchecked(view: &View, member: &Member<'_>, now: Time) -> Option<Planned> {
     let mut planned = record(object.clone(), changes, why.clone(), cause);
     planned.events.push(Draft::new(EventKind::Passing, object, why, cause));
     Some(planned)
-}
-
-/// The service has checks that must be run: without any, a running process is healthy.
-pub(crate) fn has_checks(view: &View, service: &Name) -> bool {
-    view.services.get(service).is_some_and(|wanted| wanted.spec.checks.iter().any(|check| !check.is_process()))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! What came of starts and stops, and the ends that nobody asked for, as transactions.
 
-use super::has_checks;
 use super::stop::down;
+use crate::features::service::checks::has_checks;
 use crate::features::service::endpoint;
 use crate::features::{hint, image, span, unasked};
 use regrow_model::desired::Goal;

@@ -10,6 +10,7 @@
 //! Caveat: the counters of rise and fall are in memory; a restart of the agent begins them afresh, which delays a
 //! transition by at most `rise` or `fall` checks.
 
+pub(crate) mod checks;
 pub(crate) mod endpoint;
 mod health;
 mod target;

@@ -1,0 +1,21 @@
+//! The cluster as the group planner sees it during one plan.
+
+use super::placement::Placements;
+use super::pool::Pools;
+use super::ready::Ready;
+use crate::features::Roster;
+use regrow_model::{Plan, Planned, Time, View};
+
+/// What the parts of this planner share during one plan.
+pub(super) struct Cluster<'a> {
+    pub(super) view: &'a View,
+    pub(super) now: Time,
+    pub(super) roster: &'a Roster<'a>,
+    pub(super) places: Placements<'a>,
+    pub(super) pools: Pools<'a>,
+    pub(super) ready: Ready<'a>,
+    pub(super) paused: bool,
+    /// Replacements of the dead: they come first.
+    pub(super) urgent: Vec<Planned>,
+    pub(super) plan: Plan,
+}
