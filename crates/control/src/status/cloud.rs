@@ -1,7 +1,7 @@
 //! The lines of `regrow status` for groups of machines and address pools.
 
-use super::Status;
-use super::text::{Paint, span};
+use super::overview::Status;
+use super::terminal::{Paint, span};
 use crate::features::machines::MachineStatus;
 use std::fmt::Write;
 

@@ -1,6 +1,6 @@
 //! The status for callers who may not see all of it.
 
-use super::Status;
+use super::overview::{Status, status};
 use regrow_model::Name;
 
 /// Stands for a text that its reader may not see.
@@ -11,7 +11,7 @@ impl Status {
     pub fn of_services(self, is_shown: impl Fn(&Name) -> bool) -> Status {
         let Status { cluster, revision, at, node, mut services, .. } = self;
         services.retain(|service| is_shown(&service.name));
-        Status { cluster, revision, at, node, services, ..super::status(&Default::default(), &[], at) }
+        Status { cluster, revision, at, node, services, ..status(&Default::default(), &[], at) }
     }
 
     /// Replaces the texts that can quote a command line, a file, or the output of a program.

@@ -1,8 +1,9 @@
 //! Instances and nodes as a person reads them.
 
-use super::text::{Paint, indent, span};
+use super::overview::Status;
+use super::terminal::{Paint, indent, span};
 use super::usage::Usage;
-use super::{InstanceStatus, Status};
+use crate::features::instance::status::InstanceStatus;
 use regrow_model::Time;
 use std::fmt::Write;
 

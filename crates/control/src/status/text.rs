@@ -1,37 +1,13 @@
 //! The status as a person reads it.
 
+use super::overview::{MemberStatus, Overall, Status, TemplateStatus};
+use super::terminal::{Paint, indent, span};
 use super::usage::Usage;
-use super::{MemberStatus, Overall, Status, TemplateStatus, cloud, instances};
+use super::{cloud, instances};
 use crate::features::member::OTHER_STORE;
 use regrow_model::Name;
 use regrow_model::desired::NodeGoal;
 use std::fmt::Write;
-use std::time::Duration;
-
-/// ANSI colours, or nothing.
-pub(super) struct Paint {
-    on: bool,
-}
-
-impl Paint {
-    pub(super) fn paint(&self, code: &str, text: &str) -> String {
-        if self.on { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
-    }
-
-    pub(super) fn state(&self, state: &str, width: usize) -> String {
-        let text = format!("{state:<width$}");
-        match state {
-            "healthy" | "loaded" | "current" | "serving" => self.paint("32", &text),
-            "failing" | "backing off" | "exited" | "refused" | "degraded" | "failed" | "dead" | "lost"
-            | "unreachable" => self.paint("31", &text),
-            _ => self.paint("33", &text),
-        }
-    }
-
-    pub(super) fn dim(&self, text: &str) -> String {
-        self.paint("2", text)
-    }
-}
 
 /// Renders the status for a terminal. `colour`: with ANSI colours.
 pub fn render(status: &Status, colour: bool) -> String {
@@ -201,22 +177,5 @@ fn members(out: &mut String, status: &Status, paint: &Paint) {
         let reason = member.reason.as_deref().unwrap_or_default();
         let state = paint.state(if member.state == "dead" { "failed" } else { member.state.as_str() }, 0);
         let _ = writeln!(out, "node/{}  {state} for {since}: {reason}", member.name);
-    }
-}
-
-pub(super) fn indent(text: &str, by: usize) -> String {
-    let pad = " ".repeat(by);
-    text.trim_end().lines().map(|line| format!("{pad}{line}")).collect::<Vec<_>>().join("\n")
-}
-
-/// A span of time in at most two units: `850ms`, `12s`, `4m 2s`, `3h 7m`, `2d 4h`.
-pub(super) fn span(length: Duration) -> String {
-    let (ms, s) = (length.as_millis(), length.as_secs());
-    match s {
-        0 => format!("{ms}ms"),
-        1..60 => format!("{s}s"),
-        60..3600 => format!("{}m {}s", s / 60, s % 60),
-        3600..86_400 => format!("{}h {}m", s / 3600, s % 3600 / 60),
-        _ => format!("{}d {}h", s / 86_400, s % 86_400 / 3600),
     }
 }

@@ -1,9 +1,9 @@
 //! Whether a rollout can go on. Only what the commit changed counts: a failure elsewhere is not its fault.
 
 use super::{Deploy, history};
+use crate::features::instance::status::instance;
 use crate::features::machines::MachineGroupStatus;
 use crate::features::{Roster, group};
-use crate::status::instance;
 use regrow_model::deploy::{Phase, Release, Rollout};
 use regrow_model::desired::Goal;
 use regrow_model::observed::{EndpointState, Stage};

@@ -16,6 +16,7 @@ mod data;
 mod hooks;
 mod outcome;
 mod start;
+pub(crate) mod status;
 mod stop;
 
 pub(crate) use data::remember as remember_data;
