@@ -1,42 +1,13 @@
 //! From the definition of one object to its record.
 
-use super::{Applied, Difference, Resolved};
+use super::applied::Applied;
+use super::difference::Difference;
 use crate::features::secret::pins;
 use regrow_model::definition::SpecFolder;
 use regrow_model::desired::Source;
 use regrow_model::key::Record;
 use regrow_model::{CauseId, Definition, Digest, Key, Kind, Name, Ref, Revision, Time, View, desired, spec};
 use std::collections::BTreeMap;
-
-impl Resolved {
-    /// Its services, groups, templates, jobs and schedules.
-    pub fn definitions(&self) -> BTreeMap<Ref, Definition> {
-        let folder = || SpecFolder { root: self.root.clone(), real_root: self.real_root.clone() };
-        let mut all = BTreeMap::new();
-        let mut add = |kind, name, definition| all.insert(Ref::new(kind, name), definition);
-        for (name, spec) in &self.spec.services {
-            add(Kind::Service, name, Definition::Service(spec.clone()));
-        }
-        for (name, spec) in &self.spec.groups {
-            let pinned = spec.image.as_ref().and_then(|image| self.images.get(image)).cloned();
-            add(Kind::Group, name, Definition::Group { spec: spec.clone().into(), folder: folder(), pinned });
-        }
-        for (name, spec) in &self.spec.machine_groups {
-            add(Kind::Group, name, Definition::Machines { spec: spec.clone().into(), root: self.root.clone() });
-        }
-        for (name, spec) in &self.spec.templates {
-            let sources = self.sources.get(name).cloned().unwrap_or_default();
-            add(Kind::Template, name, Definition::Template { spec: spec.clone().into(), folder: folder(), sources });
-        }
-        for (name, spec) in &self.spec.jobs {
-            add(Kind::Job, name, Definition::Job { spec: spec.clone().into(), root: self.root.clone() });
-        }
-        for (name, spec) in &self.spec.schedules {
-            add(Kind::Schedule, name, Definition::Schedule(spec.clone().into()));
-        }
-        all
-    }
-}
 
 impl Applied {
     /// Writes an object, unless it is so already.

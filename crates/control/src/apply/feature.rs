@@ -1,6 +1,6 @@
 //! Nothing is written that an agent of the cluster could not read.
 
-use super::OrderError;
+use super::error::OrderError;
 use regrow_model::feature::Feature;
 use regrow_model::key::Change;
 use regrow_model::{Recorded, View};

@@ -1,6 +1,6 @@
 //! Orders for nodes: drain, leave, stop, ready; and moving an instance away from its data.
 
-use super::OrderError;
+use super::error::OrderError;
 use crate::features::store;
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::{Draft, EventKind};

@@ -1,159 +1,12 @@
 //! Orders that change a few records: scale, replace, restart, pause, resume, halt.
 
+use super::cluster::cluster_ref;
+use super::error::OrderError;
 use crate::features::machines;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Digest, InstanceId, Key, Kind, Name, Recorded, Ref, Time, View, desired, limits};
 use std::time::Duration;
-
-/// Why an order is refused. Nothing was changed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum OrderError {
-    /// The registry refuses it.
-    #[error(transparent)]
-    Registry(#[from] crate::features::registry::RegistryError),
-    /// A deploy refuses it.
-    #[error(transparent)]
-    Deploy(#[from] crate::features::deploy::DeployError),
-    /// It does not fit the secrets.
-    #[error(transparent)]
-    Secret(#[from] crate::features::secret::SecretError),
-    /// A group of machines refuses it.
-    #[error(transparent)]
-    Machines(#[from] machines::MachineError),
-    /// An address pool refuses it.
-    #[error(transparent)]
-    Pool(#[from] crate::features::pool::PoolError),
-    /// Agents of an earlier release could not read what the command would write.
-    #[error("`{feature}` is too new for the agent on {}\n  upgrade Regrow there first", .nodes.join(", "))]
-    Unsupported {
-        /// See [`regrow_model::feature::Feature::as_str`].
-        feature: &'static str,
-        /// The nodes that lack it, with their versions.
-        nodes: Vec<String>,
-    },
-    /// The command would write a record that this agent does not understand.
-    #[error("cannot change the record {key}: {why}\n  ask an agent of the newer release, or upgrade this one")]
-    UnknownRecord {
-        /// Its key.
-        key: String,
-        /// The unknown fields, or that the record is unreadable.
-        why: String,
-    },
-    /// There is no such group; the caller's fault.
-    #[error("there is no group `{name}`{}", known(.groups))]
-    NoGroup {
-        /// What was asked for.
-        name: String,
-        /// Those that are there.
-        groups: Vec<String>,
-    },
-    /// There is no such instance; the caller's fault.
-    #[error("there is no instance `{0}`: `regrow status` lists them")]
-    NoInstance(InstanceId),
-    /// There is no such node; the caller's fault.
-    #[error("there is no node `{name}`: there are {}", .nodes.join(", "))]
-    NoNode {
-        /// What was asked for.
-        name: Name,
-        /// Those that are there.
-        nodes: Vec<String>,
-    },
-    /// The node cannot stop: the others need it.
-    #[error(
-        "node {node} hosts the store that {others} other node{} use{}\n  move the store first (`regrow store move --help`), \
-         or stop the whole cluster: regrow down --cluster {cluster}", if *.others == 1 { "" } else { "s" }, if *.others == 1 { "s" } else { "" }
-    )]
-    HostsStore {
-        /// The node.
-        node: Name,
-        /// How many others there are.
-        others: usize,
-        /// The cluster's name.
-        cluster: String,
-    },
-    /// The node cannot stop: too few members of the store would be left.
-    #[error(
-        "node {node} has a member of the store, and without it too few are left: the store would refuse writes\n  \
-         `regrow store status` shows the members; `regrow store move --to hosted` moves the store to one node"
-    )]
-    KeepsStore {
-        /// The node.
-        node: Name,
-    },
-    /// Only instances with data are tied to a node.
-    #[error(
-        "{instance} has no `data` that ties it to a node: `placement` in the spec says where its group runs, and \
-         `regrow node drain` moves instances away"
-    )]
-    NoData {
-        /// The instance.
-        instance: InstanceId,
-    },
-    /// The size follows the number of nodes.
-    #[error("group `{group}` has `placement.per_node`, so its size follows the number of nodes")]
-    PerNode {
-        /// The group.
-        group: Name,
-    },
-    /// Too many, or fewer than planned changes may leave.
-    #[error("a group has 0 to {max} instances, not {size}", max = limits::GROUP_SIZE_MAX)]
-    Size {
-        /// What was asked for.
-        size: u32,
-    },
-    /// `min_healthy` is above the new size.
-    #[error(
-        "group `{group}` is to keep min_healthy = {floor} instances, so its size cannot be {size}: lower min_healthy in the spec first"
-    )]
-    Floor {
-        /// The group.
-        group: Name,
-        /// Its `min_healthy`.
-        floor: u32,
-        /// What was asked for.
-        size: u32,
-    },
-    /// A fixed port serves one instance only.
-    #[error(
-        "group `{group}` has the fixed port {port}, so it cannot have {size} instances here: give it a range, as port: 21000-21999, \
-         or one node for each, as placement: {{spread: node}}"
-    )]
-    FixedPort {
-        /// The group.
-        group: Name,
-        /// Its port.
-        port: u16,
-        /// What was asked for.
-        size: u32,
-    },
-    /// The spec is another cluster's: it would stop all that this one runs. The caller's fault, if it was not meant.
-    #[error(
-        "the spec is for cluster `{wanted}`, but this agent runs cluster `{cluster}`; nothing was changed\n  \
-         applying it would stop and remove everything in `{cluster}` that the spec does not contain\n  \
-         to run `{wanted}` as well, start another agent with its own --data; to replace `{cluster}`, add --replace-cluster {cluster}"
-    )]
-    OtherCluster {
-        /// The one that is there.
-        cluster: Name,
-        /// The one in the spec.
-        wanted: Name,
-    },
-    /// The store cannot have these members.
-    #[error("cannot replicate the store: {0}")]
-    Replication(String),
-    /// There is no pause to end.
-    #[error("planned changes are not paused")]
-    NotPaused,
-}
-
-fn known(groups: &[String]) -> String {
-    if groups.is_empty() {
-        ": no applied spec has a group".to_owned()
-    } else {
-        format!(": there are {}", groups.join(", "))
-    }
-}
 
 fn group<'a>(view: &'a View, name: &Name) -> Result<&'a desired::Group, OrderError> {
     view.groups.get(name).map(|entry| &**entry).ok_or_else(|| OrderError::NoGroup {
@@ -234,7 +87,7 @@ pub fn pause(view: &View, why: &str, length: Option<Duration>, cause: &CauseId, 
     let pause = desired::Pause { why: why.to_owned(), until, cause: cause.clone(), at: now };
     Recorded {
         changes: vec![Change::Put(Record::Pause(pause))],
-        events: vec![Draft::new(EventKind::Paused, cluster(view), format!("planned changes paused: {why}"), cause)],
+        events: vec![Draft::new(EventKind::Paused, cluster_ref(view), format!("planned changes paused: {why}"), cause)],
     }
 }
 
@@ -245,7 +98,7 @@ pub fn resume(view: &View, cause: &CauseId) -> Result<Recorded, OrderError> {
     }
     Ok(Recorded {
         changes: vec![Change::Delete(Key::Pause)],
-        events: vec![Draft::new(EventKind::Resumed, cluster(view), "planned changes are allowed again", cause)],
+        events: vec![Draft::new(EventKind::Resumed, cluster_ref(view), "planned changes are allowed again", cause)],
     })
 }
 
@@ -257,11 +110,6 @@ pub fn halt(view: &View, cause: &CauseId, now: Time) -> Recorded {
     let halt = desired::Halt { cause: cause.clone(), at: now };
     Recorded {
         changes: vec![Change::Put(Record::Halt(halt))],
-        events: vec![Draft::new(EventKind::Halted, cluster(view), "stopping everything", cause)],
+        events: vec![Draft::new(EventKind::Halted, cluster_ref(view), "stopping everything", cause)],
     }
-}
-
-pub(crate) fn cluster(view: &View) -> Ref {
-    let fallback = || Name::new("cluster").expect("a name");
-    Ref { kind: Kind::Cluster, name: view.cluster.as_ref().map_or_else(fallback, |cluster| cluster.name.clone()) }
 }

@@ -1,6 +1,6 @@
 //! From texts to a spec that can be applied: everything that can be wrong is found before anything changes.
 
-use super::Resolved;
+use super::resolved::Resolved;
 use crate::features::template;
 use regrow_model::desired::Source;
 use regrow_model::spec::{self, Diagnostic, SourceFile};

@@ -1,7 +1,7 @@
 //! The order to run the store's members on nodes of the cluster.
 
-use super::OrderError;
-use super::order::cluster;
+use super::cluster::cluster_ref;
+use super::error::OrderError;
 use crate::features::store;
 use regrow_model::desired::{StoreMember, StoreMembers};
 use regrow_model::event::{Draft, EventKind};
@@ -38,7 +38,7 @@ pub fn replicate(view: &View, wanted: &Replication, cause: &CauseId) -> Result<R
     let record = StoreMembers { size: wanted.size, members, next, token, in_use: false, cause: cause.clone() };
     Ok(Recorded {
         changes: vec![Change::Put(Record::StoreMembers(record))],
-        events: vec![Draft::new(EventKind::StoreMembers, cluster(view), message, cause)],
+        events: vec![Draft::new(EventKind::StoreMembers, cluster_ref(view), message, cause)],
     })
 }
 
@@ -135,7 +135,7 @@ pub fn end_replication(view: &View, cause: &CauseId) -> Result<Recorded, OrderEr
         )),
         Some(_) => Ok(Recorded {
             changes: vec![Change::Delete(Key::StoreMembers)],
-            events: vec![Draft::new(EventKind::StoreMembers, cluster(view), "members of the store stop", cause)],
+            events: vec![Draft::new(EventKind::StoreMembers, cluster_ref(view), "members of the store stop", cause)],
         }),
     }
 }
@@ -159,6 +159,6 @@ pub fn change_members(
         Some(record) => Change::Put(Record::StoreMembers(StoreMembers { cause: cause.clone(), ..record.clone() })),
         None => Change::Delete(Key::StoreMembers),
     };
-    let events = vec![Draft::new(EventKind::StoreMembers, cluster(view), why, cause)];
+    let events = vec![Draft::new(EventKind::StoreMembers, cluster_ref(view), why, cause)];
     Ok(Recorded { changes: vec![change], events })
 }

@@ -3,7 +3,9 @@
 use super::*;
 use regrow_model::desired::NodeGoal;
 use regrow_model::feature::Feature;
-use regrow_model::{InstanceId, Revision, observed};
+use regrow_model::key::{Change, Record};
+use regrow_model::{InstanceId, Key, Name, Recorded, Revision, desired, observed};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const SPEC: &str = "

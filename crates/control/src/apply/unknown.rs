@@ -1,6 +1,8 @@
 //! Commands and records that this agent does not understand. A spec replaces them; every other command is refused.
 
-use super::{Applied, Difference, OrderError, Verb};
+use super::applied::Applied;
+use super::difference::{Difference, Verb};
+use super::error::OrderError;
 use regrow_model::key::Record;
 use regrow_model::{Key, Kind, Recorded, Ref, View};
 

@@ -2,7 +2,8 @@
 //! whatever was changed by hand.
 
 use super::{Deploy, owner};
-use crate::apply::{Applied, Difference, Verb};
+use crate::apply::applied::Applied;
+use crate::apply::difference::{Difference, Verb};
 use crate::features::secret;
 use regrow_model::deploy::{Release, UsedFiles};
 use regrow_model::key::{Change, Record};

@@ -2,7 +2,8 @@
 
 use super::rollout::summary;
 use super::{Deploy, Edit};
-use crate::apply::{Applied, Difference, Verb};
+use crate::apply::applied::Applied;
+use crate::apply::difference::{Difference, Verb};
 use regrow_model::event::EventKind;
 use regrow_model::spec::DriftPolicy;
 use regrow_model::{Definition, Ref, Time};

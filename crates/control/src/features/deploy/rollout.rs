@@ -2,7 +2,7 @@
 
 use super::Edit;
 use super::health::{self, Health};
-use crate::apply::Difference;
+use crate::apply::difference::Difference;
 use regrow_model::deploy::{CommitId, Current, Phase, Release, ReleaseObject, Rollout, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::{Digest, Kind, Ref, Time};

@@ -1,7 +1,9 @@
 //! The section `deploy:` of a spec that is applied by hand.
 
 use super::{Deploy, DeployError, Edit, history, owner};
-use crate::apply::{Applied, Difference, Resolved};
+use crate::apply::applied::Applied;
+use crate::apply::difference::Difference;
+use crate::apply::resolved::Resolved;
 use crate::features::template::absolute;
 use regrow_model::deploy::Verdict;
 use regrow_model::key::{Change, Record};

@@ -2,7 +2,7 @@
 
 use super::health::{self, Health};
 use super::{Deploy, history};
-use crate::apply::Difference;
+use crate::apply::difference::Difference;
 use regrow_model::deploy::{Commit, CommitId, Phase, Rollout, Verdict};
 use regrow_model::{Name, Ref, Revision, Time};
 use serde::{Deserialize, Serialize};

@@ -7,8 +7,11 @@ mod request;
 pub mod rotation;
 mod status;
 mod uses;
+mod validation;
 
 pub use request::{Request, SecretError};
 pub use status::{KeyProblem, SecretStatus, SecretsStatus, encrypts_store, problems, status};
-pub use uses::{check, rights_needed};
-pub(crate) use uses::{check_object, pins, users};
+pub use uses::rights_needed;
+pub(crate) use uses::{pins, users};
+pub use validation::check;
+pub(crate) use validation::check_object;

@@ -1,6 +1,7 @@
 //! Changes of secrets and of the keyring.
 
-use super::users;
+use super::uses::users;
+use crate::apply::cluster::cluster_ref;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::{OBJECTS_MAX, SECRET_VERSIONS_KEPT};
@@ -77,12 +78,7 @@ impl Request {
             Request::Rotate { old, new } => {
                 keyring = Keyring { rereads: keyring.rereads, ..new.clone() };
                 let message = format!("data keys sealed with master key {}, before with {}", new.master, old.master);
-                recorded.events.push(Draft::new(
-                    EventKind::KeyRotated,
-                    crate::apply::cluster_ref(view),
-                    message,
-                    cause,
-                ));
+                recorded.events.push(Draft::new(EventKind::KeyRotated, cluster_ref(view), message, cause));
             }
         }
         recorded.changes.push(Change::Put(Record::Keyring(keyring)));

@@ -1,6 +1,7 @@
 //! Secrets and master keys as `regrow secret ls` and `regrow status` show them.
 
-use super::users;
+use super::uses::users;
+use crate::apply::cluster::cluster_ref;
 use regrow_model::spec::Encrypt;
 use regrow_model::{Kind, Name, Ref, Time, View};
 use serde::{Deserialize, Serialize};
@@ -73,7 +74,7 @@ pub fn problems(view: &View) -> Vec<KeyProblem> {
             true => "the store is not encrypted yet",
             false => "the store and its backups are not encrypted: `store.encrypt: all` has no effect on etcd",
         };
-        KeyProblem { object: crate::apply::cluster_ref(view), why: why.to_owned() }
+        KeyProblem { object: cluster_ref(view), why: why.to_owned() }
     });
     of_nodes.chain(of_store).collect()
 }

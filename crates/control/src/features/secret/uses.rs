@@ -1,9 +1,7 @@
 //! Which objects name which secrets.
 
-use super::{SecretError, encrypts_store};
-use crate::apply::Resolved;
+use crate::apply::resolved::Resolved;
 use regrow_model::secret::Pins;
-use regrow_model::spec::Encrypt;
 use regrow_model::{Definition, Kind, Name, Ref, View};
 use serde::Serialize;
 use serde_json::Value;
@@ -11,31 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Keys with maps in which users choose the names, and may choose `secret`.
 const FREE_MAPS: [&str; 6] = ["groups", "users", "labels", "headers", "environment", "vars"];
-
-/// Refuses a spec that names a secret that does not exist, or that asks for an encryption that cannot be done.
-pub fn check(view: &View, resolved: &Resolved) -> Result<(), SecretError> {
-    let is_embedded = view.store_members.is_none() && view.nodes.values().any(|node| node.hosts_store);
-    if resolved.spec.store.encrypt == Encrypt::All && !encrypts_store(view) && !is_embedded {
-        return Err(SecretError::NotEmbedded);
-    }
-    resolved.definitions().iter().try_for_each(|(object, definition)| check_object(view, object, definition))?;
-    match of_settings(resolved).into_iter().find(|(_, secret)| !view.secrets.contains_key(secret)) {
-        Some((object, secret)) => Err(SecretError::Missing { object, secret }),
-        None => Ok(()),
-    }
-}
-
-pub(crate) fn check_object(view: &View, object: &Ref, definition: &Definition) -> Result<(), SecretError> {
-    if let Definition::Template { spec, .. } = definition
-        && let Some(secret) = spec.vars.values().flat_map(named_in).find(|name| view.secrets.contains_key(name))
-    {
-        return Err(SecretError::InVars { object: object.clone(), secret });
-    }
-    match definition.secrets().into_iter().find(|name| !view.secrets.contains_key(*name)) {
-        Some(secret) => Err(SecretError::Missing { object: object.clone(), secret: secret.clone() }),
-        None => Ok(()),
-    }
-}
 
 /// For each object of a spec, the secrets and patterns that a caller needs the right to in order to change it: a changed
 /// command or address could send them anywhere.
@@ -72,7 +45,7 @@ pub(crate) fn users(view: &View) -> BTreeMap<Name, BTreeSet<Ref>> {
 }
 
 /// The secrets of a spec's deploys, logins, notifications and other settings.
-fn of_settings(resolved: &Resolved) -> Vec<(Ref, Name)> {
+pub(super) fn of_settings(resolved: &Resolved) -> Vec<(Ref, Name)> {
     let mut rest = resolved.spec.clone();
     let deploys =
         std::mem::take(&mut rest.deploy).into_iter().map(|(name, it)| (Ref::new(Kind::Deploy, &name), named_in(&it)));
@@ -83,7 +56,7 @@ fn of_settings(resolved: &Resolved) -> Vec<(Ref, Name)> {
 }
 
 /// Each `{secret: NAME}` in settings. It is found by its shape, so that a new setting cannot be forgotten.
-fn named_in(settings: &impl Serialize) -> Vec<Name> {
+pub(super) fn named_in(settings: &impl Serialize) -> Vec<Name> {
     let (mut names, mut next) = (Vec::new(), Vec::from_iter(serde_json::to_value(settings)));
     while let Some(value) = next.pop() {
         match value {

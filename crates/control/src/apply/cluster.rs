@@ -1,0 +1,48 @@
+//! The cluster's own record.
+
+use super::applied::Applied;
+use super::difference::Difference;
+use super::resolved::Resolved;
+use regrow_model::key::Record;
+use regrow_model::{CauseId, Kind, Name, Ref, Time, View, desired};
+
+pub(crate) fn cluster_ref(view: &View) -> Ref {
+    let fallback = || Name::new("cluster").expect("a name");
+    Ref { kind: Kind::Cluster, name: view.cluster.as_ref().map_or_else(fallback, |cluster| cluster.name.clone()) }
+}
+
+pub(super) fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time, applied: &mut Applied) {
+    let old = view.cluster.as_deref();
+    // Templates that print this time would change, and be loaded, because of another folder alone.
+    let spec = &resolved.spec;
+    let same = old.filter(|old| old.name == spec.cluster && old.governor == spec.governor && old.store == spec.store);
+    let wanted = desired::Cluster {
+        name: spec.cluster.clone(),
+        root: resolved.root.clone(),
+        governor: spec.governor.clone(),
+        store: spec.store.clone(),
+        logs: spec.logs.clone(),
+        pools: spec.pools.clone(),
+        access: spec.access.clone(),
+        scripts: spec.scripts.clone(),
+        notify: spec.notify.clone(),
+        chat: spec.chat.clone(),
+        cause: cause.clone(),
+        at: same.map_or(now, |same| same.at),
+    };
+    let settings = |cluster: &desired::Cluster| {
+        let desired::Cluster { governor, store, access, scripts, notify, chat, logs, pools, .. } = cluster;
+        serde_json::json!([
+            governor,
+            store,
+            {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs, "pools": pools},
+        ])
+    };
+    if same.is_none_or(|same| same.root != wanted.root || settings(same) != settings(&wanted)) {
+        let object = Ref::new(Kind::Cluster, &wanted.name);
+        let difference = Difference::between(object, old.map(settings).as_ref(), &settings(&wanted))
+            .with("folder", old.map(|old| old.root.as_str()), &wanted.root)
+            .with("name", old.map(|old| old.name.as_str()), wanted.name.as_str());
+        applied.put(difference, Record::Cluster(Box::new(wanted)));
+    }
+}
