@@ -11,7 +11,7 @@ pub enum OrderError {
     Registry(#[from] crate::features::registry::RegistryError),
     /// A deploy refuses it.
     #[error(transparent)]
-    Deploy(#[from] crate::features::deploy::DeployError),
+    Deploy(#[from] crate::features::deploy::error::DeployError),
     /// It does not fit the secrets.
     #[error(transparent)]
     Secret(#[from] crate::features::secret::SecretError),

@@ -1,7 +1,7 @@
 //! What a release changes, compared with the current one. Objects that are the same in both are left as they are, with
 //! whatever was changed by hand.
 
-use super::{Deploy, owner};
+use super::records::{Deploy, owner};
 use crate::apply::applied::Applied;
 use crate::apply::difference::{Difference, Verb};
 use crate::features::secret;

@@ -1,7 +1,8 @@
 //! Changes by hand: objects and files that differ from the deployed commit.
 
+use super::edit::Edit;
+use super::records::Deploy;
 use super::rollout::summary;
-use super::{Deploy, Edit};
 use crate::apply::applied::Applied;
 use crate::apply::difference::{Difference, Verb};
 use regrow_model::event::EventKind;

@@ -1,10 +1,11 @@
 //! One transaction on a deploy: its next state, other records, and events.
 
-use super::{Deploy, history};
+use super::records::Deploy;
 use crate::features::record;
 use regrow_model::deploy::{Commit, CommitId, DeployState, Phase, Release, Verdict};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
+use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
 use regrow_model::{CauseId, Digest, Key, Name, Plan, Planned, Recorded, Time};
 use std::collections::BTreeSet;
 
@@ -82,7 +83,7 @@ impl<'a> Edit<'a> {
         if state == *deploy.state {
             return recorded;
         }
-        history::trim(&mut state);
+        trim(&mut state);
         let (name, kept) = (deploy.name, releases_in_use(&state));
         let unused =
             deploy.releases().filter(|(id, _)| !kept.contains(id)).map(|(id, _)| Key::Release(name.clone(), id));
@@ -124,4 +125,20 @@ pub(super) fn shortened(text: &str) -> String {
     let text = text.trim_end();
     let (kept, rest) = text.split_at(text.floor_char_boundary(REASON_BYTES_MAX));
     kept.chars().filter(|c| *c == '\n' || !c.is_control()).chain((!rest.is_empty()).then_some('…')).collect()
+}
+
+/// Forgets the oldest releases and commits. A kept release keeps the newest of its commits.
+fn trim(state: &mut DeployState) {
+    let mut releases = BTreeSet::new();
+    let mut needed: BTreeSet<CommitId> = state.current.iter().chain(&state.back).map(|it| it.commit.clone()).collect();
+    needed.extend(state.head.clone());
+    for commit in state.commits.iter_mut().rev() {
+        let is_newest = releases.len() < RELEASES_KEPT && commit.release.is_some_and(|id| releases.insert(id));
+        commit.release = commit.release.filter(|id| releases.contains(id));
+        if is_newest || commit.verdict.is_pending() {
+            needed.insert(commit.info.id.clone());
+        }
+    }
+    let excess = state.commits.len().saturating_sub(COMMITS_KEPT);
+    state.commits.extract_if(.., |commit| !needed.contains(&commit.info.id)).take(excess).for_each(drop);
 }

@@ -1,6 +1,7 @@
 //! Whether a rollout can go on. Only what the commit changed counts: a failure elsewhere is not its fault.
 
-use super::{Deploy, history};
+use super::history;
+use super::records::Deploy;
 use crate::features::instance::status::instance;
 use crate::features::machines::MachineGroupStatus;
 use crate::features::{Roster, group};

@@ -1,9 +1,10 @@
-//! The commits of a deploy: which are queued, skipped, and forgotten.
+//! The commits of a deploy: which are queued, and which are skipped.
 
-use super::{Deploy, DeployError, Edit};
+use super::edit::Edit;
+use super::error::DeployError;
+use super::records::Deploy;
 use regrow_model::deploy::{Commit, CommitId, CommitInfo, Current, DeployState, Verdict};
-use regrow_model::limits::{COMMITS_KEPT, COMMITS_QUEUED_MAX, RELEASES_KEPT};
-use std::collections::BTreeSet;
+use regrow_model::limits::COMMITS_QUEUED_MAX;
 
 /// Fewest digits that name a commit, as in git.
 const DIGITS_MIN: usize = 4;
@@ -72,22 +73,6 @@ pub(super) fn skip_queued(edit: &mut Edit<'_>, keep: usize, reason: &str) {
     for id in queued(&edit.state).rev().skip(keep).cloned().collect::<Vec<_>>() {
         edit.set_verdict(&id, Verdict::Skipped, reason);
     }
-}
-
-/// Forgets the oldest releases and commits. A kept release keeps the newest of its commits.
-pub(super) fn trim(state: &mut DeployState) {
-    let mut releases = BTreeSet::new();
-    let mut needed: BTreeSet<CommitId> = state.current.iter().chain(&state.back).map(|it| it.commit.clone()).collect();
-    needed.extend(state.head.clone());
-    for commit in state.commits.iter_mut().rev() {
-        let is_newest = releases.len() < RELEASES_KEPT && commit.release.is_some_and(|id| releases.insert(id));
-        commit.release = commit.release.filter(|id| releases.contains(id));
-        if is_newest || commit.verdict.is_pending() {
-            needed.insert(commit.info.id.clone());
-        }
-    }
-    let excess = state.commits.len().saturating_sub(COMMITS_KEPT);
-    state.commits.extract_if(.., |commit| !needed.contains(&commit.info.id)).take(excess).for_each(drop);
 }
 
 impl<'a> Deploy<'a> {

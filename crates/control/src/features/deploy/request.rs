@@ -1,12 +1,14 @@
 //! What operators ask of a deploy, and what the agents' work with git, files and forges has led to.
 
-use super::edit::shortened;
-use super::{Deploy, Edit, Fetched, history, next_to_build, rollout};
+use super::edit::{Edit, shortened};
+use super::error::DeployError;
+use super::history::{Fetched, next_to_build};
+use super::records::Deploy;
+use super::{history, rollout};
 use regrow_model::deploy::{Checkout, CommitId, Release, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
-use regrow_model::limits::RELEASES_KEPT;
-use regrow_model::{CauseId, Digest, Name, Recorded, Ref, Time, View};
+use regrow_model::{CauseId, Digest, Name, Recorded, Time, View};
 
 /// A change of a deploy's state. A result that was computed from an older state changes nothing.
 #[derive(Clone, Debug, PartialEq)]
@@ -52,37 +54,6 @@ pub enum Request {
     },
     /// The files on a node have changed.
     CheckedOut(Name, Checkout),
-}
-
-/// Why a request is refused. It is the caller's fault, and nothing was changed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
-pub enum DeployError {
-    #[error("there is no deploy `{0}`: `regrow deploy ls` lists them")]
-    NotFound(Name),
-    #[error("`{digits}` does not name one commit of deploy {deploy}: `regrow deploy ls {deploy}` lists them")]
-    NoCommit { deploy: Name, digits: String },
-    #[error("deploy {0} has no earlier healthy commit to go back to")]
-    NoEarlierCommit(Name),
-    #[error(
-        "cannot go back to commit {commit} ({}): it is not one of the last {RELEASES_KEPT} healthy releases; use `git revert`",
-        .verdict.as_str()
-    )]
-    NotKept { commit: CommitId, verdict: Verdict },
-    #[error("deploy {0} is not paused")]
-    NotPaused(Name),
-    #[error("the newest commit of deploy {0} has not failed, so there is nothing to retry")]
-    NotFailed(Name),
-    #[error(
-        "{object} comes from git, by deploy {deploy}; nothing was changed\n  \
-         remove it from this spec; to change it by hand for a while, run `regrow deploy pause {deploy}` first"
-    )]
-    Owned { object: Ref, deploy: Name },
-    #[error(
-        "deploy {deploy} cannot move from {folder}, where the data of its services is; nothing was changed\n  \
-         remove the deploy from the spec, which stops them, move the folder on each node, and add the deploy again"
-    )]
-    Moved { deploy: Name, folder: String },
 }
 
 impl Request {

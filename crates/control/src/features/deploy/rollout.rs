@@ -1,6 +1,6 @@
 //! The way of one commit: check out, apply, watch, and keep or roll back.
 
-use super::Edit;
+use super::edit::Edit;
 use super::health::{self, Health};
 use crate::apply::difference::Difference;
 use regrow_model::deploy::{CommitId, Current, Phase, Release, ReleaseObject, Rollout, Verdict};

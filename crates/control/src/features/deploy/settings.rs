@@ -1,6 +1,9 @@
 //! The section `deploy:` of a spec that is applied by hand.
 
-use super::{Deploy, DeployError, Edit, history, owner};
+use super::edit::Edit;
+use super::error::DeployError;
+use super::history;
+use super::records::{Deploy, owner};
 use crate::apply::applied::Applied;
 use crate::apply::difference::Difference;
 use crate::apply::resolved::Resolved;

@@ -1,7 +1,8 @@
 //! A deploy as the commands, the API and the web page show it.
 
 use super::health::{self, Health};
-use super::{Deploy, history};
+use super::history;
+use super::records::Deploy;
 use crate::apply::difference::Difference;
 use regrow_model::deploy::{Commit, CommitId, Phase, Rollout, Verdict};
 use regrow_model::{Name, Ref, Revision, Time};

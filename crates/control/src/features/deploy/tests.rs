@@ -4,8 +4,10 @@ use super::build::Build;
 use super::*;
 use crate::apply;
 use crate::world::{Fate, World, name};
-use regrow_model::deploy::{CommitFile, CommitFiles, CommitId, CommitInfo, Verdict};
+use regrow_model::Name;
+use regrow_model::deploy::{Checkout, CommitFile, CommitFiles, CommitId, CommitInfo, Verdict};
 use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub(super) struct Shop {

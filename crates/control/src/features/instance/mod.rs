@@ -26,7 +26,8 @@ pub(crate) use stop::superseded;
 
 use super::service::checks::has_checks;
 use super::service::endpoint;
-use super::{Member, Roster, deploy, image, record};
+use super::{Member, Roster, image, record};
+use crate::features::deploy::records::awaited_by_instance;
 use regrow_model::desired::Goal;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Phase};
@@ -84,7 +85,7 @@ fn step(view: &View, member: &Member<'_>, now: Time) -> Step {
         (Goal::Run, None) if member.assignment.not_before > now => Step::Wait(member.assignment.not_before),
         // The node pulls it, and what is recorded then is what wakes this planner.
         (Goal::Run, None) if image::awaited(view, member.assignment).is_some() => Step::Nothing,
-        (Goal::Run, None) if deploy::awaited_by_instance(view, member.id, member.assignment).is_some() => Step::Nothing,
+        (Goal::Run, None) if awaited_by_instance(view, member.id, member.assignment).is_some() => Step::Nothing,
         (Goal::Run, None | Some(Phase::Starting)) => {
             start::assigned(view, member, now).map_or(Step::Nothing, Step::Start)
         }

@@ -1,6 +1,7 @@
 //! An instance as the commands, the API and the web page show it.
 
-use crate::features::{deploy, image, unasked};
+use crate::features::deploy::records::awaited_by_instance;
+use crate::features::{image, unasked};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::{Entry, Handle, InstanceId, Name, Standing, Time, View, desired, observed};
 use serde::{Deserialize, Serialize};
@@ -114,7 +115,7 @@ pub(crate) fn instance(view: &View, id: &InstanceId, assignment: &desired::Assig
         .map(|(label, check)| format!("{label}: {}", check.output));
     let awaited = phase
         .is_none()
-        .then(|| image::awaited(view, assignment).or_else(|| deploy::awaited_by_instance(view, id, assignment)))
+        .then(|| image::awaited(view, assignment).or_else(|| awaited_by_instance(view, id, assignment)))
         .flatten();
     let process = seen.and_then(|seen| seen.handle).and_then(Handle::process);
     InstanceStatus {

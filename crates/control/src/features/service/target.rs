@@ -1,6 +1,6 @@
 //! Which checks a node must run.
 
-use crate::features::deploy;
+use crate::features::deploy::records::folder_of;
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
 use regrow_model::spec::Check;
@@ -17,7 +17,7 @@ pub fn targets(view: &View, node: &Name) -> Vec<CheckTarget> {
         if checks.is_empty() {
             continue;
         }
-        let directory = deploy::folder_of(view, &Ref::new(Kind::Service, service))
+        let directory = folder_of(view, &Ref::new(Kind::Service, service))
             .unwrap_or_else(|| view.cluster.as_ref().map_or_else(|| "/".to_owned(), |cluster| cluster.root.clone()));
         for (id, endpoint) in view.endpoints.get(service).into_iter().flatten() {
             let Some((assignment, _)) = checkable(view, node, id, endpoint) else { continue };

@@ -12,6 +12,7 @@ use super::render::World;
 use super::render::keys::watched;
 use super::render::reads::Reads;
 use super::set::RenderedSet;
+use crate::features::deploy::records::awaited;
 use regrow_model::key::{Change as Write, Record};
 use regrow_model::observed::{self, Inputs, Rendered, Stage};
 use regrow_model::plan::Rule;
@@ -68,8 +69,7 @@ fn forget(view: &View, name: &Name, node: &Name, now: Time) -> Planned {
 
 impl Step<'_> {
     fn next(&self, plan: &mut Plan) {
-        if let Some(why) = crate::features::deploy::awaited(self.view, &Ref::new(Kind::Template, self.name), self.node)
-        {
+        if let Some(why) = awaited(self.view, &Ref::new(Kind::Template, self.name), self.node) {
             return self.hold(Rule::After, &why, None, plan);
         }
         // Without them its values would be missing, or their defaults would be loaded.

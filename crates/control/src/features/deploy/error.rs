@@ -1,0 +1,36 @@
+//! Why a request about a deploy is refused.
+
+use regrow_model::deploy::{CommitId, Verdict};
+use regrow_model::limits::RELEASES_KEPT;
+use regrow_model::{Name, Ref};
+
+/// Why a request is refused. It is the caller's fault, and nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum DeployError {
+    #[error("there is no deploy `{0}`: `regrow deploy ls` lists them")]
+    NotFound(Name),
+    #[error("`{digits}` does not name one commit of deploy {deploy}: `regrow deploy ls {deploy}` lists them")]
+    NoCommit { deploy: Name, digits: String },
+    #[error("deploy {0} has no earlier healthy commit to go back to")]
+    NoEarlierCommit(Name),
+    #[error(
+        "cannot go back to commit {commit} ({}): it is not one of the last {RELEASES_KEPT} healthy releases; use `git revert`",
+        .verdict.as_str()
+    )]
+    NotKept { commit: CommitId, verdict: Verdict },
+    #[error("deploy {0} is not paused")]
+    NotPaused(Name),
+    #[error("the newest commit of deploy {0} has not failed, so there is nothing to retry")]
+    NotFailed(Name),
+    #[error(
+        "{object} comes from git, by deploy {deploy}; nothing was changed\n  \
+         remove it from this spec; to change it by hand for a while, run `regrow deploy pause {deploy}` first"
+    )]
+    Owned { object: Ref, deploy: Name },
+    #[error(
+        "deploy {deploy} cannot move from {folder}, where the data of its services is; nothing was changed\n  \
+         remove the deploy from the spec, which stops them, move the folder on each node, and add the deploy again"
+    )]
+    Moved { deploy: Name, folder: String },
+}

@@ -1,0 +1,128 @@
+//! The records of a deploy, and the objects and files that belong to it.
+
+use super::error::DeployError;
+use regrow_model::deploy::{Checkout, DeployState, Phase, Release, Rollout};
+use regrow_model::{Digest, InstanceId, Kind, Name, Ref, Time, View, Workload, desired};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What a deploy has before its first commit.
+static NO_RELEASE: Release = Release { objects: BTreeMap::new() };
+
+/// The records of one deploy.
+#[derive(Clone, Copy)]
+pub struct Deploy<'a> {
+    pub(super) view: &'a View,
+    /// Its name.
+    pub name: &'a Name,
+    /// Its settings.
+    pub wanted: &'a desired::Deploy,
+    /// How far it is.
+    pub state: &'a DeployState,
+}
+
+/// The deploy that an object belongs to.
+pub fn owner<'a>(view: &'a View, object: &Ref) -> Option<&'a Name> {
+    let owns =
+        |deploy: &Deploy<'_>| [deploy.current(), deploy.applied()].iter().any(|it| it.objects.contains_key(object));
+    Deploy::all(view).find(owns).map(|deploy| deploy.name)
+}
+
+/// The folder of a commit that an object runs in.
+pub(crate) fn folder_of(view: &View, object: &Ref) -> Option<String> {
+    tree_of(view, object).map(|(deploy, tree)| deploy.wanted.tree_folder(tree))
+}
+
+/// Why an object must wait on a node: its files are not there yet, as on a node that has just joined.
+pub(crate) fn awaited(view: &View, object: &Ref, node: &Name) -> Option<String> {
+    let (deploy, tree) = tree_of(view, object)?;
+    let checkout = deploy.checkout(node);
+    if checkout.is_some_and(|checkout| checkout.trees.contains(&tree)) {
+        return None;
+    }
+    let error = checkout.and_then(|checkout| checkout.errors.get(&tree)).map(|error| format!(": {error}"));
+    Some(format!("{node} does not have the files of deploy/{} yet{}", deploy.name, error.unwrap_or_default()))
+}
+
+/// The same for an instance.
+pub(crate) fn awaited_by_instance(view: &View, id: &InstanceId, assignment: &desired::Assignment) -> Option<String> {
+    awaited(view, &Ref::new(Kind::Group, &id.group), &assignment.node)
+}
+
+fn tree_of<'a>(view: &'a View, object: &Ref) -> Option<(Deploy<'a>, Digest)> {
+    Deploy::all(view).find_map(|deploy| Some((deploy, deploy.applied().objects.get(object)?.files.as_ref()?.tree)))
+}
+
+impl<'a> Deploy<'a> {
+    /// Errors: `NotFound`.
+    pub fn of(view: &'a View, name: &Name) -> Result<Deploy<'a>, DeployError> {
+        match (view.deploys.get_key_value(name), view.deploy_states.get(name)) {
+            (Some((name, wanted)), Some(state)) => Ok(Deploy { view, name, wanted, state }),
+            _ => Err(DeployError::NotFound(name.clone())),
+        }
+    }
+
+    /// All of a view.
+    pub fn all(view: &'a View) -> impl Iterator<Item = Deploy<'a>> {
+        view.deploys.keys().filter_map(|name| Deploy::of(view, name).ok())
+    }
+
+    /// The releases that the store keeps.
+    pub fn releases(self) -> impl Iterator<Item = (Digest, &'a Release)> {
+        self.view.releases.get(self.name).into_iter().flatten().map(|(id, release)| (*id, &**release))
+    }
+
+    /// One of them.
+    pub fn release(self, id: Digest) -> Option<&'a Release> {
+        self.view.releases.get(self.name)?.get(&id).map(|release| &**release)
+    }
+
+    /// The trees that every node needs.
+    pub fn needed_trees(self) -> BTreeSet<Digest> {
+        let coming = self.state.rollout.as_ref().and_then(|rollout| self.release(rollout.release));
+        coming.into_iter().chain([self.current()]).flat_map(Release::trees).collect()
+    }
+
+    /// The same, and the trees of older commits that instances on a node still run in.
+    pub fn trees_in_use(self, node: &Name) -> BTreeSet<Digest> {
+        let here = self.view.assignments.values().filter(|assignment| assignment.node == *node);
+        let paths = here.flat_map(|assignment| match &assignment.value.workload {
+            Workload::Process(process) => vec![&process.directory],
+            Workload::Docker(container) => container.mounts.iter().map(|mount| &mount.source).collect(),
+        });
+        let parent = self.wanted.trees_folder();
+        let trees = paths.filter_map(|path| Digest::parse(path.strip_prefix(&parent)?.split('/').nth(1)?));
+        trees.chain(self.needed_trees()).collect()
+    }
+
+    /// What a node has of them.
+    pub fn checkout(self, node: &Name) -> Option<&'a Checkout> {
+        self.view.checkouts.get(self.name)?.get(node).map(|checkout| &**checkout)
+    }
+
+    pub(super) fn checkouts(self) -> impl Iterator<Item = (&'a Name, &'a Checkout)> {
+        self.view.checkouts.get(self.name).into_iter().flatten().map(|(node, checkout)| (node, &**checkout))
+    }
+
+    pub(super) fn object(self) -> Ref {
+        Ref::new(Kind::Deploy, self.name)
+    }
+
+    /// The release of the last healthy commit.
+    pub(super) fn current(self) -> &'a Release {
+        self.state.current.as_ref().and_then(|current| self.release(current.release)).unwrap_or(&NO_RELEASE)
+    }
+
+    /// The release whose objects are in the store now.
+    pub(super) fn applied(self) -> &'a Release {
+        match self.state.rollout {
+            Some(Rollout { release, phase: Phase::Applied { .. }, .. }) => self.release(release).unwrap_or(&NO_RELEASE),
+            _ => self.current(),
+        }
+    }
+
+    /// Whether the whole cluster is paused or stopped.
+    pub(super) fn is_held(self, now: Time) -> bool {
+        let is_paused = self.view.pause.as_ref().is_some_and(|pause| pause.until.is_none_or(|until| until > now));
+        is_paused || self.view.halt.is_some()
+    }
+}
