@@ -30,7 +30,7 @@ mod pool;
 mod ready;
 mod status;
 mod substitute;
-mod target;
+pub(crate) mod target;
 mod trial;
 mod turn;
 mod workload;

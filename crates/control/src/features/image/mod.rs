@@ -19,7 +19,7 @@ pub mod unused;
 pub(crate) use outcome::start_failed;
 pub use outcome::{outcome, pushed};
 
-use super::group::Target;
+use super::group::target::Target;
 use super::record;
 use regrow_model::image::ImageName;
 use regrow_model::key::{Change, Record};
