@@ -1,6 +1,6 @@
 //! Answers in the texts of a job, always as data.
 
-use super::OrderError;
+use super::error::OrderError;
 use regrow_model::limits::{JOB_HOSTS_MAX, PARAMETER_ITEMS_MAX};
 use regrow_model::spec::command::expand;
 use regrow_model::spec::survey::{Answers, text};

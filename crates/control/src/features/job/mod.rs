@@ -10,6 +10,7 @@
 //!
 //! **Errors.** [`OrderError`]: nothing was accepted.
 
+mod error;
 mod expand;
 pub mod inventory;
 pub mod order;
@@ -20,4 +21,5 @@ pub mod schedule;
 mod tests;
 pub mod why;
 
-pub use order::{OrderError, RunRequest};
+pub use error::OrderError;
+pub use order::RunRequest;

@@ -1,12 +1,13 @@
 //! From a job and what a run is given to an order that a worker can carry out without asking anybody.
 
+pub use super::error::OrderError;
 use super::expand::{Texts, json, percent};
 use super::inventory;
 use regrow_model::limits::{CONCURRENCY_KEYS_MAX, PRIORITY_MAX, RUN_BYTES_MAX};
 use regrow_model::run::{
     AnsibleTask, ExecTask, HttpTask, Inventory, ModuleArgs, Order, Play, Slot, SshTask, StepTask, Task,
 };
-use regrow_model::spec::survey::{AnswerError, Answers, is_host, is_name};
+use regrow_model::spec::survey::{Answers, is_host, is_name};
 use regrow_model::spec::{Adhoc, Ansible, Checkout, Exec, Http, JobKind, Ssh, Step, StepKind, Target};
 use regrow_model::{Kind, Name, Ref, Time, View, desired};
 use schemars::JsonSchema;
@@ -34,48 +35,6 @@ pub struct RunRequest {
     pub limit: Vec<String>,
     /// A word of the caller's own: a second request with it, while the first is known, is the first.
     pub key: Option<String>,
-}
-
-/// Why an order is refused. Nothing was accepted.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum OrderError {
-    /// There is no such job; the caller's fault.
-    #[error("there is no job `{0}`: `regrow job ls` lists them")]
-    NoJob(Name),
-    /// A parameter.
-    #[error("{}", told(.0))]
-    Answers(Vec<AnswerError>),
-    /// A value would have become an option of a program.
-    #[error("the value for {word} begins with a dash, and would be read as an option")]
-    Option {
-        /// The word as the job has it.
-        word: String,
-    },
-    /// A value is not what its place takes.
-    #[error("{place} cannot be {found}: it takes {wanted}")]
-    Place {
-        /// Where.
-        place: &'static str,
-        /// What came, cut and in quotes.
-        found: String,
-        /// What fits.
-        wanted: &'static str,
-    },
-    /// A text of the job cannot be made.
-    #[error("{0}")]
-    Text(String),
-    /// Beyond what a record may hold.
-    #[error("the run would have {bytes} bytes, and {max} are allowed: pass large data by a file")]
-    Large {
-        /// Its size.
-        bytes: usize,
-        /// The limit.
-        max: usize,
-    },
-}
-
-fn told(errors: &[AnswerError]) -> String {
-    errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
 /// Makes the order of a run. `by`: who asks, for people.

@@ -1,6 +1,6 @@
 //! Elastic IPs: what EC2 says about a pool, what that changes, and what is asked of EC2.
 
-use super::Edit;
+use super::edit::Edit;
 use crate::features::machines::InstanceState;
 use regrow_model::Time;
 use regrow_model::event::EventKind;

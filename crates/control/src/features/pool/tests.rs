@@ -4,7 +4,10 @@ use super::*;
 use crate::features::machines::InstanceState::{self, Running, Stopped, Terminated};
 use crate::world::{World, name};
 use regrow_model::desired;
+use regrow_model::event::EventKind;
+use regrow_model::key::Record;
 use serde_json::{Value, json};
+use std::net::IpAddr;
 use std::time::Duration;
 
 const A: &str = "i-0000000a";

@@ -1,6 +1,6 @@
 //! A working copy of one node's records, and the transaction that its changes make.
 
-use super::RegistryError;
+use super::error::RegistryError;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::registry::{Checks, ENTRIES_MAX, Health, Id, RECORD_BYTES_MAX, RegisteredNode, Registration};

@@ -1,6 +1,7 @@
 //! Changes of the registry.
 
 use super::edit::{Edit, check_not_instance, check_size};
+use super::error::RegistryError;
 use super::node::{AGENT_CHECK, Node, has_agent};
 use super::{CheckRef, Streak};
 use regrow_model::registry::{Check, Checks, Definition, ENTRIES_MAX, Health, Host, Id, Probe, Registration};
@@ -88,17 +89,6 @@ pub struct Definitions {
     pub endpoints: BTreeMap<Id, Registration>,
     /// The checks by id, each with its endpoint; without one it is for the whole node.
     pub checks: BTreeMap<Id, (Option<Id>, Check)>,
-}
-
-/// Why a request was refused: the caller's fault. Nothing was changed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RegistryError {
-    /// There is no such node, endpoint or check.
-    #[error("{0}")]
-    NotFound(String),
-    /// It is beyond a limit, or conflicts with what is there.
-    #[error("{0}")]
-    Refused(String),
 }
 
 impl Request {
