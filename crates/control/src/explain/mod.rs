@@ -7,59 +7,21 @@
 //! Caveat: events are kept up to a number; a chain whose events are gone is shown as far as it is left.
 
 mod cloud;
+mod explanation;
 mod state;
 mod text;
 
-use regrow_model::event::{Event, EventKind};
+pub use explanation::{Explanation, Step};
+
+use regrow_model::event::Event;
 use regrow_model::plan::Held;
 use regrow_model::{CauseId, EventId, Kind, Ref, Time, View};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// Newest chains of causes that are shown.
 pub const CHAINS_MAX: usize = 3;
 /// Newest events that are shown.
 pub const STEPS_MAX: usize = 50;
-
-/// Why an object is as it is. [`std::fmt::Display`] writes it for people.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Explanation {
-    /// What it is about.
-    pub object: Ref,
-    /// The answer in one sentence without a full stop.
-    pub summary: String,
-    /// What is known of it now, a fact a line.
-    pub now: Vec<String>,
-    /// Events that led to this, oldest first.
-    pub chain: Vec<Step>,
-    /// What would happen next were it not for a rule, and which.
-    pub waiting: Vec<String>,
-}
-
-impl Explanation {
-    /// Whether there is no such object, and nothing is known of one that was there.
-    pub fn is_unknown(&self) -> bool {
-        self.now.is_empty() && self.chain.is_empty() && self.waiting.is_empty()
-    }
-}
-
-/// One event of a chain.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Step {
-    /// When.
-    pub at: Time,
-    /// What it happened to.
-    pub object: Ref,
-    /// What sort.
-    pub kind: EventKind,
-    /// What.
-    pub message: String,
-    /// Output or text that shows more.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub detail: Option<String>,
-    /// The chain that it belongs to.
-    pub cause: CauseId,
-}
 
 /// Explains an object, whether it is there or not.
 ///

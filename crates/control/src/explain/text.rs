@@ -1,6 +1,6 @@
 //! Explanations as people read them.
 
-use super::Explanation;
+use super::explanation::Explanation;
 use crate::features::span;
 use regrow_model::Time;
 use regrow_model::plan::{Held, Rule};

@@ -2,11 +2,11 @@
 
 use super::busy::{Busy, Cooling, Origin, Stage, backoff, own_time};
 use super::command::{Answer, Command, CommandError};
+use super::plans::Plans;
 use super::recorder::Recorder;
 use super::{CommitError, Input, Output, Snapshot, StoreChange, Ticket, Transaction, boot, limits};
 use crate::apply::Difference;
-use crate::features::{backup, deploy, group, image, instance, machines, member, pool, service, template, unknown};
-use crate::governor;
+use crate::features::{backup, image, instance, service, template};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Node, Phase};
@@ -716,37 +716,6 @@ impl Reconciler {
         let ticket = Ticket(self.next_ticket);
         self.tickets.insert(ticket, whose);
         ticket
-    }
-}
-
-/// What all planners want, by who may have it done.
-pub(super) struct Plans {
-    /// This node's own objects.
-    node: Plan,
-    /// The cluster's, which only the leader carries out: what disrupts is here, so the governor weighs it.
-    cluster: Plan,
-}
-
-impl Plans {
-    pub(super) fn of(view: &View, node: &Name, leads: bool, now: Time) -> Plans {
-        // Verdicts on nodes come first: what they change is what the others wait for.
-        let mut own = member::plan(view, node, leads, now);
-        own.merge(unknown::spare(view, template::plan(view, node, now)));
-        own.merge(image::plan(view, node, now));
-        own.merge(instance::plan(view, node, now));
-        let mut cluster = member::confirm(view, now);
-        cluster.merge(group::plan(view, now));
-        if leads {
-            cluster.merge(unknown::spare(view, deploy::plan(view, now)));
-            cluster.merge(machines::plan(view, now));
-            cluster.merge(unknown::spare(view, pool::plan(view, now)));
-        }
-        Plans { node: own, cluster: governor::admit(view, now, cluster) }
-    }
-
-    pub(super) fn merged(mut self) -> Plan {
-        self.node.merge(self.cluster);
-        self.node
     }
 }
 

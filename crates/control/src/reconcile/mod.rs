@@ -28,6 +28,7 @@ mod busy;
 mod command;
 pub mod limits;
 mod machine;
+mod plans;
 mod recorder;
 mod snapshot;
 #[cfg(test)]

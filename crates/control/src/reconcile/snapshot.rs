@@ -1,7 +1,7 @@
 //! A copy of what the reconciler knows, for reports and dry runs. Callers choose their cost, so they run outside the loop.
 
 use super::Command;
-use super::machine::Plans;
+use super::plans::Plans;
 use crate::apply::{self, Difference, OrderError, Resolved};
 use crate::features::template;
 use regrow_model::key::{Change, Record};

@@ -1,0 +1,45 @@
+//! The answer of `regrow explain`.
+
+use regrow_model::event::EventKind;
+use regrow_model::{CauseId, Ref, Time};
+use serde::{Deserialize, Serialize};
+
+/// Why an object is as it is. [`std::fmt::Display`] writes it for people.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Explanation {
+    /// What it is about.
+    pub object: Ref,
+    /// The answer in one sentence without a full stop.
+    pub summary: String,
+    /// What is known of it now, a fact a line.
+    pub now: Vec<String>,
+    /// Events that led to this, oldest first.
+    pub chain: Vec<Step>,
+    /// What would happen next were it not for a rule, and which.
+    pub waiting: Vec<String>,
+}
+
+impl Explanation {
+    /// Whether there is no such object, and nothing is known of one that was there.
+    pub fn is_unknown(&self) -> bool {
+        self.now.is_empty() && self.chain.is_empty() && self.waiting.is_empty()
+    }
+}
+
+/// One event of a chain.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Step {
+    /// When.
+    pub at: Time,
+    /// What it happened to.
+    pub object: Ref,
+    /// What sort.
+    pub kind: EventKind,
+    /// What.
+    pub message: String,
+    /// Output or text that shows more.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
+    /// The chain that it belongs to.
+    pub cause: CauseId,
+}

@@ -1,0 +1,36 @@
+//! The plans of all planners, merged.
+
+use crate::features::{deploy, group, image, instance, machines, member, pool, template, unknown};
+use crate::governor;
+use regrow_model::{Name, Plan, Time, View};
+
+/// What all planners want, by who may have it done.
+pub(super) struct Plans {
+    /// This node's own objects.
+    pub(super) node: Plan,
+    /// The cluster's, which only the leader carries out: what disrupts is here, so the governor weighs it.
+    pub(super) cluster: Plan,
+}
+
+impl Plans {
+    pub(super) fn of(view: &View, node: &Name, leads: bool, now: Time) -> Plans {
+        // Verdicts on nodes come first: what they change is what the others wait for.
+        let mut own = member::plan(view, node, leads, now);
+        own.merge(unknown::spare(view, template::plan(view, node, now)));
+        own.merge(image::plan(view, node, now));
+        own.merge(instance::plan(view, node, now));
+        let mut cluster = member::confirm(view, now);
+        cluster.merge(group::plan(view, now));
+        if leads {
+            cluster.merge(unknown::spare(view, deploy::plan(view, now)));
+            cluster.merge(machines::plan(view, now));
+            cluster.merge(unknown::spare(view, pool::plan(view, now)));
+        }
+        Plans { node: own, cluster: governor::admit(view, now, cluster) }
+    }
+
+    pub(super) fn merged(mut self) -> Plan {
+        self.node.merge(self.cluster);
+        self.node
+    }
+}
