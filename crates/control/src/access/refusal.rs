@@ -1,6 +1,7 @@
 //! Why a request is refused, and what would be needed.
 
-use super::{Access, Asked, Identity, least_local_users};
+use super::request::{Access, Asked, Identity};
+use super::rules::least_local_users;
 use regrow_model::access::Role;
 use std::fmt::Write;
 

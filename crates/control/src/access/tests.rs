@@ -1,6 +1,7 @@
 //! The whole table: every identity and everything that a request can ask for.
 
 use super::*;
+use regrow_model::access::Role;
 
 fn token(role: Role, prefixes: &[&str], kinds: &[Kind]) -> Identity {
     let prefixes = prefixes.iter().map(|prefix| (*prefix).to_owned()).collect();
