@@ -1,8 +1,8 @@
 //! The way of one commit: check out, apply, watch, and keep or roll back.
 
-use super::Edit;
+use super::edit::Edit;
 use super::health::{self, Health};
-use crate::apply::Difference;
+use crate::apply::difference::Difference;
 use regrow_model::deploy::{CommitId, Current, Phase, Release, ReleaseObject, Rollout, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::{Digest, Kind, Ref, Time};

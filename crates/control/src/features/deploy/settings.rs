@@ -1,7 +1,12 @@
 //! The section `deploy:` of a spec that is applied by hand.
 
-use super::{Deploy, DeployError, Edit, history, owner};
-use crate::apply::{Applied, Difference, Resolved};
+use super::edit::Edit;
+use super::error::DeployError;
+use super::history;
+use super::records::{Deploy, owner};
+use crate::apply::applied::Applied;
+use crate::apply::difference::Difference;
+use crate::apply::resolved::Resolved;
 use crate::features::template::absolute;
 use regrow_model::deploy::Verdict;
 use regrow_model::key::{Change, Record};

@@ -1,8 +1,9 @@
 //! A deploy as the commands, the API and the web page show it.
 
 use super::health::{self, Health};
-use super::{Deploy, history};
-use crate::apply::Difference;
+use super::history;
+use super::records::Deploy;
+use crate::apply::difference::Difference;
 use regrow_model::deploy::{Commit, CommitId, Phase, Rollout, Verdict};
 use regrow_model::{Name, Ref, Revision, Time};
 use serde::{Deserialize, Serialize};

@@ -16,6 +16,7 @@ mod data;
 mod hooks;
 mod outcome;
 mod start;
+pub(crate) mod status;
 mod stop;
 
 pub(crate) use data::remember as remember_data;
@@ -23,8 +24,10 @@ pub use hooks::{Hooked, Wanted, hooked, wanted};
 pub use outcome::{ending, exited, outcome};
 pub(crate) use stop::superseded;
 
+use super::service::checks::has_checks;
 use super::service::endpoint;
-use super::{Member, Roster, deploy, image, record};
+use super::{Member, Roster, image, record};
+use crate::features::deploy::records::awaited_by_instance;
 use regrow_model::desired::Goal;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Phase};
@@ -82,7 +85,7 @@ fn step(view: &View, member: &Member<'_>, now: Time) -> Step {
         (Goal::Run, None) if member.assignment.not_before > now => Step::Wait(member.assignment.not_before),
         // The node pulls it, and what is recorded then is what wakes this planner.
         (Goal::Run, None) if image::awaited(view, member.assignment).is_some() => Step::Nothing,
-        (Goal::Run, None) if deploy::awaited_by_instance(view, member.id, member.assignment).is_some() => Step::Nothing,
+        (Goal::Run, None) if awaited_by_instance(view, member.id, member.assignment).is_some() => Step::Nothing,
         (Goal::Run, None | Some(Phase::Starting)) => {
             start::assigned(view, member, now).map_or(Step::Nothing, Step::Start)
         }
@@ -181,11 +184,6 @@ fn unchecked(view: &View, member: &Member<'_>, now: Time) -> Option<Planned> {
     let mut planned = record(object.clone(), changes, why.clone(), cause);
     planned.events.push(Draft::new(EventKind::Passing, object, why, cause));
     Some(planned)
-}
-
-/// The service has checks that must be run: without any, a running process is healthy.
-pub(crate) fn has_checks(view: &View, service: &Name) -> bool {
-    view.services.get(service).is_some_and(|wanted| wanted.spec.checks.iter().any(|check| !check.is_process()))
 }
 
 #[cfg(test)]
