@@ -10,8 +10,8 @@
 
 use super::Handle;
 use super::gossip::GossipHandle;
+use crate::api::membership::{Membership, TimedEvent};
 use crate::background::{Task, Ticker};
-use regrow_api::membership::{Membership, TimedEvent};
 use regrow_control::reconcile::Reconciler;
 use regrow_gossip::{Event, Member, Status};
 use regrow_model::observed::{self, Listing};

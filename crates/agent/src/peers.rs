@@ -2,9 +2,9 @@
 
 use super::Handle;
 use super::gossip::{GossipHandle, MemberHistory, reason};
+use crate::api::membership::{Membership, TimedEvent};
 use crate::background::{Task, Ticker};
 use crate::inbox::Message;
-use regrow_api::membership::{Membership, TimedEvent};
 use regrow_backoff::Backoff;
 use regrow_control::reconcile::Input;
 use regrow_gossip::{Event, Member, Status};

@@ -5,7 +5,7 @@ use super::{events, secrets};
 use crate::handle::{Handle, order};
 use crate::output::Logs;
 use regrow_api::wire::{EventsQuery, LogsQuery, RenderedFile, RenderedTemplate, UsageQuery};
-use regrow_api::{Agent, AgentError, BoxFuture, Lines, OutputOf};
+use regrow_api::{AgentError, BoxFuture, Lines, OutputOf};
 use regrow_control::apply::{self, Difference, Replication, Resolved};
 use regrow_control::explain::{self, Explanation};
 use regrow_control::reconcile::{Answer, Command};
@@ -21,8 +21,9 @@ use regrow_node::clock::now;
 use regrow_queue::Queue;
 use std::time::Instant;
 
-impl Agent for Handle {
-    fn status(&self) -> BoxFuture<'_, Result<Status, AgentError>> {
+impl Handle {
+    /// The cluster at a glance.
+    pub fn status(&self) -> BoxFuture<'_, Result<Status, AgentError>> {
         Box::pin(async {
             let status =
                 self.report(|it| Status { node: Some(it.node.clone()), ..status::status(&it.view, &it.held, now()) });
@@ -32,30 +33,36 @@ impl Agent for Handle {
         })
     }
 
-    fn hosts(&self) -> BoxFuture<'_, Result<ClusterHosts, AgentError>> {
+    /// The machines of the cluster.
+    pub fn hosts(&self) -> BoxFuture<'_, Result<ClusterHosts, AgentError>> {
         Box::pin(self.report(|it| status::hosts::hosts(&it.view)))
     }
 
-    fn usage(&self, query: UsageQuery) -> BoxFuture<'_, Result<Usage, AgentError>> {
+    /// What nodes and their instances use.
+    pub fn usage(&self, query: UsageQuery) -> BoxFuture<'_, Result<Usage, AgentError>> {
         Box::pin(crate::usage::gather(self, query))
     }
 
-    fn preview(&self, resolved: Resolved) -> BoxFuture<'_, Result<(Vec<Difference>, Plan), AgentError>> {
+    /// What applying a spec would change, and the first actions of the agent.
+    pub fn preview(&self, resolved: Resolved) -> BoxFuture<'_, Result<(Vec<Difference>, Plan), AgentError>> {
         Box::pin(async { self.dry_run(move |it| it.of_spec(&resolved, now())).await?.map_err(|error| order(&error)) })
     }
 
-    fn store_members(&self, wanted: Replication) -> BoxFuture<'_, Result<Vec<StoreMember>, AgentError>> {
+    /// The members that an order to replicate the store would start.
+    pub fn store_members(&self, wanted: Replication) -> BoxFuture<'_, Result<Vec<StoreMember>, AgentError>> {
         Box::pin(async move {
             let members = self.look(move |reconciler| apply::members(reconciler.view(), &wanted)).await?;
             members.map_err(|error| order(&error))
         })
     }
 
-    fn plan(&self) -> BoxFuture<'_, Result<Plan, AgentError>> {
+    /// What the agent would do now, without a change of the spec.
+    pub fn plan(&self) -> BoxFuture<'_, Result<Plan, AgentError>> {
         Box::pin(self.dry_run(|it| it.plan(now())))
     }
 
-    fn command(&self, mut command: Command) -> BoxFuture<'_, Result<Answer, AgentError>> {
+    /// Changes something.
+    pub fn command(&self, mut command: Command) -> BoxFuture<'_, Result<Answer, AgentError>> {
         Box::pin(async move {
             // What the agent knows may be old: even `nothing to do` could be wrong.
             self.check_store()?;
@@ -78,11 +85,13 @@ impl Agent for Handle {
         })
     }
 
-    fn require(&self, feature: Feature) -> BoxFuture<'_, Result<(), AgentError>> {
+    /// Refuses a feature that the agent of some node lacks.
+    pub fn require(&self, feature: Feature) -> BoxFuture<'_, Result<(), AgentError>> {
         Box::pin(async move { self.look(move |it| apply::require(it.view(), feature)).await?.map_err(|it| order(&it)) })
     }
 
-    fn drained(&self, node: Name) -> BoxFuture<'_, Result<Vec<Drained>, AgentError>> {
+    /// What draining a node would do to each instance there.
+    pub fn drained(&self, node: Name) -> BoxFuture<'_, Result<Vec<Drained>, AgentError>> {
         Box::pin(async move {
             let wanted = node.clone();
             let known = self.look(move |reconciler| {
@@ -94,7 +103,8 @@ impl Agent for Handle {
         })
     }
 
-    fn explain(&self, object: Ref) -> BoxFuture<'_, Result<Explanation, AgentError>> {
+    /// Why an object is as it is.
+    pub fn explain(&self, object: Ref) -> BoxFuture<'_, Result<Explanation, AgentError>> {
         Box::pin(async move {
             let (events, missing) = match events::all(&self.records).await {
                 Ok(events) => (events, None),
@@ -121,7 +131,8 @@ impl Agent for Handle {
         })
     }
 
-    fn template(&self, name: Name) -> BoxFuture<'_, Result<RenderedTemplate, AgentError>> {
+    /// What a template renders to now, beside what is on disk.
+    pub fn template(&self, name: Name) -> BoxFuture<'_, Result<RenderedTemplate, AgentError>> {
         Box::pin(async move {
             let wanted = name.clone();
             let (rendered, placed) =
@@ -146,11 +157,13 @@ impl Agent for Handle {
         })
     }
 
-    fn events(&self, query: EventsQuery) -> BoxFuture<'_, Result<Lines, AgentError>> {
+    /// Events, oldest first.
+    pub fn events(&self, query: EventsQuery) -> BoxFuture<'_, Result<Lines, AgentError>> {
         Box::pin(events::lines(self.records.clone(), query))
     }
 
-    fn logs(&self, of: OutputOf, query: LogsQuery) -> BoxFuture<'_, Result<Lines, AgentError>> {
+    /// Output of instances, oldest first, from whichever nodes have it.
+    pub fn logs(&self, of: OutputOf, query: LogsQuery) -> BoxFuture<'_, Result<Lines, AgentError>> {
         let (world, record_store, others) = (self.world.clone(), self.records.clone(), self.others.clone());
         Box::pin(Logs { agent: self.clone(), world, record_store, others }.lines(of, query))
     }

@@ -1,6 +1,7 @@
 //! An agent that serves, and its shutdown.
 
 use crate::access::Journal;
+use crate::api::membership::Membership;
 use crate::background::Tasks;
 use crate::config::Settings;
 use crate::feature::Phase;
@@ -14,7 +15,6 @@ use crate::service_manager::{self, State};
 use crate::store_members::MemberProcess;
 use futures_util::future::join_all;
 use regrow_api::BoxFuture;
-use regrow_api::membership::Membership;
 use regrow_client::exit::{Failure, say};
 use regrow_model::observed::Node;
 use std::pin::pin;

@@ -1,6 +1,7 @@
 //! An agent whose loop runs, and that serves no request yet.
 
 use crate::access::Journal;
+use crate::api::membership::Membership;
 use crate::config::Settings;
 use crate::doctor::{self, DoctorApi};
 use crate::feature::Feature;
@@ -12,7 +13,6 @@ use crate::store_location::Hosted;
 use crate::store_members::MemberSupervisor;
 use crate::{backups, listing, lookups, other_store, peers, secrets, tidy, usage};
 use regrow_api::access::Guard;
-use regrow_api::membership::Membership;
 use regrow_api::mount::{Api, mount};
 use regrow_store::relocate::Switch;
 use std::sync::Arc;
@@ -63,13 +63,13 @@ impl Setup {
         let agent = &self.agent;
         let findings = features.iter_mut().filter_map(|it| it.findings.take()).collect();
         let core = [
-            regrow_api::agent::http::api(Arc::new(agent.clone())),
-            regrow_api::membership::http::api(agent.gossip.clone().map(|it| Arc::new(it) as Arc<dyn Membership>)),
-            regrow_api::secrets::api(Arc::new(secrets::SecretsApi(agent.clone())), Arc::new(agent.clone())),
-            regrow_api::pools::api(Arc::new(agent.clone())),
-            regrow_api::docker::http::api(Arc::new(agent.docker())),
-            regrow_api::doctor::api(Arc::new(DoctorApi::new(agent.clone(), &self.settings, findings))),
-            regrow_api::metrics::api(Arc::new(agent.clone())),
+            crate::api::cluster::api(agent.clone()),
+            crate::api::membership::http::api(agent.gossip.clone().map(|it| Arc::new(it) as Arc<dyn Membership>)),
+            crate::api::secrets::api(Arc::new(secrets::SecretsApi(agent.clone())), agent.clone()),
+            crate::api::pools::api(agent.clone()),
+            crate::api::docker::http::api(Arc::new(agent.docker())),
+            crate::api::doctor::api(Arc::new(DoctorApi::new(agent.clone(), &self.settings, findings))),
+            crate::api::metrics::api(agent.clone()),
         ];
         features.iter_mut().flat_map(|it| std::mem::take(&mut it.apis)).chain(core).collect()
     }

@@ -1,6 +1,6 @@
 //! The types that travel between the command line and the agent.
 
-use crate::agent::OutputOf;
+use crate::answer::OutputOf;
 use axum::http::StatusCode;
 use regrow_control::apply::{self, Difference, ResolveErrors, Resolved};
 use regrow_model::access::Grant;
@@ -39,7 +39,7 @@ impl Bundle {
         self.resolve_within(apply::SizeLimit::FULL)
     }
 
-    pub(crate) fn resolve_within(&self, limit: apply::SizeLimit) -> Result<Resolved, ResolveErrors> {
+    pub fn resolve_within(&self, limit: apply::SizeLimit) -> Result<Resolved, ResolveErrors> {
         let resolved = apply::resolve_within(&self.root, &self.files, &self.sources, limit)?;
         let (real_root, replace_cluster) = (self.real_root.clone(), self.replace_cluster.clone());
         Ok(Resolved { real_root, replace_cluster, ..resolved })

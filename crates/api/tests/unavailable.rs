@@ -4,13 +4,15 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use regrow_access::api::login::{Logins, Methods, Proof, Session};
 use regrow_access::api::tokens::Registry;
-use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
-use regrow_api::membership::{JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent};
+use regrow_agent::api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
+use regrow_agent::api::membership::{JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent};
+use regrow_agent::api::metrics::Metrics;
+use regrow_agent::api::secrets;
 use regrow_api::mount::Api;
 use regrow_api::wire::{
     AuditQuery, CreatedToken, EventsQuery, LogsQuery, RenderedTemplate, TokenLine, TokenRequest, UsageQuery,
 };
-use regrow_api::{Agent, AgentError, Backends, BoxFuture, Lines, Metrics, OutputOf, secrets};
+use regrow_api::{Agent, AgentError, Backends, BoxFuture, Lines, OutputOf};
 use regrow_consul::api::ConsulBackend;
 use regrow_consul::registrations::{Catalogs, ServiceRegistry};
 use regrow_control::features::registry;
@@ -186,7 +188,7 @@ impl Jobs for Unavailable {
     }
 }
 
-impl regrow_api::Doctor for Unavailable {
+impl regrow_agent::api::doctor::Doctor for Unavailable {
     fn findings(&self, _: Addressee) -> regrow_api::Answer<'_, Vec<Finding>> {
         unavailable()
     }

@@ -29,7 +29,7 @@ pub fn id(text: &str) -> InstanceId {
 
 /// What becomes of one action of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub enum Fate {
     /// Nothing: the transaction did not go through, or its turn does not come.
     Left,
     /// It is done, and the agent ends before it has recorded so.

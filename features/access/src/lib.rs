@@ -21,6 +21,6 @@ pub fn start(setup: &Setup) -> (Feature, Arc<LimitedLogins>) {
     let logins = Arc::new(LoginsApi { agent: agent.clone(), tokens: tokens.clone(), secrets: agent.secrets.clone() });
     let tasks = setup.settings.keys.iter().map(|_| tasks::task(logins.clone())).collect();
     let logins = LimitedLogins::new(logins);
-    let apis = vec![api::tokens::api(tokens, Arc::new(agent.clone())), api::login::http::api(logins.clone())];
+    let apis = vec![api::tokens::api(tokens, agent.clone()), api::login::http::api(logins.clone())];
     (Feature { tasks, apis, ..Feature::default() }, logins)
 }

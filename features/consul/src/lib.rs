@@ -10,9 +10,9 @@ mod tasks;
 use api::{Consul, ConsulBackend};
 use futures_util::FutureExt;
 use registry::RegistryApi;
+use regrow_agent::api::membership::Membership;
 use regrow_agent::config::registry::DNS_DEFAULT;
 use regrow_agent::{Bound, Feature, Setup, Task, Ticker, source};
-use regrow_api::membership::Membership;
 
 use regrow_control::doctor::Finding;
 use std::convert::Infallible;
@@ -39,7 +39,7 @@ pub async fn start(setup: &mut Setup) -> Feature {
     }));
     let backend = ConsulBackend { datacenter: settings.dns.datacenter.clone(), store: agent.store.clone(), events };
     let membership = agent.gossip.clone().map(|it| Arc::new(it) as Arc<dyn Membership>);
-    let consul = Consul::new(backend, registry.clone(), Arc::new(agent.clone()), membership, Arc::new(agent.clone()));
+    let consul = Consul::new(backend, registry.clone(), agent.clone(), membership);
     let lacks_dns = settings.dns_address.is_none() && setup.listeners.dns.is_none();
     let (config, catalogs, node) = (settings.dns.clone(), registry.catalogs(), registry.node());
     let dns = setup.listeners.dns.take().map(async move |listener| {

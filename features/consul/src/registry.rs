@@ -4,7 +4,7 @@ use crate::registrations::Catalogs;
 use crate::tasks::files;
 use regrow_agent::Handle;
 use regrow_agent::handle::order;
-use regrow_api::{Agent, AgentError};
+use regrow_api::AgentError;
 use regrow_control::features::registry::{Operation, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::key::LEADER;

@@ -3,7 +3,7 @@
 use super::file_store::FileStore;
 use crate::client::{Mirror, Remote};
 use regrow_agent::Handle;
-use regrow_api::{Agent, AgentError};
+use regrow_api::AgentError;
 use regrow_control::features::deploy::Request;
 use regrow_control::reconcile::{Command, Reconciler};
 use regrow_model::{Name, View, desired, spec};

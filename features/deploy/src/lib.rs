@@ -38,7 +38,7 @@ struct Running {
 /// Starts deploys from git.
 pub fn start(agent: &Handle) -> Feature {
     let context = Arc::new(Context::new(agent.clone(), agent.store.clone(), agent.data.join("git")));
-    let backend = api::http::Backend { deploys: context.clone(), agent: Arc::new(agent.clone()) };
+    let backend = api::http::Backend { deploys: context.clone(), agent: agent.clone() };
     let apis = vec![api::http::api(backend.clone()), api::webhook::api(backend)];
     Feature {
         tasks: vec![regrow_agent::Task::new("deploys", context, supervise).on_change(TICK)],

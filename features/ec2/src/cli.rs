@@ -1,5 +1,5 @@
 use clap::{Args, Subcommand};
-use regrow_api::pools::Holder;
+use regrow_agent::api::pools::Holder;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::format;

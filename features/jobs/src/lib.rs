@@ -56,7 +56,7 @@ pub async fn start(setup: &Setup, logs: LogArchive) -> Result<Feature, Failure> 
     let apis = vec![
         api::http::api(jobs.clone()),
         api::webhooks::api(jobs.clone()),
-        api::ansible::api(jobs, Arc::new(agent.clone())),
+        api::ansible::api(jobs, Some(agent.clone())),
     ];
     Ok(Feature { tasks, apis, drained, ..Feature::default() })
 }

@@ -12,7 +12,7 @@ use regrow_agent::record_store::RecordStore;
 use regrow_agent::task::spawn;
 use regrow_agent::{Feature, Handle};
 use regrow_api::wire::UsageQuery;
-use regrow_api::{Agent, AgentError, Lines};
+use regrow_api::{AgentError, Lines};
 use regrow_control::explain::{Explanation, explain};
 use regrow_control::features::job::order::{self, RunRequest};
 use regrow_control::reconcile::Command;
@@ -60,7 +60,7 @@ pub fn start(agent: &Handle, logins: Arc<LimitedLogins>, logs: LogArchive) -> Fe
     let (jobs, scripts) =
         (Arc::new(JobsApi::new(agent.clone())), Arc::new(scripts::runner::ScriptRunner(agent.clone())));
     let dashboard = Arc::new(DashboardApi::new(agent.clone(), jobs.clone(), agent.records.clone()));
-    let (agent, logs, streams) = (Arc::new(agent.clone()), logs, Default::default());
+    let (agent, logs, streams) = (agent.clone(), logs, Default::default());
     let pages = api::Pages { dashboard, agent, jobs, scripts: scripts.clone(), logins, logs, streams };
     let apis = api::apis(pages).into_iter().chain([scripts::api(scripts)]).collect();
     Feature { apis, ..Feature::default() }

@@ -4,7 +4,7 @@ use crate::api::LogSource;
 use regrow_agent::Handle;
 use regrow_agent::task::spawn;
 use regrow_api::wire::LogsQuery;
-use regrow_api::{Agent, AgentError, Lines, OutputOf};
+use regrow_api::{AgentError, Lines, OutputOf};
 use regrow_client::exit::plain;
 use regrow_client::run_log;
 use regrow_jobs::api::Jobs;

@@ -4,9 +4,9 @@ mod pin;
 
 use super::Handle;
 use super::other_agents::{self, OtherAgents, refused};
+use crate::api::docker::{Addressee, Archive, FindImage, FoundImage, PushedImage};
 use crate::secrets::Secrets;
-use regrow_api::docker::{Addressee, Archive, Docker, FindImage, FoundImage, PushedImage};
-use regrow_api::{AgentError, Answer};
+use regrow_api::AgentError;
 use regrow_client::connection::{Client, escaped};
 use regrow_control::doctor::{self, Finding};
 use regrow_control::features::image::push_targets;
@@ -59,88 +59,90 @@ impl DockerApi {
     }
 }
 
-impl Docker for DockerApi {
-    fn nodes(&self, image: Option<String>) -> Answer<'_, Vec<Name>> {
-        Box::pin(self.agent.look(move |it| match image {
-            Some(image) => push_targets(it.view(), &image),
-            None => {
-                let with_instances = it.view().active_assignments().map(|(_, assignment)| &assignment.node);
-                let all: BTreeSet<&Name> = it.view().nodes.keys().chain(with_instances).chain([it.node()]).collect();
-                all.into_iter().cloned().collect()
-            }
-        }))
-    }
-
-    fn findings(&self, at: Addressee) -> Answer<'_, Vec<Finding>> {
-        Box::pin(async move {
-            if let Some((client, path)) = self.forward(&at, "findings").await? {
-                return client.get(&path).await.map_err(refused);
-            }
-            let facts = self.world.containers().facts().await;
-            self.agent.look(|it| doctor::docker(it.view(), it.node(), facts)).await
-        })
-    }
-
-    fn unused(&self, at: Addressee) -> Answer<'_, Vec<Resource>> {
-        Box::pin(async move {
-            match self.forward(&at, "unused").await? {
-                Some((client, path)) => client.get(&path).await.map_err(refused),
-                None => self.unused_here().await,
-            }
-        })
-    }
-
-    fn prune(&self, at: Addressee, resource: Resource) -> Answer<'_, ()> {
-        Box::pin(async move {
-            if let Some((client, path)) = self.forward(&at, "prune").await? {
-                return client.post(&path, &resource).await.map_err(refused);
-            }
-            let Resource { kind, id, name, .. } = resource;
-            let unused = self.unused_here().await?.into_iter().find(|unused| unused.kind == kind && unused.id == id);
-            let in_use = || AgentError::Refused(format!("{} {name} is in use, or is not Regrow's", kind.as_str()));
-            self.world.containers().remove(&unused.ok_or_else(in_use)?).await.map_err(failed)
-        })
-    }
-
-    fn find(&self, at: Addressee, wanted: FindImage) -> Answer<'_, Option<FoundImage>> {
-        Box::pin(async move {
-            if let Some((client, path)) = self.forward(&at, "find").await? {
-                return client.post(&path, &wanted).await.map_err(refused);
-            }
-            let containers = self.world.containers();
-            match wanted {
-                FindImage::Node { name } => {
-                    let found =
-                        containers.local_image(&name).await.map_err(|error| AgentError::Unavailable(error.text))?;
-                    Ok(found.map(|LocalImage { pinned, may_be_local_only }| FoundImage { pinned, may_be_local_only }))
+impl DockerApi {
+    /// The nodes that may need an image, or all nodes.
+    pub(crate) async fn nodes(&self, image: Option<String>) -> Result<Vec<Name>, AgentError> {
+        self.agent
+            .look(move |it| match image {
+                Some(image) => push_targets(it.view(), &image),
+                None => {
+                    let with_instances = it.view().active_assignments().map(|(_, assignment)| &assignment.node);
+                    let all: BTreeSet<&Name> =
+                        it.view().nodes.keys().chain(with_instances).chain([it.node()]).collect();
+                    all.into_iter().cloned().collect()
                 }
-                FindImage::Registry { name, registry } => {
-                    let login = login(&self.secrets, registry.as_ref()).await.map_err(failed)?;
-                    let pinned = containers.registry_image(&name, login).await.map_err(failed)?;
-                    Ok(Some(FoundImage { pinned, may_be_local_only: false }))
-                }
-            }
-        })
+            })
+            .await
     }
 
-    fn layers(&self, at: Addressee, layers: Vec<String>) -> Answer<'_, usize> {
-        Box::pin(async move {
-            match self.forward(&at, "layers").await? {
-                Some((client, path)) => client.post(&path, &layers).await.map_err(refused),
-                None => self.world.containers().known_layers(&layers).await.map_err(failed),
-            }
-        })
+    /// What `regrow doctor` finds about Docker there.
+    pub(crate) async fn findings(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
+        if let Some((client, path)) = self.forward(&at, "findings").await? {
+            return client.get(&path).await.map_err(refused);
+        }
+        let facts = self.world.containers().facts().await;
+        self.agent.look(|it| doctor::docker(it.view(), it.node(), facts)).await
     }
 
-    fn load(&self, at: Addressee, PushedImage { name, digests }: PushedImage, archive: Archive) -> Answer<'_, ()> {
-        Box::pin(async move {
-            if let Some((client, path)) = self.forward(&at, "image").await? {
-                let path = format!("{path}&name={}&digests={}", escaped(&name), escaped(&digests));
-                return client.upload(&path, archive).await.map_err(refused);
+    /// What `regrow prune` can remove there.
+    pub(crate) async fn unused(&self, at: Addressee) -> Result<Vec<Resource>, AgentError> {
+        match self.forward(&at, "unused").await? {
+            Some((client, path)) => client.get(&path).await.map_err(refused),
+            None => self.unused_here().await,
+        }
+    }
+
+    /// Removes one of these. Errors: `Refused`, it is not unused any more.
+    pub(crate) async fn prune(&self, at: Addressee, resource: Resource) -> Result<(), AgentError> {
+        if let Some((client, path)) = self.forward(&at, "prune").await? {
+            return client.post(&path, &resource).await.map_err(refused);
+        }
+        let Resource { kind, id, name, .. } = resource;
+        let unused = self.unused_here().await?.into_iter().find(|unused| unused.kind == kind && unused.id == id);
+        let in_use = || AgentError::Refused(format!("{} {name} is in use, or is not Regrow's", kind.as_str()));
+        self.world.containers().remove(&unused.ok_or_else(in_use)?).await.map_err(failed)
+    }
+
+    /// What the name of an image means there. Errors: `Unavailable`, the node has no Docker that answers.
+    pub(crate) async fn find(&self, at: Addressee, wanted: FindImage) -> Result<Option<FoundImage>, AgentError> {
+        if let Some((client, path)) = self.forward(&at, "find").await? {
+            return client.post(&path, &wanted).await.map_err(refused);
+        }
+        let containers = self.world.containers();
+        match wanted {
+            FindImage::Node { name } => {
+                let found = containers.local_image(&name).await.map_err(|error| AgentError::Unavailable(error.text))?;
+                Ok(found.map(|LocalImage { pinned, may_be_local_only }| FoundImage { pinned, may_be_local_only }))
             }
-            let digests: Vec<&str> = digests.split_terminator(',').collect();
-            self.world.containers().load(&name, &digests, archive).await.map_err(failed)
-        })
+            FindImage::Registry { name, registry } => {
+                let login = login(&self.secrets, registry.as_ref()).await.map_err(failed)?;
+                let pinned = containers.registry_image(&name, login).await.map_err(failed)?;
+                Ok(Some(FoundImage { pinned, may_be_local_only: false }))
+            }
+        }
+    }
+
+    /// How many of these layers an archive for the node can leave out.
+    pub(crate) async fn layers(&self, at: Addressee, layers: Vec<String>) -> Result<usize, AgentError> {
+        match self.forward(&at, "layers").await? {
+            Some((client, path)) => client.post(&path, &layers).await.map_err(refused),
+            None => self.world.containers().known_layers(&layers).await.map_err(failed),
+        }
+    }
+
+    /// Loads an image.
+    pub(crate) async fn load(
+        &self,
+        at: Addressee,
+        PushedImage { name, digests }: PushedImage,
+        archive: Archive,
+    ) -> Result<(), AgentError> {
+        if let Some((client, path)) = self.forward(&at, "image").await? {
+            let path = format!("{path}&name={}&digests={}", escaped(&name), escaped(&digests));
+            return client.upload(&path, archive).await.map_err(refused);
+        }
+        let digests: Vec<&str> = digests.split_terminator(',').collect();
+        self.world.containers().load(&name, &digests, archive).await.map_err(failed)
     }
 }
 

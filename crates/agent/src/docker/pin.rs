@@ -4,9 +4,9 @@
 //! the registry, once.
 
 use super::DockerApi;
+use crate::api::docker::{Addressee, FindImage, FoundImage};
 use futures_util::StreamExt;
 use regrow_api::AgentError;
-use regrow_api::docker::{Addressee, Docker, FindImage, FoundImage};
 use regrow_control::apply::{self, Resolved};
 use regrow_model::Name;
 use regrow_model::image::{ImageName, is_id};

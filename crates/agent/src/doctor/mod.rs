@@ -13,13 +13,14 @@ pub(super) use skew::task as clock_task;
 use super::Handle;
 use super::docker::DockerApi;
 use super::other_agents::{self, refused};
+use crate::api::docker::Addressee;
 use crate::config::Settings;
 use crate::feature::Source;
 use futures_util::future::join_all;
 use names::Names;
 use prober::Prober;
-use regrow_api::docker::{Addressee, Docker};
-use regrow_api::{AgentError, Answer, Doctor};
+use regrow_api::AgentError;
+
 use regrow_control::doctor::clock::{self, Offset};
 use regrow_control::doctor::{Finding, Severity, docker, links, peers};
 use regrow_model::Name;
@@ -35,7 +36,7 @@ const DOCKER_TIMEOUT: Duration = Duration::from_secs(20);
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Answers requests for the findings of any node.
-pub(super) struct DoctorApi {
+pub struct DoctorApi {
     agent: Handle,
     node: Name,
     data: PathBuf,
@@ -121,32 +122,32 @@ impl DoctorApi {
     }
 }
 
-impl Doctor for DoctorApi {
-    fn tasks(&self, at: Addressee) -> Answer<'_, Vec<Finding>> {
-        Box::pin(async move {
-            if !at.forwarded && at.node != self.node {
-                return self.forward(at.node, "tasks").await;
-            }
-            other_agents::check_addressee(Some(&at.node), &self.node)?;
-            Ok(self.agent.tasks.findings(now()))
-        })
+impl DoctorApi {
+    /// A finding for each background task of a node.
+    pub(crate) async fn tasks(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
+        if !at.forwarded && at.node != self.node {
+            return self.forward(at.node, "tasks").await;
+        }
+        other_agents::check_addressee(Some(&at.node), &self.node)?;
+        Ok(self.agent.tasks.findings(now()))
     }
 
-    fn findings(&self, at: Addressee) -> Answer<'_, Vec<Finding>> {
-        Box::pin(async move {
-            if at.forwarded || at.node == self.node {
-                other_agents::check_addressee(Some(&at.node), &self.node)?;
-                return self.check_here(at).await;
+    /// What is found on a node and on its links. If its agent cannot be reached, what this node can see of it.
+    ///
+    /// Errors: `NotFound` or `Refused`, its agent is older than this API.
+    pub(crate) async fn findings(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
+        if at.forwarded || at.node == self.node {
+            other_agents::check_addressee(Some(&at.node), &self.node)?;
+            return self.check_here(at).await;
+        }
+        match self.forward(at.node.clone(), "findings").await {
+            Err(AgentError::Unavailable(why)) => {
+                let fix = format!("on {0}: regrow doctor --node {0}", at.node);
+                let mut findings = vec![Finding::problem(format!("cannot check it: {why}")).with_fix(fix)];
+                findings.extend(self.check_from_outside(&at.node).await?);
+                Ok(findings)
             }
-            match self.forward(at.node.clone(), "findings").await {
-                Err(AgentError::Unavailable(why)) => {
-                    let fix = format!("on {0}: regrow doctor --node {0}", at.node);
-                    let mut findings = vec![Finding::problem(format!("cannot check it: {why}")).with_fix(fix)];
-                    findings.extend(self.check_from_outside(&at.node).await?);
-                    Ok(findings)
-                }
-                answer => answer,
-            }
-        })
+            answer => answer,
+        }
     }
 }

@@ -1,10 +1,10 @@
 //! Probes the ports, the MTU and the clocks of peers.
 
 use crate::Handle;
+use crate::api::membership::Membership;
 use crate::gossip::{GossipHandle, Pinger};
 use futures_util::future::join_all;
 use regrow_api::AgentError;
-use regrow_api::membership::Membership;
 use regrow_control::doctor::links::{Link, Mtu, Udp};
 use regrow_control::doctor::peers::{self, Peer, Service};
 use regrow_gossip::Status;

@@ -9,7 +9,7 @@
 //! that is full (a disk that hangs) loses what comes, counted.
 
 use super::keys;
-use regrow_api::membership::TimedEvent;
+use crate::api::membership::TimedEvent;
 use regrow_gossip::Snapshot;
 use regrow_gossip::wire::{Key, Keyring};
 use serde::{Deserialize, Serialize};

@@ -6,12 +6,12 @@ use super::history::MemberHistory;
 use super::node::{self, ASKS, Ask, Bound, Parts};
 use super::ping::Pinger;
 use super::settings::GossipSettings;
+use crate::api::membership::{
+    EVENTS_KEPT, JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent,
+};
 use crate::handlers;
 use crate::task::spawn;
 use regrow_api::BoxFuture;
-use regrow_api::membership::{
-    EVENTS_KEPT, JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent,
-};
 use regrow_client::exit::Failure;
 use regrow_gossip::{Config, Coordinate, Event, Gossip, Input, KeyOp, KeyReport, QueryRequest};
 use std::net::{IpAddr, SocketAddr};

@@ -1,6 +1,6 @@
 //! What became of each member and why, for `explain node/NAME`: the newest happenings about it.
 
-use regrow_api::membership::TimedEvent;
+use crate::api::membership::TimedEvent;
 use regrow_gossip::{Event, Evidence};
 use regrow_model::Time;
 use std::collections::{BTreeMap, VecDeque};

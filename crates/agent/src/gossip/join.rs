@@ -1,6 +1,6 @@
 //! Joins under way: who asked for which addresses, and what came of each.
 
-use regrow_api::membership::JoinResult;
+use crate::api::membership::JoinResult;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use tokio::sync::oneshot;

@@ -3,7 +3,7 @@
 use super::disk::Disk;
 use super::join::Joins;
 use super::stream::{self, Note, Writes};
-use regrow_api::membership::{JoinResult, QueryAnswer, TimedEvent};
+use crate::api::membership::{JoinResult, QueryAnswer, TimedEvent};
 use regrow_client::exit::Failure;
 use regrow_gossip::{
     CommandError, Config, ConfigError, Event, Gossip, Input, KeyOp, KeyReport, Output, QueryRequest, Rng, Snapshot,

@@ -18,10 +18,10 @@ pub(crate) use script::Handler;
 
 use super::gossip::GossipHandle;
 use super::task::spawn;
+use crate::api::membership::TimedEvent;
 use case::Case;
 use journal::Journal;
 use pool::{Job, Line};
-use regrow_api::membership::TimedEvent;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 

@@ -3,9 +3,9 @@
 use super::case::Case;
 use super::{Shared, WAITING_MAX};
 use crate::NOTIFY_SOCKET;
+use crate::api::membership::Membership;
 use crate::gossip::GossipHandle;
 use crate::task::TaskSet;
-use regrow_api::membership::Membership;
 use regrow_gossip::Input;
 use regrow_node::{Script, handle};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -1,7 +1,8 @@
 //! Gathers an agent's metrics.
 
 use crate::handle::Handle;
-use regrow_api::{AgentError, BoxFuture, Metrics};
+use regrow_api::AgentError;
+
 use regrow_control::metrics::MetricKind::{Counter, Gauge};
 use regrow_control::metrics::{self, Known, Page};
 use regrow_model::run::State;
@@ -20,7 +21,8 @@ const ENDS: [State; 7] =
     [State::Succeeded, State::Failed, State::Cancelled, State::TimedOut, State::Lost, State::Expired, State::Skipped];
 
 impl Handle {
-    async fn gather(&self) -> Result<Page, AgentError> {
+    /// All metrics of this agent, also while the store is unreachable. Errors: `Unavailable`, the agent is ending.
+    pub async fn metrics(&self) -> Result<Page, AgentError> {
         // Another agent may lead as soon as this one's lease has ended, whether this one knows it or not.
         let has_lease = self.store_contact.has_lease();
         let tally = self.records.tally();
@@ -68,12 +70,6 @@ impl Handle {
             Err(error) => tracing::debug!("cannot read what this process uses: {error}"),
         }
         Ok(page)
-    }
-}
-
-impl Metrics for Handle {
-    fn page(&self) -> BoxFuture<'_, Result<Page, AgentError>> {
-        Box::pin(self.gather())
     }
 }
 

@@ -2,9 +2,9 @@
 
 use super::{rotation, submit};
 use crate::Handle;
+use crate::api::secrets::{Rotate, Rotated, SetSecret, SetSecrets};
 use crate::handle::order;
-use regrow_api::secrets::{Rotate, Rotated, Secrets, SetSecret, SetSecrets};
-use regrow_api::{AgentError, Answer};
+use regrow_api::AgentError;
 use regrow_control::features::secret::{self, Request, SecretError, SecretsStatus};
 use regrow_encryption::Key;
 use regrow_model::limits::SECRET_BYTES_MAX;
@@ -13,36 +13,39 @@ use regrow_model::{CauseId, Name};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
 
-pub(crate) struct SecretsApi(pub(crate) Handle);
+pub struct SecretsApi(pub(crate) Handle);
 
-impl Secrets for SecretsApi {
-    fn status(&self) -> Answer<'_, SecretsStatus> {
-        Box::pin(self.0.look(|it| secret::status(it.view())))
+impl SecretsApi {
+    /// The secrets without their values, and the state of the keys.
+    pub(crate) async fn status(&self) -> Result<SecretsStatus, AgentError> {
+        self.0.look(|it| secret::status(it.view())).await
     }
 
-    fn set(&self, SetSecrets { values, dry_run }: SetSecrets) -> Answer<'_, (Vec<SetSecret>, Option<CauseId>)> {
-        Box::pin(async move {
-            values.iter().try_for_each(|(name, value)| check(name, value))?;
-            self.0.check_store()?;
-            let keyring = if dry_run { stored_or_new(&self.0).await? } else { keyring(&self.0).await? };
-            let changed = self.seal_changed(keyring, values.clone()).await?;
-            let cause = match dry_run || changed.is_empty() {
-                true => None,
-                false => Some(submit(&self.0, Request::Set(changed.clone())).await?),
-            };
-            let known = self.status().await?.secrets.into_iter().map(|it| (it.name, (it.version, it.used_by)));
-            let mut known: BTreeMap<_, _> = known.collect();
-            let result = |name: Name| {
-                let ((version, used_by), changed) =
-                    (known.remove(&name).unwrap_or_default(), changed.contains_key(&name));
-                SetSecret { name, version: version + u64::from(dry_run && changed), changed, used_by }
-            };
-            Ok((values.into_keys().map(result).collect(), cause))
-        })
+    /// Sets all of them, or none. Also returns the chain of the change, if there was one.
+    pub(crate) async fn set(
+        &self,
+        SetSecrets { values, dry_run }: SetSecrets,
+    ) -> Result<(Vec<SetSecret>, Option<CauseId>), AgentError> {
+        values.iter().try_for_each(|(name, value)| check(name, value))?;
+        self.0.check_store()?;
+        let keyring = if dry_run { stored_or_new(&self.0).await? } else { keyring(&self.0).await? };
+        let changed = self.seal_changed(keyring, values.clone()).await?;
+        let cause = match dry_run || changed.is_empty() {
+            true => None,
+            false => Some(submit(&self.0, Request::Set(changed.clone())).await?),
+        };
+        let known = self.status().await?.secrets.into_iter().map(|it| (it.name, (it.version, it.used_by)));
+        let mut known: BTreeMap<_, _> = known.collect();
+        let result = |name: Name| {
+            let ((version, used_by), changed) = (known.remove(&name).unwrap_or_default(), changed.contains_key(&name));
+            SetSecret { name, version: version + u64::from(dry_run && changed), changed, used_by }
+        };
+        Ok((values.into_keys().map(result).collect(), cause))
     }
 
-    fn rotate(&self, request: Rotate) -> Answer<'_, Rotated> {
-        Box::pin(rotation::rotate(&self.0, request))
+    /// Seals all data keys with the first master key of the nodes' sources. Calling it again continues a rotation.
+    pub(crate) async fn rotate(&self, request: Rotate) -> Result<Rotated, AgentError> {
+        rotation::rotate(&self.0, request).await
     }
 }
 

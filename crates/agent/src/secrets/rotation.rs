@@ -9,8 +9,8 @@
 use super::api::stored;
 use super::{submit, wait_while};
 use crate::Handle;
+use crate::api::secrets::{Rotate, Rotated};
 use regrow_api::AgentError;
-use regrow_api::secrets::{Rotate, Rotated};
 use regrow_control::features::secret::{Request, rotation};
 use regrow_encryption::Key;
 use regrow_model::secret::Keyring;

@@ -3,7 +3,7 @@
 use super::super::Handle;
 use super::addresses;
 use crate::background::Ticker;
-use regrow_api::Agent;
+
 use regrow_client::credentials::{Access, Endpoints};
 use regrow_control::features::store::{Listed, Step, next, restored};
 use regrow_control::reconcile::Command;

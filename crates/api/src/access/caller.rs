@@ -140,7 +140,7 @@ impl Caller {
     }
 
     /// Whether the caller may apply a spec, and so run any program on the nodes.
-    pub(crate) fn may_apply(&self) -> bool {
+    pub fn may_apply(&self) -> bool {
         self.is_unrestricted() || self.may(&Asked::Objects(Access::Write, Kind::Cluster)).is_ok()
     }
 

@@ -151,7 +151,7 @@ async fn remove(client: &Client, name: &Name, yes: bool, wait: Duration) -> Resu
 
 /// Tells the others that a node is gone for good.
 async fn remove_failed(client: &Client, name: &Name, wait: Duration) -> Result<(), Failure> {
-    let wanted = regrow_api::membership::wire::ForceLeave { name: name.to_string(), prune: false };
+    let wanted = regrow_agent::api::membership::wire::ForceLeave { name: name.to_string(), prune: false };
     match client.post::<serde_json::Value>("/api/gossip/force-leave", &wanted).await {
         // After a restart, gossip does not know nodes that failed before. The store does.
         Err(failure) if failure.code == Code::NotFound => {

@@ -4,7 +4,7 @@ use crate::cli::apply::until_healthy;
 use clap::Args;
 use regrow_agent::Handle;
 use regrow_agent::config::Flags;
-use regrow_api::Agent as _;
+
 use regrow_client::bundle;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, print, print_json, say};

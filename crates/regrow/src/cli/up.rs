@@ -3,7 +3,7 @@ use crate::cli;
 use clap::Args;
 use regrow_agent::Ending;
 use regrow_agent::config::Flags;
-use regrow_api::{Agent as _, AgentError};
+use regrow_api::AgentError;
 use regrow_client::bundle;
 use regrow_client::confirm::can_ask;
 use regrow_client::credentials::data_folder;

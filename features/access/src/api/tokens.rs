@@ -14,10 +14,11 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json};
+use regrow_agent::Handle;
+use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, lines, name, read};
 use regrow_api::wire::{AuditQuery, CreatedToken, Refusal, TokenLine, TokenRequest};
-use regrow_api::{Agent, AgentError};
 use regrow_control::access::Asked;
 use regrow_model::feature::Feature;
 use std::sync::Arc;
@@ -31,7 +32,7 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API of a registry.
-pub fn api(registry: Shared, agent: Arc<dyn Agent>) -> Api {
+pub fn api(registry: Shared, agent: Handle) -> Api {
     Api::new("/api", PERMISSIONS)
         .route("/api/tokens", get(list).post(create).layer(Extension(agent)))
         .route("/api/tokens/{id}", get(show))
@@ -47,7 +48,7 @@ async fn list(State(registry): State<Shared>) -> Answered<Vec<TokenLine>> {
 async fn create(
     State(registry): State<Shared>,
     Extension(context): Extension<RequestContext>,
-    Extension(agent): Extension<Arc<dyn Agent>>,
+    Extension(agent): Extension<Handle>,
     body: Bytes,
 ) -> Answered<CreatedToken> {
     let request: TokenRequest = read(body)?;

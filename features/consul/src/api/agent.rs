@@ -184,7 +184,7 @@ pub(super) async fn force_leave(call: Call) -> Result<()> {
 
 /// Regrow's own metrics, in Prometheus' format or each as a gauge in Consul's.
 pub(super) async fn metrics(call: Call) -> Result {
-    let text = call.consul.metrics.page().await?.into_text();
+    let text = call.consul.agent.metrics().await?.into_text();
     if call.get("format") == Some("prometheus") {
         return Ok(text.into_response());
     }

@@ -3,9 +3,9 @@
 use axum::Extension;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use regrow_agent::api::membership::MembershipError;
 use regrow_api::AgentError;
 use regrow_api::access::Refused;
-use regrow_api::membership::MembershipError;
 use regrow_api::mount::FailureReason;
 use regrow_api::wire::{Refusal, RefusalKind};
 

@@ -7,7 +7,7 @@ use super::call::Call;
 use super::error::{Error, Result};
 use super::wire;
 use crate::registry::RegistryApi;
-use regrow_api::membership::TimedEvent;
+use regrow_agent::api::membership::TimedEvent;
 
 use axum::body::Bytes;
 use base64::{Engine, prelude::BASE64_STANDARD};

@@ -30,9 +30,9 @@ pub use routes::api;
 pub use session::reap as reap_sessions;
 
 use crate::registry::RegistryApi;
-use regrow_api::membership::Membership;
+use regrow_agent::Handle;
+use regrow_agent::api::membership::Membership;
 
-use regrow_api::{Agent, Metrics};
 use regrow_store::Store;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -53,9 +53,8 @@ pub struct Consul {
     store: Arc<dyn Store>,
     events: Events,
     registry: Arc<RegistryApi>,
-    agent: Arc<dyn Agent>,
+    agent: Handle,
     membership: Option<Arc<dyn Membership>>,
-    metrics: Arc<dyn Metrics>,
     responses: blocking::ResponseCache,
     waking: Semaphore,
 }
@@ -64,11 +63,10 @@ impl Consul {
     pub fn new(
         ConsulBackend { datacenter, store, events }: ConsulBackend,
         registry: Arc<RegistryApi>,
-        agent: Arc<dyn Agent>,
+        agent: Handle,
         membership: Option<Arc<dyn Membership>>,
-        metrics: Arc<dyn Metrics>,
     ) -> Consul {
         let (responses, waking) = (blocking::ResponseCache::default(), Semaphore::new(blocking::WAKING_MAX));
-        Consul { datacenter, store, events, registry, agent, membership, metrics, responses, waking }
+        Consul { datacenter, store, events, registry, agent, membership, responses, waking }
     }
 }

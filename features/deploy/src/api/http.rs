@@ -6,8 +6,9 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{MethodRouter, get, post};
-use regrow_api::Agent;
-use regrow_api::agent::http::command;
+use regrow_agent::Handle;
+
+use regrow_agent::api::cluster::command;
 use regrow_api::mount::{Api, Permission, name, not_found, read};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
@@ -24,7 +25,7 @@ type Answered<T> = Result<Json<T>, Refusal>;
 #[derive(Clone)]
 pub struct Backend {
     pub deploys: Arc<Context>,
-    pub agent: Arc<dyn Agent>,
+    pub agent: Handle,
 }
 
 pub fn api(backend: Backend) -> Api {

@@ -4,6 +4,8 @@
 //! objects write to is moved to a folder that all commits share (`shared`).
 
 mod files;
+#[cfg(test)]
+mod rollout_tests;
 mod shared;
 mod spec_files;
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! What a changed file touches, where written paths go, and which commits are refused.
 
-use regrow_control::features::deploy::tests::{Shop, files};
+use super::rollout_tests::{Shop, files};
 use regrow_control::world::name;
 use regrow_model::deploy::TreeEntry;
 

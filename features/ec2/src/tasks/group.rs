@@ -4,7 +4,7 @@ use super::calls::Caller;
 use crate::client::Ec2;
 use regrow_agent::Handle;
 use regrow_agent::task::TaskSet;
-use regrow_api::Agent;
+
 use regrow_control::features::machines::{Controller, GroupView, Request};
 use regrow_control::reconcile::Command;
 use regrow_jobs::api::Jobs;

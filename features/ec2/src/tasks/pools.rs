@@ -2,7 +2,7 @@
 
 use crate::client::Ec2;
 use regrow_agent::{Handle, Ticker};
-use regrow_api::{Agent, AgentError};
+use regrow_api::AgentError;
 use regrow_backoff::Backoff;
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
 use regrow_control::features::pool::{Request, Survey, steps};

@@ -29,9 +29,10 @@ use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use regrow_agent::Handle;
+use regrow_api::AgentError;
 use regrow_api::mount::{Api, CrossOrigin, Permission, is_json, read, usage};
 use regrow_api::wire::{Refusal, RefusalKind};
-use regrow_api::{Agent, AgentError};
 use regrow_control::access::{Access, Asked};
 use regrow_control::features::job::order::RunRequest;
 use regrow_model::limits::PARAMETER_BYTES_MAX;
@@ -72,13 +73,13 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API for clients of Ansible job servers. Its routes work with and without a slash at the end.
-pub fn api(jobs: Arc<dyn Jobs>, agent: Arc<dyn Agent>) -> Api {
+pub fn api(jobs: Arc<dyn Jobs>, pools: Option<Handle>) -> Api {
     let api = Api::new("/ansible", PERMISSIONS).cross_origin(CrossOrigin::ByHeaders);
     let add = |api: Api<JobsApi>, Route { path, handler, .. }: Route| {
         let path = path.trim_end_matches('/');
         api.route(path, handler.clone()).route(&format!("{path}/"), handler)
     };
-    routes().into_iter().fold(api, add).with_state(JobsApi { pools: Some(agent), ..JobsApi::new(jobs) })
+    routes().into_iter().fold(api, add).with_state(JobsApi { pools, ..JobsApi::new(jobs) })
 }
 
 pub(super) fn routes() -> Vec<Route> {
@@ -140,7 +141,7 @@ async fn start(
     let submitted = api.jobs.submit(job, run, by(&caller)).await;
     if let (Err(AgentError::NotFound(_)), Some(agent)) = (&submitted, &api.pools)
         && request.job == SET_EIP.job
-        && let Some(id) = set_eip::claim(&**agent, &parameters).await?
+        && let Some(id) = set_eip::claim(&agent, &parameters).await?
     {
         return Ok(id);
     }
@@ -237,7 +238,7 @@ async fn results(
     let wants_word = accept.contains("text/plain") && !accept.contains(JSON);
     if let Some(agent) = &api.pools
         && caller.caller().reads(Kind::Job, SET_EIP.job)
-        && let Some((state, recap)) = set_eip::result(&**agent, &id).await?
+        && let Some((state, recap)) = set_eip::result(&agent, &id).await?
     {
         return Ok(result_of(state, recap, wants_word));
     }

@@ -3,7 +3,7 @@
 use crate::Notifier;
 use crate::decide::Readings;
 use regrow_agent::Handle;
-use regrow_api::Agent;
+
 use regrow_api::wire::UsageQuery;
 use regrow_control::doctor::resources::Capacity;
 use regrow_model::RunId;

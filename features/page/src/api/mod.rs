@@ -24,6 +24,7 @@ pub(crate) use login::refused;
 use crate::DashboardApi;
 use crate::scripts::runner::ScriptRunner;
 use regrow_access::api::login::LimitedLogins;
+use regrow_agent::Handle;
 use regrow_agent::samples::Sample;
 use regrow_api::mount::{Api, CrossOrigin, FORM_BYTES_MAX, Permission};
 use regrow_jobs::api::Jobs;
@@ -33,7 +34,7 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use regrow_api::{Agent, OutputOf};
+use regrow_api::OutputOf;
 use regrow_control::access::Asked;
 use regrow_control::status::Status;
 use regrow_control::status::usage::Usage;
@@ -69,7 +70,7 @@ pub enum LogSource {
 /// The state of the handlers.
 pub struct Pages {
     pub dashboard: Arc<DashboardApi>,
-    pub agent: Arc<dyn Agent>,
+    pub agent: Handle,
     pub jobs: Arc<dyn Jobs>,
     pub scripts: Arc<ScriptRunner>,
     pub logins: Arc<LimitedLogins>,

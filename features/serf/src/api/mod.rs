@@ -15,8 +15,8 @@ mod request;
 mod session;
 mod stream;
 
+use regrow_agent::api::membership::Membership;
 use regrow_api::access::{Guard, Origin, Peer, peer_user};
-use regrow_api::membership::Membership;
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;

@@ -1,7 +1,7 @@
 //! Records that follow a request: events, lines of the log, responses to a query.
 
 use super::body;
-use regrow_api::membership::{QueryAnswer, TimedEvent};
+use regrow_agent::api::membership::{QueryAnswer, TimedEvent};
 use regrow_gossip::{Choice, Event};
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Deploys from git: each commit of a branch is applied, watched, and kept or rolled back.
 //!
-//! Flow: the leader fetches and queues commits (`history`). It reads the next one and [`build`]s its release. The
+//! Flow: the leader fetches and queues commits (`history`). It reads the next one and builds its release. The
 //! planner waits until all nodes have the files, applies what differs from the current release, and watches it
 //! (`rollout`, `health`). Between commits it looks for changes by hand (`drift`).
 //!
@@ -21,8 +21,6 @@ mod request;
 mod rollout;
 pub mod settings;
 mod status;
-#[cfg(test)]
-mod tests;
 
 pub use error::DeployError;
 pub use history::{Fetched, next_to_build};

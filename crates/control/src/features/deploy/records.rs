@@ -11,7 +11,7 @@ static NO_RELEASE: Release = Release { objects: BTreeMap::new() };
 /// The records of one deploy.
 #[derive(Clone, Copy)]
 pub struct Deploy<'a> {
-    pub(super) view: &'a View,
+    pub view: &'a View,
     /// Its name.
     pub name: &'a Name,
     /// Its settings.
@@ -108,7 +108,7 @@ impl<'a> Deploy<'a> {
     }
 
     /// The release of the last healthy commit.
-    pub(super) fn current(self) -> &'a Release {
+    pub fn current(self) -> &'a Release {
         self.state.current.as_ref().and_then(|current| self.release(current.release)).unwrap_or(&NO_RELEASE)
     }
 

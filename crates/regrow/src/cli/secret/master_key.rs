@@ -1,7 +1,7 @@
 //! `regrow secret new-key` and `regrow secret rotate`.
 
 use clap::Args;
-use regrow_api::secrets::{self, Rotated};
+use regrow_agent::api::secrets::{self, Rotated};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, print_json, say};
 use regrow_encryption::{Key, MasterKeySource, MasterKeys};

@@ -16,13 +16,13 @@ use super::wire::{
     TagsChange, UserEvent,
 };
 use super::{MemberList, Membership, MembershipError, QueryAnswer};
-use crate::mount::{Api, Permission, lines, read, usage};
-use crate::wire::{Refusal, RefusalKind};
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use axum::routing::{any, get, post};
+use regrow_api::mount::{Api, Permission, lines, read, usage};
+use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::{Access, Asked};
 use regrow_gossip::wire::{Filter, Key};
 use regrow_gossip::{CommandError, Input, KeyOp, Member, QueryRequest};

@@ -1,24 +1,24 @@
 //! The planner with the group and instance planners, a repository in memory, and nodes that check out at once.
 
-use super::*;
-use crate::apply;
-use crate::world::{Fate, World, name};
-use regrow_deploy::decide::Build;
-use regrow_model::Name;
+use super::Build;
+use regrow_control::apply;
+use regrow_control::features::deploy::{settings, *};
+use regrow_control::world::{Fate, World, name};
 use regrow_model::deploy::{Checkout, CommitFile, CommitFiles, CommitId, CommitInfo, Verdict};
 use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
+use regrow_model::{CauseId, Digest, Name, Plan, Time, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-pub struct Shop {
-    pub world: World,
+pub(super) struct Shop {
+    pub(super) world: World,
     commits: BTreeMap<CommitId, CommitFiles>,
     /// Nodes that do not check anything out.
     slow: BTreeSet<Name>,
 }
 
 /// Files by path. A text that begins with `->` is a link.
-pub fn files(spec: &str, others: &[(&str, &str)]) -> CommitFiles {
+pub(super) fn files(spec: &str, others: &[(&str, &str)]) -> CommitFiles {
     let spec = format!("{{cluster: prod, {spec}}}");
     let file = |text: &str| match text.strip_prefix("->") {
         Some(target) => CommitFile::Link(target.to_owned()),
@@ -40,7 +40,7 @@ fn spec(web: &str, api: &str) -> String {
 }
 
 impl Shop {
-    pub fn new(settings: &str) -> Shop {
+    pub(super) fn new(settings: &str) -> Shop {
         let mut shop = Shop { world: World::new(), commits: BTreeMap::new(), slow: BTreeSet::new() };
         shop.world.broken.insert("broken".to_owned());
         shop.apply(settings, "").expect("applied");
@@ -56,11 +56,11 @@ impl Shop {
         Ok(())
     }
 
-    pub fn deploy(&self) -> Deploy<'_> {
+    pub(super) fn deploy(&self) -> Deploy<'_> {
         Deploy::of(&self.world.view, &name("shop")).expect("the deploy")
     }
 
-    pub fn build(&self, files: &CommitFiles) -> Result<Build, String> {
+    pub(super) fn build(&self, files: &CommitFiles) -> Result<Build, String> {
         Build::read(&name("prod"), self.deploy().wanted, files, |bytes| Ok(String::from_utf8_lossy(bytes).into_owned()))
     }
 
@@ -69,7 +69,7 @@ impl Shop {
         self.world.commit(request.work_out(&self.world.view, &name("shop"), &cause, self.world.now).expect("accepted"));
     }
 
-    pub fn push_files(&mut self, files: CommitFiles, continues: bool) -> &mut Shop {
+    pub(super) fn push_files(&mut self, files: CommitFiles, continues: bool) -> &mut Shop {
         let id = CommitId::try_from(format!("{:08}", self.commits.len()).repeat(5)).expect("an id");
         self.commits.insert(id.clone(), files);
         let result =
@@ -104,7 +104,7 @@ impl Shop {
         }
     }
 
-    pub fn pass(&mut self, seconds: u64) {
+    pub(super) fn pass(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.work();
             self.world.pass(Duration::from_secs(1));
@@ -275,7 +275,7 @@ fn any_history_ends_at_a_healthy_commit() {
                     programs.push((web, api));
                     shop.push_files(files(&spec(web, api), &[]), draw(4) > 0);
                 }
-                2 => shop.world.kill(&crate::world::id("web-0")),
+                2 => shop.world.kill(&regrow_control::world::id("web-0")),
                 _ => shop.work(),
             }
             shop.world.round(|_| [Fate::Left, Fate::Lost, Fate::Done, Fate::Done][draw(4) as usize]);

@@ -5,26 +5,26 @@
 //! | `GET /api/pools`, `GET /api/pools/{name}` | [`PoolStatus`] |
 //! | `POST /api/pools/{name}/claim`, `/release` with a [`Holder`] | the [`PoolStatus`] after the change |
 
-use crate::mount::{Api, Permission, name, not_found, read};
-use crate::wire::Refusal;
-use crate::{Agent, AgentError};
+use crate::Handle;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{MethodRouter, get, post};
 use axum::{Extension, Json};
+use regrow_api::AgentError;
+use regrow_api::mount::{Api, Permission, name, not_found, read};
+use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_control::features::pool::{PoolError, PoolStatus, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::{CauseId, Kind, Name};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 use std::time::Duration;
 
 const PERMISSIONS: &[Permission] = &[("/api/pools/*", |request| Asked::Objects(request.access(), Kind::Pool))];
 /// How often, and how far apart, the agent's view is asked for a change that the store has taken.
 const LOOKS: (u32, Duration) = (250, Duration::from_millis(20));
 
-type Shared = Arc<dyn Agent>;
+type Shared = Handle;
 
 /// The body of a claim or a release.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -37,7 +37,7 @@ pub struct Holder {
 pub fn api(agent: Shared) -> Api {
     let list = async |State(agent): State<Shared>| Ok::<_, Refusal>(Json(agent.status().await?.pools));
     let one =
-        async |State(agent): State<Shared>, Path(pool): Path<String>| status(&*agent, &name(&pool)?).await.map(Json);
+        async |State(agent): State<Shared>, Path(pool): Path<String>| status(&agent, &name(&pool)?).await.map(Json);
     Api::new("/api/pools", PERMISSIONS)
         .route("/api/pools", get(list))
         .route("/api/pools/{name}", get(one))
@@ -47,13 +47,13 @@ pub fn api(agent: Shared) -> Api {
 }
 
 /// Errors: `NotFound`.
-pub async fn status(agent: &dyn Agent, name: &Name) -> Result<PoolStatus, Refusal> {
+pub async fn status(agent: &Handle, name: &Name) -> Result<PoolStatus, Refusal> {
     let found = agent.status().await?.pools.into_iter().find(|pool| pool.name == *name);
     found.ok_or_else(|| not_found(PoolError::NotFound(name.clone()).to_string()))
 }
 
 /// Changes a pool, and returns when [`status`] shows the change.
-pub async fn change(agent: &dyn Agent, pool: &Name, request: Request) -> Result<CauseId, Refusal> {
+pub async fn change(agent: &Handle, pool: &Name, request: Request) -> Result<CauseId, Refusal> {
     let answer = agent.command(Command::Pool(pool.clone(), Box::new(request))).await?;
     for _ in 0..LOOKS.0 {
         if Some(agent.status().await?.revision) >= answer.revision {
@@ -68,7 +68,7 @@ pub async fn change(agent: &dyn Agent, pool: &Name, request: Request) -> Result<
 fn route(request: fn(String) -> Request) -> MethodRouter<Shared> {
     post(move |State(agent): State<Shared>, Path(pool): Path<String>, body: Bytes| async move {
         let (pool, Holder { holder }) = (name(&pool)?, read(body)?);
-        let cause = change(&*agent, &pool, request(holder)).await?;
-        Ok::<_, Refusal>((Extension(cause), Json(status(&*agent, &pool).await?)))
+        let cause = change(&agent, &pool, request(holder)).await?;
+        Ok::<_, Refusal>((Extension(cause), Json(status(&agent, &pool).await?)))
     })
 }

@@ -12,35 +12,14 @@
 
 pub mod http;
 
-use crate::Answer;
 use axum::body::Bytes;
 use futures_util::stream::BoxStream;
-use regrow_control::doctor::Finding;
-use regrow_control::features::image::unused::Resource;
 use regrow_model::Name;
 use regrow_model::spec::Registry;
 use serde::{Deserialize, Serialize};
 
 /// An archive for `docker load`, as it arrives.
 pub type Archive = BoxStream<'static, std::io::Result<Bytes>>;
-
-/// The Docker of each node.
-pub trait Docker: Send + Sync + 'static {
-    /// The nodes that may need an image, or all nodes.
-    fn nodes(&self, image: Option<String>) -> Answer<'_, Vec<Name>>;
-    /// What `regrow doctor` finds about Docker there.
-    fn findings(&self, at: Addressee) -> Answer<'_, Vec<Finding>>;
-    /// What `regrow prune` can remove there.
-    fn unused(&self, at: Addressee) -> Answer<'_, Vec<Resource>>;
-    /// Removes one of these. Errors: `Refused`, it is not unused any more.
-    fn prune(&self, at: Addressee, resource: Resource) -> Answer<'_, ()>;
-    /// What the name of an image means there. Errors: `Unavailable`, the node has no Docker that answers.
-    fn find(&self, at: Addressee, wanted: FindImage) -> Answer<'_, Option<FoundImage>>;
-    /// How many of these layers an archive for the node can leave out.
-    fn layers(&self, at: Addressee, layers: Vec<String>) -> Answer<'_, usize>;
-    /// Loads an image.
-    fn load(&self, at: Addressee, image: PushedImage, archive: Archive) -> Answer<'_, ()>;
-}
 
 /// The node that a request is for.
 #[derive(Clone, Debug, PartialEq, Eq)]

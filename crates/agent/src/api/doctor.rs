@@ -1,12 +1,12 @@
 //! `GET /api/doctor/nodes/{node}/findings` and `…/tasks`: a list of [`Finding`]. Any agent forwards it to the agent of that node.
 
-use crate::Answer;
-use crate::docker::Addressee;
-use crate::mount::{Api, Permission};
-use crate::wire::Refusal;
+use super::docker::Addressee;
+use crate::doctor::DoctorApi;
 use axum::Json;
 use axum::extract::State;
 use axum::routing::get;
+use regrow_api::mount::{Api, Permission};
+use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_control::doctor::Finding;
 use regrow_model::Kind;
@@ -15,27 +15,17 @@ use std::sync::Arc;
 /// Reading is enough: nothing changes, and the caller cannot choose the addresses that are probed.
 const PERMISSIONS: &[Permission] = &[("/api/doctor/*", |_| Asked::Objects(Access::Read, Kind::Cluster))];
 
-/// Checks nodes.
-pub trait Doctor: Send + Sync + 'static {
-    /// What is found on a node and on its links. If its agent cannot be reached, what this node can see of it.
-    ///
-    /// Errors: `NotFound` or `Refused`, its agent is older than this API.
-    fn findings(&self, at: Addressee) -> Answer<'_, Vec<Finding>>;
-    /// A finding for each background task of a node.
-    fn tasks(&self, at: Addressee) -> Answer<'_, Vec<Finding>>;
-}
-
-pub fn api(doctor: Arc<dyn Doctor>) -> Api {
+pub fn api(doctor: Arc<DoctorApi>) -> Api {
     Api::new("/api/doctor", PERMISSIONS)
         .route("/api/doctor/nodes/{node}/findings", get(findings))
         .route("/api/doctor/nodes/{node}/tasks", get(tasks))
         .with_state(doctor)
 }
 
-async fn findings(doctor: State<Arc<dyn Doctor>>, at: Addressee) -> Result<Json<Vec<Finding>>, Refusal> {
+async fn findings(doctor: State<Arc<DoctorApi>>, at: Addressee) -> Result<Json<Vec<Finding>>, Refusal> {
     Ok(Json(doctor.findings(at).await?))
 }
 
-async fn tasks(doctor: State<Arc<dyn Doctor>>, at: Addressee) -> Result<Json<Vec<Finding>>, Refusal> {
+async fn tasks(doctor: State<Arc<DoctorApi>>, at: Addressee) -> Result<Json<Vec<Finding>>, Refusal> {
     Ok(Json(doctor.tasks(at).await?))
 }

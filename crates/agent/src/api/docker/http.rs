@@ -1,15 +1,16 @@
 //! The routes below `/api/docker`.
 
-use super::{Addressee, Docker, FindImage, FoundImage, PushedImage};
-use crate::access::RequestContext;
-use crate::mount::{Api, Permission, RequestLine, name, read, usage};
-use crate::wire::Refusal;
+use super::{Addressee, FindImage, FoundImage, PushedImage};
+use crate::docker::DockerApi;
 use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, Path, Query, State};
 use axum::http::request::Parts;
 use axum::routing::{get, post, put};
 use axum::{Extension, Json};
 use futures_util::StreamExt;
+use regrow_api::access::RequestContext;
+use regrow_api::mount::{Api, Permission, RequestLine, name, read, usage};
+use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_control::doctor::Finding;
 use regrow_control::features::image::unused::Resource;
@@ -23,7 +24,7 @@ use std::time::Duration;
 /// An upload of which nothing arrives for so long has failed.
 const SILENCE_MAX: Duration = Duration::from_secs(120);
 
-type Backend = State<Arc<dyn Docker>>;
+type Backend = State<Arc<DockerApi>>;
 type Answered<T> = Result<Json<T>, Refusal>;
 
 const PERMISSIONS: &[Permission] = &[("/api/docker/*", asked)];
@@ -35,7 +36,7 @@ fn asked(request: RequestLine<'_>) -> Asked<'static> {
 }
 
 /// The API of the nodes' Docker.
-pub fn api(docker: Arc<dyn Docker>) -> Api {
+pub fn api(docker: Arc<DockerApi>) -> Api {
     Api::new("/api/docker", PERMISSIONS)
         .route("/api/docker/nodes", get(nodes))
         .route("/api/docker/nodes/{node}/findings", get(findings))
@@ -89,7 +90,7 @@ async fn find(
     if let FindImage::Registry { registry: Some(registry), .. } = &wanted
         && let Some(secret) = &registry.password.secret
     {
-        crate::secrets::may_use(&context, secret.as_str())?;
+        crate::api::secrets::may_use(&context, secret.as_str())?;
     }
     Ok(Json(docker.find(at, wanted).await?))
 }

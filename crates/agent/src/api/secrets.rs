@@ -7,15 +7,16 @@
 //! | `POST /api/secrets/{name}/remove` | as for `/api/apply` |
 //! | `POST /api/secrets/rotate` with [`Rotate`] | [`Rotated`] |
 
-use crate::access::{RequestContext, Target};
-use crate::agent::http::{Changed, command};
-use crate::mount::{Api, Permission, name, read, usage};
-use crate::wire::Refusal;
-use crate::{Agent, Answer};
+use super::cluster::{Changed, command};
+use crate::Handle;
+use crate::secrets::SecretsApi;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use axum::{Extension, Json};
+use regrow_api::access::{RequestContext, Target};
+use regrow_api::mount::{Api, Permission, name, read, usage};
+use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_control::apply::Resolved;
 use regrow_control::features::secret::{self, Request, SecretsStatus};
@@ -31,18 +32,6 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/secrets/*", |request| Asked::Objects(request.access(), Kind::Secret)),
     ("/api/secrets/rotate", |_| Asked::Maintenance("change the master key")),
 ];
-
-/// What needs the master key. Errors: `Refused`, a node does not have it.
-pub trait Secrets: Send + Sync + 'static {
-    /// The secrets without their values, and the state of the keys.
-    fn status(&self) -> Answer<'_, SecretsStatus>;
-
-    /// Sets all of them, or none. Also returns the chain of the change, if there was one.
-    fn set(&self, request: SetSecrets) -> Answer<'_, (Vec<SetSecret>, Option<CauseId>)>;
-
-    /// Seals all data keys with the first master key of the nodes' sources. Calling it again continues a rotation.
-    fn rotate(&self, request: Rotate) -> Answer<'_, Rotated>;
-}
 
 /// New values.
 #[derive(Debug, Deserialize)]
@@ -90,9 +79,9 @@ pub struct Rotated {
     pub absent: Vec<Name>,
 }
 
-type Backend = State<(Arc<dyn Secrets>, Arc<dyn Agent>)>;
+type Backend = State<(Arc<SecretsApi>, Handle)>;
 
-pub fn api(secrets: Arc<dyn Secrets>, agent: Arc<dyn Agent>) -> Api {
+pub fn api(secrets: Arc<SecretsApi>, agent: Handle) -> Api {
     Api::new("/api/secrets", PERMISSIONS)
         .route("/api/secrets", get(status).post(set))
         .route("/api/secrets/{name}/remove", post(remove))
@@ -106,7 +95,7 @@ pub(crate) fn may_use(context: &RequestContext, secret: &str) -> Result<(), Refu
 }
 
 /// Refuses a spec that adds or changes an object with a secret to which the caller has no right.
-pub(crate) async fn may_apply(context: &RequestContext, agent: &dyn Agent, resolved: &Resolved) -> Result<(), Refusal> {
+pub(crate) async fn may_apply(context: &RequestContext, agent: &Handle, resolved: &Resolved) -> Result<(), Refusal> {
     let mut foreign = secret::rights_needed(resolved);
     foreign.retain(|(_, secret)| context.caller().may(&Asked::Secret(secret)).is_err());
     if foreign.is_empty() {

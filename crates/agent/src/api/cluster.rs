@@ -17,7 +17,7 @@
 //! | `POST /api/store/members/plan` of a [`Replicate`] | the members that it would order: a list of [`StoreMember`] |
 //! | `POST /api/pause` of a [`Pause`], `/api/resume`, `/api/halt` | [`Applied`] |
 //! | `GET /api/explain/{kind}/{name}` | [`regrow_control::explain::Explanation`] |
-//! | `GET /api/templates/{name}` | [`crate::wire::RenderedTemplate`] |
+//! | `GET /api/templates/{name}` | [`regrow_api::wire::RenderedTemplate`] |
 //! | `GET /api/events?last=&follow=&object=&cause=` | a JSON object a line |
 //! | `GET /api/instances/{id}/logs?tail=&follow=&since=&grep=&node=` | a JSON object a line |
 //! | `GET /api/groups/{name}/logs?…` | the same for all instances of a group |
@@ -25,17 +25,18 @@
 //!
 //! A refusal is a [`Refusal`] with the HTTP status of its kind.
 
-use super::{Agent, OutputOf};
-use crate::access::{Caller, RequestContext};
-use crate::mount::{Api, Permission, RequestLine, lines, name, read, usage};
-use crate::wire::{
-    Applied, Bundle, EventsQuery, LogsQuery, Move, NodeOrder, Pause, Refusal, Replace, Replicate, Scale, UsageQuery,
-};
+use crate::Handle;
 use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json};
+use regrow_api::access::{Caller, RequestContext};
+use regrow_api::answer::OutputOf;
+use regrow_api::mount::{Api, Permission, RequestLine, lines, name, read, usage};
+use regrow_api::wire::{
+    Applied, Bundle, EventsQuery, LogsQuery, Move, NodeOrder, Pause, Refusal, Replace, Replicate, Scale, UsageQuery,
+};
 use regrow_control::access::{Access, Asked};
 use regrow_control::apply::{Replication, Resolved, SizeLimit};
 use regrow_control::explain::Explanation;
@@ -44,11 +45,10 @@ use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::{Drained, ServiceStatus, Status};
 use regrow_model::desired::{NodeGoal, StoreMember};
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-type Shared = Arc<dyn Agent>;
+type Shared = Handle;
 type Answered<T> = Result<Json<T>, Refusal>;
 /// The response to a change, with its cause for the audit log.
 pub(crate) type Changed = Result<(Extension<CauseId>, Json<Applied>), Refusal>;
@@ -178,7 +178,7 @@ async fn preview(State(agent): State<Shared>, context: Extension<RequestContext>
 
 async fn apply_bundle(State(agent): State<Shared>, context: Extension<RequestContext>, body: Bytes) -> Changed {
     let resolved = resolve(body, SizeLimit::FULL).await?;
-    crate::secrets::may_apply(&context, &*agent, &resolved).await?;
+    super::secrets::may_apply(&context, &agent, &resolved).await?;
     command(&agent, Command::Apply(Box::new(resolved))).await
 }
 
@@ -286,7 +286,7 @@ pub fn hide_other_objects(explanation: &mut Explanation, caller: &Caller) {
 async fn template(
     State(agent): State<Shared>,
     Path(template): Path<String>,
-) -> Answered<crate::wire::RenderedTemplate> {
+) -> Answered<regrow_api::wire::RenderedTemplate> {
     Ok(Json(agent.template(name(&template)?).await?))
 }
 

@@ -3,7 +3,7 @@
 pub mod http;
 pub mod wire;
 
-use crate::BoxFuture;
+use regrow_api::BoxFuture;
 use regrow_gossip::{CommandError, Coordinate, Event, Input, KeyOp, KeyReport, Member, QueryRequest, Stats};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};

@@ -1,0 +1,24 @@
+//! `GET /metrics`: what monitoring reads, in Prometheus' text format.
+
+use crate::Handle;
+use axum::extract::State;
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use regrow_api::mount::{Api, Permission};
+use regrow_api::wire::Refusal;
+use regrow_control::access::Asked;
+use regrow_control::metrics::CONTENT_TYPE;
+use regrow_model::Kind;
+
+const PERMISSIONS: &[Permission] = &[("/metrics", |_| Asked::Overview(Kind::Cluster))];
+
+/// The API of metrics.
+pub fn api(metrics: Handle) -> Api {
+    Api::new("/metrics", PERMISSIONS).route("/metrics", get(page)).with_state(metrics)
+}
+
+async fn page(State(metrics): State<Handle>) -> Result<Response, Refusal> {
+    let page = metrics.metrics().await?;
+    Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], page.into_text()).into_response())
+}

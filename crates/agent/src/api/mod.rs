@@ -1,0 +1,9 @@
+//! The core's routes. Each module has the types that travel, and a function that returns its [`Api`](regrow_api::mount::Api).
+
+pub mod cluster;
+pub mod docker;
+pub mod doctor;
+pub mod membership;
+pub mod metrics;
+pub mod pools;
+pub mod secrets;
