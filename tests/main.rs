@@ -29,6 +29,7 @@ mod faults;
 mod five_hosts;
 mod gossip;
 mod gossip_flood;
+mod guide_specs;
 mod inventory;
 mod jobs;
 mod jobs_bounds;
