@@ -11,17 +11,16 @@ import sys
 import time
 from pathlib import Path
 
-from cluster import REGROW, ROOT
+from cluster import EXAMPLES, REGROW, ROOT
 from figures import version
 
 RESULTS = ROOT / "bench/RESULTS.md"
 # Modules beside this one, each with a TITLE and `section(quick)`, in the order of the page.
-SECTIONS = ["first_run", "loop", "rotation", "readers", "containers", "scrape", "page", "node_death", "engine", "etcd", "gossip", "jobs",
+SECTIONS = ["first_run", "loop", "readers", "containers", "scrape", "page", "node_death", "engine", "etcd", "gossip", "jobs",
             "inventory", "logs", "registry", "redis_proxy", "redis_migrate"]
-SMALL = " **QUICK=1: too small to be believed.**"
 HEAD = """# Results
 
-Written by `make bench` ([how](README.md)).
+Written by `make bench`. All figures of Regrow are of optimised builds. [Measuring](README.md) has the method of each section.
 """
 
 
@@ -38,6 +37,7 @@ def main():
     if unknown := sorted(set(asked) - set(there)):
         raise SystemExit(f"bench.py: no section {', '.join(unknown)}: there are {', '.join(there)}")
     quick = bool(os.environ.get("QUICK"))
+    publish = not quick and "debug" not in (*REGROW.parts, *EXAMPLES.parts)
     text = RESULTS.read_text() if RESULTS.exists() else ""
     written = dict(re.findall(r"^## (.*)\n\n((?:(?!## ).*\n)*)", text, re.MULTILINE))
     modules = [importlib.import_module(name) for name in there]
@@ -48,7 +48,10 @@ def main():
         start = time.monotonic()
         body = module.section(quick)
         print(f"-- {module.__name__}: {time.monotonic() - start:.0f} s", flush=True)
-        written[module.TITLE] = f"{machine()}{SMALL if quick else ''} {body}"
+        if not publish:
+            print("-- RESULTS.md is unchanged: it takes only full runs of optimised builds", flush=True)
+            continue
+        written[module.TITLE] = f"{machine()} {body}"
         # At once: a section that fails later takes nothing with it.
         sections = [f"## {one.TITLE}\n\n{written[one.TITLE].strip()}\n" for one in modules if one.TITLE in written]
         RESULTS.write_text("\n".join([HEAD, *sections]))

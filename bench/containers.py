@@ -132,9 +132,8 @@ def section(quick):
         ours, theirs = ([taken[side][key] for taken in rounds] for side in (0, 1))
         ratio = f"{statistics.median(ours) / statistics.median(theirs):.2f}" if statistics.median(theirs) else ""
         table.row(text, spread(ours, "{:,.0f}"), spread(theirs, "{:,.0f}"), ratio)
-    build = "a build without optimisation" if "debug" in REGROW.parts else "an optimised build"
     peers = ", ".join(version(program, "--version").split(",")[0] for program in ("dockerd", COMPOSE))
-    return f"{peers}; {build}.\n\n{table}\n"
+    return f"{peers}.\n\n{table}\n"
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ from cluster import ROOT
 
 TITLE = "The first run"
 # What `make run` builds, and beside it the optimised build of `make build`.
-BUILDS = {"`make run`": [], "`make build`, which `make run` used before": ["--release"]}
+BUILDS = {"`make run`": [], "`make build`": ["--release"]}
 
 
 def seconds(options):

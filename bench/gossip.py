@@ -107,8 +107,8 @@ def die(fleets, name, off):
 def page(table, count, deaths):
     done = subprocess.run(["serf", "version"], capture_output=True, text=True, check=False)
     return f"""Serf {done.stdout.splitlines()[0].removeprefix("Serf v")}. {count} agents of each at the same time, each fleet in a network namespace with an address an agent; \
-{deaths} deaths of each kind: median (least to greatest). Powered off: packets to and from the host are dropped, so nothing \
-is refused. Of Regrow it is the whole agent, all doors shut but gossip, on a store elsewhere.
+{deaths} failures of each kind: median (least to greatest). Powered off: packets to and from the host are dropped, so nothing \
+is refused. Regrow runs as a whole agent, with gossip as its only listener and its store elsewhere.
 
 {table}
 """

@@ -157,9 +157,6 @@ def section(quick):
     return f"""{version("haproxy", "-v").split(" - ")[0]}, Python {sys.version.split()[0]}.
 
 {table}
-
-A chain of separate tools (gossip agent, key-value store, template daemon) was measured once at 7 s (watching) and 16 s
-(polling) for the first figure on a machine of this kind.
 """
 
 

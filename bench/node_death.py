@@ -22,7 +22,7 @@ from pathlib import Path
 
 from figures import Table
 
-TITLE = "The death of a node"
+TITLE = "A failed node"
 ROOT = Path(__file__).resolve().parent.parent
 REGROW = Path(os.environ.get("REGROW_BINARY", ROOT / "target/release/regrow"))
 WAIT_S = 90
@@ -239,8 +239,6 @@ def section(quick):
     return f"""Four hosts as network namespaces: etcd on one, an agent and a web server on each of three, HAProxy on the first.
 
 {table}
-
-The chain of separate tools took 7 to 16 s for the first figure (measured once on a machine of this kind).
 """
 
 

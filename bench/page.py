@@ -7,7 +7,7 @@ import socket
 import statistics
 import time
 
-from cluster import REGROW, Cluster, until
+from cluster import Cluster, until
 from figures import Table, spread
 from proc import cpu_s
 from scrape import Local
@@ -73,5 +73,4 @@ def section(quick):
     table.row("`/api/status` beside it, ms", "", spread(status, "{:.0f}"), "")
     for text, cost in zip(("at rest", f"with a kill every {KILL_EVERY_S} s"), costs):
         table.row(f"50 open pages {text}, % of a core", "< 5", f"{cost:.1f}", cost < 5)
-    build = "A build without optimisation" if "debug" in REGROW.parts else "An optimised build"
-    return f"{build}. The kernel counts in steps of 10 ms.\n\n{table}\n"
+    return f"The kernel counts in steps of 10 ms.\n\n{table}\n"

@@ -1,4 +1,4 @@
-"""Out of rotation: an instance ends, and HAProxy sends it nothing more. Beside it the same with another program, in turns."""
+"""Compares two builds: the time until HAProxy sends a killed instance nothing more. Not a part of RESULTS.md."""
 
 import os
 import random
@@ -11,7 +11,6 @@ import cluster
 from cluster import free_port, in_rotation, until, web
 from figures import Table, spread
 
-TITLE = "Out of rotation"
 ROUNDS = 4
 
 
@@ -38,8 +37,8 @@ def kills(program, count):
     return times
 
 
-def section(quick):
-    """The section of RESULTS.md."""
+def compare(quick):
+    """The table of both builds."""
     programs = {"this program": cluster.REGROW}
     if before := os.environ.get("BEFORE"):
         programs = {"the program before": Path(before).resolve(), **programs}
@@ -54,3 +53,7 @@ def section(quick):
         table.row(f"{name}, {len(taken)} kills", spread(taken, "{:.0f}"), *compared)
     build = "a build without optimisation" if "debug" in cluster.REGROW.parts else "an optimised build"
     return f"`examples/web` without load; {build}.\n\n{table}\n"
+
+
+if __name__ == "__main__":
+    print(compare(bool(os.environ.get("QUICK"))))

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Measures everything and rewrites bench/RESULTS.md: over an hour on an idle machine, QUICK=1 about ten minutes.
+# Measures everything and rewrites bench/RESULTS.md. See bench/README.md.
 # Usage: bench/run.sh [SECTION …]     needs root for the network namespaces of `containers`, `node_death` and `gossip`
 set -eu
 cd "$(dirname "$0")/.."
