@@ -3,6 +3,78 @@
 use regrow_agent::config::Settings;
 use regrow_agent::{Bound, Feature, Runtime, Setup};
 use regrow_client::exit::Failure;
+use regrow_client::target::Target;
+
+/// The commands of features.
+#[derive(clap::Subcommand)]
+pub(crate) enum Command {
+    Logs(regrow_logs::cli::Logs),
+    Notify(regrow_notify::cli::Notify),
+    Deploy(regrow_deploy::cli::Deploy),
+    Pool(regrow_ec2::cli::Pool),
+    Service(regrow_consul::cli::service::Service),
+    Dns(regrow_consul::cli::dns::Dns),
+    Template(regrow_confd::cli::Template),
+    Build(regrow_delivery::cli::Build),
+    Package(regrow_delivery::cli::Package),
+    Packer(regrow_delivery::cli::Packer),
+    Run(regrow_delivery::cli::Run),
+    Cache(regrow_delivery::cli::Cache),
+    Job(regrow_jobs::cli::job::Job),
+    Exec(Box<regrow_hosts::cli::exec::Exec>),
+    Worker(regrow_jobs::cli::worker::Worker),
+    Inventory(regrow_hosts::cli::inventory::Inventory),
+    SshConfig(regrow_hosts::cli::inventory::SshConfig),
+    Hosts(regrow_hosts::cli::inventory::Hosts),
+    Init(regrow_access::cli::init::Init),
+    Key(regrow_access::cli::key::Key),
+    Token(regrow_access::cli::token::Token),
+    Login(regrow_access::cli::login::Login),
+    Logout(regrow_access::cli::login::Logout),
+    Access(regrow_access::cli::access::Access),
+    Audit(regrow_access::cli::audit::Audit),
+    Kv(Box<regrow_etcd_api::cli::kv::Kv>),
+    Store(Box<regrow_etcd_api::cli::store::Store>),
+    Serf(regrow_serf::cli::Serf),
+    #[command(flatten)]
+    OldSerf(regrow_serf::cli::Command),
+}
+
+impl Command {
+    pub(crate) async fn run(self, target: &Target) -> Result<(), Failure> {
+        match self {
+            Command::Logs(command) => command.run(target).await,
+            Command::Notify(command) => command.run(target).await,
+            Command::Deploy(command) => command.run(target).await,
+            Command::Pool(command) => command.run(target).await,
+            Command::Service(command) => command.run(target).await,
+            Command::Dns(command) => command.run(target),
+            Command::Template(command) => command.run(target).await,
+            Command::Build(command) => command.run(target),
+            Command::Package(command) => command.run(),
+            Command::Packer(command) => command.run().await,
+            Command::Run(command) => command.run(),
+            Command::Cache(command) => command.run(),
+            Command::Job(command) => command.run(target).await,
+            Command::Exec(command) => command.run(target).await,
+            Command::Worker(command) => command.run(target).await,
+            Command::Inventory(command) => command.run(target).await,
+            Command::SshConfig(command) => command.run(target).await,
+            Command::Hosts(command) => command.run(target).await,
+            Command::Init(command) => command.run(target),
+            Command::Key(command) => command.run(target),
+            Command::Token(command) => command.run(target).await,
+            Command::Login(command) => command.run(target).await,
+            Command::Logout(command) => command.run(target).await,
+            Command::Access(command) => command.run(target).await,
+            Command::Audit(command) => command.run(target).await,
+            Command::Kv(command) => command.run(target).await,
+            Command::Store(command) => command.run(target).await,
+            Command::Serf(command) => command.run(target).await,
+            Command::OldSerf(command) => command.run(target).await,
+        }
+    }
+}
 
 /// Starts an agent with all features.
 pub(crate) async fn start_agent(settings: Settings) -> Result<Runtime, Failure> {

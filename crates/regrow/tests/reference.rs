@@ -6,7 +6,7 @@ use std::process::Command;
 fn help(words: &[String]) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_regrow"))
         .args(words)
-        .arg("--help")
+        .args(if words.is_empty() { &["help", "--all"][..] } else { &["--help"] })
         .env_clear()
         .output()
         .expect("the binary runs");

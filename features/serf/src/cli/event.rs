@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 /// Send a user event to all members, whose event handlers run
 ///
 /// Example:
-///   regrow event deploy 1.4.2
+///   regrow serf event deploy 1.4.2
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Event {

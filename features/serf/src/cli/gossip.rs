@@ -22,8 +22,8 @@ enum Verb {
 /// answer.
 ///
 /// Examples:
-///   regrow gossip keys list
-///   regrow gossip keys install "$(serf keygen)"
+///   regrow serf gossip keys list
+///   regrow serf gossip keys install "$(serf keygen)"
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 struct Keys {

@@ -13,8 +13,8 @@ use std::time::Duration;
 /// One member that answers is enough: it knows the others.
 ///
 /// Examples:
-///   regrow join 10.0.0.7
-///   regrow join web-1.example:7946 web-2.example:7946
+///   regrow serf join 10.0.0.7
+///   regrow serf join web-1.example:7946 web-2.example:7946
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Join {
@@ -46,7 +46,7 @@ impl Join {
 /// Leave the cluster; the agent keeps running
 ///
 /// The instances of this node move to other nodes first, as with `regrow node
-/// drain`. To return to the cluster, run `regrow join`.
+/// drain`. To return to the cluster, run `regrow serf join`.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Leave {
@@ -74,8 +74,8 @@ impl Leave {
 /// rejoins by itself.
 ///
 /// Examples:
-///   regrow force-leave web-3
-///   regrow force-leave web-3 --prune
+///   regrow serf force-leave web-3
+///   regrow serf force-leave web-3 --prune
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct ForceLeave {

@@ -6,9 +6,9 @@ use regrow_client::target::Target;
 /// List the members of the cluster as this node sees them
 ///
 /// Examples:
-///   regrow members
-///   regrow members --status alive --tag role=web
-///   regrow members --json | jq -r '.[].address'
+///   regrow serf members
+///   regrow serf members --status alive --tag role=web
+///   regrow serf members --json | jq -r '.[].address'
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Members {

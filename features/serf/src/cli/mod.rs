@@ -1,10 +1,76 @@
 //! The commands that Serf has.
 
-pub mod event;
-pub mod gossip;
-pub mod join;
-pub mod members;
-pub mod monitor;
-pub mod query;
-pub mod rtt;
-pub mod tags;
+mod event;
+mod gossip;
+mod join;
+mod members;
+mod monitor;
+mod query;
+mod rtt;
+mod tags;
+
+use clap::{Args, Subcommand};
+use regrow_client::exit::Failure;
+use regrow_client::target::Target;
+
+/// Members, events and queries, as Serf has them
+///
+/// Each of these commands also works without the word `serf`.
+///
+/// Examples:
+///   regrow serf members
+///   regrow serf event deploy v2
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub struct Serf {
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// The commands below `regrow serf`.
+#[derive(Subcommand)]
+#[expect(missing_docs, reason = "a comment here would replace the command's help")]
+pub enum Command {
+    Members(members::Members),
+    Join(join::Join),
+    Leave(join::Leave),
+    ForceLeave(join::ForceLeave),
+    Reachability(query::Reachability),
+    Rtt(rtt::Rtt),
+    Tags(tags::Tags),
+    Event(event::Event),
+    Query(query::Query),
+    Gossip(gossip::Gossip),
+    Monitor(monitor::Monitor),
+}
+
+impl Serf {
+    /// Runs the command.
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+        self.command.run(target).await
+    }
+}
+
+impl Command {
+    /// Runs the command.
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+        match self {
+            Command::Members(command) => command.run(target).await,
+            Command::Join(command) => command.run(target).await,
+            Command::Leave(command) => command.run(target).await,
+            Command::ForceLeave(command) => command.run(target).await,
+            Command::Reachability(command) => command.run(target).await,
+            Command::Rtt(command) => command.run(target).await,
+            Command::Tags(command) => command.run(target).await,
+            Command::Event(command) => command.run(target).await,
+            Command::Query(command) => command.run(target).await,
+            Command::Gossip(command) => command.run(target).await,
+            Command::Monitor(command) => command.run(target).await,
+        }
+    }
+}
+
+/// Hides the same commands where they stand directly below `regrow`, for scripts that name them so.
+pub fn hide_old_names(regrow: clap::Command) -> clap::Command {
+    regrow.mut_subcommands(|one| if Command::has_subcommand(one.get_name()) { one.hide(true) } else { one })
+}

@@ -5,7 +5,7 @@ use regrow_client::target::Target;
 /// Follow the agent's log until Ctrl-C
 ///
 /// Example:
-///   regrow monitor --level debug
+///   regrow serf monitor --level debug
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Monitor {

@@ -10,8 +10,8 @@ use std::time::Duration;
 /// The event handlers of the members produce the responses.
 ///
 /// Examples:
-///   regrow query load
-///   regrow query --node web-1 --tag role=web --timeout 2s uptime
+///   regrow serf query load
+///   regrow serf query --node web-1 --tag role=web --timeout 2s uptime
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Query {
@@ -86,11 +86,11 @@ fn told(line: &str) -> Result<Told, Failure> {
 /// waits for an acknowledgement. The exit code is 1 if one does not answer.
 ///
 /// Example:
-///   regrow reachability --timeout 10s
+///   regrow serf reachability --timeout 10s
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Reachability {
-    /// How long to wait for acknowledgements. Default: as for `regrow query`
+    /// How long to wait for acknowledgements. Default: as for `regrow serf query`
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     timeout: Option<Duration>,
 }

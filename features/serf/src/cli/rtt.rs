@@ -9,8 +9,8 @@ use regrow_client::target::Target;
 /// The estimate comes from the members' network coordinates; nothing is sent.
 ///
 /// Examples:
-///   regrow rtt web-2
-///   regrow rtt web-1 web-2
+///   regrow serf rtt web-2
+///   regrow serf rtt web-1 web-2
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Rtt {

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 /// `regrow agent`.
 ///
 /// Examples:
-///   regrow tags --set role=web --set zone=2
-///   regrow tags --delete zone
+///   regrow serf tags --set role=web --set zone=2
+///   regrow serf tags --delete zone
 #[derive(Args)]
 #[command(verbatim_doc_comment, arg_required_else_help = true)]
 pub struct Tags {

@@ -1,0 +1,86 @@
+//! The lists of commands in `regrow --help` and `regrow help --all`.
+
+use clap::Command;
+use std::fmt::Write;
+
+/// The commands that `regrow --help` describes, in this order.
+const EVERYDAY: [&str; 14] = [
+    "up", "apply", "plan", "status", "logs", "explain", "events", "doctor", "pause", "resume", "down", "init", "agent",
+    "example",
+];
+
+/// The width of the list of nouns.
+const COLUMNS: usize = 80;
+
+/// Makes `regrow --help` fit on one screen: the everyday commands, and the names of the nouns.
+pub(super) fn everyday(command: Command) -> Command {
+    let described = describe(&command, EVERYDAY.iter().filter_map(|name| command.find_subcommand(name)));
+    let mut nouns = vec![String::new()];
+    for noun in sorted(&command).filter(|one| one.has_subcommands()).map(Command::get_name) {
+        match nouns.last_mut().filter(|line| line.len() + 2 + noun.len() <= COLUMNS) {
+            Some(line) => *line += &format!("  {noun}"),
+            None => nouns.push(format!("  {noun}")),
+        }
+    }
+    let (header, nouns) = (*command.get_styles().get_header(), nouns.join("\n"));
+    let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+    command.help_template(format!(
+        "{about}\n\n{{usage-heading}} {{usage}}\n\n{described}\n{header}Commands with verbs, such as `regrow group scale`:{header:#}\n{nouns}\n\n\
+         `regrow COMMAND --help` has options and examples. `regrow help --all` lists all\ncommands, and the options for connecting to an agent.\n"
+    ))
+}
+
+/// The text of `regrow help --all`.
+pub(super) fn all(command: Command) -> String {
+    let described = describe(&command, sorted(&command));
+    let template =
+        format!("{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{described}\nOptions:\n{{options}}\n");
+    command.help_template(template).render_long_help().to_string()
+}
+
+fn sorted(command: &Command) -> impl Iterator<Item = &Command> {
+    let mut all: Vec<&Command> = command.get_subcommands().filter(|one| !one.is_hide_set()).collect();
+    all.sort_by_key(|one| one.get_name());
+    all.into_iter()
+}
+
+fn describe<'a>(regrow: &Command, commands: impl Iterator<Item = &'a Command>) -> String {
+    let (header, literal, commands) =
+        (regrow.get_styles().get_header(), regrow.get_styles().get_literal(), Vec::from_iter(commands));
+    let width = commands.iter().map(|one| one.get_name().len()).max().unwrap_or(0);
+    let mut list = format!("{header}Commands:{header:#}\n");
+    for one in commands {
+        let about = one.get_about().map(ToString::to_string).unwrap_or_default();
+        let _ = writeln!(list, "  {literal}{:<width$}{literal:#}  {about}", one.get_name());
+    }
+    list
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::command;
+
+    #[test]
+    fn help_fits_on_one_screen() {
+        let help = everyday(command()).render_long_help().to_string();
+        assert!(help.lines().count() <= 30, "{help}");
+        assert!(EVERYDAY.iter().all(|name| help.contains(&format!("\n  {name} "))), "{help}");
+        let all = all(command());
+        let list = all.lines().skip_while(|line| *line != "Commands:").take_while(|line| !line.is_empty());
+        for line in help.lines().chain(list) {
+            assert!(line.chars().count() <= COLUMNS, "{line}");
+        }
+    }
+
+    #[test]
+    fn the_commands_of_serf_keep_their_old_names() {
+        let (regrow, all) = (command(), all(command()));
+        let names: Vec<&str> =
+            regrow.find_subcommand("serf").expect("a noun").get_subcommands().map(Command::get_name).collect();
+        assert_eq!(names.len(), 11);
+        for name in names {
+            assert!(regrow.find_subcommand(name).is_some() && !all.contains(&format!("\n  {name} ")), "{name}");
+        }
+    }
+}
