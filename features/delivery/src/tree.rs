@@ -1,7 +1,7 @@
 //! Trees of files without what differs between machines: no times, no owners, two modes, and a fixed order.
 
 use crate::error::{Cannot, Error, Result};
-use regrow_control::features::template::matches_pattern;
+use regrow_render::matches_pattern;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};

@@ -2,7 +2,7 @@
 
 use crate::Resource;
 use crate::decide::keys::{self, Values};
-use regrow_control::features::template::matches_pattern;
+use regrow_render::matches_pattern;
 use std::path::{Path, PathBuf};
 
 /// Ends a loop of symbolic links.

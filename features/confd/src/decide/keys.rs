@@ -1,6 +1,6 @@
 //! The keys and values of a backend.
 
-use regrow_control::features::template::absolute;
+use regrow_render::absolute;
 use serde_json::Value;
 use std::collections::BTreeMap;
 

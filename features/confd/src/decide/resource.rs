@@ -1,10 +1,11 @@
 //! A file of `conf.d`.
 
 use super::keys::{Values, join};
-use regrow_control::features::template::{self, RenderError, RenderedSet};
+use regrow_control::features::template::{self, RenderedSet};
 use regrow_model::lookup::Lookup;
 use regrow_model::view::{Local, UserKey};
 use regrow_model::{CauseId, Entry, Name, Revision, Time, View, desired, spec};
+use regrow_render::RenderError;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,8 @@
 //! `{{…}}` in the texts of a template: the functions of Packer, and pipes between them.
 
 use crate::error::{Error, Result};
-use regrow_control::features::template::format_time;
 use regrow_model::Time;
+use regrow_render::format_time;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};

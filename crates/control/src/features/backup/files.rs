@@ -1,7 +1,7 @@
 //! Where a node's backups are, and what their names say.
 
-use crate::features::template::absolute;
 use regrow_model::{Name, Time, desired, spec};
+use regrow_render::absolute;
 
 /// What every name begins with.
 const PREFIX: &str = "regrow-";

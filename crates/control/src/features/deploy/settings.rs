@@ -7,10 +7,10 @@ use super::records::{Deploy, owner};
 use crate::apply::applied::Applied;
 use crate::apply::difference::Difference;
 use crate::apply::resolved::Resolved;
-use crate::features::template::absolute;
 use regrow_model::deploy::Verdict;
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Key, Kind, Name, Recorded, Ref, Time, View, desired, spec};
+use regrow_render::absolute;
 
 /// Refuses a spec that would fight with a deploy over an object, or separate a deploy from its data.
 pub fn check(view: &View, resolved: &Resolved) -> Result<(), DeployError> {

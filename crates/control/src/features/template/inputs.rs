@@ -1,11 +1,11 @@
 //! What a set was rendered from, and whether that has changed: without rendering anything.
 
-use super::render::keys;
-use super::render::reads::{ALL_SERVICES, LOOKUP, ONE_KEY, REGISTERED, Reads};
 use crate::features::registry::{self, Endpoint};
 use regrow_model::lookup::Lookup;
 use regrow_model::observed::Inputs;
 use regrow_model::{CauseId, Digest, Entry, Key, Name, Ref, Revision, Time, View, desired, key, observed};
+use regrow_render::keys;
+use regrow_render::reads::{ALL_SERVICES, LOOKUP, ONE_KEY, REGISTERED, Reads};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 

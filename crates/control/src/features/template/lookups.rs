@@ -1,11 +1,11 @@
 //! What templates ask DNS and the disk. A rendering with an unanswered question is thrown away, and done again with the answer.
 
 use super::inputs::{Folders, lookup_of};
-use super::render::RenderError;
 use super::set::{RenderedSet, render_with, world};
 use regrow_model::lookup::Lookup;
 use regrow_model::observed::Inputs;
 use regrow_model::{Entry, Name, Time, View, desired};
+use regrow_render::RenderError;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -24,15 +24,13 @@ mod inputs;
 mod lookups;
 mod outcome;
 pub(crate) mod plan;
-mod render;
 mod set;
 
 pub use lookups::{lookups, render_with_lookups};
 pub use outcome::{forget, outcome, remember};
-pub use render::absolute;
-pub use render::keys::watched;
-pub use render::{Position, RenderError, validate};
-pub use render::{format_time, matches_pattern};
+pub(crate) use regrow_render::RenderError;
+pub use regrow_render::keys::watched;
+pub use regrow_render::validate;
 pub use set::{RenderedSet, render};
 
 use regrow_model::{Name, Plan, Time, View};

@@ -1,11 +1,11 @@
 //! A set of files, rendered from the view and the registry, with its inputs.
 
 use super::inputs::{self, Folders};
-use super::render::{self, Member, RenderError, World};
 use crate::features::registry::{self, Endpoint};
 use regrow_model::action::File;
 use regrow_model::observed::Inputs;
 use regrow_model::{Digest, Entry, Name, Revision, View, desired};
+use regrow_render::{Member, RenderError, World};
 use std::sync::Arc;
 
 /// A rendered set.
@@ -25,7 +25,7 @@ pub struct RenderedSet {
 pub fn render(view: &View, node: &Name, name: &Name) -> Result<RenderedSet, RenderError> {
     let template = view.templates.get(name).ok_or_else(|| RenderError::Unknown {
         name: name.clone(),
-        hint: render::hint(name.as_str(), view.templates.keys().map(Name::as_str)),
+        hint: regrow_render::hint(name.as_str(), view.templates.keys().map(Name::as_str)),
     })?;
     render_with(&Arc::new(world(view, node)), view, template, &Folders::default()).map_err(|failure| failure.error)
 }
@@ -43,7 +43,7 @@ pub(super) fn render_with(
     template: &Entry<desired::Template>,
     folders: &Folders,
 ) -> Result<RenderedSet, Box<Failure>> {
-    let (files, reads) = render::run(world, view, template);
+    let (files, reads) = regrow_render::run(world, view, template);
     let inputs = inputs::current(view, template, &reads, None, folders);
     match files {
         Ok((files, digest)) => Ok(RenderedSet { digest, files, inputs }),

@@ -5,12 +5,12 @@
 
 use super::Step;
 use crate::features::template::inputs;
-use crate::features::template::render::World;
-use crate::features::template::render::reads::Reads;
 use crate::features::template::set::{Failure, RenderedSet, keeping, render_with, world};
 use regrow_model::observed::{Inputs, Rendered, Stage};
 use regrow_model::plan::Rule;
 use regrow_model::{Name, Plan};
+use regrow_render::World;
+use regrow_render::reads::Reads;
 use std::sync::Arc;
 
 impl Step<'_> {

@@ -8,15 +8,15 @@ mod tell;
 mod wave;
 
 use super::inputs::{self, Change, Folders};
-use super::render::World;
-use super::render::keys::watched;
-use super::render::reads::Reads;
 use super::set::RenderedSet;
 use crate::features::deploy::records::awaited;
 use regrow_model::key::{Change as Write, Record};
 use regrow_model::observed::{self, Inputs, Rendered, Stage};
 use regrow_model::plan::Rule;
 use regrow_model::{Action, CauseId, Digest, Entry, Held, Key, Kind, Name, Plan, Planned, Ref, Time, View, desired};
+use regrow_render::World;
+use regrow_render::keys::watched;
+use regrow_render::reads::Reads;
 use std::cell::OnceCell;
 use std::sync::Arc;
 

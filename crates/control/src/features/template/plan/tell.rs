@@ -2,7 +2,6 @@
 
 use super::Step;
 use crate::features::template::haproxy;
-use crate::features::template::render;
 use regrow_model::action::Tell;
 use regrow_model::desired::{Assignment, Goal};
 use regrow_model::observed::{Instance, Phase, Rendered, Stage};
@@ -200,7 +199,7 @@ impl Step<'_> {
     }
 
     fn socket(&self, reload: &Reload) -> Option<String> {
-        reload.haproxy_socket.as_deref().map(|socket| render::absolute(&self.template.root, socket))
+        reload.haproxy_socket.as_deref().map(|socket| regrow_render::absolute(&self.template.root, socket))
     }
 }
 

@@ -17,7 +17,7 @@ pub fn watched(spec: &spec::Template) -> Vec<String> {
 }
 
 /// The keys of one prefix with their entries, in order: the prefix itself and all below it as a folder.
-pub(crate) fn below<'a>(view: &'a View, prefix: &'a str) -> impl Iterator<Item = (&'a String, &'a UserKey)> {
+pub fn below<'a>(view: &'a View, prefix: &'a str) -> impl Iterator<Item = (&'a String, &'a UserKey)> {
     let folder = if prefix == "/" { "/".to_owned() } else { format!("{prefix}/") };
     let itself = view.keys.get_key_value(prefix).filter(|_| prefix != "/");
     itself.into_iter().chain(view.keys.range(folder.clone()..).take_while(move |(key, _)| key.starts_with(&folder)))

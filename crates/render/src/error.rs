@@ -90,7 +90,7 @@ pub enum RenderError {
 }
 
 /// `; did you mean …?` when one of `known` is close to `given`, else nothing.
-pub(crate) fn hint<'a>(given: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+pub fn hint<'a>(given: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let limit = given.chars().count() / 3 + 1;
     let close = known.into_iter().map(|name| (distance(given, name), name)).min();
     match close {

@@ -11,13 +11,14 @@ mod files;
 mod glob;
 mod go;
 mod jinja;
-pub(super) mod keys;
-pub(super) mod reads;
+pub mod keys;
+pub mod reads;
 mod secrets;
 mod words;
 
-pub(super) use context::{Member, World};
-pub(super) use error::hint;
+pub use context::Member;
+pub use context::World;
+pub use error::hint;
 pub use error::{Position, RenderError};
 pub use glob::{absolute, matches_pattern};
 pub use go::time::format as format_time;
@@ -40,7 +41,7 @@ pub fn validate(name: &str, text: &str, language: Option<Language>) -> Result<()
 }
 
 /// Renders a template's files and computes their digest. Also returns what was read, even after an error.
-pub(super) fn run(
+pub fn run(
     world: &Arc<World>,
     view: &View,
     template: &Entry<desired::Template>,

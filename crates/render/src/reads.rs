@@ -5,31 +5,31 @@ use regrow_model::observed::Inputs;
 use std::collections::BTreeSet;
 
 /// Stands for the list of services as a whole in [`Reads::others`].
-pub(crate) const ALL_SERVICES: &str = "/regrow/desired/service";
+pub const ALL_SERVICES: &str = "/regrow/desired/service";
 
 /// Begins a single key of the users in [`Reads::others`].
-pub(crate) const ONE_KEY: &str = "key:";
+pub const ONE_KEY: &str = "key:";
 
 /// Begins a lookup in [`Reads::others`]. JSON follows.
-pub(crate) const LOOKUP: &str = "lookup:";
+pub const LOOKUP: &str = "lookup:";
 
 /// Begins the entry for the registered endpoints of a service in [`Inputs::keys`].
-pub(crate) const REGISTERED: &str = "registered:";
+pub const REGISTERED: &str = "registered:";
 
 /// What a rendering looked at.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Reads {
+pub struct Reads {
     /// Services, also those that are not there.
-    pub(crate) services: BTreeSet<Name>,
+    pub services: BTreeSet<Name>,
     /// Other records by key, [`ALL_SERVICES`], `env:NAME`, a user's key as `key:KEY`, and folders of users' keys.
-    pub(crate) others: BTreeSet<String>,
+    pub others: BTreeSet<String>,
     /// How many of these are lookups.
-    pub(crate) lookups: usize,
+    pub lookups: usize,
 }
 
 impl Reads {
     /// What a recorded set had looked at.
-    pub(crate) fn of(inputs: &Inputs) -> Reads {
+    pub fn of(inputs: &Inputs) -> Reads {
         let others = inputs.keys.keys().filter(|key| !key.starts_with(REGISTERED)).cloned().collect();
         Reads { services: inputs.services.keys().cloned().collect(), others, ..Reads::default() }
     }

@@ -19,41 +19,41 @@ use std::sync::Mutex;
 
 /// One endpoint that may be sent traffic.
 #[derive(Clone, Debug)]
-pub(crate) enum Member {
+pub enum Member {
     Instance(Arc<observed::Endpoint>, Option<Arc<desired::Service>>),
     Registered { id: String, node: String, address: String, record: Arc<Registration> },
 }
 
 impl Member {
-    pub(super) fn id(&self) -> String {
+    pub fn id(&self) -> String {
         match self {
             Member::Instance(endpoint, _) => endpoint.instance.to_string(),
             Member::Registered { id, .. } => id.clone(),
         }
     }
 
-    pub(super) fn node(&self) -> &str {
+    pub fn node(&self) -> &str {
         match self {
             Member::Instance(endpoint, _) => endpoint.node.as_str(),
             Member::Registered { node, .. } => node,
         }
     }
 
-    pub(super) fn address(&self) -> &str {
+    pub fn address(&self) -> &str {
         match self {
             Member::Instance(endpoint, _) => &endpoint.address,
             Member::Registered { address, .. } => address,
         }
     }
 
-    pub(super) fn port(&self) -> u16 {
+    pub fn port(&self) -> u16 {
         match self {
             Member::Instance(endpoint, _) => endpoint.port,
             Member::Registered { record, .. } => record.port,
         }
     }
 
-    pub(super) fn tags(&self) -> &[String] {
+    pub fn tags(&self) -> &[String] {
         match self {
             Member::Instance(_, service) => service.as_ref().map_or(&[], |service| &service.spec.tags),
             Member::Registered { record, .. } => &record.tags,
@@ -64,7 +64,7 @@ impl Member {
 /// What all templates of a node read: the healthy endpoints of the whole view, without the view's lifetime. Records
 /// are shared, not copied. It is made once for each plan that renders anything.
 #[derive(Debug)]
-pub(crate) struct World {
+pub struct World {
     services: BTreeMap<Name, Arc<[Member]>>,
     environment: BTreeMap<String, String>,
     cluster: String,
@@ -76,7 +76,7 @@ pub(crate) struct World {
 
 impl World {
     /// `registered`: the registered endpoints of a service that are in rotation.
-    pub(crate) fn new<I: Iterator<Item = Member>>(view: &View, node: &Name, registered: impl Fn(&Name) -> I) -> World {
+    pub fn new<I: Iterator<Item = Member>>(view: &View, node: &Name, registered: impl Fn(&Name) -> I) -> World {
         let known = view.services.keys().chain(view.service_index.keys()).chain(view.endpoints.keys());
         let members = |name: &Name| {
             let service = view.services.get(name).map(|service| service.value.clone());
@@ -99,7 +99,7 @@ impl World {
     }
 
     /// The same with those endpoints of a service too that have left the rotation after revision `since`, and still exist.
-    pub(crate) fn keeping(
+    pub fn keeping(
         mut self,
         view: &View,
         name: &Name,
@@ -119,7 +119,7 @@ impl World {
     }
 
     /// The same with another time for `datetime`.
-    pub(crate) fn at(self, applied: Time) -> World {
+    pub fn at(self, applied: Time) -> World {
         World { applied, ..self }
     }
 }
