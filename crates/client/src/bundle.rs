@@ -3,7 +3,8 @@
 use crate::exit::{Failure, say};
 use regrow_api::wire::Bundle;
 use regrow_model::limits;
-use regrow_model::spec::{self, SourceFile, Spec};
+use regrow_model::spec::Spec;
+use regrow_spec::SourceFile;
 use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -31,8 +32,8 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
     };
     let sources: Vec<SourceFile> =
         files.iter().map(|(name, text)| SourceFile { name: name.clone(), text: text.clone() }).collect();
-    let spec = spec::load(&sources).map_err(|errors| refuse(&errors.into(), &files))?;
-    for doubt in spec::doubts(&sources) {
+    let spec = regrow_spec::load(&sources).map_err(|errors| refuse(&errors.into(), &files))?;
+    for doubt in regrow_spec::doubts(&sources) {
         let text = sources.iter().find(|file| file.name == doubt.file).map_or("", |file| &file.text);
         say(doubt.render_warning(text, colour));
     }
@@ -114,10 +115,10 @@ fn files(path: &Path) -> Result<Vec<(String, String)>, Failure> {
 /// Whether a file belongs to the spec. Warns of one that may be meant to.
 fn is_part(name: &str) -> bool {
     // Notepad adds .txt, and Explorer hides it.
-    if name.to_ascii_lowercase().strip_suffix(".txt").is_some_and(spec::is_spec_file) {
+    if name.to_ascii_lowercase().strip_suffix(".txt").is_some_and(regrow_model::spec::is_spec_file) {
         say(format!("warning: {name} is ignored because of its extension .txt; if it belongs to the spec, rename it"));
     }
-    spec::is_spec_file(name)
+    regrow_model::spec::is_spec_file(name)
 }
 
 fn template_sources(spec: &Spec, root: &Path) -> Result<BTreeMap<String, String>, Failure> {

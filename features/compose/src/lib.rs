@@ -26,7 +26,7 @@ mod yaml;
 pub use note::{Note, Severity, report};
 pub use variables::{Variables, read as read_env_file};
 
-use regrow_model::spec::{self, Diagnostic, SourceFile};
+use regrow_spec::{Diagnostic, SourceFile};
 
 /// The usual names of a Compose file, in order of preference.
 pub const FILE_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
@@ -91,7 +91,7 @@ impl Error {
 pub fn translate(input: &Input<'_>) -> Result<Translation, Error> {
     let (spec, notes) = document::translate(input)?;
     let spec = write::spec(&spec, &notes);
-    spec::load(&[SourceFile { name: String::new(), text: spec.clone() }]).map_err(Error::Spec)?;
+    regrow_spec::load(&[SourceFile { name: String::new(), text: spec.clone() }]).map_err(Error::Spec)?;
     Ok(Translation { spec, notes })
 }
 

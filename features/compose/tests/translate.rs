@@ -1,7 +1,8 @@
 //! Shows what becomes of Compose files: the spec as its loader reads it, the notes, and the errors.
 
 use regrow_compose::{Input, Severity, Translation, Variables, report, translate};
-use regrow_model::spec::{self, SourceFile};
+use regrow_model::spec;
+use regrow_spec::SourceFile;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
@@ -166,7 +167,7 @@ fn input(text: &str) -> Input<'_> {
 /// The group `a`, and the places of what is not carried over.
 fn group(input: &Input<'_>) -> (Value, String) {
     let Translation { spec, notes } = translate(input).expect(input.text);
-    let spec = spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap();
+    let spec = regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap();
     let lost = notes.into_iter().filter(|note| note.severity == Severity::Lost).flat_map(|note| note.places);
     (json!(spec)["groups"]["a"].take(), lost.collect::<Vec<_>>().join(" ").replace("services.", ""))
 }

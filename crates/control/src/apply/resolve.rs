@@ -3,8 +3,8 @@
 use super::resolved::Resolved;
 use crate::features::template;
 use regrow_model::desired::Source;
-use regrow_model::spec::{self, Diagnostic, SourceFile};
-use regrow_model::{Name, limits};
+use regrow_model::{Name, limits, spec};
+use regrow_spec::{Diagnostic, SourceFile};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -74,7 +74,7 @@ pub fn resolve_within(
 ) -> Result<Resolved, ResolveErrors> {
     let files: Vec<SourceFile> =
         files.iter().map(|(name, text)| SourceFile { name: name.clone(), text: text.clone() }).collect();
-    let spec = spec::load_within(&files, limit.values)?;
+    let spec = regrow_spec::load_within(&files, limit.values)?;
     let mut errors = ResolveErrors::default();
     let bytes: usize =
         spec.templates.values().flat_map(source_names).filter_map(|name| sources.get(name)).map(String::len).sum();

@@ -252,7 +252,7 @@ jobs: {jobs: {exec: {command: [run]}}}
 schedules: {schedules: {job: jobs, every: 1h}}
 deploy: {deploy: {git: /git}}
 ";
-    let schema = regrow_model::spec::schema();
+    let schema = regrow_spec::schema();
     let sections = schema["properties"].as_object().expect("sections").keys();
     let created = told(&View::default(), all);
     let settings = ["cluster", "governor", "store", "access", "scripts", "notify", "chat", "logs", "pools"];

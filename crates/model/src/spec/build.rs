@@ -84,13 +84,13 @@ pub struct Download {
 pub struct Tool {
     /// The URL of a tar or zip archive, or of the program itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) url: Option<String>,
+    pub url: Option<String>,
     /// The SHA-256 of what is at `url`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) sha256: Option<String>,
+    pub sha256: Option<String>,
     /// A container image with its digest, as `node@sha256:…`, or the id of a local one, as `sha256:…`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) image: Option<String>,
+    pub image: Option<String>,
     /// The name of the program in the archive or image. Default: the name of the tool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<String>,

@@ -175,7 +175,7 @@ impl Check {
     }
 
     /// The kinds that the file names. The rules accept a check that names one.
-    pub(super) fn kinds(&self) -> impl Iterator<Item = CheckKind<'_>> {
+    pub fn kinds(&self) -> impl Iterator<Item = CheckKind<'_>> {
         let Check {
             http,
             tcp,

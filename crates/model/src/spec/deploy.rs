@@ -129,7 +129,7 @@ impl Deploy {
     /// The spec's folder in the repository, empty for the top one, and its file if `path` names one.
     pub fn spec_location(&self) -> (String, Option<&str>) {
         let mut parts: Vec<&str> = self.path.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
-        let file = parts.pop_if(|last| super::is_spec_file(last.trim_start_matches('.')));
+        let file = parts.pop_if(|last| is_spec_file(last.trim_start_matches('.')));
         (parts.join("/"), file)
     }
 }
@@ -152,4 +152,11 @@ fn default_timeout() -> Span {
 
 fn default_revert_after() -> Span {
     Span::secs(600)
+}
+
+/// Whether a file of a folder belongs to its spec. Hidden files do not: other programs use them (`.gitlab-ci.yml`), and
+/// macOS (`._web.yaml`) and Emacs (`.#web.yaml`) create them.
+pub fn is_spec_file(name: &str) -> bool {
+    let is_known = |ending: &str| ["yaml", "yml", "json"].iter().any(|known| ending.eq_ignore_ascii_case(known));
+    !name.starts_with('.') && name.rsplit_once('.').is_some_and(|(_, ending)| is_known(ending))
 }

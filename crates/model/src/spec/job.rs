@@ -443,7 +443,7 @@ fn kinds<'a>(
 
 impl Step {
     /// The kinds that the file names. The rules accept a step that names one.
-    pub(super) fn kinds(&self) -> impl Iterator<Item = StepKind<'_>> {
+    pub fn kinds(&self) -> impl Iterator<Item = StepKind<'_>> {
         let Step { exec, ansible, adhoc, ssh, http, regrow, checkout, name: _, when: _, only: _ } = self;
         kinds(exec, ansible, adhoc, ssh, http, regrow).chain(checkout.as_ref().map(StepKind::Checkout))
     }
@@ -456,7 +456,7 @@ impl Step {
 
 impl Job {
     /// The kinds that the file names. The rules accept a job that names one.
-    pub(super) fn kinds(&self) -> impl Iterator<Item = JobKind<'_>> {
+    pub fn kinds(&self) -> impl Iterator<Item = JobKind<'_>> {
         let single =
             kinds(&self.exec, &self.ansible, &self.adhoc, &self.ssh, &self.http, &self.regrow).map(JobKind::Single);
         single.chain(self.steps.as_deref().map(JobKind::Steps))

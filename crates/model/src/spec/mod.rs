@@ -3,8 +3,7 @@
 //! Top-level sections are the kinds, the key is the name. Unknown keys are errors. Each type documents its unit, range
 //! and default; the JSON Schema (`regrow schema`) is generated from these types and their docs.
 //!
-//! [`load`] reads files: `yaml` makes a tree with places, `load` merges the files, `shape` holds the tree against the
-//! schema, `validate` applies the rules that a schema cannot say. Each tells all that it finds as [`Diagnostic`]s.
+//! The crate `spec` reads and validates files.
 
 mod access;
 mod build;
@@ -12,43 +11,34 @@ mod chat;
 mod check;
 pub mod command;
 mod deploy;
-mod diagnostic;
 mod extra_port;
 mod governor;
 mod group;
 mod job;
-mod load;
 mod logs;
-mod lookalike;
 mod machines;
-mod near;
 mod notify;
 mod placement;
 mod pool;
 pub mod protocol;
+pub mod quoted;
 mod replica;
 mod scaling;
 mod schedule;
-mod schema;
 mod scripts;
 mod secret;
 mod service;
-mod shape;
 mod store;
 pub mod survey;
 mod template;
-mod tree;
-mod validate;
 mod volume;
-mod yaml;
 
 pub use crate::workload::Provider;
 pub use access::{Access, Ldap, LdapBind, Oidc, is_loopback_url};
 pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_path};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
-pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Signers};
-pub use diagnostic::Diagnostic;
+pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Signers, is_spec_file};
 pub use extra_port::ExtraPort;
 pub use governor::{Budget, Freeze, Governor};
 pub use group::{Backoff, Cpus, Group, Hook, Hooks, Limits, Logs, Ports, Registry, Stop, Update};
@@ -56,9 +46,7 @@ pub use job::{
     Adhoc, Ansible, Checkout, Concurrency, Down, Exec, Http, Job, JobKind, OnLoss, Parameter, ParameterType, Retry,
     Ssh, Step, StepKind, Target, When,
 };
-pub use load::{SourceFile, is_spec_file, load, load_within};
 pub use logs::{LogProtocol, LogTarget};
-pub use lookalike::doubts;
 pub use machines::{Capacity, Cloud, Ec2, Join, MachineGroup, MachineHooks, Package, Spot, Strategy};
 pub use notify::{
     Destination, Email, MattermostChannel, NotifyTarget, SlackChannel, SmtpLogin, SmtpTls, TeamsWorkflow, Topic,
@@ -69,7 +57,6 @@ pub use pool::Pool;
 pub use replica::Replica;
 pub use scaling::{LoadQuery, Scaling, ScheduledTarget};
 pub use schedule::{Misfire, Overlap, Schedule};
-pub use schema::schema;
 pub use scripts::{SCRIPTS_PATH, ScriptFolder};
 pub use secret::{Encoding, EnvironmentSecret, EnvironmentValue, Secret, TemplateSecret};
 pub use service::Service;

@@ -175,7 +175,7 @@ impl NotifyTarget {
     }
 
     /// The destinations that the file names. The rules accept a target that names one.
-    pub(super) fn destinations(&self) -> impl Iterator<Item = Destination<'_>> {
+    pub fn destinations(&self) -> impl Iterator<Item = Destination<'_>> {
         let NotifyTarget { slack, mattermost, teams, email, webhook, on: _, resolve_after: _, ca: _ } = self;
         let all = [
             slack.as_ref().map(Destination::Slack),

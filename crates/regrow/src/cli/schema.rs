@@ -11,6 +11,6 @@ pub(super) struct Schema {}
 
 impl Schema {
     pub(super) fn run(self) -> Result<(), Failure> {
-        print_json(&regrow_model::spec::schema())
+        print_json(&regrow_spec::schema())
     }
 }

@@ -5,7 +5,8 @@ use super::files::follow;
 use regrow_control::apply::{self, ResolveErrors, Resolved};
 use regrow_model::Name;
 use regrow_model::deploy::{CommitFile, CommitFiles, Tree, TreeEntry};
-use regrow_model::spec::{self, Diagnostic, SourceFile, Spec};
+use regrow_model::spec::{self, Spec};
+use regrow_spec::{Diagnostic, SourceFile};
 use std::collections::BTreeMap;
 
 /// Reads the spec, and takes its files out of the tree: a change of the spec alone needs no new folder.
@@ -29,7 +30,7 @@ pub(super) fn take(
     };
     let source = |name: String| Ok(SourceFile { text: read(&name)?.replace("\r\n", "\n").replace('\r', "\n"), name });
     let specs: Vec<SourceFile> = names(deploy, tree)?.into_iter().map(source).collect::<Result<_, String>>()?;
-    let spec = spec::load(&specs).map_err(|errors| described(errors.into(), specs.len()))?;
+    let spec = regrow_spec::load(&specs).map_err(|errors| described(errors.into(), specs.len()))?;
     check_sections(cluster, &spec)?;
     let mut sources = BTreeMap::new();
     for (name, template) in &spec.templates {
@@ -46,7 +47,8 @@ fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, String> {
     let (folder, file) = deploy.spec_location();
     let plain =
         tree.entries.iter().filter(|(_, entry)| !matches!(entry, TreeEntry::Encrypted { .. })).map(|(path, _)| path);
-    let found: Vec<String> = plain.filter(|path| !path.contains('/') && spec::is_spec_file(path)).cloned().collect();
+    let found: Vec<String> =
+        plain.filter(|path| !path.contains('/') && regrow_model::spec::is_spec_file(path)).cloned().collect();
     match file {
         Some(file) => Ok(vec![file.to_owned()]),
         None if found.is_empty() => {

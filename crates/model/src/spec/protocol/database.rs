@@ -94,7 +94,7 @@ pub enum ReplicationRole {
 }
 
 impl Redis {
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         if self.user.is_some() && self.password.is_none() {
             return Err("`user` needs `password`".into());
         }
@@ -104,14 +104,14 @@ impl Redis {
 }
 
 impl Postgres {
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         validate_name("user", self.user.as_deref())?;
         validate_name("database", self.database.as_deref())
     }
 }
 
 impl Mysql {
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         if self.password.is_some() && self.user.is_none() {
             return Err("`password` needs `user`".into());
         }
@@ -120,7 +120,7 @@ impl Mysql {
 }
 
 impl Galera {
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         if self.min_size == Some(0) {
             return Err("`min_size` must be at least 1".into());
         }

@@ -1,7 +1,7 @@
 //! Options of the `grpc`, `dns` and `udp` checks.
 
 use super::{validate_name, validate_tls};
-use crate::spec::diagnostic::quoted;
+use crate::spec::quoted::quoted;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -79,7 +79,7 @@ pub struct Udp {
 }
 
 impl Grpc {
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         if !self.service.is_empty() {
             validate_name("service", Some(&self.service))?;
         }
@@ -88,7 +88,7 @@ impl Grpc {
 }
 
 impl Dns {
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         if !is_domain(&self.name) {
             return Err(format!("{} is not a DNS name", quoted(&self.name)));
         }
@@ -122,7 +122,7 @@ impl RecordType {
 }
 
 impl Udp {
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         for (key, text) in [("send", self.send.as_str()), ("expect", self.expect.as_deref().unwrap_or_default())] {
             if text.len() > DATAGRAM_BYTES_MAX {
                 return Err(format!("`{key}` has {} bytes; it may have {DATAGRAM_BYTES_MAX}", text.len()));

@@ -1,0 +1,19 @@
+//! Reads a spec, and says all that is wrong with it. Pure. The types are in [`regrow_model::spec`].
+//!
+//! **Flow.** `yaml` makes a tree with positions, [`load`] merges the files, `shape` compares the tree with the schema, and
+//! `validate` applies the rules that a schema cannot express. Each reports all that it finds as [`Diagnostic`]s.
+
+pub mod diagnostic;
+mod load;
+mod lookalike;
+mod near;
+mod schema;
+mod shape;
+mod tree;
+mod validate;
+mod yaml;
+
+pub use diagnostic::Diagnostic;
+pub use load::{SourceFile, load, load_within};
+pub use lookalike::doubts;
+pub use schema::schema;

@@ -1,0 +1,216 @@
+//! Rules of groups.
+
+use super::super::diagnostic::Wrongs;
+use super::super::near;
+use super::super::tree::At;
+use super::{Written, container, field};
+use regrow_model::limits::{COMMAND_WORDS_MAX, GROUP_NAME_LENGTH_MAX};
+use regrow_model::spec::command::{ExpandError, GIVEN, expand};
+use regrow_model::spec::quoted::quoted;
+use regrow_model::spec::{EnvironmentValue, Group, Provider};
+use regrow_model::{Kind, Name};
+use std::collections::BTreeMap;
+
+/// The node's name: Regrow puts it into the environment, and only there.
+const NODE: &str = "REGROW_NODE";
+
+pub(super) fn check(name: &Name, group: &Group, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
+    if name.as_str().len() > GROUP_NAME_LENGTH_MAX {
+        let message = format!("the group's name has {} characters", name.as_str().len());
+        let help = format!("it may have {GROUP_NAME_LENGTH_MAX}: its instances' names add a number");
+        wrong.key(at, message, help);
+    }
+    if let Some(service) = &group.service {
+        field::reference(&at.get("service"), "service", service, &written.services, wrong);
+    }
+    after(group, at, written, wrong);
+    hooks(group, at, written, wrong);
+    command(group, at, wrong);
+    match group.provider {
+        Provider::Process => {
+            if let Some(user) = &group.user {
+                field::user(&at.get("user"), user, wrong);
+            }
+            container::none(at, wrong);
+        }
+        Provider::Docker => container::group(group, at, wrong),
+    }
+    if let Some(directory) = &group.directory {
+        field::path(&at.get("directory"), directory, wrong);
+    }
+    placement(group, at, wrong);
+    change(group, at, wrong);
+    field::span(&at.get("drain"), group.drain, wrong);
+    field::span(&at.get("grace"), group.grace, wrong);
+    if let Some(age) = group.logs.archive_for.filter(|age| age.0.as_secs() == 0) {
+        wrong.value(&at.get("logs").get("archive_for"), format!("{age} is shorter than 1s"), "for example `30d`");
+    }
+    field::positive(&at.get("replace_failing"), group.replace_failing, wrong);
+    let stop = at.get("stop");
+    field::signal(&stop.get("signal"), &group.stop.signal, &["STOP"], wrong);
+    field::span(&stop.get("grace"), group.stop.grace, wrong);
+    let backoff = at.get("backoff");
+    field::positive(&backoff.get("first"), group.backoff.first, wrong);
+    field::positive(&backoff.get("reset"), group.backoff.reset, wrong);
+    field::span(&backoff.get("max"), group.backoff.max, wrong);
+    if group.backoff.max < group.backoff.first {
+        let message =
+            format!("the longest wait, {}, is shorter than the first, {}", group.backoff.max, group.backoff.first);
+        wrong.value(&backoff.get("max"), message, "raise `backoff.max` or lower `backoff.first`");
+    }
+}
+
+fn after(group: &Group, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
+    let after = at.get("after");
+    for (index, object) in group.after.iter().enumerate() {
+        let at = after.index(index);
+        match object.kind {
+            Kind::Group => field::reference(&at, "group", &object.name, &written.groups, wrong),
+            Kind::Template => field::reference(&at, "template", &object.name, &written.templates, wrong),
+            Kind::Service => field::reference(&at, "service", &object.name, &written.services, wrong),
+            _ => {
+                let message = format!("{} cannot be waited for", quoted(&object.to_string()));
+                wrong.value(&at, message, "name a template, a group or a service: `template/haproxy`");
+            }
+        }
+    }
+}
+
+/// What a hook's parameters may name.
+const HOOK_GIVEN: [&str; 6] = ["INSTANCE", "GROUP", "SLOT", "NODE", "ADDRESS", "PORT"];
+
+fn hooks(group: &Group, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
+    let at = at.get("hooks");
+    for (key, hook) in [("on_boot", &group.hooks.on_boot), ("before_stop", &group.hooks.before_stop)] {
+        let Some(hook) = hook else { continue };
+        let at = at.get(key);
+        field::reference(&at.get("job"), "job", &hook.job, &written.jobs, wrong);
+        field::positive(&at.get("within"), hook.within, wrong);
+        for (name, value) in &hook.parameters {
+            let known = |name: &str| HOOK_GIVEN.contains(&name).then_some("");
+            if let Some(Err(error)) = value.as_str().map(|text| expand(text, known)) {
+                let help = "a hook knows ${INSTANCE}, ${GROUP}, ${SLOT}, ${NODE}, ${ADDRESS} and ${PORT}";
+                wrong.value(&at.get("parameters").get(name), error.to_string(), help);
+            }
+        }
+    }
+}
+
+fn command(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
+    let command = at.get("command");
+    if group.command.is_empty() && group.provider == Provider::Process {
+        if !command.is_written() {
+            let help =
+                "for example `command: [python3, serve.py]`; for a container write `provider: docker` and `image`";
+            return wrong.key(at, format!("`command` is missing in `{}`", at.path), help);
+        }
+        wrong.value(&command, "the command is empty", "name a program and its arguments: `[python3, serve.py]`");
+    }
+    // The entrypoint of an image may take a whole line as one word.
+    if group.provider == Provider::Process {
+        field::command(&command, &group.command, wrong);
+    }
+    for (index, word) in group.command.iter().enumerate().take(COMMAND_WORDS_MAX) {
+        placeholders(word, Some(&group.environment), &command.index(index), wrong);
+    }
+    for (name, at) in at.get("environment").entries() {
+        if wrong.full() {
+            return;
+        }
+        // Images have their own meanings for these names.
+        let is_reserved = GIVEN.contains(&name) && group.provider == Provider::Process;
+        if is_reserved || name == NODE {
+            let help = if name == "PORT" { "choose the port by the group's `port`" } else { "give yours another name" };
+            wrong.key(&at, format!("`{name}` is set by Regrow"), help);
+        } else if !is_variable(name) {
+            wrong.key(&at, format!("{} is not the name of an environment variable", quoted(name)), VARIABLES);
+        }
+        // Values know only what Regrow gives: one that knew another would need an order.
+        if let Some(EnvironmentValue::Text(text)) = group.environment.get(name) {
+            placeholders(text, None, &at, wrong);
+        }
+    }
+}
+
+/// `${NAME}` of a text. `own`: the group's variables, where they can be named too.
+pub(super) fn placeholders(
+    text: &str,
+    own: Option<&BTreeMap<String, EnvironmentValue>>,
+    at: &At<'_>,
+    wrong: &mut Wrongs,
+) {
+    let known = || GIVEN.into_iter().chain(own.into_iter().flat_map(|own| own.keys().map(String::as_str)));
+    let value = |name: &str| own.and_then(|own| own.get(name));
+    let is_secret = |name: &str| matches!(value(name), Some(EnvironmentValue::Secret(secret)) if !secret.as_file);
+    let lookup = |name: &str| ((GIVEN.contains(&name) || value(name).is_some()) && !is_secret(name)).then_some("");
+    let Err(error) = expand(text, lookup) else { return };
+    let help = match &error {
+        ExpandError::Unknown { name } if is_secret(name) => {
+            let message = format!("`{name}` is a secret, and all users of the machine can read a command line");
+            return wrong.value(at, message, "let the program read the variable, or pass a path with `as_file: true`");
+        }
+        ExpandError::Unclosed => "close it with `}`, or write `$$` for a dollar sign".to_owned(),
+        ExpandError::Unknown { name } if name.contains(":-") || name.contains(":=") => {
+            "there are no defaults here: set the value in `environment`".to_owned()
+        }
+        ExpandError::Unknown { name } => match near::nearest(name, known()) {
+            Some(near) => format!("did you mean `${{{near}}}`?"),
+            None => {
+                let add = if own.is_some() { "add yours to `environment`, or " } else { "" };
+                let list = near::listed(known()).unwrap_or_default();
+                format!("known are {list}; {add}write `$$` for a dollar sign")
+            }
+        },
+    };
+    wrong.value(at, error.to_string(), help);
+}
+
+/// What [`is_variable`] takes, as help.
+pub(super) const VARIABLES: &str = "names have letters, digits, _, . and -, and do not begin with a digit";
+
+/// Source: POSIX.1-2017 §3.235, with small letters, and with the dots and dashes that programs such as Elasticsearch read
+/// (`discovery.type`). Shells pass those on, too.
+pub(super) fn is_variable(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        && name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'.' | b'-'))
+}
+
+/// On which nodes it runs, and where its data is.
+fn placement(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
+    let placement = at.get("placement");
+    if group.placement.per_node.is_some() && at.get("size").is_written() {
+        let message = "`size` and `placement.per_node` exclude each other";
+        wrong.key(&at.get("size"), message, "leave `size` out: it follows the number of nodes");
+    }
+    if group.placement.per_node.is_some() && group.update.max_surge > 0 {
+        let message = "`update.max_surge` has no place with `placement.per_node`";
+        wrong.key(&at.get("update").get("max_surge"), message, "leave it out: each node has its number of instances");
+    }
+    if group.placement.spread.as_ref().is_some_and(|tag| tag.trim().is_empty() || tag.contains('=')) {
+        let help = "name a tag, as `spread: zone`, or write `spread: node`";
+        wrong.value(&placement.get("spread"), "`spread` is not the name of a tag", help);
+    }
+    let data = at.get("data");
+    for (index, path) in group.data.iter().enumerate() {
+        let at = data.index(index);
+        field::path(&at, path, wrong);
+        placeholders(path, None, &at, wrong);
+    }
+}
+
+/// Size and the rules of change.
+fn change(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
+    let update = at.get("update");
+    if group.update.max_unavailable == 0 && group.update.max_surge == 0 {
+        let message = "`max_unavailable` and `max_surge` are both 0: nothing could ever be replaced";
+        wrong.value(&update.get("max_unavailable"), message, "let `max_surge` or `max_unavailable` be 1");
+    }
+    field::positive(&update.get("health_within"), group.update.health_within, wrong);
+    if let Some(min) = group.min_healthy
+        && min > group.size
+        && group.placement.per_node.is_none()
+    {
+        let message = format!("`min_healthy` is {min}, and the group has only {}", group.size);
+        wrong.value(&at.get("min_healthy"), message, format!("at most {}, or raise `size`", group.size));
+    }
+}

@@ -1,0 +1,8 @@
+//! Specs as users write them, good and bad: what `regrow_spec::load` says to them.
+
+mod bounds;
+mod guides;
+mod mutation;
+mod schema;
+mod scripts;
+mod values;
