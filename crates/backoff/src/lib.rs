@@ -27,6 +27,11 @@ impl Backoff {
         let factor = 1_u32.checked_shl(failures.saturating_sub(1)).unwrap_or(u32::MAX);
         self.first.saturating_mul(factor).min(self.max)
     }
+
+    /// The pause after `previous`, for a caller that keeps the pause instead of a count.
+    pub fn following(self, previous: Duration) -> Duration {
+        previous.saturating_mul(2).max(self.first).min(self.max)
+    }
 }
 
 #[cfg(test)]
@@ -37,5 +42,6 @@ mod tests {
     fn pauses_double_up_to_the_longest() {
         let pauses = [0, 1, 2, 3, 6, 7, 33, u32::MAX].map(|failures| Backoff::secs(1, 60).after(failures).as_secs());
         assert_eq!(pauses, [1, 1, 2, 4, 32, 60, 60, 60]);
+        assert_eq!([0, 8, 32].map(|it| Backoff::secs(1, 60).following(Duration::from_secs(it)).as_secs()), [1, 16, 60]);
     }
 }

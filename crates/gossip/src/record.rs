@@ -1,5 +1,6 @@
 //! What is kept of one member, and where.
 
+use regrow_backoff::Backoff;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -157,7 +158,7 @@ impl Rare {
         }
         let returns = u32::try_from(self.returns.len()).unwrap_or(u32::MAX);
         let over = returns.checked_sub(config.flap_limit.max(1))?;
-        let lasts = config.flap_quarantine.saturating_mul(1 << over.min(16)).min(QUARANTINE_MAX);
+        let lasts = Backoff::new(config.flap_quarantine, QUARANTINE_MAX).after(over.saturating_add(1));
         self.quarantined_until = Some(now + lasts);
         Some((returns, now + lasts))
     }

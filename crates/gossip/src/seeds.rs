@@ -1,6 +1,7 @@
 //! Addresses to find the cluster again by, kept outside the list of members: a split that outlasts every
 //! record of the other side still heals.
 
+use regrow_backoff::Backoff;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -80,7 +81,7 @@ impl Seeds {
         let Some(at) = self.find(address) else { return };
         let seed = &mut self.seeds[at];
         seed.failures = if reached { 0 } else { seed.failures.saturating_add(1) };
-        let wait = interval.saturating_mul(1 << seed.failures.min(10)).min(WAIT_MAX);
+        let wait = Backoff::new(interval, WAIT_MAX).after(seed.failures.saturating_add(1));
         seed.next = now + wait;
     }
 

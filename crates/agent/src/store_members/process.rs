@@ -3,6 +3,7 @@
 use super::super::{Ending, OWN_PROGRAM};
 use super::etcd::{self, FOLDER, MemberOrder};
 use crate::quota::Quota;
+use regrow_backoff::Backoff;
 use regrow_client::exit::Failure;
 use regrow_model::desired::StoreMember;
 use regrow_model::{Action, InstanceId, Name, Observation, Outcome, Workload, observed};
@@ -239,7 +240,7 @@ impl Inner {
         self.error = Some(why);
         self.started = None;
         self.retry_at = Instant::now() + self.pause;
-        self.pause = (self.pause * 2).min(PAUSE_MAX);
+        self.pause = Backoff::new(PAUSE, PAUSE_MAX).following(self.pause);
     }
 
     async fn open_world(&mut self) -> Result<(), String> {

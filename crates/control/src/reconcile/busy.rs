@@ -1,6 +1,7 @@
 //! What is in flight, by object.
 
 use super::{Ticket, limits};
+use regrow_backoff::Backoff;
 use regrow_model::{Action, CauseId, Observation, Outcome, Planned, Ref, Revision, Time};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -88,7 +89,7 @@ impl Cooling {
 
 /// The wait after `failures` failures before this one.
 pub(super) fn backoff(failures: u32) -> Duration {
-    limits::RETRY_FIRST.saturating_mul(1 << failures.min(16)).min(limits::RETRY_MAX)
+    Backoff::new(limits::RETRY_FIRST, limits::RETRY_MAX).after(failures.saturating_add(1))
 }
 
 /// How long an action may take by its own bounds.

@@ -1,5 +1,6 @@
 //! The endpoints of a store elsewhere, and which one is in use.
 
+use regrow_backoff::Backoff;
 use std::{
     error::Error as _,
     sync::{
@@ -182,7 +183,7 @@ impl Endpoints {
                 return Err(error);
             }
             if tries % self.all.len() == 0 {
-                sleep(PAUSE * (1 << (tries / self.all.len() - 1).min(ROUNDS_MAX))).await;
+                sleep(Backoff::new(PAUSE, PAUSE * (1 << ROUNDS_MAX)).after((tries / self.all.len()) as u32)).await;
             }
         }
     }

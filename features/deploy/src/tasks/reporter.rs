@@ -2,6 +2,7 @@
 
 use crate::client::forge::{StatusError, Statuses};
 use crate::context::{Context, Task};
+use regrow_backoff::Backoff;
 use regrow_control::features::deploy::{Deploy, Request};
 use regrow_model::Name;
 use regrow_model::deploy::Commit;
@@ -9,7 +10,7 @@ use regrow_node::clock::now;
 use std::time::Duration;
 
 /// The first and the longest wait after a failure.
-const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+const RETRY: Backoff = Backoff::secs(1, 60);
 /// The longest `Retry-After` that is kept. GitHub's limits last an hour.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3_600);
 /// A verdict of this age is given up when it fails once more.
@@ -45,7 +46,7 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
             failures = 0;
             continue;
         };
-        let backoff = RETRY.0.saturating_mul(2_u32.saturating_pow(failures)).min(RETRY.1);
+        let backoff = RETRY.after(failures.saturating_add(1));
         failures = failures.saturating_add(1);
         tokio::time::sleep(retry_after.unwrap_or_default().clamp(backoff, RETRY_AFTER_MAX)).await;
     }

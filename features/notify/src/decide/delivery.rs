@@ -1,5 +1,6 @@
 //! What is sent to a target, and how that can fail.
 
+use regrow_backoff::Backoff;
 use regrow_model::spec::Topic;
 use regrow_model::{Digest, Kind, Name, Ref, Time};
 use serde::{Deserialize, Serialize};
@@ -132,7 +133,7 @@ impl SendError {
         match self {
             SendError::RateLimited(wait) => *wait,
             SendError::Refused(_) | SendError::Rejected(_) | SendError::Unavailable(_) => {
-                Duration::from_secs(2_u64.saturating_pow(failures.saturating_sub(1))).min(BACKOFF_MAX)
+                Backoff::new(Duration::from_secs(1), BACKOFF_MAX).after(failures)
             }
         }
     }

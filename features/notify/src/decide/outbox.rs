@@ -1,6 +1,7 @@
 //! What a target is sent next: the difference between its incidents and what it was sent.
 
 use super::{Delivery, Incident, Ledger, MessageId, Operation, SendError};
+use regrow_backoff::Backoff;
 use regrow_model::spec::{Destination, NotifyTarget, Topic};
 use regrow_model::{Digest, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -97,7 +98,7 @@ fn next_operation(incident: &Incident, target: &NotifyTarget, cluster: &Name, no
     if can_edit && (*title != incident.notice(cluster).title || *events < sent.detailed) {
         return Some(Operation::Edit(message));
     }
-    let batch = BATCH_MIN.saturating_mul(2_u32.saturating_pow(sent.replies)).min(BATCH_MAX);
+    let batch = Backoff::new(BATCH_MIN, BATCH_MAX).after(sent.replies.saturating_add(1));
     // The message itself shows a single event.
     let has_details = can_edit && incident.events > sent.detailed.max(1);
     let is_due = if incident.is_resolved {

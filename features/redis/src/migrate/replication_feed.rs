@@ -5,6 +5,7 @@
 //! new snapshot, and keys that are not in it are removed from the target. The same happens if the target has lost writes that it
 //! had confirmed.
 
+use regrow_backoff::Backoff;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +64,7 @@ impl Broken {
 
     /// Before the next try: the longer, the more were in vain, half a minute in all, within the patience there is.
     fn pause(&self, patience: Duration) -> Duration {
-        Duration::from_secs(1 << self.times).min(patience / BROKEN_MAX)
+        Backoff::new(Duration::from_secs(1), patience / BROKEN_MAX).after(self.times + 1)
     }
 }
 
@@ -360,7 +361,7 @@ impl Shard {
                 () = sleep(pause) => {}
                 () = progress.stopped() => return Err(MigrateError::Stopped),
             }
-            pause = (pause * 2).min(PAUSE_MAX);
+            pause = Backoff::new(PAUSE_MIN, PAUSE_MAX).following(pause);
         }
     }
 }

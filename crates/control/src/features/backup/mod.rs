@@ -16,6 +16,7 @@ mod tests;
 pub use files::Order;
 pub(crate) use status::{on_node, problem};
 
+use regrow_backoff::Backoff;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Backup, BackupFailure, BackupFile};
@@ -82,7 +83,7 @@ fn expected_since(view: &View, cluster: &desired::Cluster, node: &Name) -> Time 
 
 /// The wait after so many failures: never longer than the regular one.
 fn retry(failures: u32, every: Duration) -> Duration {
-    RETRY_FIRST.saturating_mul(1 << failures.saturating_sub(1).min(8)).min(RETRY_MAX).min(every)
+    Backoff::new(RETRY_FIRST, RETRY_MAX).after(failures).min(every)
 }
 
 /// What a node records of a backup that it has begun `at` this time: the file, or why there is none.

@@ -38,8 +38,10 @@ pub(super) fn assignment(target: &Target<'_>, id: &InstanceId, place: Placement,
 /// time up to `max`, each less up to a quarter. The jitter comes from the slot and its life, so that a plan made twice
 /// is the same plan.
 pub(super) fn wait(backoff: &Backoff, crashes: u32, id: &InstanceId, incarnation: u64) -> Duration {
-    let Some(doubled) = crashes.checked_sub(2) else { return Duration::ZERO };
-    let wait = backoff.first.0.saturating_mul(2u32.saturating_pow(doubled)).min(backoff.max.0);
+    if crashes < 2 {
+        return Duration::ZERO;
+    }
+    let wait = regrow_backoff::Backoff::new(backoff.first.0, backoff.max.0).after(crashes - 1);
     let drawn = Digest::of([id.to_string().as_bytes(), &incarnation.to_le_bytes()]).number() % 1_000;
     wait - wait / 4 * u32::try_from(drawn).unwrap_or_default() / 1_000
 }

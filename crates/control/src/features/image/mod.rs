@@ -21,6 +21,7 @@ pub use outcome::{outcome, pushed};
 
 use super::group::target::Target;
 use super::record;
+use regrow_backoff::Backoff;
 use regrow_model::image::ImageName;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{ImageFailure, Images, WorldErrorKind};
@@ -184,5 +185,5 @@ fn planned(action: Action, why: String, cause: &CauseId) -> Planned {
 }
 
 fn retry_at(failure: &ImageFailure) -> Time {
-    failure.at.after(RETRY_FIRST.saturating_mul(1 << failure.count.saturating_sub(1).min(16)).min(RETRY_MAX))
+    failure.at.after(Backoff::new(RETRY_FIRST, RETRY_MAX).after(failure.count))
 }

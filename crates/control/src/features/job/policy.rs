@@ -1,6 +1,7 @@
 //! What follows an end, a loss, a deadline, a dead host.
 
 use super::order;
+use regrow_backoff::Backoff;
 use regrow_model::Time;
 use regrow_model::run::{Order, Run, RunResult, State};
 use regrow_model::spec::{Down, OnLoss};
@@ -73,8 +74,7 @@ pub fn ended(run: &Run, end: End, now: Time) -> Run {
 /// How long a run that has been tried waits for its next try.
 fn wait(run: &Run) -> Duration {
     let retry = &run.order.retry;
-    let Some(doublings) = run.failures.checked_sub(1) else { return Duration::ZERO };
-    retry.delay.0.saturating_mul(1_u32.checked_shl(doublings).unwrap_or(u32::MAX)).min(retry.max_delay.0)
+    if run.failures == 0 { Duration::ZERO } else { Backoff::new(retry.delay.0, retry.max_delay.0).after(run.failures) }
 }
 
 /// When a run that waits is due, as seen now. Where the clock was set back since, its time lies further ahead than its wait

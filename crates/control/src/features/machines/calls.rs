@@ -2,6 +2,7 @@
 
 use super::cloud::Call;
 use super::cloud_view::CloudView;
+use regrow_backoff::Backoff;
 use regrow_model::Time;
 use regrow_model::machines::{MachineGroupState, MachinePhase};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -97,7 +98,7 @@ impl Pacer {
             let timer = self.timers.entry(key(&call)).or_default();
             let wait = match timer.failures {
                 0 => interval(&call, state, poll),
-                failures => Duration::from_secs(1 << (failures - 1).min(8)).min(BACKOFF_MAX),
+                failures => Backoff::new(Duration::from_secs(1), BACKOFF_MAX).after(failures),
             };
             // After a step of the clock backwards, the last call seems to be in the future.
             let is_due = timer.ended.is_none_or(|ended| now.since(ended) >= wait || ended > now);

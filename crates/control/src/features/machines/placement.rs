@@ -1,6 +1,7 @@
 //! Which capacity pool gets the next machine, and which pools rest.
 
 use super::round::Round;
+use regrow_backoff::Backoff;
 use regrow_model::event::EventKind;
 use regrow_model::machines::{CapacityPool, Failures, Machine, MachineGroupState, MachinePhase, Market, PoolId};
 use regrow_model::spec::{Spot, Strategy};
@@ -121,7 +122,7 @@ pub(super) fn rest_end(pool: &CapacityPool, now: Time) -> Option<Time> {
 
 /// Whether a wait is over that doubles with each failure, from the first time to the second.
 pub(super) fn has_waited(failures: &Failures, (first, longest): (Duration, Duration), now: Time) -> bool {
-    now.since(failures.at) >= first.saturating_mul(1 << failures.count.saturating_sub(1).min(16)).min(longest)
+    now.since(failures.at) >= Backoff::new(first, longest).after(failures.count)
 }
 
 pub(super) fn failures(count: u32, why: &str, at: Time) -> Failures {

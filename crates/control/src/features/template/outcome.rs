@@ -1,5 +1,6 @@
 //! What came of an action, as records: *written* and *loaded* are two observations.
 
+use regrow_backoff::Backoff;
 use regrow_model::action::Tell;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -155,19 +156,20 @@ pub fn forget(local: &mut Local, planned: &Planned) {
 
 /// When a failure that may pass by itself is tried again: after 1 s, doubled with each failure, at most 60 s.
 pub(super) fn retry_at(now: Time, failures: u32) -> Time {
-    let doubled = RETRY_FIRST.saturating_mul(1 << failures.saturating_sub(1).min(16));
-    now.after(doubled.min(RETRY_MAX))
+    now.after(Backoff::new(RETRY_FIRST, RETRY_MAX).after(failures))
 }
 
 /// When a set is loaded again that was refused: soon where the program was not there to be told, else after a long,
 /// growing wait, because each attempt may interrupt it.
 fn load_again_at(now: Time, problem: &Problem, by_command: bool) -> Time {
-    let doublings = problem.failures.saturating_sub(1).min(16);
+    let failures = problem.failures.max(1);
     let refused =
         matches!(problem.kind, Some(WorldErrorKind::Refused | WorldErrorKind::Timeout | WorldErrorKind::Other));
     let wait = match problem.stage {
-        Stage::Reload if by_command && refused => COMMAND_FIRST.saturating_mul(1 << (2 * doublings.min(15))),
-        Stage::Reload | Stage::Probe if refused => REFUSED_FIRST.saturating_mul(1 << doublings),
+        Stage::Reload if by_command && refused => {
+            Backoff::new(COMMAND_FIRST, Duration::MAX).after(failures.saturating_mul(2) - 1)
+        }
+        Stage::Reload | Stage::Probe if refused => Backoff::new(REFUSED_FIRST, Duration::MAX).after(failures),
         _ => return retry_at(now, problem.failures),
     };
     now.after(wait.min(REFUSED_MAX))

@@ -9,6 +9,7 @@ use super::Ssh;
 use super::folder::Log;
 use super::run::{SharedConnection, stopped};
 use crate::decide::Target;
+use regrow_backoff::Backoff;
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -147,7 +148,7 @@ impl Ssh {
             if !(drops.by_server && patient || drops.tries < SILENT_TRIES) {
                 return Some(reason.to_owned());
             }
-            sleep(FIRST_WAIT.saturating_mul(1 << drops.tries.min(8)).min(WAIT_MAX)).await;
+            sleep(Backoff::new(FIRST_WAIT, WAIT_MAX).after(drops.tries + 1)).await;
             drops.tries += 1;
             let log = self.folder.log();
             let mut command = super::program();

@@ -8,6 +8,7 @@
 //! A server may still execute commands of a connection that broke, even after we have read the checkpoint. So the old connection
 //! is killed on the server before the checkpoint is read.
 
+use regrow_backoff::Backoff;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -216,7 +217,7 @@ impl ReliableClient {
                 () = sleep(pause) => {}
                 () = self.progress.stopped() => return Err(MigrateError::Stopped),
             }
-            pause = (pause * 2).min(PAUSE_MAX);
+            pause = Backoff::new(PAUSE_MIN, PAUSE_MAX).following(pause);
             self.refresh().await;
         }
         if told {
