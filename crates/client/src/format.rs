@@ -32,19 +32,6 @@ pub fn between(from: Time, to: Time) -> String {
     humantime::format_duration(Duration::from_secs(to.0.saturating_sub(from.0) / 1_000)).to_string()
 }
 
-/// Bytes for people: three figures and a binary unit.
-pub fn size(bytes: u64) -> String {
-    const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
-    let mut value = bytes as f64;
-    let mut unit = 0;
-    while value >= 1000.0 && unit + 1 < UNITS.len() {
-        value /= 1024.0;
-        unit += 1;
-    }
-    let digits = if unit == 0 || value >= 100.0 { 0 } else { 1 };
-    format!("{value:.digits$} {}", UNITS[unit])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

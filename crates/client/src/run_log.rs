@@ -67,7 +67,9 @@ pub fn shown(line: &Line, colours: bool) -> String {
             }
             text
         }
-        RunEvent::Artefact { name, size, at: 0, .. } => format!("artefact {}, {}\n", plain(name), format::size(*size)),
+        RunEvent::Artefact { name, size, at: 0, .. } => {
+            format!("artefact {}, {}\n", plain(name), regrow_text::size(*size))
+        }
         RunEvent::Artefact { .. } => String::new(),
     }
 }

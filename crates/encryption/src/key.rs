@@ -124,5 +124,5 @@ pub(crate) fn fill_random(bytes: &mut [u8]) {
 }
 
 pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(bytes)
 }

@@ -12,10 +12,13 @@ mod decode;
 mod file;
 pub mod pem;
 mod secret;
+pub mod shell;
+mod size;
 
 pub use decode::{EncodingError, decode, decode_exact};
 pub use file::{FileError, read, read_exact};
 pub use secret::Secret;
+pub use size::size;
 
 /// Bytes of the largest file that [`read`] takes: 64 MiB.
 pub const FILE_BYTES_MAX: u64 = 64 << 20;

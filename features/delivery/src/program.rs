@@ -56,11 +56,6 @@ pub(crate) fn not_started(command: &Command, source: &io::Error) -> Error {
     })
 }
 
-/// One word for a POSIX shell.
-pub(crate) fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
-}
-
 fn shown(command: &Command) -> String {
     let words = [command.get_program()].into_iter().chain(command.get_args().take(2));
     words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")

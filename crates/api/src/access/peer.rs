@@ -80,7 +80,7 @@ impl Certificate {
             NODE => CertificateKind::Node,
             role => CertificateKind::Client { role: role.to_owned() },
         };
-        let serial = read.raw_serial().iter().map(|byte| format!("{byte:02x}")).collect();
+        let serial = hex::encode(read.raw_serial());
         Ok(Certificate { subject: name.to_owned(), kind, serial })
     }
 }

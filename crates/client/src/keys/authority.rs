@@ -79,7 +79,7 @@ impl Authority {
     pub fn create() -> Result<(Authority, IssuedCertificate), Failure> {
         let key = KeyPair::generate().map_err(unsigned)?;
         let mut params = CertificateParams::default();
-        let mark: String = super::random::<4>()?.iter().map(|byte| format!("{byte:02x}")).collect();
+        let mark: String = hex::encode(super::random::<4>()?);
         params.distinguished_name = name(&format!("Regrow CA {mark}"), AUTHORITY);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];

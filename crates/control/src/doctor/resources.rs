@@ -1,6 +1,7 @@
 //! Open files, disk and memory.
 
 use super::{Finding, Reading};
+use regrow_text::size;
 
 /// A lower limit of open files is enough only for a small node.
 const OPEN_FILES_ADVISED: u64 = 8_192;
@@ -112,8 +113,4 @@ pub fn memory(bytes: Reading<Capacity>) -> Finding {
     } else {
         Finding::ok(text)
     }
-}
-
-fn size(bytes: u64) -> String {
-    if bytes < 10 << 30 { format!("{} MiB", bytes >> 20) } else { format!("{} GiB", bytes >> 30) }
 }

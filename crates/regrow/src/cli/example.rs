@@ -71,11 +71,5 @@ fn is_in_path(program: &str) -> bool {
 
 /// The folder as a shell takes it.
 fn shown(folder: &Path) -> String {
-    let text = folder.display().to_string();
-    let is_plain = |c: char| c.is_alphanumeric() || "/._-+".contains(c);
-    if text.chars().all(is_plain) && !text.starts_with('-') {
-        text
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
+    regrow_text::shell::word(&folder.to_string_lossy())
 }

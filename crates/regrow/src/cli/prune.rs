@@ -2,10 +2,11 @@ use clap::Args;
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::each_node::{self, Nodes};
 use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
-use regrow_client::format::{columns, size};
+use regrow_client::format::columns;
 use regrow_client::target::Target;
 use regrow_control::features::image::unused::{Resource, ResourceKind};
 use regrow_model::Name;
+use regrow_text::size;
 use serde::Serialize;
 
 /// Remove images, networks and volumes that no group uses

@@ -81,7 +81,7 @@ impl Database {
                 return Err(damaged("its checksum is wrong: it was changed, or is not whole"));
             }
         }
-        let sha256 = found.iter().map(|byte| format!("{byte:02x}")).collect();
+        let sha256 = hex::encode(found);
         let mut database = Database { file, bytes, file_bytes, sha256, page_bytes: 0, root: 0 };
         database.meta()?;
         Ok(database)

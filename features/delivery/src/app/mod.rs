@@ -9,8 +9,8 @@ pub use procfile::Process;
 
 use crate::Scratch;
 use crate::error::{Cannot, Error, Result};
-use crate::program::quoted;
 use crate::tree::{self, Entry, Listing};
+use regrow_text::shell::quoted;
 use serde::Serialize;
 use std::io::Read;
 use std::os::unix::fs::MetadataExt;

@@ -48,7 +48,7 @@ impl fmt::Display for Sha256 {
 impl Hasher {
     /// The hash of all that was written.
     pub fn finish(self) -> Sha256 {
-        Sha256(self.0.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect())
+        Sha256(hex::encode(self.0.finish()))
     }
 }
 

@@ -1,7 +1,7 @@
 use super::CacheFolder;
 use clap::{Args, Subcommand};
 use regrow_client::exit::{Failure, print, print_json, say};
-use regrow_client::format::size;
+use regrow_text::size;
 use std::path::PathBuf;
 
 /// Show, limit or clean the cache of builds

@@ -77,10 +77,7 @@ pub fn labels(targets: &[Target]) -> Vec<String> {
 /// Words as one line for a remote POSIX shell, each exactly as it is: `ssh` joins its arguments with spaces and has a
 /// shell of the other side take them apart again.
 pub fn quoted(words: &[String]) -> String {
-    let plain =
-        |word: &str| !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:=@%+,".contains(c));
-    let quote = |word: &String| if plain(word) { word.clone() } else { format!("'{}'", word.replace('\'', r"'\''")) };
-    words.iter().map(quote).collect::<Vec<_>>().join(" ")
+    words.iter().map(|word| regrow_text::shell::word(word)).collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]

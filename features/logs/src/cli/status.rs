@@ -5,8 +5,9 @@ use crate::api::LogsStatus;
 use crate::ship::Counts;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, plain, print, print_json, say};
-use regrow_client::format::{columns, size};
+use regrow_client::format::columns;
 use regrow_model::Name;
+use regrow_text::size;
 use std::fmt::Display;
 
 pub(super) async fn show(client: &Client, node: Option<Name>, json: bool) -> Result<(), Failure> {

@@ -20,6 +20,7 @@ use regrow_jobs::api::wire::RetryRequest;
 use regrow_model::desired::NodeGoal;
 use regrow_model::spec::Parameter;
 use regrow_model::{CauseId, Kind, Name, RunId};
+use regrow_text::shell;
 use std::sync::Arc;
 
 /// Most steps of a plan that are listed.
@@ -207,7 +208,7 @@ impl Change {
                     @if steps.len() > STEPS_MAX { li { "and " (steps.len() - STEPS_MAX) " more" } }
                 }
                 p.soft { "The same on the command line:" }
-                pre { "regrow " (self.button.command) @for word in &self.words { " " (quoted(word)) } }
+                pre { "regrow " (self.button.command) @for word in &self.words { " " (shell::word(word)) } }
                 form.buttons method="post" {
                     input type="hidden" name="csrf" value=(viewer.form_token());
                     button.primary { (title) }
@@ -302,10 +303,4 @@ fn drained(effect: Effect) -> &'static str {
 
 fn parsed<T: std::str::FromStr<Err: ToString>>(text: &str) -> Result<T, Refusal> {
     text.parse().map_err(|error: T::Err| usage(error.to_string()))
-}
-
-/// A word as a shell takes it.
-fn quoted(word: &str) -> String {
-    let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+=:,".contains(c));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }

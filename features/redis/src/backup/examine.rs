@@ -66,7 +66,7 @@ pub fn examine(path: &Path, slots: Option<&SlotSet>) -> Result<Found, BackupErro
         ));
     }
     found.bytes = hashed.bytes;
-    found.sha256 = hashed.context.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    found.sha256 = hex::encode(hashed.context.finish());
     Ok(found)
 }
 

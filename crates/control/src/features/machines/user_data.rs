@@ -3,6 +3,7 @@
 use regrow_model::Name;
 use regrow_model::machines::Machine;
 use regrow_model::spec::{Join, MachineGroup, Package};
+use regrow_text::shell::quoted;
 use serde_json::{Map, Value, json};
 
 /// The user data of a machine. It is the same each time, as a repeated launch needs it.
@@ -58,9 +59,4 @@ fn settings(join: &Join, group: &Name, name: &Name, machine: &Machine) -> Map<St
     let own = [("node", json!(name)), ("store", json!(join.store.join(","))), ("tag", tags.into())];
     settings.extend(own.map(|(key, value)| (key.to_owned(), value)));
     settings
-}
-
-/// One word for the shell.
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
 }

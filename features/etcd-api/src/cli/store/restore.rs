@@ -3,7 +3,6 @@
 use clap::Args;
 use regrow_agent::is_in_use;
 use regrow_client::exit::{Code, Failure, print_json, say};
-use regrow_client::format::size;
 use regrow_client::progress::Progress;
 use regrow_client::target::Target;
 use regrow_encryption::{EncryptedDisk, MasterKeySource, MasterKeys};
@@ -13,6 +12,7 @@ use regrow_store::backup::{self, BackupError, Checksum, Summary};
 use regrow_store::disk::{Disk, RealDisk};
 use regrow_store::relocate::{RESERVED, Standing};
 use regrow_store::{DeleteRangeRequest, Engine, Error, Options, Store};
+use regrow_text::size;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -2,11 +2,11 @@
 
 use clap::Args;
 use regrow_client::exit::{Code, Failure, print_json, say};
-use regrow_client::format::size;
 use regrow_client::progress::Progress;
 use regrow_client::snapshot_file::{Content, Saved, SnapshotError, save};
 use regrow_client::store_target::{StoreTarget, failed};
 use regrow_store::Remote;
+use regrow_text::size;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 

@@ -3,11 +3,11 @@
 use super::replicate;
 use clap::Args;
 use regrow_client::exit::{Code, Failure, print, print_json};
-use regrow_client::format::size;
 use regrow_client::store_target::{StoreTarget, failed};
 use regrow_model::key::{BACKUPS, Record};
 use regrow_model::{Key, Name, observed};
 use regrow_store::{Error, Member, MemberStatus, RangeRequest, Remote, Store};
+use regrow_text::size;
 use serde::Serialize;
 use std::path::Path;
 use std::time::Duration;
