@@ -13,6 +13,7 @@ use regrow_encryption::EncryptedDisk;
 use regrow_store::disk::RealDisk;
 use regrow_store::relocate::{COPY, MOVED, Origin, Standing, StoreAddress, Switch, Ways, is_store_of};
 use regrow_store::{Engine, Error, Options, RangeRequest, Store};
+use regrow_sys::file;
 use std::io::Write;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -132,13 +133,7 @@ impl Ways for StoreLocations {
 
 /// Writes a file of the data folder, whole or not at all.
 fn write(data: &Path, name: &str, bytes: &[u8]) -> std::io::Result<()> {
-    let part = data.join(format!("{name}.part"));
-    let mut options = std::fs::File::options();
-    let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&part)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    std::fs::rename(&part, data.join(name))?;
-    std::fs::File::open(data)?.sync_all()
+    file::replace(&data.join(name), bytes, file::PRIVATE)
 }
 
 /// The store: where it was moved to, else where `store` says, which says it too afterwards; `None`: hosted here.

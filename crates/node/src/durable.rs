@@ -1,5 +1,7 @@
 //! Small files of our own, written so that a crash leaves either the old or the new one.
 
+use regrow_sys::file;
+pub use regrow_sys::file::sync_folder_of;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs::{self, File};
@@ -12,12 +14,7 @@ const RECORD_BYTES_MAX: u64 = 1 << 20;
 
 /// Writes `value` as JSON to `path`: complete or not at all, and still there after a power cut.
 pub fn write_json(path: &Path, value: &impl Serialize) -> io::Result<()> {
-    let temporary = path.with_extension("new");
-    let mut file = File::create(&temporary)?;
-    file.write_all(&serde_json::to_vec(value)?)?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    sync_folder_of(path)
+    file::replace(path, &serde_json::to_vec(value)?, file::SHARED)
 }
 
 /// A file that cannot fail for want of space: room for it is taken long before it is written.
@@ -65,14 +62,6 @@ pub(crate) fn try_read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Opti
         Err(source) => return Err(source),
     };
     Ok(serde_json::from_slice(&bytes).ok())
-}
-
-/// Makes the names in the folder that holds `path` durable.
-pub fn sync_folder_of(path: &Path) -> io::Result<()> {
-    match path.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => File::open(folder)?.sync_all(),
-        _ => File::open(".")?.sync_all(),
-    }
 }
 
 /// Makes a folder with all that lead to it, each durable in the one above.

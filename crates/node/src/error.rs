@@ -2,6 +2,7 @@
 
 use regrow_model::observed::{Stage, WorldError, WorldErrorKind};
 use regrow_model::{Outcome, limits};
+use regrow_sys::error::reason;
 use std::fmt::Display;
 use std::io;
 
@@ -32,20 +33,6 @@ pub(crate) fn kind_of(source: &io::Error) -> WorldErrorKind {
         io::ErrorKind::ConnectionRefused => WorldErrorKind::Refused,
         io::ErrorKind::AddrInUse => WorldErrorKind::PortInUse,
         _ => WorldErrorKind::Other,
-    }
-}
-
-/// The system's words for an error, without Rust's `(os error N)`, as a lower-case fragment.
-pub fn reason(source: &io::Error) -> String {
-    let text = source.to_string();
-    let text = text.split(" (os error").next().unwrap_or(&text);
-    let mut letters = text.chars();
-    match letters.next() {
-        // `I/O error` keeps its capitals.
-        Some(first) if !letters.as_str().starts_with(|next: char| next == '/' || next.is_uppercase()) => {
-            first.to_lowercase().chain(letters).collect()
-        }
-        _ => text.to_owned(),
     }
 }
 

@@ -67,7 +67,7 @@ pub(crate) async fn look_http(
 pub(crate) async fn look_tcp(address: &str, timeout: Duration) -> (bool, String) {
     match tokio::time::timeout(timeout, TcpStream::connect(address)).await {
         Ok(Ok(_)) => (true, format!("{address} accepts connections")),
-        Ok(Err(source)) => (false, format!("{address}: {}", crate::error::reason(&source))),
+        Ok(Err(source)) => (false, format!("{address}: {}", regrow_sys::error::reason(&source))),
         Err(_) => (false, format!("{address}: no connection within {timeout:?}")),
     }
 }

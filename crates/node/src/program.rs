@@ -1,8 +1,8 @@
 //! Runs a program for its output.
 
-use crate::error::reason;
 use crate::exec::{Group, base_environment};
 use regrow_model::limits::{OUTPUT_BYTES_MAX, TREE_BYTES_MAX};
+use regrow_sys::error::reason;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;

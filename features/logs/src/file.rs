@@ -10,12 +10,7 @@ use std::path::Path;
 pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
     create_folder(folder)?;
-    let (temporary, folder) = (folder.join(".new"), File::open(folder)?);
-    let mut file = File::create(&temporary)?;
-    // Half a file must not take the last room on a full disk.
-    file.write_all(content).and_then(|()| file.sync_all()).inspect_err(|_| _ = fs::remove_file(&temporary))?;
-    fs::rename(&temporary, path)?;
-    folder.sync_all()
+    regrow_sys::file::replace(path, content, regrow_sys::file::SHARED)
 }
 
 /// Creates a folder and its parents, closed to other users.

@@ -70,16 +70,10 @@ pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, D
 
 /// Replaces a file whole with JSON, and syncs it: after a power cut it is the old or the new one.
 pub(crate) fn replace_json(path: &Path, value: &impl Serialize) -> Result<(), DiskError> {
-    let fresh = path.with_extension("new");
-    let put = || {
-        let bytes = serde_json::to_vec_pretty(value).map_err(io::Error::other)?;
-        let mut file = private().truncate(true).open(&fresh)?;
-        file.write_all(&bytes)?;
-        file.sync_all()?;
-        fs::rename(&fresh, path)
-    };
-    put().map_err(DiskError::at(path))?;
-    path.parent().map_or(Ok(()), sync_folder)
+    let bytes = serde_json::to_vec_pretty(value).map_err(io::Error::other);
+    bytes
+        .and_then(|bytes| regrow_sys::file::replace(path, &bytes, regrow_sys::file::PRIVATE))
+        .map_err(DiskError::at(path))
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use super::keys;
 use crate::api::membership::TimedEvent;
 use regrow_gossip::Snapshot;
 use regrow_gossip::wire::{Key, Keyring};
+use regrow_sys::file;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions};
 use std::io::Write;
@@ -131,11 +132,7 @@ struct Written {
 fn write(path: &Path, snapshot: &Snapshot) -> std::io::Result<()> {
     let Snapshot { incarnation, clocks, alive, seeds, left } = snapshot.clone();
     let bytes = serde_json::to_vec(&Written { incarnation, clocks, alive, seeds, left })?;
-    let staged = path.with_extension("new");
-    let mut file = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(&staged)?;
-    file.write_all(&bytes)?;
-    file.sync_data()?;
-    std::fs::rename(&staged, path)
+    file::replace(path, &bytes, file::PRIVATE)
 }
 
 /// What an earlier life has written; `None` if there was none, or it is not to be understood.

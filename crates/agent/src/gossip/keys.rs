@@ -35,15 +35,7 @@ pub(super) fn read(file: &Path) -> Result<Keyring, Failure> {
 
 /// Writes the keys: complete or not at all, and readable by us alone.
 pub(super) fn write(file: &Path, keys: &[String]) -> std::io::Result<()> {
-    let staged = file.with_extension("new");
-    let mut out = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(&staged)?;
-    out.write_all((keys.join("\n") + "\n").as_bytes())?;
-    out.sync_all()?;
-    std::fs::rename(&staged, file)?;
-    match file.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => File::open(folder)?.sync_all(),
-        _ => Ok(()),
-    }
+    regrow_sys::file::replace(file, (keys.join("\n") + "\n").as_bytes(), regrow_sys::file::PRIVATE)
 }
 
 #[cfg(test)]

@@ -82,16 +82,12 @@ impl Journal {
 }
 
 fn rewrite(path: &Path, pending: &BTreeMap<u64, Case>) -> io::Result<File> {
-    let staged = path.with_extension("new");
-    let mut file = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(&staged)?;
     let mut text = Vec::new();
     for (id, case) in pending {
         serde_json::to_writer(&mut text, &Entry::Add(*id, std::borrow::Cow::Borrowed(case)))?;
         text.push(b'\n');
     }
-    file.write_all(&text)?;
-    file.sync_data()?;
-    std::fs::rename(&staged, path)?;
+    regrow_sys::file::replace(path, &text, regrow_sys::file::PRIVATE)?;
     OpenOptions::new().append(true).open(path)
 }
 

@@ -80,15 +80,8 @@ impl Folder {
     /// Writes a file atomically, readable only by its owner.
     pub fn write(&self, file: &str, text: &str) -> Result<(), Failure> {
         let path = self.path(file);
-        let staged = path.with_extension("new");
-        let write = || {
-            let mut out = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(&staged)?;
-            out.write_all(text.as_bytes())?;
-            out.sync_all()?;
-            std::fs::rename(&staged, &path)?;
-            File::open(path.parent().unwrap_or(&self.0))?.sync_all()
-        };
-        write().map_err(|error: std::io::Error| Failure::failed(format!("cannot write {}: {error}", path.display())))
+        regrow_sys::file::replace(&path, text.as_bytes(), regrow_sys::file::PRIVATE)
+            .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))
     }
 
     /// Removes a file.

@@ -111,7 +111,7 @@ impl SavedSet {
             durable::write_json(&manifest, &(digest, &members)).map_err(cannot("write", &manifest))?;
             let _ = fs::remove_dir_all(&folder);
             fs::rename(&coming, &folder)
-                .and_then(|()| durable::sync_folder_of(&folder))
+                .and_then(|()| regrow_sys::file::sync_folder_of(&folder))
                 .map_err(cannot("keep", &folder))?;
             Ok(members)
         });

@@ -195,7 +195,7 @@ impl Waiting {
             fs::copy(&self.destination, &coming)?;
             File::open(&coming)?.sync_all()?;
             fs::rename(&coming, &self.copy)?;
-            durable::sync_folder_of(&self.copy)?;
+            regrow_sys::file::sync_folder_of(&self.copy)?;
         }
         self.before = Replaced::Copied;
         overwrite(&self.new, &self.destination, Some(member)).inspect_err(|_| {
@@ -310,7 +310,7 @@ fn place_all(waiting: &mut [Waiting], members: &[&Member]) -> Result<(), WorldEr
             return Err(cannot("replace", &waiting[number].destination)(source));
         }
     }
-    let sync = |one: &Waiting| -> io::Result<()> { durable::sync_folder_of(&one.destination) };
+    let sync = |one: &Waiting| -> io::Result<()> { regrow_sys::file::sync_folder_of(&one.destination) };
     let mut renamed = waiting.iter().filter(|one| one.before != Replaced::Copied);
     renamed.try_for_each(|one| sync(one).map_err(cannot("sync the folder of", &one.destination)))
 }

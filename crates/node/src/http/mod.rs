@@ -154,7 +154,7 @@ pub async fn send(request: Request<'_>, limit: usize) -> Result<Response, String
     text.extend(b"\r\n");
     text.extend(request.body);
     let (bodiless, mode) = (request.method == "HEAD", request.mode);
-    let stream = TcpStream::connect(address).await.map_err(|source| crate::error::reason(&source))?;
+    let stream = TcpStream::connect(address).await.map_err(|source| regrow_sys::error::reason(&source))?;
     let answer = match is_secure {
         false => exchange(stream, &text, bodiless, mode, limit).await?,
         true => {
@@ -180,8 +180,8 @@ async fn exchange(
     let sent = sent.await;
     let answer = answer::read(&mut stream, bodiless, mode, limit).await;
     match (answer, sent) {
-        (Ok(answer), Err(source)) if answer.is_empty() => Err(crate::error::reason(&source)),
-        (answer, _) => answer.map_err(|source| crate::error::reason(&source)),
+        (Ok(answer), Err(source)) if answer.is_empty() => Err(regrow_sys::error::reason(&source)),
+        (answer, _) => answer.map_err(|source| regrow_sys::error::reason(&source)),
     }
 }
 

@@ -63,7 +63,10 @@ pub async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
         Trust::System => trusting(None).await?,
         Trust::File(ca) => trusting(Some(ca)).await?,
         Trust::Any => Arc::new(
-            builder()?.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate)).with_no_client_auth(),
+            regrow_sys::tls::client()
+                .dangerous()
+                .with_custom_certificate_verifier(Arc::new(AnyCertificate))
+                .with_no_client_auth(),
         ),
     };
     if let Some(protocol) = tls.alpn {
@@ -105,9 +108,7 @@ fn config(ca: Option<&Path>) -> Result<ClientConfig, String> {
             }
         }
         None => {
-            // A system has odd ones among many; the good ones count.
-            let system = rustls_native_certs::load_native_certs();
-            roots.add_parsable_certificates(system.certs);
+            roots = regrow_sys::tls::system_roots();
             if roots.is_empty() {
                 return Err(
                     "the system trusts no certificate authority: install ca-certificates, or name a file by `ca`"
@@ -116,12 +117,5 @@ fn config(ca: Option<&Path>) -> Result<ClientConfig, String> {
             }
         }
     }
-    Ok(builder()?.with_root_certificates(roots).with_no_client_auth())
-}
-
-fn builder() -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, String> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())
+    Ok(regrow_sys::tls::client().with_root_certificates(roots).with_no_client_auth())
 }

@@ -31,7 +31,7 @@ impl Keep {
     pub(crate) fn open(folder: &Path, keep: LogKeep) -> Keep {
         let mut this = Keep { folder: folder.to_owned(), keep, file: None, written: 0, dropped: 0, failed: None };
         if let Err(source) = this.open_file() {
-            this.failed = Some((Instant::now(), crate::error::reason(&source)));
+            this.failed = Some((Instant::now(), regrow_sys::error::reason(&source)));
         }
         this
     }
@@ -62,7 +62,7 @@ impl Keep {
         match self.append(lines) {
             Ok(()) => true,
             Err(source) => {
-                self.failed = Some((Instant::now(), crate::error::reason(&source)));
+                self.failed = Some((Instant::now(), regrow_sys::error::reason(&source)));
                 false
             }
         }

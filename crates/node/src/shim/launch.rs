@@ -1,11 +1,12 @@
 //! The launcher: becomes the instance's program.
 
-use crate::error::{error, io_error, kind_of, reason};
+use crate::error::{error, io_error, kind_of};
 use crate::provider::process::record::Launch;
 use nix::sys::signal::{SigHandler, SigSet};
 use nix::unistd::User;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::Limits;
+use regrow_sys::error::reason;
 use rustix::process::{Resource, Rlimit, Signal};
 use std::ffi::{CString, OsStr};
 use std::io::{self, Read, Write};

@@ -1,7 +1,7 @@
 //! The launcher: becomes the program.
 
 use super::NOT_RUN;
-use crate::error::reason;
+use regrow_sys::error::reason;
 use rustix::process::{Resource, Rlimit, Signal};
 use std::ffi::OsString;
 use std::io;

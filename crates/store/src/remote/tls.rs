@@ -73,17 +73,13 @@ impl Tls {
         for root in pem::certificates(ca)? {
             roots.add(root).map_err(|error| TlsError::file(ca, error))?;
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone())
+        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), regrow_sys::tls::provider())
             .with_crls(revoked(&ca.with_file_name(REVOKED))?)
             .only_check_end_entity_revocation()
             .allow_unknown_revocation_status()
             .build()
             .map_err(|error| TlsError::file(ca, error))?;
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(|error| TlsError::file(ca, error))?
-            .with_webpki_verifier(verifier);
+        let config = regrow_sys::tls::client().with_webpki_verifier(verifier);
         let mut config = match (&self.cert, &self.key) {
             (None, None) => config.with_no_client_auth(),
             (Some(cert), Some(key)) => config

@@ -37,7 +37,7 @@ fn files(folder: &Path, pattern: &str, depth: usize) -> Result<Vec<PathBuf>, Str
     let entries = std::fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let mut all = Vec::new();
     for entry in
-        entries.map_err(|error| format!("cannot read {}: {}", folder.display(), regrow_node::error::reason(&error)))?
+        entries.map_err(|error| format!("cannot read {}: {}", folder.display(), regrow_sys::error::reason(&error)))?
     {
         let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
         match path.is_dir() {

@@ -104,7 +104,7 @@ impl DeployFolder<'_> {
             wanted.clone().try_for_each(|(path, _)| restore(&staging.join(path), &folder.join(path), &saved.join(path)))
         };
         let _ = fs::remove_dir_all(&staging);
-        let installed = install().and_then(|()| durable::sync_folder_of(&folder));
+        let installed = install().and_then(|()| regrow_sys::file::sync_folder_of(&folder));
         let _ = fs::remove_dir_all(&staging);
         installed.map_err(cannot("write to", Path::new(&self.deploy.folder)))
     }

@@ -100,7 +100,7 @@ fn names(root: &Path) -> (BTreeSet<String>, bool) {
 /// A regular file of so many bytes at most, without any of the secrets.
 fn read(path: &Path, room: u64, mask: &Mask) -> Result<Vec<u8>, String> {
     let flags = (rustix::fs::OFlags::NOFOLLOW | rustix::fs::OFlags::NONBLOCK).bits();
-    let said = |error: io::Error| regrow_node::error::reason(&error);
+    let said = |error: io::Error| regrow_sys::error::reason(&error);
     let open = || File::options().read(true).custom_flags(flags.cast_signed()).open(path);
     let file = open().map_err(said)?;
     if !file.metadata().map_err(said)?.is_file() {

@@ -1,5 +1,6 @@
 //! Requests to the process that runs a migration, to cut over, go back or confirm: files in the state folder.
 
+use regrow_sys::file;
 use std::fs;
 use std::io::Write;
 use std::path::Path;
@@ -43,15 +44,9 @@ fn disk(path: &Path) -> impl FnOnce(std::io::Error) -> MigrateError {
     move |source| MigrateError::Disk { path, source }
 }
 
-/// Writes a file atomically, readable only by its owner: a command for switching can have a password. It need not survive a power failure.
+/// Writes a file atomically, readable only by its owner: a command for switching can have a password.
 fn put(path: &Path, what: &impl Serialize) -> Result<(), MigrateError> {
-    let fresh = path.with_extension("new");
-    let bytes = serde_json::to_vec(what).unwrap_or_default();
-    let write = || {
-        private().truncate(true).open(&fresh)?.write_all(&bytes)?;
-        fs::rename(&fresh, path)
-    };
-    write().map_err(disk(path))
+    file::replace(path, &serde_json::to_vec(what).unwrap_or_default(), file::PRIVATE).map_err(disk(path))
 }
 
 /// Whether a process runs a migration with this folder.

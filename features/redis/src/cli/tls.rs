@@ -57,13 +57,9 @@ pub(super) fn client(
                 roots.add(certificate).map_err(|error| failed(path, &error))?;
             }
         }
-        // Authorities of the system that cannot be parsed are skipped.
-        None => drop(roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs)),
+        None => roots = regrow_sys::tls::system_roots(),
     }
-    let builder = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(|error| failed(Path::new("TLS"), &error))?
-        .with_root_certificates(roots);
+    let builder = regrow_sys::tls::client().with_root_certificates(roots);
     let config = match shown {
         None => builder.with_no_client_auth(),
         Some((certificate, key)) => {

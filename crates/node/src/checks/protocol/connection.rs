@@ -73,6 +73,6 @@ impl Connection {
 pub(super) fn reason(source: io::Error) -> String {
     match source.kind() {
         io::ErrorKind::UnexpectedEof => "the server closed the connection".to_owned(),
-        _ => crate::error::reason(&source),
+        _ => regrow_sys::error::reason(&source),
     }
 }

@@ -26,6 +26,6 @@ fn from_file(path: &Path) -> Result<Secret, String> {
         Ok(metadata) if metadata.is_file() => Secret::read(path).map_err(|error| error.to_string()),
         // A named pipe would block one more thread with each run.
         Ok(_) => Err(format!("{} is not a regular file", path.display())),
-        Err(source) => Err(format!("{}: {}", path.display(), crate::error::reason(&source))),
+        Err(source) => Err(format!("{}: {}", path.display(), regrow_sys::error::reason(&source))),
     }
 }

@@ -11,6 +11,7 @@ use regrow_model::Name;
 use regrow_model::observed::EndpointState;
 use regrow_redis::address::Address;
 use regrow_redis::cli::Launch;
+use regrow_sys::file;
 use std::io::{ErrorKind, Write};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -115,14 +116,7 @@ fn there(path: &Path, text: &str) -> Result<bool, Failure> {
 
 /// The whole file or none of it.
 fn write(path: &Path, text: &str) -> std::io::Result<()> {
-    let part = path.with_extension("new");
-    let mut file = std::fs::File::create(&part)?;
-    file.write_all(text.as_bytes())
-        .and_then(|()| file.sync_all())
-        .and_then(|()| std::fs::rename(&part, path))
-        .inspect_err(|_| {
-            let _ = std::fs::remove_file(&part);
-        })
+    file::replace(path, text.as_bytes(), file::SHARED)
 }
 
 /// Servers on other addresses than loopback need a password.

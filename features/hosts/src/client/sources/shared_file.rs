@@ -53,7 +53,7 @@ impl SharedFile {
             return Err(io::Error::other("another program has just changed it; try again"));
         }
         file.persist(&self.path)?;
-        regrow_node::durable::sync_folder_of(&self.path)
+        regrow_sys::file::sync_folder_of(&self.path)
     }
 
     fn overwrite(&self, bytes: &[u8]) -> io::Result<()> {

@@ -126,7 +126,7 @@ fn ask(path: &Path, words: &[&str]) -> Result<String, WorldError> {
         let start = std::fs::read(path).unwrap_or_default();
         let first = start.split(|byte| *byte == b'\n').next().unwrap_or_default();
         let hint = if first.ends_with(b"\r") { "; its lines end as on Windows (CRLF): save it with LF" } else { "" };
-        refused(format!("cannot run the inventory {shown}: {}{hint}", regrow_node::error::reason(&source)))
+        refused(format!("cannot run the inventory {shown}: {}{hint}", regrow_sys::error::reason(&source)))
     })?;
     if !output.status.success() {
         let said = String::from_utf8_lossy(&output.stderr);
