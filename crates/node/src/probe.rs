@@ -2,7 +2,8 @@
 
 use crate::error::error;
 use crate::exec::{self, Exec, Leftovers};
-use crate::http::{self, Target};
+use crate::http;
+use regrow_http::Target;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::Probe;
 use std::collections::BTreeMap;

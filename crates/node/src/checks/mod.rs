@@ -9,12 +9,12 @@ pub(crate) mod protocol;
 pub(crate) mod registered;
 pub(crate) mod request;
 
-use crate::http::{self, Target};
-use crate::probe;
 use crate::provider::docker::Containers;
 use crate::release::Release;
 use crate::secrets::SecretReader;
+use crate::{http, probe};
 use clock::Clock;
+use regrow_http::Target;
 use regrow_model::plan::CheckTarget;
 use regrow_model::secret::SecretVersion;
 use regrow_model::spec::protocol::Protocol;
@@ -257,7 +257,7 @@ impl Probe {
             CheckKind::Http(path) => {
                 Target::endpoint(&what.address, what.port, path).map_or_else(Probe::Never, Probe::Http)
             }
-            CheckKind::Tcp => Probe::Tcp(http::authority(&what.address, what.port)),
+            CheckKind::Tcp => Probe::Tcp(regrow_http::authority(&what.address, what.port)),
             CheckKind::Script(command) => Probe::Script {
                 command: command.to_vec(),
                 environment: [

@@ -31,7 +31,7 @@ impl Prober {
         let plain = |(passes, output)| (if passes { Health::Passing } else { Health::Critical }, output);
         Some(match probe {
             Probe::Ttl | Probe::Alias { .. } => return None,
-            Probe::Tcp { host, port } => plain(probe::look_tcp(&http::authority(host, *port), timeout.0).await),
+            Probe::Tcp { host, port } => plain(probe::look_tcp(&regrow_http::authority(host, *port), timeout.0).await),
             Probe::Protocol { host, port, protocol } => {
                 plain(protocol::look(protocol, host, *port, DIRECTORY, timeout.0).await)
             }

@@ -1,11 +1,13 @@
 //! An HTTP check with Consul's options: any method, headers, a body and redirects.
 
-use crate::http::tls::{Tls, Trust};
-use crate::http::{CHECK_BYTES_MAX, ReadMode, Request, Response, Target, send};
+use crate::http::{CHECK_BYTES_MAX, ReadMode, Request, send};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use http::header::{ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, TRANSFER_ENCODING, USER_AGENT};
 use http::{HeaderName, HeaderValue, Method};
 use percent_encoding::percent_decode_str;
+use regrow_http::Response;
+use regrow_http::Target;
+use regrow_http::tls::{Tls, Trust};
 use regrow_model::spec::protocol::HttpRequest;
 use std::time::Duration;
 use url::{Position, Url};

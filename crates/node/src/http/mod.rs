@@ -1,93 +1,23 @@
-//! The HTTP client of checks, probes and jobs: HTTP/1.1, with TLS for `https://`, one connection for each request.
+//! The HTTP client of checks, probes and jobs. It connects directly, and is lenient with servers that break the rules of HTTP.
 //!
 //! Redirects are not followed here: a check that is sent elsewhere proves nothing about the endpoint.
 
 mod answer;
-mod retry_after;
-pub mod tls;
-mod unverified;
 
 use answer::Answer;
 pub use answer::ReadMode;
 use http::{HeaderName, HeaderValue};
+use regrow_http::Target;
+pub(crate) use regrow_http::authority;
+use regrow_http::tls::Tls;
+use regrow_http::{Response, cut};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use tls::Tls;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// Most of a check's answer that is read; enough for any reason, and the rest is not asked for.
 pub(crate) const CHECK_BYTES_MAX: usize = 16 << 10;
-/// Most of a body that is quoted.
-const QUOTED_BYTES_MAX: usize = 256;
-
-/// Where to ask.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
-    /// Whether by TLS.
-    is_secure: bool,
-    /// Host and port as they were written: what the `Host` header says.
-    pub authority: String,
-    /// Where to connect: `host:port`.
-    address: String,
-    /// What to ask for, with its query.
-    path: String,
-}
-
-impl Target {
-    /// Reads an `http://` or `https://` URL.
-    pub fn url(url: &str) -> Result<Target, String> {
-        let (is_secure, port, rest) = match (url.strip_prefix("http://"), url.strip_prefix("https://")) {
-            (Some(rest), _) => (false, 80, rest),
-            (_, Some(rest)) => (true, 443, rest),
-            _ => return Err(format!("`{url}` is not an http:// or https:// URL")),
-        };
-        let (authority, path) = match rest.find(['/', '?', '#']) {
-            Some(at) if rest.as_bytes()[at] == b'/' => (&rest[..at], rest[at..].to_owned()),
-            Some(at) => (&rest[..at], format!("/{}", &rest[at..])),
-            None => (rest, "/".to_owned()),
-        };
-        let path = path.split('#').next().unwrap_or("/").to_owned();
-        let authority = authority.rsplit('@').next().unwrap_or(authority).to_owned();
-        let has_port = authority
-            .rsplit_once(':')
-            .is_some_and(|(host, port)| port.parse::<u16>().is_ok() && (!host.contains(':') || host.starts_with('[')));
-        let address = if has_port { authority.clone() } else { format!("{authority}:{port}") };
-        Target { is_secure, authority, address, path }.checked(url)
-    }
-
-    /// `path` of an endpoint.
-    pub fn endpoint(address: &str, port: u16, path: &str) -> Result<Target, String> {
-        let slash = if path.starts_with('/') { "" } else { "/" };
-        let authority = authority(address, port);
-        let target = Target { is_secure: false, address: authority.clone(), authority, path: format!("{slash}{path}") };
-        target.checked(path)
-    }
-
-    /// Nothing that would end a line may get into the request.
-    fn checked(self, text: &str) -> Result<Target, String> {
-        let clean = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte > b' ' && byte != 0x7f);
-        if clean(&self.authority) && clean(&self.path) {
-            Ok(self)
-        } else {
-            Err(format!("`{text}` is not a URL: it contains blanks or control characters"))
-        }
-    }
-
-    /// The host's name or address, without brackets.
-    fn host(&self) -> &str {
-        self.address.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
-    }
-}
-
-/// `address:port`, with brackets for IPv6.
-pub(crate) fn authority(address: &str, port: u16) -> String {
-    match address.contains(':') && !address.starts_with('[') {
-        true => format!("[{address}]:{port}"),
-        false => format!("{address}:{port}"),
-    }
-}
-
 /// What is sent, beside the headers that every request has.
 #[derive(Debug)]
 pub struct Request<'a> {
@@ -100,37 +30,6 @@ pub struct Request<'a> {
     /// For an `https://` target.
     pub tls: Tls,
     pub mode: ReadMode,
-}
-
-/// What a server answered.
-#[derive(Debug)]
-pub struct Response {
-    /// Its code.
-    pub code: u16,
-    /// Code and reason, as the server wrote them: `404 Not Found`.
-    pub status: String,
-    /// Its `Location` header.
-    pub location: Option<String>,
-    /// Its `Retry-After` header.
-    pub retry_after: Option<std::time::Duration>,
-    /// The beginning of the body.
-    pub body: Vec<u8>,
-}
-
-impl Response {
-    /// Whether the code is 2xx.
-    pub fn is_success(&self) -> bool {
-        (200..300).contains(&self.code)
-    }
-
-    /// The status, and for a failure the first line of the body.
-    pub fn summary(&self) -> String {
-        let body = String::from_utf8_lossy(&self.body);
-        match body.lines().map(str::trim).find(|line| !line.is_empty() && !self.is_success()) {
-            Some(reason) => format!("{}: {}", self.status, cut(reason)),
-            None => self.status.clone(),
-        }
-    }
 }
 
 /// Sends a request and reads at most `limit` bytes of the answer. The caller bounds the time.
@@ -158,7 +57,7 @@ pub async fn send(request: Request<'_>, limit: usize) -> Result<Response, String
     let answer = match is_secure {
         false => exchange(stream, &text, bodiless, mode, limit).await?,
         true => {
-            let stream = tls::secure(stream, request.target.host(), request.tls).await?;
+            let stream = regrow_http::tls::secure(stream, request.target.host(), request.tls).await?;
             exchange(stream, &text, bodiless, mode, limit).await?
         }
     };
@@ -196,8 +95,8 @@ fn response(answer: &[u8]) -> Result<Response, String> {
         }
     };
     let location = answer::header(&head, "location").map(str::to_owned);
-    let retry_after =
-        answer::header(&head, "retry-after").and_then(|text| retry_after::retry_after(text, jiff::Timestamp::now()));
+    let retry_after = answer::header(&head, "retry-after")
+        .and_then(|text| regrow_http::retry_after::retry_after(text, jiff::Timestamp::now()));
     let line = head.lines().next().unwrap_or_default();
     match line.split_once(' ').filter(|(version, _)| version.starts_with("HTTP/1.")) {
         Some((_, status)) => Ok(Response { code, status: cut(status), location, retry_after, body }),
@@ -207,10 +106,6 @@ fn response(answer: &[u8]) -> Result<Response, String> {
             Err(format!("no HTTP answer, but {got}"))
         }
     }
-}
-
-fn cut(text: &str) -> String {
-    crate::output::cut(text.trim().to_owned(), QUOTED_BYTES_MAX)
 }
 
 /// One look: whether the answer is 2xx, and what was answered. The caller bounds the time.

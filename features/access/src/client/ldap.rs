@@ -39,7 +39,7 @@ impl Directory {
         let is_plain = url.starts_with("ldap://");
         let mut options = LdapConnSettings::new().set_conn_timeout(ANSWER_MAX);
         if !is_plain || !is_loopback_url(url) || settings.ca.is_some() {
-            let tls = regrow_node::http::tls::trusting(settings.ca.as_ref().map(|ca| Path::new(root).join(ca))).await?;
+            let tls = regrow_http::tls::trusting(settings.ca.as_ref().map(|ca| Path::new(root).join(ca))).await?;
             options = options.set_config(tls).set_starttls(is_plain);
         }
         let connected = LdapConnAsync::with_settings(options, url).await;

@@ -3,13 +3,13 @@
 //! Nothing is kept between two requests, so any node can finish a login, and the provider can change its keys at any time.
 
 use super::id_token::{self, Expected};
-use ::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use regrow_control::access::Person;
+use regrow_http::tls::Tls;
+use regrow_http::{Request, Target};
 use regrow_model::spec::{Oidc, is_loopback_url};
-use regrow_node::http::tls::Tls;
-use regrow_node::http::{self, ReadMode, Request, Target};
 use regrow_text::Secret;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -154,15 +154,8 @@ impl Provider {
         );
         headers.extend(authorization.and_then(|value| Some((AUTHORIZATION, value.parse().ok()?))));
         let (method, body) = form.as_ref().map_or(("GET", &[][..]), |form| ("POST", form.as_bytes()));
-        let request = Request {
-            target: &Target::url(url)?,
-            method,
-            headers,
-            body,
-            tls: Tls::with_ca(self.ca.clone()),
-            mode: ReadMode::Whole,
-        };
-        let answer = tokio::time::timeout(ANSWER_MAX, http::send(request, ANSWER_BYTES_MAX)).await;
+        let request = Request { target: &Target::url(url)?, method, headers, body, tls: Tls::with_ca(self.ca.clone()) };
+        let answer = tokio::time::timeout(ANSWER_MAX, regrow_http::send(request, ANSWER_BYTES_MAX)).await;
         let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {ANSWER_MAX:?}")));
         let answer = answer.map_err(|why| format!("cannot reach {url}: {why}"))?;
         let json = serde_json::from_slice::<Value>(&answer.body).ok();

@@ -2,8 +2,9 @@
 
 use crate::decide::keys::Values;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use regrow_node::http::tls::Tls;
-use regrow_node::http::{self, ReadMode, Request, Target};
+use regrow_http::Target;
+use regrow_http::tls::Tls;
+use regrow_node::http::{self, ReadMode, Request};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;

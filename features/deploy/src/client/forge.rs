@@ -1,12 +1,12 @@
 //! The status of a commit at GitHub, GitLab, Gitea and Forgejo.
 
-use ::http::HeaderValue;
-use ::http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::HeaderValue;
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use regrow_http::tls::Tls;
+use regrow_http::{Request, Target};
 use regrow_model::deploy::{Commit, GitUrl, Verdict};
 use regrow_model::desired;
 use regrow_model::spec::{Forge, ForgeStatus};
-use regrow_node::http::tls::Tls;
-use regrow_node::http::{self, ReadMode, Request, Target};
 use regrow_text::Secret;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -54,8 +54,8 @@ impl Statuses<'_> {
         let headers = vec![(AUTHORIZATION, bearer), (CONTENT_TYPE, HeaderValue::from_static("application/json"))];
         let tls = Tls::with_ca(self.deploy.spec.ca.as_ref().map(|ca| Path::new(&self.deploy.root).join(ca)));
         let (target, body) = (&Target::url(&url)?, body.to_string());
-        let request = Request { target, method: "POST", headers, body: body.as_bytes(), tls, mode: ReadMode::Whole };
-        let answer = tokio::time::timeout(TIMEOUT, http::send(request, ANSWER_BYTES_MAX)).await;
+        let request = Request { target, method: "POST", headers, body: body.as_bytes(), tls };
+        let answer = tokio::time::timeout(TIMEOUT, regrow_http::send(request, ANSWER_BYTES_MAX)).await;
         let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}")));
         let answer = answer.map_err(|why| format!("cannot reach {}: {why}", target.authority))?;
         // GitLab refuses the state that a status has already. A skipped commit may be gone, after a forced push.

@@ -1,8 +1,8 @@
 //! An instant query of Prometheus, with one number as its result. Source: Prometheus's HTTP API, `/api/v1/query`.
 
-use ::http::header::AUTHORIZATION;
-use regrow_node::http::tls::Tls;
-use regrow_node::http::{self, ReadMode, Request, Target};
+use http::header::AUTHORIZATION;
+use regrow_http::tls::Tls;
+use regrow_http::{Request, Target};
 use regrow_text::Secret;
 use serde_json::Value;
 use std::time::Duration;
@@ -17,8 +17,8 @@ pub async fn query(server: &str, query: &str, token: Option<Secret>) -> Result<f
     let bearer = token.map(|token| format!("Bearer {}", token.expose().trim()).parse()).transpose();
     let headers =
         bearer.map_err(|_| "the token has more than one line")?.map(|it| (AUTHORIZATION, it)).into_iter().collect();
-    let request = Request { target, method: "GET", headers, body: &[], tls: Tls::default(), mode: ReadMode::Whole };
-    let response = tokio::time::timeout(TIMEOUT, http::send(request, RESPONSE_BYTES_MAX)).await;
+    let request = Request { target, method: "GET", headers, body: &[], tls: Tls::default() };
+    let response = tokio::time::timeout(TIMEOUT, regrow_http::send(request, RESPONSE_BYTES_MAX)).await;
     let response = response.unwrap_or_else(|_| Err(format!("no answer within {} s", TIMEOUT.as_secs())));
     let response = response.map_err(|why| format!("cannot reach {}: {why}", target.authority))?;
     let answer = serde_json::from_slice(&response.body);

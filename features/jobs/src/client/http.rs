@@ -5,10 +5,12 @@ use super::process::Ended;
 use super::sink::Lines;
 use super::{TaskResult, Try};
 use http::{HeaderName, HeaderValue};
+use regrow_http::Response;
+use regrow_http::Target;
+use regrow_http::tls::Tls;
 use regrow_model::run::{HttpTask, Stream};
 use regrow_model::spec::command::expand;
-use regrow_node::http::tls::Tls;
-use regrow_node::http::{ReadMode, Request, Response, Target, send};
+use regrow_node::http::{ReadMode, Request, send};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
 

@@ -8,9 +8,9 @@ pub use index::IndexSettings;
 use crate::ship::{Document, Protocol, Reply, Verdict};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use http::{HeaderValue, header};
+use regrow_http::tls::Tls;
+use regrow_http::{Request, Response, Target};
 use regrow_model::spec::{LogProtocol, LogTarget};
-use regrow_node::http::tls::Tls;
-use regrow_node::http::{ReadMode, Request, Response, Target};
 use regrow_node::secrets::Mask;
 use regrow_text::Secret;
 use std::path::Path;
@@ -95,8 +95,8 @@ impl LogServer {
             headers.push((header::AUTHORIZATION, value.map_err(|_| "the token contains a control character")?));
         }
         let (target, tls) = (&Target::url(url)?, self.tls.clone());
-        let request = Request { target, method, headers, body: body.as_bytes(), tls, mode: ReadMode::Whole };
-        let mut response = self.in_time(regrow_node::http::send(request, RESPONSE_BYTES_MAX)).await?;
+        let request = Request { target, method, headers, body: body.as_bytes(), tls };
+        let mut response = self.in_time(regrow_http::send(request, RESPONSE_BYTES_MAX)).await?;
         if !response.is_success() {
             response.status = self.mask.masked(response.status);
             response.body = self.mask.masked(String::from_utf8_lossy(&response.body).into()).into();

@@ -3,7 +3,7 @@
 //! Syslog has no acknowledgements, and a write to a connection that the server has closed still succeeds. So each batch has
 //! a connection of its own, and counts as delivered when the server closes it in response to our close: it has then read all.
 
-use regrow_node::http::tls::{self, Tls};
+use regrow_http::tls::{self, Tls};
 use regrow_sys::error::reason;
 use std::io::{self, ErrorKind};
 use std::time::Duration;

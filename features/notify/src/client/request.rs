@@ -3,8 +3,8 @@
 use super::Credentials;
 use crate::decide::SendError;
 use http::{HeaderName, HeaderValue};
-use regrow_node::http::tls::Tls;
-use regrow_node::http::{ReadMode, Request, Target};
+use regrow_http::tls::Tls;
+use regrow_http::{Request, Target};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -42,8 +42,8 @@ pub(super) async fn send(
         Ok((HeaderName::from_static(name), value))
     });
     let (headers, tls) = (headers.collect::<Result<_, SendError>>()?, Tls::with_ca(credentials.ca.clone()));
-    let request = Request { target: &target, method, headers, body: body.as_bytes(), tls, mode: ReadMode::Whole };
-    let response = in_time(&target.authority, regrow_node::http::send(request, RESPONSE_BYTES_MAX)).await?;
+    let request = Request { target: &target, method, headers, body: body.as_bytes(), tls };
+    let response = in_time(&target.authority, regrow_http::send(request, RESPONSE_BYTES_MAX)).await?;
     let response = response.map_err(|why| SendError::Unavailable(format!("{}: {why}", target.authority)))?;
     let why = format!("{} responded with status {}", target.authority, response.code);
     match (response.code, response.retry_after) {

@@ -1,8 +1,8 @@
 //! A TCP connection, with or without TLS, from which only a bounded number of bytes is read.
 
 use super::Endpoint;
-use crate::http::tls::{self, Tls};
 use bytes::{Bytes, BytesMut};
+use regrow_http::tls::{self, Tls};
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -4,11 +4,11 @@
 
 use super::Endpoint;
 use super::connection::Connection;
-use crate::http::tls::{Tls, Trust};
 use bytes::Bytes;
 use h2::client::SendRequest;
 use http::{Request, Response, StatusCode};
 use prost::Message;
+use regrow_http::tls::{Tls, Trust};
 use regrow_model::spec::protocol::Grpc;
 
 /// Most bytes of the response's headers after decompression.
@@ -44,7 +44,7 @@ pub(super) async fn check(options: &Grpc, endpoint: Endpoint<'_>) -> Result<Stri
         connection = connection.start_tls(endpoint.host, settings).await?;
     }
     let scheme = if options.tls { "https" } else { "http" };
-    let authority = crate::http::authority(endpoint.host, endpoint.port);
+    let authority = regrow_http::authority(endpoint.host, endpoint.port);
     let request = Request::post(format!("{scheme}://{authority}/grpc.health.v1.Health/Check"))
         .header("content-type", "application/grpc")
         .header("te", "trailers")

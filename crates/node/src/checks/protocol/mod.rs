@@ -25,7 +25,7 @@ const TEXT_BYTES_MAX: usize = 512;
 pub async fn look(protocol: &Protocol, host: &str, port: u16, directory: &str, timeout: Duration) -> (bool, String) {
     // TLS makes the future large. Boxed, it costs nothing between runs or in checks of other kinds.
     let run = Box::pin(check(protocol, Endpoint { host, port }, directory, timeout));
-    let address = crate::http::authority(host, port);
+    let address = regrow_http::authority(host, port);
     let (passing, text) = match tokio::time::timeout(timeout, run).await {
         Ok(Ok(text)) => (true, text),
         Ok(Err(why)) => (false, format!("{address}: {why}")),

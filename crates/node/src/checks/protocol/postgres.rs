@@ -2,13 +2,13 @@
 
 use super::connection::{Connection, READ_BYTES_MAX, reason};
 use super::{Endpoint, judge_role};
-use crate::http::tls::{Tls, Trust};
 use bytes::{Buf, BytesMut};
 use fallible_iterator::FallibleIterator;
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
 use postgres_protocol::message::backend::{ErrorResponseBody, Message};
 use postgres_protocol::message::frontend;
+use regrow_http::tls::{Tls, Trust};
 use regrow_model::spec::protocol::{Postgres, ReplicationRole};
 use regrow_text::Secret;
 use std::io;

@@ -2,8 +2,8 @@
 
 use super::connection::{Connection, READ_BYTES_MAX};
 use super::{Endpoint, judge_role};
-use crate::http::tls::{Tls, Trust};
 use bytes::BytesMut;
+use regrow_http::tls::{Tls, Trust};
 use regrow_model::spec::protocol::{Redis, ReplicationRole};
 use regrow_redis_client::info::Info;
 use regrow_redis_client::resp::{Command, Decoder, Limits, Value};

@@ -17,8 +17,8 @@ use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningSettings, si
 use aws_sigv4::sign::v4::SigningParams;
 use credentials::CredentialChain;
 use http::{HeaderName, HeaderValue};
-use regrow_node::http::tls::Tls;
-use regrow_node::http::{ReadMode, Request, Response, Target};
+use regrow_http::tls::Tls;
+use regrow_http::{Request, Response, Target};
 use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -197,9 +197,8 @@ async fn send(method: &str, url: &str, headers: &Headers, body: &str, limit: Dur
         Ok((HeaderName::from_bytes(name.as_bytes()).expect("a header's name"), value))
     });
     let (headers, tls) = (headers.collect::<Result<_, String>>()?, variable("AWS_CA_BUNDLE").map(Into::into));
-    let request =
-        Request { target, method, headers, body: body.as_bytes(), tls: Tls::with_ca(tls), mode: ReadMode::Whole };
-    let response = tokio::time::timeout(limit, regrow_node::http::send(request, RESPONSE_BYTES_MAX)).await;
+    let request = Request { target, method, headers, body: body.as_bytes(), tls: Tls::with_ca(tls) };
+    let response = tokio::time::timeout(limit, regrow_http::send(request, RESPONSE_BYTES_MAX)).await;
     let response = response.unwrap_or_else(|_| Err(format!("no answer within {} s", limit.as_secs())));
     response.map_err(|why| format!("cannot reach {}: {why}", target.authority))
 }

@@ -3,8 +3,8 @@
 use super::Error;
 use crate::checks::protocol::Endpoint;
 use crate::checks::protocol::connection::Connection;
-use crate::http::tls::{Tls, Trust};
 use bytes::{Buf, BufMut, Bytes};
+use regrow_http::tls::{Tls, Trust};
 use std::collections::BTreeMap;
 
 // The first byte of a payload.

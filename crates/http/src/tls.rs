@@ -19,14 +19,14 @@ const ROOTS_KEPT: Duration = Duration::from_secs(60);
 pub struct Tls {
     pub(crate) trust: Trust,
     /// The name to ask for and to verify. Default: the host.
-    pub(crate) server_name: Option<String>,
+    pub server_name: Option<String>,
     /// The application protocol to ask for.
-    pub(crate) alpn: Option<&'static str>,
+    pub alpn: Option<&'static str>,
 }
 
 /// Which certificates are accepted.
 #[derive(Clone, Debug, Default)]
-pub(crate) enum Trust {
+pub enum Trust {
     /// Those from the system's authorities.
     #[default]
     System,
@@ -37,7 +37,7 @@ pub(crate) enum Trust {
 }
 
 impl Tls {
-    pub(crate) fn new(trust: Trust) -> Tls {
+    pub fn new(trust: Trust) -> Tls {
         Tls { trust, server_name: None, alpn: None }
     }
 
@@ -48,7 +48,7 @@ impl Tls {
 }
 
 impl Trust {
-    pub(crate) fn system_unless(skip_verify: bool) -> Trust {
+    pub fn system_unless(skip_verify: bool) -> Trust {
         if skip_verify { Trust::Any } else { Trust::System }
     }
 }
@@ -59,6 +59,12 @@ pub async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
     host: &str,
     tls: Tls,
 ) -> Result<TlsStream<S>, String> {
+    let host = tls.server_name.as_deref().unwrap_or(host);
+    let name = ServerName::try_from(host.to_owned()).map_err(|error| format!("`{host}`: {error}"))?;
+    TlsConnector::from(config(tls).await?).connect(name, stream).await.map_err(|error| error.to_string())
+}
+
+pub(crate) async fn config(tls: Tls) -> Result<Arc<ClientConfig>, String> {
     let mut config = match tls.trust {
         Trust::System => trusting(None).await?,
         Trust::File(ca) => trusting(Some(ca)).await?,
@@ -72,15 +78,13 @@ pub async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
     if let Some(protocol) = tls.alpn {
         Arc::make_mut(&mut config).alpn_protocols = vec![protocol.into()];
     }
-    let host = tls.server_name.as_deref().unwrap_or(host);
-    let name = ServerName::try_from(host.to_owned()).map_err(|error| format!("`{host}`: {error}"))?;
-    TlsConnector::from(config).connect(name, stream).await.map_err(|error| error.to_string())
+    Ok(config)
 }
 
 /// The settings of a client that trusts these authorities.
 pub async fn trusting(ca: Option<PathBuf>) -> Result<Arc<ClientConfig>, String> {
-    let read = move || ca.map_or_else(of_system, |ca| config(Some(&ca)).map(Arc::new));
-    crate::blocking(read).await.map_err(|error| error.text)?
+    let reading = move || ca.map_or_else(of_system, |ca| read(Some(&ca)).map(Arc::new));
+    tokio::task::spawn_blocking(reading).await.map_err(|error| error.to_string())?
 }
 
 fn of_system() -> Result<Arc<ClientConfig>, String> {
@@ -89,12 +93,12 @@ fn of_system() -> Result<Arc<ClientConfig>, String> {
     if let Some((_, config)) = kept.as_ref().filter(|(since, _)| since.elapsed() < ROOTS_KEPT) {
         return Ok(config.clone());
     }
-    let fresh = Arc::new(config(None)?);
+    let fresh = Arc::new(read(None)?);
     *kept = Some((Instant::now(), fresh.clone()));
     Ok(fresh)
 }
 
-fn config(ca: Option<&Path>) -> Result<ClientConfig, String> {
+fn read(ca: Option<&Path>) -> Result<ClientConfig, String> {
     let mut roots = RootCertStore::empty();
     match ca {
         Some(file) => {

@@ -7,7 +7,7 @@ use std::time::Duration;
 const RETRY_AFTER_SECONDS_MAX: i64 = 3_600;
 
 /// Seconds, or a date. Source: RFC 9110, section 10.2.3.
-pub(super) fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
+pub fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
     let until_date = || Some(jiff::fmt::rfc2822::parse(text).ok()?.timestamp().as_second() - now.as_second());
     let seconds: i64 = text.trim().parse().ok().or_else(until_date)?;
     Some(Duration::from_secs(seconds.clamp(1, RETRY_AFTER_SECONDS_MAX).unsigned_abs()))

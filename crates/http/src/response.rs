@@ -1,0 +1,42 @@
+//! The response to a request.
+
+use tokio::io::AsyncWriteExt;
+
+/// What a server answered.
+#[derive(Debug)]
+pub struct Response {
+    /// Its code.
+    pub code: u16,
+    /// Code and reason, as the server wrote them: `404 Not Found`.
+    pub status: String,
+    /// Its `Location` header.
+    pub location: Option<String>,
+    /// Its `Retry-After` header.
+    pub retry_after: Option<std::time::Duration>,
+    /// The beginning of the body.
+    pub body: Vec<u8>,
+}
+
+impl Response {
+    /// Whether the code is 2xx.
+    pub fn is_success(&self) -> bool {
+        (200..300).contains(&self.code)
+    }
+
+    /// The status, and for a failure the first line of the body.
+    pub fn summary(&self) -> String {
+        let body = String::from_utf8_lossy(&self.body);
+        match body.lines().map(str::trim).find(|line| !line.is_empty() && !self.is_success()) {
+            Some(reason) => format!("{}: {}", self.status, cut(reason)),
+            None => self.status.clone(),
+        }
+    }
+}
+
+pub fn cut(text: &str) -> String {
+    let text = text.trim();
+    text[..text.floor_char_boundary(QUOTED_BYTES_MAX)].to_owned()
+}
+
+/// Most of a body that is quoted.
+const QUOTED_BYTES_MAX: usize = 256;
