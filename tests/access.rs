@@ -1,5 +1,5 @@
 //! Who may do what, at the doors of a running agent: tokens made and taken back, real clients that show them, the audit
-//! log, and that no credential is seen anywhere. The whole matrix is in `crates/api/tests/access`.
+//! log, and that no credential is seen anywhere. The whole matrix is in `crates/regrow/src/access_tests`.
 
 use crate::support::needs::PYTHON_LEGACY;
 use crate::support::{Cluster, guide, python, until};

@@ -15,6 +15,7 @@ use super::record_store::Lease;
 use super::staged_commits;
 use super::store_contact::StoreContact;
 use crate::inbox::Message;
+use crate::store_contact::LEASE_SECONDS;
 use regrow_control::reconcile::Input;
 use regrow_model::key::{AGENTS, LEADER, Record};
 use regrow_model::observed::Node;
@@ -29,10 +30,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
-
-/// How long an agent's records outlive it: long enough for a restart and for an election of etcd (1–2 s), and three
-/// beats.
-pub(super) const LEASE_SECONDS: i64 = 10;
 
 /// How often the lease is kept alive: a third of it, as etcd's clients do.
 const BEAT: Duration = Duration::from_millis(LEASE_SECONDS as u64 * 1000 / 3);

@@ -18,7 +18,7 @@ pub mod events;
 mod feature;
 pub mod folder;
 mod follower;
-pub(crate) mod gossip;
+pub mod gossip;
 pub mod handle;
 pub(crate) mod handlers;
 mod hangup;

@@ -1,6 +1,5 @@
 //! Whether the store answers this agent, for `regrow status`.
 
-use super::leadership::LEASE_SECONDS;
 use regrow_control::status::StoreOutage;
 use regrow_model::Time;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -56,6 +55,10 @@ impl StoreContact {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+/// How long an agent's records outlive it: long enough for a restart and for an election of etcd (1–2 s), and three
+/// beats.
+pub(super) const LEASE_SECONDS: i64 = 10;
 
 #[cfg(test)]
 mod tests {

@@ -8,3 +8,6 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     cli::main()
 }
+
+#[cfg(test)]
+mod access_tests;

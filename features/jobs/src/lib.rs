@@ -52,12 +52,7 @@ pub async fn start(setup: &Setup, logs: LogArchive) -> Result<Feature, Failure> 
             .every(Duration::from_secs(10))
             .on_change(tasks::hooks::POLL),
     ];
-    let jobs = Arc::new(JobsApi::new(agent.clone()));
-    let apis = vec![
-        api::http::api(jobs.clone()),
-        api::webhooks::api(jobs.clone()),
-        api::ansible::api(jobs, Some(agent.clone())),
-    ];
+    let apis = api::apis(Arc::new(JobsApi::new(agent.clone())), Some(agent.clone()));
     Ok(Feature { tasks, apis, drained, ..Feature::default() })
 }
 

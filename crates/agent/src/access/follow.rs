@@ -3,10 +3,9 @@
 //! While the store is unreachable the guard keeps its tokens. A token that is revoked meanwhile is refused here as soon
 //! as the store is back.
 
-use super::record;
 use crate::background::Ticker;
 use regrow_api::access::Guard;
-use regrow_model::access::TOKENS;
+use regrow_model::access::{TOKENS, Token};
 use regrow_store::{Error, EventKind, Pages, Revision, Store, Watch, WatchItem, WatchRequest};
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,4 +73,16 @@ async fn load(store: &dyn Store, guard: &Guard) -> Result<Watch, Error> {
     let revision = pages.revision();
     guard.set_tokens(all, revision.0);
     store.watch(WatchRequest::prefix(TOKENS).from(Revision(revision.0 + 1))).await
+}
+
+/// Reads a token's id and record from a key and its value. A wrong record is ignored, with a warning.
+pub fn record(key: &[u8], value: &[u8]) -> Option<(String, Token)> {
+    let id = std::str::from_utf8(key).ok()?.strip_prefix(TOKENS)?;
+    match serde_json::from_slice(value) {
+        Ok(token) => Some((id.to_owned(), token)),
+        Err(error) => {
+            tracing::warn!("ignoring the record of token/{id}: {error}");
+            None
+        }
+    }
 }

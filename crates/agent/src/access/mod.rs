@@ -8,6 +8,7 @@ pub use journal::Journal;
 
 use crate::background::{Task, Tasks};
 use crate::config::Settings;
+pub use follow::record;
 use regrow_api::access::{Audit, Guard};
 use regrow_client::exit::Failure;
 use regrow_client::keys::ADMIN_TOKEN;
@@ -71,16 +72,4 @@ async fn record_first_token(data: &Path, store: &dyn Store) -> Result<(), Error>
     let absent = Compare::new(key.clone(), CompareOp::Equal, CompareTarget::CreateRevision(Revision(0)));
     let put = Op::Put(PutRequest::new(key, serde_json::to_vec(&token).expect("model types always serialise")));
     store.txn(TxnRequest { compare: vec![absent], success: vec![put], failure: Vec::new() }).await.map(drop)
-}
-
-/// Reads a token's id and record from a key and its value. A wrong record is ignored, with a warning.
-pub fn record(key: &[u8], value: &[u8]) -> Option<(String, Token)> {
-    let id = std::str::from_utf8(key).ok()?.strip_prefix(TOKENS)?;
-    match serde_json::from_slice(value) {
-        Ok(token) => Some((id.to_owned(), token)),
-        Err(error) => {
-            tracing::warn!("ignoring the record of token/{id}: {error}");
-            None
-        }
-    }
 }

@@ -31,7 +31,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json};
-use regrow_api::access::{Caller, RequestContext};
+use regrow_api::access::{Caller, RequestContext, Target};
 use regrow_api::answer::OutputOf;
 use regrow_api::mount::{Api, Permission, RequestLine, lines, name, read, usage};
 use regrow_api::wire::{
@@ -40,11 +40,13 @@ use regrow_api::wire::{
 use regrow_control::access::{Access, Asked};
 use regrow_control::apply::{Replication, Resolved, SizeLimit};
 use regrow_control::explain::Explanation;
+use regrow_control::features::secret;
 use regrow_control::reconcile::{Command, Restart};
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::{Drained, ServiceStatus, Status};
 use regrow_model::desired::{NodeGoal, StoreMember};
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
+use regrow_text::Secret;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
@@ -178,7 +180,7 @@ async fn preview(State(agent): State<Shared>, context: Extension<RequestContext>
 
 async fn apply_bundle(State(agent): State<Shared>, context: Extension<RequestContext>, body: Bytes) -> Changed {
     let resolved = resolve(body, SizeLimit::FULL).await?;
-    super::secrets::may_apply(&context, &agent, &resolved).await?;
+    may_apply(&context, &agent, &resolved).await?;
     command(&agent, Command::Apply(Box::new(resolved))).await
 }
 
@@ -343,4 +345,21 @@ async fn resolve(body: Bytes, limit: SizeLimit) -> Result<Resolved, Refusal> {
 fn instance(text: &str) -> Result<InstanceId, Refusal> {
     let wrong = || usage(format!("`{text}` is not an instance: write it as {}-0", Kind::Group.as_str()));
     text.parse().map_err(|_| wrong())
+}
+
+/// Refuses a caller without the right to a secret.
+pub(crate) fn may_use(context: &RequestContext, secret: &str) -> Result<(), Refusal> {
+    Ok(context.may(&Asked::Secret(secret), "use", || Target::Named(format!("secret/{secret}"))).map(drop)?)
+}
+
+/// Refuses a spec that adds or changes an object with a secret to which the caller has no right.
+pub(crate) async fn may_apply(context: &RequestContext, agent: &Handle, resolved: &Resolved) -> Result<(), Refusal> {
+    let mut foreign = secret::rights_needed(resolved);
+    foreign.retain(|(_, secret)| context.caller().may(&Asked::Secret(secret)).is_err());
+    if foreign.is_empty() {
+        return Ok(());
+    }
+    let (differences, _) = agent.preview(resolved.clone()).await?;
+    let mut changed = foreign.iter().filter(|(object, _)| differences.iter().any(|it| it.object == *object));
+    changed.try_for_each(|(_, secret)| may_use(context, secret))
 }

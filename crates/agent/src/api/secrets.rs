@@ -7,9 +7,10 @@
 //! | `POST /api/secrets/{name}/remove` | as for `/api/apply` |
 //! | `POST /api/secrets/rotate` with [`Rotate`] | [`Rotated`] |
 
-use super::cluster::{Changed, command};
+use super::cluster::{Changed, command, may_use};
 use crate::Handle;
 use crate::secrets::SecretsApi;
+use crate::secrets::wire::{Rotated, SetSecret, SetSecrets};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};
@@ -33,52 +34,6 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/secrets/rotate", |_| Asked::Maintenance("change the master key")),
 ];
 
-/// New values.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct SetSecrets {
-    /// By name: text of 1 byte to 64 KiB.
-    #[serde(deserialize_with = "secret_values")]
-    pub values: BTreeMap<Name, Secret>,
-    /// Only say what would change.
-    #[serde(default)]
-    pub dry_run: bool,
-}
-
-/// What became of one secret.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct SetSecret {
-    /// Its name.
-    pub name: Name,
-    /// Its newest version.
-    pub version: u64,
-    /// `false`: it had this value already.
-    pub changed: bool,
-    /// The objects that name it.
-    pub used_by: Vec<Ref>,
-}
-
-/// The options of a rotation.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Rotate {
-    /// Also add a data key for the values that are set from now on.
-    pub data_key: bool,
-    /// Only check that all nodes have the key.
-    pub dry_run: bool,
-}
-
-/// The result of a rotation.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Rotated {
-    /// The id of the master key before.
-    pub from: String,
-    /// The id of the one in use now.
-    pub to: String,
-    /// Nodes that were not asked, because they are down. They need the key before they return.
-    pub absent: Vec<Name>,
-}
-
 type Backend = State<(Arc<SecretsApi>, Handle)>;
 
 pub fn api(secrets: Arc<SecretsApi>, agent: Handle) -> Api {
@@ -87,23 +42,6 @@ pub fn api(secrets: Arc<SecretsApi>, agent: Handle) -> Api {
         .route("/api/secrets/{name}/remove", post(remove))
         .route("/api/secrets/rotate", post(rotate))
         .with_state((secrets, agent))
-}
-
-/// Refuses a caller without the right to a secret.
-pub(crate) fn may_use(context: &RequestContext, secret: &str) -> Result<(), Refusal> {
-    Ok(context.may(&Asked::Secret(secret), "use", || Target::Named(format!("secret/{secret}"))).map(drop)?)
-}
-
-/// Refuses a spec that adds or changes an object with a secret to which the caller has no right.
-pub(crate) async fn may_apply(context: &RequestContext, agent: &Handle, resolved: &Resolved) -> Result<(), Refusal> {
-    let mut foreign = secret::rights_needed(resolved);
-    foreign.retain(|(_, secret)| context.caller().may(&Asked::Secret(secret)).is_err());
-    if foreign.is_empty() {
-        return Ok(());
-    }
-    let (differences, _) = agent.preview(resolved.clone()).await?;
-    let mut changed = foreign.iter().filter(|(object, _)| differences.iter().any(|it| it.object == *object));
-    changed.try_for_each(|(_, secret)| may_use(context, secret))
 }
 
 async fn status(State((secrets, _)): Backend) -> Result<Json<SecretsStatus>, Refusal> {
@@ -131,8 +69,4 @@ async fn remove(State((_, agent)): Backend, context: Extension<RequestContext>, 
 
 async fn rotate(State((secrets, _)): Backend, body: Bytes) -> Result<Json<Rotated>, Refusal> {
     Ok(Json(secrets.rotate(read(body)?).await?))
-}
-
-fn secret_values<'de, D: serde::Deserializer<'de>>(from: D) -> Result<BTreeMap<Name, Secret>, D::Error> {
-    Ok(BTreeMap::<Name, String>::deserialize(from)?.into_iter().map(|(name, text)| (name, Secret::new(text))).collect())
 }

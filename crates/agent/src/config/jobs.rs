@@ -1,6 +1,11 @@
 //! The settings of the queue and the worker.
 
-use crate::config::WorkerFlags;
+use clap::Args;
+use regrow_model::duration::Span;
+use serde::Deserialize;
+use std::path::PathBuf;
+
+use super::value::{secret, span};
 use regrow_client::exit::Failure;
 use regrow_model::Name;
 use regrow_queue::RedisQueue;
@@ -101,6 +106,41 @@ impl WorkerFlags {
 /// Whether a text is on this process's own command line.
 fn is_an_argument(text: &str) -> bool {
     std::env::args_os().any(|argument| argument.to_str().is_some_and(|argument| argument.ends_with(text)))
+}
+
+/// Settings of workers and of the queue of runs.
+// Not `deny_unknown_fields`, as `Access`.
+#[derive(Args, Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct WorkerFlags {
+    /// Label of this worker, for jobs that require it; can be repeated
+    #[arg(long, value_name = "NAME")]
+    #[serde(deserialize_with = "one_or_many")]
+    pub label: Vec<String>,
+    /// Queue of job runs: `store`, or Redis as redis://HOST:PORT[/DB]. If the URL has a password, use --queue-file or REGROW_QUEUE, because `ps` shows flags. Default: store
+    #[arg(long, env = "REGROW_QUEUE", value_name = "PLACE", hide_env_values = true, value_parser = secret)]
+    #[serde(deserialize_with = "masked")]
+    pub queue: Option<Secret>,
+    /// File with the value of --queue
+    #[arg(long, env = "REGROW_QUEUE_FILE", value_name = "FILE")]
+    pub(crate) queue_file: Option<PathBuf>,
+    /// Time for current runs to finish when the worker stops. After it they are stopped, and their jobs' `on_loss` applies. Default: 30s
+    #[arg(long, env = "REGROW_DRAIN", value_name = "DURATION", value_parser = span)]
+    pub drain: Option<Span>,
+}
+
+impl WorkerFlags {
+    /// Fills missing values from `other`.
+    pub fn or(self, other: WorkerFlags) -> WorkerFlags {
+        let said = self.queue.is_some() || self.queue_file.is_some();
+        let (queue, queue_file) = if said { (self.queue, self.queue_file) } else { (other.queue, other.queue_file) };
+        WorkerFlags {
+            label: if self.label.is_empty() { other.label } else { self.label },
+            queue,
+            queue_file,
+            drain: self.drain.or(other.drain),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -1,13 +1,20 @@
 //! The agent's settings, from flags, environment variables and the settings file, in this order of precedence.
 
 pub mod dns;
+mod host;
 pub mod jobs;
+pub(crate) mod listen;
 pub mod registry;
+mod value;
 
 use crate::gossip::{self, GossipFlags, GossipSettings};
 use crate::quota::Quota;
 use clap::Args;
+pub use host::{host, node_name};
 use jobs::JobSettings;
+pub use jobs::WorkerFlags;
+pub use listen::ListenAddress;
+use listen::ListenPolicy;
 use registry::{RegistryFlags, RegistrySettings};
 use regrow_api::access::Rates;
 use regrow_client::credentials::{Access, Endpoints};
@@ -23,6 +30,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
+use value::{secret, span};
 
 /// Default of `--http`.
 const HTTP_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8500);
@@ -138,137 +146,6 @@ pub struct Flags {
     pub config: Option<PathBuf>,
 }
 
-/// Settings of workers and of the queue of runs.
-// Not `deny_unknown_fields`, as `Access`.
-#[derive(Args, Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct WorkerFlags {
-    /// Label of this worker, for jobs that require it; can be repeated
-    #[arg(long, value_name = "NAME")]
-    #[serde(deserialize_with = "one_or_many")]
-    pub label: Vec<String>,
-    /// Queue of job runs: `store`, or Redis as redis://HOST:PORT[/DB]. If the URL has a password, use --queue-file or REGROW_QUEUE, because `ps` shows flags. Default: store
-    #[arg(long, env = "REGROW_QUEUE", value_name = "PLACE", hide_env_values = true, value_parser = secret)]
-    #[serde(deserialize_with = "masked")]
-    pub queue: Option<Secret>,
-    /// File with the value of --queue
-    #[arg(long, env = "REGROW_QUEUE_FILE", value_name = "FILE")]
-    pub(crate) queue_file: Option<PathBuf>,
-    /// Time for current runs to finish when the worker stops. After it they are stopped, and their jobs' `on_loss` applies. Default: 30s
-    #[arg(long, env = "REGROW_DRAIN", value_name = "DURATION", value_parser = span)]
-    pub drain: Option<Span>,
-}
-
-impl WorkerFlags {
-    /// Fills missing values from `other`.
-    pub fn or(self, other: WorkerFlags) -> WorkerFlags {
-        let said = self.queue.is_some() || self.queue_file.is_some();
-        let (queue, queue_file) = if said { (self.queue, self.queue_file) } else { (other.queue, other.queue_file) };
-        WorkerFlags {
-            label: if self.label.is_empty() { other.label } else { self.label },
-            queue,
-            queue_file,
-            drain: self.drain.or(other.drain),
-        }
-    }
-}
-
-/// Parses a value that can be, or contain, a password.
-fn secret(text: &str) -> Result<Secret, std::convert::Infallible> {
-    Ok(Secret::new(text))
-}
-
-fn masked<'de, D: Deserializer<'de>>(file: D) -> Result<Option<Secret>, D::Error> {
-    Ok(Option::<String>::deserialize(file)?.map(Secret::new))
-}
-
-/// The value of a repeatable flag in the settings file: a list, or a single value.
-#[derive(Deserialize)]
-#[serde(untagged, expecting = "expected a string or a list of strings")]
-enum OneOrMany {
-    One(String),
-    All(Vec<String>),
-    None(()),
-}
-
-fn one_or_many<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
-    Ok(match OneOrMany::deserialize(file)? {
-        OneOrMany::One(text) => vec![text],
-        OneOrMany::All(texts) => texts,
-        OneOrMany::None(()) => Vec::new(),
-    })
-}
-
-/// Values in the settings file: a list, or separated by commas as on the command line.
-pub(crate) fn comma_list<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
-    let all = one_or_many(file)?;
-    Ok(all.iter().flat_map(|text| text.split(',')).map(|text| text.trim().to_owned()).collect())
-}
-
-/// The address of a listener, or `off`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "String")]
-pub enum ListenAddress {
-    Off,
-    At(SocketAddr),
-}
-
-impl ListenAddress {
-    /// The address to listen on. Refuses addresses that other machines can reach while there are no credentials.
-    fn open(self, name: &str, flag: &str, guard: &ListenPolicy) -> Result<Option<SocketAddr>, Failure> {
-        match self {
-            ListenAddress::At(address) if !address.ip().is_loopback() && !guard.is_enough() => {
-                Err(Failure::usage(format!(
-                    "the {name} listener at {address} would accept other machines without credentials, because this agent has no \
-                                 keys\n  create keys: {}\n  or listen only on this machine: {flag} 127.0.0.1:{}\n  or add --insecure if \
-                                 only trusted machines can reach this address",
-                    guard.fix(address.ip()),
-                    address.port()
-                )))
-            }
-            ListenAddress::At(address) => Ok(Some(address)),
-            ListenAddress::Off => Ok(None),
-        }
-    }
-}
-
-/// Whether listeners can accept connections from other machines.
-pub(crate) struct ListenPolicy {
-    pub(crate) data: PathBuf,
-    node: Name,
-    keyed: bool,
-    pub(crate) insecure: bool,
-}
-
-impl ListenPolicy {
-    fn is_enough(&self) -> bool {
-        self.keyed || self.insecure
-    }
-
-    /// The command that creates keys.
-    pub(crate) fn fix(&self, address: IpAddr) -> String {
-        let reached = if address.is_unspecified() { host() } else { address.to_string() };
-        format!("regrow init --data {} --node {} --address {reached}", self.data.display(), self.node)
-    }
-}
-
-impl FromStr for ListenAddress {
-    type Err = String;
-    fn from_str(text: &str) -> Result<ListenAddress, String> {
-        if text == "off" {
-            return Ok(ListenAddress::Off);
-        }
-        text.parse().map(ListenAddress::At).map_err(|_| format!("`{text}` is not IP:PORT or `off`"))
-    }
-}
-
-impl TryFrom<String> for ListenAddress {
-    type Error = String;
-    fn try_from(text: String) -> Result<ListenAddress, String> {
-        text.parse()
-    }
-}
-
 /// The settings that an agent runs with.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -382,12 +259,6 @@ impl Flags {
     }
 }
 
-/// A duration with its unit.
-pub(crate) fn span(text: &str) -> Result<Span, String> {
-    let read = humantime::parse_duration(text).map(Span);
-    read.map_err(|_| format!("`{text}` is not a duration with a unit, such as 500ms, 10s or 2m"))
-}
-
 /// Resolves `--member-prefix`.
 fn member_prefix(said: Option<String>) -> Result<Option<String>, Failure> {
     let prefix = said.unwrap_or_else(|| MEMBER_PREFIX_DEFAULT.to_owned());
@@ -414,27 +285,6 @@ pub fn read(path: &Path) -> Result<Flags, Failure> {
     // The message does not quote the lines around the error, because they can contain secrets.
     serde_saphyr::from_str(&text)
         .map_err(|error| Failure::usage(format!("{}: {}", path.display(), error.without_snippet())))
-}
-
-/// The name of this node: the given one, or the host's.
-pub fn node_name(given: Option<&str>) -> Result<Name, Failure> {
-    match given {
-        Some(name) => Name::new(name).map_err(|error| Failure::usage(format!("--node: {error}"))),
-        None => Ok(host_name()),
-    }
-}
-
-pub fn host() -> String {
-    rustix::system::uname().nodename().to_string_lossy().to_lowercase()
-}
-
-/// The host's name up to its first dot, changed to a valid name.
-fn host_name() -> Name {
-    let host = host();
-    let label: String = host.split('.').next().unwrap_or("").chars().take(63).collect();
-    let clean: String =
-        label.chars().map(|c| if c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' { c } else { '-' }).collect();
-    Name::new(clean.trim_matches('-')).unwrap_or_else(|_| Name::new("node").expect("a name"))
 }
 
 #[cfg(test)]
@@ -491,7 +341,7 @@ mod tests {
     /// The settings file of the packages names every flag, with the default that its help has, and each line works.
     #[test]
     fn packages_have_every_setting() {
-        let text = include_str!("../../../packaging/agent.yaml");
+        let text = include_str!("../../../../packaging/agent.yaml");
         file(text).expect("as it is installed");
         let lines: Vec<&str> = text.lines().collect();
         let settings = lines.windows(2).filter_map(|pair| Some((pair[0], pair[1].strip_prefix('#')?)));

@@ -1,7 +1,8 @@
 //! The agent's flags for DNS and the service registry.
 
 use super::dns::DnsConfig;
-use crate::config::{ListenAddress, comma_list, span};
+use super::listen::ListenAddress;
+use super::value::{comma_list, span};
 use clap::Args;
 use regrow_client::exit::Failure;
 use regrow_model::Name;

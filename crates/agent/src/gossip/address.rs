@@ -1,6 +1,5 @@
 //! Addresses: what we tell others, and what people write.
 
-use super::settings::PORT;
 use regrow_client::exit::Failure;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
@@ -67,6 +66,9 @@ pub(super) async fn resolve(text: &str) -> Result<Vec<SocketAddr>, String> {
     let found: Vec<SocketAddr> = tokio::net::lookup_host(with_port).await.map_err(|error| error.to_string())?.collect();
     if found.is_empty() { Err("the name has no address".to_owned()) } else { Ok(found) }
 }
+
+/// Where gossip is when nothing else is said: Serf's port.
+pub(crate) const PORT: u16 = 7946;
 
 #[cfg(test)]
 mod tests {

@@ -18,10 +18,11 @@ mod keys;
 mod node;
 mod ping;
 mod settings;
+mod start;
 mod stream;
 
 pub(super) use address::source_address;
-pub(crate) use handle::GossipHandle;
+pub use handle::GossipHandle;
 pub(crate) use history::{MemberHistory, reason};
 pub(super) use ping::Pinger;
 pub(crate) use settings::{DEFAULT, GossipFlags, GossipSettings, MessageLimits};
@@ -52,6 +53,6 @@ impl Prepared {
 
     /// Starts the threads and the join.
     pub(super) fn start(self, name: &str, data: &Path) -> Result<GossipHandle, Failure> {
-        handle::start(name, data, self.bound, self.settings)
+        start::start(name, data, self.bound, self.settings)
     }
 }

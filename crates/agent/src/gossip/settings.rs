@@ -1,7 +1,8 @@
 //! The settings of gossip: from flags, variables and the file.
 
+use super::address::PORT;
 use super::{address, keys};
-use crate::config::ListenPolicy;
+use crate::config::listen::ListenPolicy;
 use crate::handlers::Handler;
 use clap::Args;
 use regrow_client::exit::Failure;
@@ -12,8 +13,6 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-/// Where gossip is when nothing else is said: Serf's port.
-pub(crate) const PORT: u16 = 7946;
 /// The default of `--gossip`.
 pub(crate) const DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), PORT);
 

@@ -21,19 +21,9 @@ use super::task::spawn;
 use crate::api::membership::TimedEvent;
 use case::Case;
 use journal::Journal;
-use pool::{Job, Line};
+use pool::{Job, Line, Shared};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
-
-/// Happenings waiting for their handlers.
-const WAITING_MAX: usize = 4_096;
-
-/// What the handlers share.
-struct Shared {
-    handlers: Vec<Handler>,
-    journal: Mutex<Journal>,
-    line: Line,
-}
 
 /// Where happenings go in.
 #[derive(Clone)]
@@ -81,14 +71,5 @@ impl Inbox {
     /// Runs handlers for a membership from now on.
     pub(super) fn run(&self, gossip_handle: GossipHandle) {
         spawn(pool::run(self.0.clone(), gossip_handle));
-    }
-}
-
-impl Shared {
-    fn done(&self, id: u64) {
-        let written = self.journal.lock().map(|mut journal| journal.done(id));
-        if let Ok(Err(error)) = written {
-            tracing::error!("cannot write the handlers' journal: {error}");
-        }
     }
 }

@@ -1,7 +1,8 @@
 //! Runs handlers: some at a time, in order where order is owed.
 
 use super::case::Case;
-use super::{Shared, WAITING_MAX};
+use super::journal::Journal;
+use super::script::Handler;
 use crate::NOTIFY_SOCKET;
 use crate::api::membership::Membership;
 use crate::gossip::GossipHandle;
@@ -163,6 +164,25 @@ async fn handle_one(shared: &Shared, gossip_handle: &GossipHandle, case: &Case) 
             && let Err(error) = gossip_handle.command(Input::Reply { id: *id, payload: handled.output }).await
         {
             tracing::error!("cannot answer query {name}: {error}");
+        }
+    }
+}
+
+/// Happenings waiting for their handlers.
+const WAITING_MAX: usize = 4_096;
+
+/// What the handlers share.
+pub(crate) struct Shared {
+    handlers: Vec<Handler>,
+    journal: Mutex<Journal>,
+    line: Line,
+}
+
+impl Shared {
+    fn done(&self, id: u64) {
+        let written = self.journal.lock().map(|mut journal| journal.done(id));
+        if let Ok(Err(error)) = written {
+            tracing::error!("cannot write the handlers' journal: {error}");
         }
     }
 }

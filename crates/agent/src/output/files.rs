@@ -1,11 +1,12 @@
 //! Output in this node's files.
 
 use super::super::Handle;
+use super::OutputOf;
 use super::filter::Filter;
-use super::{BUSY, CAUGHT_UP, OutputOf, assigned, missing, time_of};
 use regrow_api::AgentError;
 use regrow_api::wire::LogsQuery;
-use regrow_model::{InstanceId, Name};
+use regrow_model::{InstanceId, Name, View};
+use regrow_node::clock::now;
 use regrow_node::{Reader, World};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -226,4 +227,44 @@ impl Source {
 /// Whether it is a whole line or the last piece of one.
 fn is_end(line: &str) -> bool {
     !line.ends_with(",\"more\":true}")
+}
+
+/// Mark between lines: everything that there was has been sent.
+pub(crate) const CAUGHT_UP: &str = "";
+
+/// Mark between lines: the files are still being searched.
+pub(crate) const BUSY: &str = " ";
+
+/// The instances by the node that they are assigned to.
+pub(crate) fn assigned(view: &View, of: &OutputOf) -> BTreeMap<Name, Vec<InstanceId>> {
+    let mut nodes: BTreeMap<Name, Vec<InstanceId>> = BTreeMap::new();
+    let all: Vec<_> = match of {
+        OutputOf::Instance(id) => view.assignments.get_key_value(id).into_iter().collect(),
+        OutputOf::Group(group) => view.assignments_of(group).collect(),
+    };
+    for (id, assignment) in all {
+        nodes.entry(assignment.node.clone()).or_default().push(id.clone());
+    }
+    nodes
+}
+
+/// The line for output that cannot be had.
+pub(crate) fn missing(node: &Name, instances: &[InstanceId], why: &str) -> String {
+    const NAMED: usize = 5;
+    let names: Vec<String> = instances.iter().take(NAMED).map(InstanceId::to_string).collect();
+    let more = if instances.len() > NAMED { format!(" and {} more", instances.len() - NAMED) } else { String::new() };
+    let text = format!("the output of {}{more} on node {node} is missing: {why}", names.join(", "));
+    serde_json::json!({"ts": time_text(), "stream": "regrow", "line": text, "node": node, "missing": true}).to_string()
+}
+
+/// The time of a line, as text: all have the same format.
+pub(crate) fn time_of(line: &str) -> &str {
+    const START: &str = "{\"ts\":\"";
+    const LENGTH: usize = "2026-01-02T03:04:05.678Z".len();
+    line.get(START.len()..START.len() + LENGTH).unwrap_or_default()
+}
+
+pub(crate) fn time_text() -> String {
+    let now = std::time::UNIX_EPOCH + Duration::from_millis(now().0);
+    humantime::format_rfc3339_millis(now).to_string()
 }

@@ -20,7 +20,7 @@ use super::other_agents::{self, OtherAgents};
 use super::record_store::RecordStore;
 use super::task::spawn;
 use super::{Handle, events};
-use files::Files;
+use files::{BUSY, CAUGHT_UP, Files, assigned, missing, time_of, time_text};
 use filter::Filter;
 use regrow_api::wire::LogsQuery;
 use regrow_api::{AgentError, Lines, OutputOf};
@@ -36,10 +36,6 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// Mark between lines: everything that there was has been sent.
-const CAUGHT_UP: &str = "";
-/// Mark between lines: the files are still being searched.
-const BUSY: &str = " ";
 /// Lines waiting for a slow reader.
 const LINES_WAITING: usize = 256;
 /// An agent that sends neither lines nor marks for so long is lost.
@@ -63,19 +59,6 @@ struct Place {
     instances: Vec<InstanceId>,
     /// The URL of its agent, or why it has none; `None`: it is this node.
     url: Option<Result<String, String>>,
-}
-
-/// The instances by the node that they are assigned to.
-fn assigned(view: &View, of: &OutputOf) -> BTreeMap<Name, Vec<InstanceId>> {
-    let mut nodes: BTreeMap<Name, Vec<InstanceId>> = BTreeMap::new();
-    let all: Vec<_> = match of {
-        OutputOf::Instance(id) => view.assignments.get_key_value(id).into_iter().collect(),
-        OutputOf::Group(group) => view.assignments_of(group).collect(),
-    };
-    for (id, assignment) in all {
-        nodes.entry(assignment.node.clone()).or_default().push(id.clone());
-    }
-    nodes
 }
 
 /// Whether there can be such instances, now or soon.
@@ -394,25 +377,4 @@ async fn forward(others: &OtherAgents, url: &str, path: &str, lines: mpsc::Sende
             }
         }
     }
-}
-
-/// The time of a line, as text: all have the same format.
-fn time_of(line: &str) -> &str {
-    const START: &str = "{\"ts\":\"";
-    const LENGTH: usize = "2026-01-02T03:04:05.678Z".len();
-    line.get(START.len()..START.len() + LENGTH).unwrap_or_default()
-}
-
-fn time_text() -> String {
-    let now = std::time::UNIX_EPOCH + Duration::from_millis(now().0);
-    humantime::format_rfc3339_millis(now).to_string()
-}
-
-/// The line for output that cannot be had.
-fn missing(node: &Name, instances: &[InstanceId], why: &str) -> String {
-    const NAMED: usize = 5;
-    let names: Vec<String> = instances.iter().take(NAMED).map(InstanceId::to_string).collect();
-    let more = if instances.len() > NAMED { format!(" and {} more", instances.len() - NAMED) } else { String::new() };
-    let text = format!("the output of {}{more} on node {node} is missing: {why}", names.join(", "));
-    serde_json::json!({"ts": time_text(), "stream": "regrow", "line": text, "node": node, "missing": true}).to_string()
 }

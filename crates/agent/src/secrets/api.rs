@@ -1,8 +1,9 @@
 //! The backend of `/api/secrets`.
 
+use super::rotation::stored;
+use super::wire::{Rotate, Rotated, SetSecret, SetSecrets};
 use super::{rotation, submit};
 use crate::Handle;
-use crate::api::secrets::{Rotate, Rotated, SetSecret, SetSecrets};
 use crate::handle::order;
 use regrow_api::AgentError;
 use regrow_control::features::secret::{self, Request, SecretError, SecretsStatus};
@@ -74,10 +75,6 @@ pub(crate) async fn keyring(agent: &Handle) -> Result<Keyring, AgentError> {
     }
     // Another agent may have been quicker.
     stored(agent).await
-}
-
-pub(super) async fn stored(agent: &Handle) -> Result<Keyring, AgentError> {
-    agent.look(|it| it.view().keyring.as_deref().cloned()).await?.ok_or_else(|| order(&SecretError::NoKeyring.into()))
 }
 
 async fn stored_or_new(agent: &Handle) -> Result<Keyring, AgentError> {

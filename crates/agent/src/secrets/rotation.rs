@@ -6,12 +6,12 @@
 //!
 //! A kill before step 2 changes nothing. After it, the nodes finish by themselves.
 
-use super::api::stored;
+use super::wire::{Rotate, Rotated};
 use super::{submit, wait_while};
 use crate::Handle;
-use crate::api::secrets::{Rotate, Rotated};
+use crate::handle::order;
 use regrow_api::AgentError;
-use regrow_control::features::secret::{Request, rotation};
+use regrow_control::features::secret::{Request, SecretError, rotation};
 use regrow_encryption::Key;
 use regrow_model::secret::Keyring;
 
@@ -43,4 +43,8 @@ async fn rewrapped(agent: &Handle, old: Keyring, add_key: bool) -> Result<Keyrin
         Ok(Keyring { master: master.id(), data_keys, ..old })
     });
     new.await.map_err(AgentError::Refused)
+}
+
+pub(super) async fn stored(agent: &Handle) -> Result<Keyring, AgentError> {
+    agent.look(|it| it.view().keyring.as_deref().cloned()).await?.ok_or_else(|| order(&SecretError::NoKeyring.into()))
 }

@@ -28,6 +28,7 @@ use regrow_store::relocate::Switch;
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Op, PutRequest, Revision, Store, TxnRequest,
 };
+use replace::addresses;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -174,10 +175,4 @@ impl MemberSupervisor {
         let value = Record::StoreMember(self.node.clone(), status).to_json();
         self.switch.put(PutRequest { lease: self.lease.get(), ..PutRequest::new(key, value) }).await.map(drop)
     }
-}
-
-/// Where all agents reach the store; empty if one of them hosts it.
-fn addresses(switch: &Switch) -> Vec<String> {
-    let standing = switch.standing().map(|standing| standing.recorded.unwrap_or(standing.place));
-    standing.filter(|place| place.host.is_none()).map(|place| place.urls).unwrap_or_default()
 }

@@ -1,7 +1,6 @@
 //! The leader's part: members whose nodes are gone for good are replaced.
 
 use super::super::Handle;
-use super::addresses;
 use crate::background::Ticker;
 
 use regrow_client::credentials::{Access, Endpoints};
@@ -113,4 +112,10 @@ async fn list(remote: &Remote) -> Result<Vec<Listed>, String> {
         answers: answers.contains(&member.id),
     });
     Ok(listed.collect())
+}
+
+/// Where all agents reach the store; empty if one of them hosts it.
+pub(crate) fn addresses(switch: &Switch) -> Vec<String> {
+    let standing = switch.standing().map(|standing| standing.recorded.unwrap_or(standing.place));
+    standing.filter(|place| place.host.is_none()).map(|place| place.urls).unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! Clock skew and time synchronisation.
 
-use super::{Finding, Reading, counted};
+use super::finding::{Finding, Reading, counted};
 use std::fmt;
 
 /// A larger offset is a problem. Synchronised clocks are within milliseconds; etcd warns at the same limit.

@@ -1,6 +1,6 @@
 //! Denials by SELinux and AppArmor, from the kernel's audit records.
 
-use super::{Finding, Reading, counted};
+use super::finding::{Finding, Reading, counted};
 use regrow_model::Time;
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! The Docker of a node.
 
-use super::{Finding, Severity};
+use super::finding::{Finding, Severity};
 use crate::features::image::unused::{Resource, ResourceKind, is_unused};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::{InstanceId, Name, View, Workload};

@@ -1,7 +1,7 @@
 //! Ports and MTU, from one node to its peers. The peers report the other direction.
 
+use super::finding::{Finding, counted};
 use super::peers::Service;
-use super::{Finding, counted};
 use std::net::SocketAddr;
 
 /// What a node found on the way to one peer.

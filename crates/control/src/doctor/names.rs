@@ -1,6 +1,6 @@
 //! Name resolution.
 
-use super::{Finding, Reading, counted};
+use super::finding::{Finding, Reading, counted};
 use std::net::IpAddr;
 
 /// What a node's resolver says about a name.

@@ -1,6 +1,6 @@
 //! Which peers a node probes, and at which ports.
 
-use super::Finding;
+use super::finding::Finding;
 use regrow_model::View;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};

@@ -1,6 +1,6 @@
 //! Open files, disk and memory.
 
-use super::{Finding, Reading};
+use super::finding::{Finding, Reading};
 use regrow_text::size;
 
 /// A lower limit of open files is enough only for a small node.

@@ -67,3 +67,8 @@ pub trait Jobs: Send + Sync + 'static {
     /// The secret that signs requests to a job's webhook; `None`: there is no such job, or it has no webhook.
     fn webhook(&self, job: Name) -> BoxFuture<'_, Result<Option<Secret>, AgentError>>;
 }
+
+/// All routes of jobs. `pools`: the agent that claims addresses for `/ansible/set_eip` while no job has that name.
+pub fn apis(jobs: std::sync::Arc<dyn Jobs>, pools: Option<regrow_agent::Handle>) -> Vec<regrow_api::mount::Api> {
+    vec![http::api(jobs.clone()), webhooks::api(jobs.clone()), ansible::api(jobs, pools)]
+}

@@ -119,7 +119,7 @@ impl Shipper {
         let value = self.error.record(&format!("ship logs to {}", self.name), result);
         if value.is_none() {
             sleep(*pause).await;
-            *pause = PAUSE_MAX.min(*pause * 2);
+            *pause = regrow_backoff::Backoff::new(PAUSE, PAUSE_MAX).following(*pause);
         }
         value
     }

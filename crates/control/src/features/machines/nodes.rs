@@ -1,7 +1,7 @@
 //! Machines as nodes: what a controller needs to know of them, and the orders that they get.
 
 use crate::apply::node::node_goal;
-use crate::features::member::leftovers;
+use crate::features::member::withdraw::leftovers;
 use crate::features::record;
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::Change;

@@ -1,7 +1,8 @@
 //! `regrow secret new-key` and `regrow secret rotate`.
 
 use clap::Args;
-use regrow_agent::api::secrets::{self, Rotated};
+use regrow_agent::api::secrets;
+use regrow_agent::secrets::wire::Rotated;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, print_json, say};
 use regrow_encryption::{Key, MasterKeySource, MasterKeys};

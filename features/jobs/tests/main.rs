@@ -24,7 +24,7 @@ use tonic::codegen::Service;
 
 /// Everything behind its checks, over a queue.
 pub(crate) fn router(queue: &Arc<MemoryQueue>) -> Router {
-    mount(crate::unavailable::apis(queue.clone()), Guard::open(Audit::off()))
+    mount(regrow_jobs::api::apis(queue.clone(), None), Guard::open(Audit::off()))
 }
 
 /// A request as `curl` would send it.

@@ -5,6 +5,7 @@ mod gateway;
 mod permissions;
 mod rpc;
 mod server;
+mod stopped_agent;
 
 use std::time::Duration;
 

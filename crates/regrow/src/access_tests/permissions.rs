@@ -21,12 +21,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tonic::codegen::Service;
 
 use super::server::{Server, secret};
-use crate::unavailable::{Unavailable, apis};
+use super::stopped_agent::StoppedAgent;
 
 /// Every route of every API has an entry in the table, and lies below the prefix of its API.
 #[tokio::test]
 async fn every_route_has_an_entry() {
-    let apis = apis(Arc::new(Unavailable));
+    let apis = StoppedAgent::new().await.apis;
     let permissions = Permissions::of(&apis);
     for api in &apis {
         assert!(!api.paths().is_empty());
@@ -55,7 +55,7 @@ async fn a_route_without_an_entry_is_shut() {
 /// What requests ask for, and that unknown paths have no entry.
 #[tokio::test]
 async fn requests_ask() {
-    let permissions = Permissions::of(&apis(Arc::new(Unavailable)));
+    let permissions = Permissions::of(&StoppedAgent::new().await.apis);
     for (method, path, expect) in [
         (Method::GET, "/api/health", Some(Asked::Health)),
         (Method::GET, "/api/status", Some(Asked::Overview(Kind::Cluster))),
@@ -113,8 +113,9 @@ async fn requests_ask() {
 #[tokio::test]
 async fn rights_are_checked_before_the_body() {
     let server = Server::start().await;
-    let paths: Vec<String> = apis(Arc::new(Unavailable)).iter().flat_map(Api::paths).cloned().collect();
-    let mut routes = mount(apis(Arc::new(Unavailable)), server.guard.clone());
+    let agent = StoppedAgent::new().await;
+    let paths: Vec<String> = agent.apis.iter().flat_map(Api::paths).cloned().collect();
+    let mut routes = mount(agent.apis, server.guard.clone());
     let origin = Origin::Tcp { remote: SocketAddr::from(([10, 0, 0, 9], 4242)), tls: true, user: None };
     let mut refused = 0;
     // A signature covers the body, and a form has its token there.

@@ -21,7 +21,7 @@ use tokio::{
 };
 use tonic::transport::Channel;
 
-use crate::unavailable::{Unavailable, apis};
+use super::stopped_agent::StoppedAgent;
 
 /// A token for each caller; 43 characters behind the mark.
 pub(crate) fn secret(caller: &str) -> String {
@@ -65,7 +65,7 @@ pub(crate) fn callers() -> Vec<(&'static str, Option<Token>)> {
 
 /// All APIs over one store.
 pub(crate) struct Server {
-    _folder: TempDir,
+    _folders: [TempDir; 2],
     pub(crate) engine: Engine,
     pub(crate) guard: Guard,
     pub(crate) queue: Arc<Queue>,
@@ -94,12 +94,13 @@ impl Server {
         };
         let ((one, etcd), (two, http), (three, rpc)) = (listen().await, listen().await, listen().await);
         let store: Arc<dyn Store> = Arc::new(engine.clone());
+        let agent = StoppedAgent::new().await;
         let mut serving = JoinSet::new();
         serving.spawn(serve(one, EtcdApi::new(store, Identity::new("test", Vec::new()), guard.clone())));
-        serving.spawn(http::serve(two, mount(apis(Arc::new(Unavailable)), guard.clone())));
-        let rpc_api = api::RpcApi { membership: Arc::new(Unavailable), auth: None, guard: guard.clone() };
+        serving.spawn(http::serve(two, mount(agent.apis, guard.clone())));
+        let rpc_api = api::RpcApi { membership: Arc::new(agent.gossip), auth: None, guard: guard.clone() };
         serving.spawn(api::serve(three, rpc_api));
-        Server { _folder: folder, engine, guard, queue, etcd, http, rpc, _serving: serving }
+        Server { _folders: [folder, agent.folder], engine, guard, queue, etcd, http, rpc, _serving: serving }
     }
 
     pub(crate) async fn channel(&self) -> Channel {

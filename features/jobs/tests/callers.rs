@@ -102,7 +102,7 @@ async fn roles() {
         };
         guard.set_token(name, Some(token), 1);
     }
-    let routes = mount(crate::unavailable::apis(queue.clone()), guard);
+    let routes = mount(regrow_jobs::api::apis(queue.clone(), None), guard);
     let callers = ["", "reader", "operator", "jobs", "groups"];
     let json = ("content-type", "application/json");
     let signature = sign(SECRET, "{}");

@@ -1,7 +1,0 @@
-//! The APIs, called as their clients call them.
-
-mod access;
-mod etcd;
-mod jobs;
-mod relocate;
-mod unavailable;

@@ -1,0 +1,4 @@
+//! The etcd API, called as its clients call it.
+
+mod etcd;
+mod relocate;
