@@ -2,7 +2,7 @@
 //!
 //! `control::features::backup` decides when and where. The result goes to the loop, which records it.
 
-use super::Handle;
+use super::Agent;
 use crate::background::{Task, Ticker};
 use regrow_client::snapshot_file;
 use regrow_control::features::backup::{self, Order};
@@ -18,11 +18,11 @@ const RECORDED_MAX: Duration = Duration::from_secs(60);
 /// The longest wait: the clock may be set meanwhile.
 const PERIOD: Duration = Duration::from_secs(5);
 
-pub(super) fn task(agent: &Handle) -> Task {
+pub(super) fn task(agent: &Agent) -> Task {
     Task::new("backups", agent.clone(), run).every(PERIOD).on_change(Duration::from_secs(1))
 }
 
-async fn run(agent: Handle, mut ticker: Ticker) {
+async fn run(agent: Agent, mut ticker: Ticker) {
     while let Ok(next) = agent.look(|it| backup::next(it.view(), it.node())).await {
         let at = now();
         let Some((_, order)) = next.as_ref().filter(|(due, _)| *due <= at) else {

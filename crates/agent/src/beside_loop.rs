@@ -1,6 +1,6 @@
 //! Reports and dry runs work on a snapshot, beside the loop: any reader can ask for them, and repairs must not wait.
 
-use super::Handle;
+use super::Agent;
 use regrow_api::AgentError;
 use regrow_control::reconcile::{Reconciler, Snapshot};
 use tokio::sync::Semaphore;
@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 static REPORT: Semaphore = Semaphore::const_new(1);
 static DRY_RUN: Semaphore = Semaphore::const_new(1);
 
-impl Handle {
+impl Agent {
     /// Computes something whose cost follows the size of the cluster.
     pub async fn report<T: Send + 'static>(
         &self,

@@ -11,7 +11,7 @@ use regrow_control::doctor::Finding;
 use regrow_control::metrics::Page;
 
 /// Answers a question of the agent.
-pub type Source<T> = Box<dyn Fn() -> BoxFuture<'static, T> + Send + Sync>;
+pub(crate) type Source<T> = Box<dyn Fn() -> BoxFuture<'static, T> + Send + Sync>;
 
 /// What a feature adds to an agent. Most have only tasks and APIs.
 #[derive(Default)]

@@ -7,7 +7,7 @@ use regrow_model::{Name, Revision};
 use tokio::sync::{mpsc, oneshot};
 
 /// A message to the reconciler's loop.
-pub enum Message {
+pub(crate) enum Message {
     /// For the reconciler.
     Input(Input),
     /// The whole content of the store, after changes were missed.
@@ -22,13 +22,13 @@ pub enum Message {
 
 impl Message {
     /// A stop of this node that nobody waits for.
-    pub fn stop(node: &Name) -> Message {
+    pub(crate) fn stop(node: &Name) -> Message {
         let command = Command::NodeGoal { node: node.clone(), goal: Some(NodeGoal::Stop), why: None };
         Message::Ask(Box::new(command), oneshot::channel().0)
     }
 
     /// A halt that nobody waits for.
-    pub fn halt() -> Message {
+    pub(crate) fn halt() -> Message {
         Message::Ask(Box::new(Command::Halt), oneshot::channel().0)
     }
 }

@@ -5,6 +5,7 @@
 //! a [`Feature`]. [`Setup::serve`] starts their tasks and serves their routes, and [`Runtime::run`] waits for the end.
 
 pub mod access;
+pub mod agent;
 pub mod api;
 pub mod background;
 mod backups;
@@ -19,7 +20,6 @@ mod feature;
 pub mod folder;
 mod follower;
 pub mod gossip;
-pub mod handle;
 pub(crate) mod handlers;
 mod hangup;
 mod inbox;
@@ -57,10 +57,10 @@ mod tidy;
 mod tls_reload;
 mod usage;
 
+pub use agent::Agent;
 pub use background::{Task, Ticker};
 pub use feature::{Feature, Phase, source};
 pub use folder::is_in_use;
-pub use handle::Handle;
 pub use inbox::Ending;
 pub use runtime::Runtime;
 pub(crate) use service_manager::NOTIFY_SOCKET;

@@ -8,7 +8,7 @@
 //! **Guarantees.** A key is put or deleted only if it and its record have not changed since they were read. A key whose
 //! value is not that of a member belongs to another program, and stays.
 
-use super::Handle;
+use super::Agent;
 use super::gossip::GossipHandle;
 use crate::api::membership::{Membership, TimedEvent};
 use crate::background::{Task, Ticker};
@@ -36,11 +36,11 @@ const KEYS_MAX: i64 = 10_000;
 /// The prefix of members' records.
 const RECORDS: &str = "/regrow/observed/member/";
 
-pub(super) fn task(gossip: &GossipHandle, agent: &Handle, prefix: String) -> Task {
+pub(super) fn task(gossip: &GossipHandle, agent: &Agent, prefix: String) -> Task {
     Task::new("member-keys", (gossip.clone(), agent.clone(), prefix), run).every(PERIOD)
 }
 
-async fn run((gossip_handle, agent, under): (GossipHandle, Handle, String), mut ticker: Ticker) {
+async fn run((gossip_handle, agent, under): (GossipHandle, Agent, String), mut ticker: Ticker) {
     let mut events = gossip_handle.events();
     // An agent that has just started does not know the other members yet.
     sleep(PERIOD).await;

@@ -1,6 +1,6 @@
 //! Answers the lookups of this node's templates, and asks them again at an interval.
 
-use super::Handle;
+use super::Agent;
 use crate::background::{Task, Ticker};
 use crate::inbox::Message;
 use regrow_control::features::template;
@@ -10,11 +10,11 @@ use regrow_model::{Kind, lookup};
 use regrow_node::lookup::Resolver;
 use std::time::{Duration, Instant};
 
-pub(super) fn task(agent: &Handle) -> Task {
+pub(super) fn task(agent: &Agent) -> Task {
     Task::new("lookups", agent.clone(), run).on_change(Duration::from_millis(250))
 }
 
-async fn run(agent: Handle, mut ticker: Ticker) {
+async fn run(agent: Agent, mut ticker: Ticker) {
     let (mut resolver, mut renewed) = (Resolver::default(), Instant::now());
     loop {
         let is_due = !resolver.answers().is_empty() && renewed.elapsed() >= lookup::INTERVAL;

@@ -1,16 +1,16 @@
 //! Warns in the log about members whose agents do not use this agent's store.
 
-use super::Handle;
+use super::Agent;
 use crate::background::{Task, Ticker};
 use regrow_control::features::member::on_other_store;
 use regrow_node::clock::now;
 use std::time::Duration;
 
-pub(super) fn task(agent: &Handle) -> Task {
+pub(super) fn task(agent: &Agent) -> Task {
     Task::new("split-store", agent.clone(), run).every(Duration::from_secs(5))
 }
 
-async fn run(agent: Handle, mut ticker: Ticker) {
+async fn run(agent: Agent, mut ticker: Ticker) {
     let mut known = Vec::new();
     loop {
         ticker.tick().await;

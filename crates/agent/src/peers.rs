@@ -1,6 +1,6 @@
 //! Gossip and the loop: what gossip sees becomes an input of the reconciler, and whom the store lists is met by gossip.
 
-use super::Handle;
+use super::Agent;
 use super::gossip::{GossipHandle, MemberHistory, reason};
 use crate::api::membership::{Membership, TimedEvent};
 use crate::background::{Task, Ticker};
@@ -142,11 +142,11 @@ impl KnownMembers {
 
 /// Meets members that the store lists, for as long as this node is alone: one that was given only the store's address
 /// finds the others so. One that has left is not brought back.
-pub(super) fn meet_task(gossip: &GossipHandle, agent: &Handle) -> Task {
+pub(super) fn meet_task(gossip: &GossipHandle, agent: &Agent) -> Task {
     Task::new("rejoin", (gossip.clone(), agent.clone()), meet)
 }
 
-async fn meet((gossip_handle, agent): (GossipHandle, Handle), mut ticker: Ticker) {
+async fn meet((gossip_handle, agent): (GossipHandle, Agent), mut ticker: Ticker) {
     let mut tries = 0;
     loop {
         let Ok(list) = gossip_handle.member_list().await else { return };

@@ -43,11 +43,11 @@ const COMMIT_MAX: Duration = Duration::from_secs(3);
 pub struct Lease(Arc<AtomicI64>);
 
 impl Lease {
-    pub fn set(&self, id: LeaseId) {
+    pub(crate) fn set(&self, id: LeaseId) {
         self.0.store(id.0, Ordering::Relaxed);
     }
 
-    pub fn get(&self) -> LeaseId {
+    pub(crate) fn get(&self) -> LeaseId {
         LeaseId(self.0.load(Ordering::Relaxed))
     }
 }

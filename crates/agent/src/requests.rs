@@ -2,7 +2,7 @@
 
 use super::docker::DockerApi;
 use super::{events, secrets};
-use crate::handle::{Handle, order};
+use crate::agent::{Agent, order};
 use crate::output::Logs;
 use regrow_api::wire::{EventsQuery, LogsQuery, RenderedFile, RenderedTemplate, UsageQuery};
 use regrow_api::{AgentError, BoxFuture, Lines, OutputOf};
@@ -18,10 +18,10 @@ use regrow_model::secret::Placeholder;
 use regrow_model::spec::Encrypt;
 use regrow_model::{Kind, Name, Plan, Ref};
 use regrow_node::clock::now;
-use regrow_queue::Queue;
+
 use std::time::Instant;
 
-impl Handle {
+impl Agent {
     /// The cluster at a glance.
     pub fn status(&self) -> BoxFuture<'_, Result<Status, AgentError>> {
         Box::pin(async {
@@ -169,7 +169,7 @@ impl Handle {
     }
 }
 
-impl Handle {
+impl Agent {
     /// The Docker of each node.
     pub fn docker(&self) -> DockerApi {
         DockerApi {

@@ -1,11 +1,11 @@
 //! An agent that serves, and its shutdown.
 
 use crate::access::Journal;
+use crate::agent::Agent;
 use crate::api::membership::Membership;
 use crate::background::Tasks;
 use crate::config::Settings;
 use crate::feature::Phase;
-use crate::handle::Handle;
 use crate::hangup;
 use crate::inbox::{Ending, Message};
 use crate::leadership::Leadership;
@@ -26,8 +26,8 @@ use tokio::task::JoinHandle;
 const LEAVE_MAX: Duration = Duration::from_secs(8);
 
 /// What runs since the node has joined, and must be ended in order.
-pub struct Joined {
-    pub agent: Handle,
+pub(crate) struct Joined {
+    pub agent: Agent,
     pub(crate) driver: JoinHandle<Ending>,
     pub tasks: Tasks,
     pub journal: Journal,
@@ -39,11 +39,11 @@ pub struct Joined {
 
 /// An agent with all its features.
 pub struct Runtime {
-    pub joined: Joined,
-    pub settings: Settings,
-    pub listeners: Listeners,
-    pub drained: Vec<BoxFuture<'static, ()>>,
-    pub flush: Vec<BoxFuture<'static, ()>>,
+    pub(crate) joined: Joined,
+    pub(crate) settings: Settings,
+    pub(crate) listeners: Listeners,
+    pub(crate) drained: Vec<BoxFuture<'static, ()>>,
+    pub(crate) flush: Vec<BoxFuture<'static, ()>>,
 }
 
 impl Runtime {
@@ -53,7 +53,7 @@ impl Runtime {
     }
 
     /// The agent, for commands.
-    pub fn agent(&self) -> Handle {
+    pub fn agent(&self) -> Agent {
         self.joined.agent.clone()
     }
 
@@ -128,7 +128,7 @@ impl Runtime {
 }
 
 /// Stops the instances of this node in order. In a cluster they move to the other nodes.
-async fn halt(agent: &Handle) {
+async fn halt(agent: &Agent) {
     let (doing, message) = match agent.others().await {
         0 => ("Stopping all services in order", Message::halt()),
         _ => ("Moving the services of this node to the other nodes", Message::stop(&agent.node)),

@@ -1,11 +1,11 @@
 //! An agent whose loop runs, and that serves no request yet.
 
 use crate::access::Journal;
+use crate::agent::Agent;
 use crate::api::membership::Membership;
 use crate::config::Settings;
 use crate::doctor::{self, DoctorApi};
 use crate::feature::Feature;
-use crate::handle::Handle;
 use crate::listeners::Listeners;
 use crate::runtime::{Joined, Runtime};
 use crate::service_manager::{self, State};
@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// What a feature starts with.
 pub struct Setup {
     /// The agent.
-    pub agent: Handle,
+    pub agent: Agent,
     /// Its settings.
     pub settings: Settings,
     /// Its listeners. A feature takes those that it serves.
@@ -31,7 +31,7 @@ pub struct Setup {
     pub switch: Switch,
     /// The store in this node's data folder.
     pub hosted: Hosted,
-    pub joined: Joined,
+    pub(crate) joined: Joined,
 }
 
 impl Setup {

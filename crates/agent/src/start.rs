@@ -1,11 +1,11 @@
 //! The start of an agent, in two steps: bind, then join.
 
 use crate::access::{self, Journal};
+use crate::agent::{Agent, Shared};
 use crate::background::{Task, Tasks};
 use crate::config::Settings;
 use crate::driver::{self, Driver, SEEN};
 use crate::gossip::{self, GossipHandle};
-use crate::handle::{Handle, Shared};
 use crate::inbox::{INBOX, spawn_essential};
 use crate::leadership::{Leadership, LeadershipError};
 use crate::listeners::{Listeners, Urls};
@@ -192,7 +192,7 @@ impl Bound {
         let guard = access::open(&settings, store.clone(), &journal, &mut tasks).await?;
         let queue = queue::open(&settings.jobs.place, store.clone(), switch.changes()).await;
         let queue = queue.map_err(|error| Failure::failed(format!("cannot open the queue of runs: {error}")))?;
-        let agent = Handle::new(Shared {
+        let agent = Agent::new(Shared {
             node,
             data: settings.data.clone(),
             others: OtherAgents::new(settings.data.clone()),

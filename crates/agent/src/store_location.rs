@@ -14,8 +14,6 @@ use regrow_store::disk::RealDisk;
 use regrow_store::relocate::{COPY, MOVED, Origin, Standing, StoreAddress, Switch, Ways, is_store_of};
 use regrow_store::{Engine, Error, Options, RangeRequest, Store};
 use regrow_sys::file;
-use std::io::Write;
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -206,6 +204,7 @@ fn read(path: &Path) -> Result<Option<Standing>, Failure> {
     })
 }
 
+/// The error of a store in the data folder that cannot be opened.
 pub fn opening(data: &Path, error: &Error) -> Failure {
     let mut message = format!("cannot open the store in {}: {error}", data.display());
     let mut source = std::error::Error::source(error);

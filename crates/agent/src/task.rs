@@ -26,10 +26,12 @@ pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) 
 pub struct TaskSet<T = ()>(JoinSet<T>);
 
 impl<T: Send + 'static> TaskSet<T> {
+    /// An empty set.
     pub fn new() -> Self {
         TaskSet(JoinSet::new())
     }
 
+    /// Starts a task in the set.
     pub fn spawn(&mut self, task: impl Future<Output = T> + Send + 'static) -> AbortHandle {
         self.0.spawn(task.boxed())
     }
@@ -54,6 +56,7 @@ impl<T: Send + 'static> TaskSet<T> {
         std::future::pending().await
     }
 
+    /// Waits for all tasks. Panics if one of them does.
     pub async fn join_all(self) -> Vec<T> {
         self.0.join_all().await
     }

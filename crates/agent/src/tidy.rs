@@ -1,6 +1,6 @@
 //! Removes the leftovers of instances and templates that were removed.
 
-use super::Handle;
+use super::Agent;
 use crate::background::{Task, Ticker};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,11 +10,11 @@ const FIRST: Duration = Duration::from_secs(1);
 /// Interval between two clean-ups.
 const PERIOD: Duration = Duration::from_secs(60);
 
-pub(super) fn task(agent: &Handle) -> Task {
+pub(super) fn task(agent: &Agent) -> Task {
     Task::new("clean-up", agent.clone(), run)
 }
 
-async fn run(agent: Handle, mut ticker: Ticker) {
+async fn run(agent: Agent, mut ticker: Ticker) {
     let (world, mut wait) = (&agent.world, FIRST);
     loop {
         ticker.tick_within(std::mem::replace(&mut wait, PERIOD)).await;

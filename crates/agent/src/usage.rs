@@ -1,6 +1,6 @@
 //! What nodes and instances use: each agent measures its own node, and the one that is asked gathers the answers.
 
-use super::Handle;
+use super::Agent;
 use super::other_agents::{self, OtherAgents};
 use super::task::TaskSet;
 use crate::background::{Task, Ticker};
@@ -22,11 +22,11 @@ const QUEUE_WAIT_MAX: Duration = Duration::from_millis(500);
 const SHARED: Duration = Duration::from_secs(1);
 
 /// Takes the samples for the charts.
-pub(super) fn task(agent: &Handle) -> Task {
+pub(super) fn task(agent: &Agent) -> Task {
     Task::new("samples", agent.clone(), sample).every(Duration::from_secs(15))
 }
 
-async fn sample(agent: Handle, mut ticker: Ticker) {
+async fn sample(agent: Agent, mut ticker: Ticker) {
     let count = |view: &View| (view.assignments.keys().filter(|id| view.is_healthy(id)).count(), !view.jobs.is_empty());
     while let Ok((healthy, has_jobs)) = agent.look(move |it| count(it.view())).await {
         let runs = match has_jobs {
@@ -39,7 +39,7 @@ async fn sample(agent: Handle, mut ticker: Ticker) {
 }
 
 /// What the nodes use that a query asks for. Those that do not answer in time are named.
-pub(super) async fn gather(agent: &Handle, query: UsageQuery) -> Result<Usage, AgentError> {
+pub(super) async fn gather(agent: &Agent, query: UsageQuery) -> Result<Usage, AgentError> {
     let UsageQuery { node: only, forwarded } = query;
     let look = agent.look(move |reconciler| {
         let (view, own) = (reconciler.view(), reconciler.node());
@@ -81,7 +81,7 @@ pub(super) async fn gather(agent: &Handle, query: UsageQuery) -> Result<Usage, A
     Ok(usage)
 }
 
-async fn measure(agent: &Handle) -> Result<NodeUsage, AgentError> {
+async fn measure(agent: &Agent) -> Result<NodeUsage, AgentError> {
     let mut last = agent.last_usage.lock().await;
     if let Some((_, usage)) = last.as_ref().filter(|(at, _)| at.elapsed() < SHARED) {
         return Ok(usage.clone());

@@ -64,7 +64,9 @@ impl Listener {
 /// A connection before its handshake.
 #[derive(Debug)]
 pub enum Incoming {
+    /// A TCP connection, its client's address, and the keys for TLS.
     Tcp(TcpStream, SocketAddr, Option<Keys>),
+    /// A connection to the Unix socket.
     Unix(UnixStream),
 }
 

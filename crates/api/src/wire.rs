@@ -39,6 +39,7 @@ impl Bundle {
         self.resolve_within(apply::SizeLimit::FULL)
     }
 
+    /// The same as [`Bundle::resolve`], within a limit.
     pub fn resolve_within(&self, limit: apply::SizeLimit) -> Result<Resolved, ResolveErrors> {
         let resolved = apply::resolve_within(&self.root, &self.files, &self.sources, limit)?;
         let (real_root, replace_cluster) = (self.real_root.clone(), self.replace_cluster.clone());
@@ -378,6 +379,7 @@ impl RefusalKind {
         RefusalKind::Unavailable,
     ];
 
+    /// Its HTTP status.
     pub fn status(self) -> StatusCode {
         match self {
             RefusalKind::Usage => StatusCode::BAD_REQUEST,

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct Failure {
+    /// The exit code.
     pub code: Code,
     /// What failed, for which object, why, and what to do.
     pub message: String,
@@ -34,14 +35,17 @@ pub enum Code {
 }
 
 impl Failure {
+    /// A failure with this exit code.
     pub fn new(code: Code, message: impl Display) -> Failure {
         Failure { code, message: message.to_string() }
     }
 
+    /// The command was right, and did not succeed.
     pub fn failed(message: impl Display) -> Failure {
         Failure::new(Code::Failed, message)
     }
 
+    /// The command was wrong.
     pub fn usage(message: impl Display) -> Failure {
         Failure::new(Code::Usage, message)
     }

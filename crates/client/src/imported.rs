@@ -19,6 +19,7 @@ pub fn absolute(path: &Path) -> Result<String, Failure> {
     whole.to_str().map(str::to_owned).ok_or_else(|| Failure::usage(format!("{} is not UTF-8", whole.display())))
 }
 
+/// Writes a file that must not exist yet.
 pub fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
     let failure = |error: std::io::Error| match error.kind() {
         ErrorKind::AlreadyExists => Failure::new(

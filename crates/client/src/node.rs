@@ -54,6 +54,7 @@ pub async fn until_gone(client: &Client, name: &Name, here: bool, wait: Duration
     ended.unwrap_or_else(|_| Err(progress.late(name, wait)))
 }
 
+/// As `1 instance` or `2 instances`.
 pub fn count(instances: usize) -> String {
     format!("{instances} instance{}", if instances == 1 { "" } else { "s" })
 }

@@ -1,7 +1,6 @@
 //! A line of a run's log as text.
 
 use crate::exit::plain;
-use crate::format;
 use regrow_model::run::{HostOutcome, Line, Recap, RunEvent, RunResult, StepState, Stream};
 
 /// The name of an outcome, and its colour.

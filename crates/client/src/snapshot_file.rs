@@ -13,6 +13,7 @@ use tokio::io::AsyncWriteExt;
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     /// The file or its folder cannot be written.
+    #[expect(missing_docs, reason = "the message names the fields")]
     #[error("cannot {what} {}: {error}", path.display())]
     File { what: &'static str, path: PathBuf, error: io::Error },
     /// The store refused the snapshot, or failed.
@@ -28,14 +29,19 @@ pub enum SnapshotError {
 
 /// A snapshot that was written and verified.
 pub struct Saved {
+    /// The store's revision.
     pub revision: Revision,
+    /// The size of the file.
     pub bytes: u64,
+    /// Its checksum, in hex.
     pub sha256: String,
+    /// What it holds.
     pub content: Content,
 }
 
 /// What is known of a snapshot without a key.
 pub enum Content {
+    /// It is not encrypted.
     Plain(Summary),
     /// With the id of its master key.
     Encrypted(String),

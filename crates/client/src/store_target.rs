@@ -13,6 +13,7 @@ pub struct StoreTarget {
     /// URLs of the store, as https://IP:PORT[,…]. Default: the store of the agent whose data folder is used
     #[arg(long, env = "REGROW_STORE", value_name = "URL[,URL]")]
     pub store: Option<Endpoints>,
+    /// The credentials for the store.
     #[command(flatten)]
     pub access: Access,
 }

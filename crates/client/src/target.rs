@@ -16,11 +16,13 @@ pub struct Target {
     /// URL of the agent: https://10.0.0.11:8500, http://127.0.0.1:8500 or unix:PATH. Default: the socket in the data folder
     #[arg(long, env = "REGROW_AGENT", value_name = "URL", global = true)]
     pub agent: Option<String>,
+    /// The credentials.
     #[command(flatten)]
     pub access: Access,
 }
 
 impl Target {
+    /// The client for that agent. Without other credentials it uses the saved login.
     pub fn client(&self) -> Result<Client, Failure> {
         let mut client = Client::find(self.agent.as_deref(), &data_folder(self.data.as_deref(), false), &self.access)?;
         if let Client::Tcp { address, tls: Some(_), token: token @ None } = &mut client

@@ -65,7 +65,7 @@ pub struct World {
 }
 
 impl World {
-    pub(crate) fn new() -> World {
+    pub fn new() -> World {
         let mut world = World {
             view: View::default(),
             now: Time(1_000_000),
@@ -104,7 +104,7 @@ impl World {
     }
 
     /// What an operator asks of a node; `None`: nothing any more.
-    pub(crate) fn node_goal(&mut self, node: &str, goal: Option<desired::NodeGoal>) {
+    pub fn node_goal(&mut self, node: &str, goal: Option<desired::NodeGoal>) {
         match goal {
             Some(goal) => {
                 let cause = self.cause();
@@ -154,7 +154,7 @@ impl World {
     }
 
     /// Where the instances of a group that serve are, by slot.
-    pub(crate) fn places(&self, group: &str) -> String {
+    pub fn places(&self, group: &str) -> String {
         let all = self.view.assignments_of(&name(group)).filter(|(id, _)| self.serves(id));
         all.map(|(_, assignment)| assignment.node.to_string()).collect::<Vec<_>>().join(" ")
     }
@@ -259,18 +259,8 @@ impl World {
     pub fn governor(&mut self, governor: Value) {
         let cause = self.cause();
         self.put(Record::Cluster(Box::new(desired::Cluster {
-            access: Default::default(),
-            scripts: Default::default(),
-            notify: Default::default(),
-            chat: None,
-            logs: Default::default(),
-            pools: Default::default(),
-            name: name("shop"),
-            root: "/srv".into(),
             governor: serde_json::from_value(governor).expect("a governor's spec"),
-            store: spec::Store::default(),
-            cause,
-            at: self.now,
+            ..desired::Cluster::of(&spec::Spec::empty(&name("shop")), "/srv", cause, self.now)
         })));
     }
 
@@ -420,7 +410,7 @@ impl World {
     }
 
     /// A start of the agent: it goes on after a halt, and sees what has ended in between.
-    pub(crate) fn restart(&mut self) {
+    pub fn restart(&mut self) {
         self.view.halt = None;
         let before = &self.view.nodes[&name("n1")].value;
         let node = observed::Node { since: self.now, ..observed::Node::clone(before) };

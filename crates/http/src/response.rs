@@ -1,7 +1,5 @@
 //! The response to a request.
 
-use tokio::io::AsyncWriteExt;
-
 /// What a server answered.
 #[derive(Debug)]
 pub struct Response {
@@ -33,6 +31,7 @@ impl Response {
     }
 }
 
+/// The beginning of a server's text, for a message.
 pub fn cut(text: &str) -> String {
     let text = text.trim();
     text[..text.floor_char_boundary(QUOTED_BYTES_MAX)].to_owned()

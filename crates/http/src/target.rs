@@ -1,7 +1,5 @@
 //! The parts of a URL that a request needs.
 
-use tokio::io::AsyncWriteExt;
-
 /// Where to ask.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {

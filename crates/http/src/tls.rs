@@ -3,7 +3,7 @@
 use super::unverified::AnyCertificate;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
+use rustls::{ClientConfig, RootCertStore};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -17,7 +17,8 @@ const ROOTS_KEPT: Duration = Duration::from_secs(60);
 /// The client's side of a handshake.
 #[derive(Clone, Debug, Default)]
 pub struct Tls {
-    pub(crate) trust: Trust,
+    /// Which certificates are accepted.
+    pub trust: Trust,
     /// The name to ask for and to verify. Default: the host.
     pub server_name: Option<String>,
     /// The application protocol to ask for.
@@ -37,6 +38,7 @@ pub enum Trust {
 }
 
 impl Tls {
+    /// The default handshake with this trust.
     pub fn new(trust: Trust) -> Tls {
         Tls { trust, server_name: None, alpn: None }
     }
@@ -48,6 +50,7 @@ impl Tls {
 }
 
 impl Trust {
+    /// The system's authorities, or any certificate with `skip_verify`.
     pub fn system_unless(skip_verify: bool) -> Trust {
         if skip_verify { Trust::Any } else { Trust::System }
     }

@@ -42,6 +42,37 @@ pub struct Cluster {
     pub at: Time,
 }
 
+impl Cluster {
+    /// The settings of a spec.
+    pub fn of(spec: &spec::Spec, root: &str, cause: CauseId, at: Time) -> Cluster {
+        Cluster {
+            name: spec.cluster.clone(),
+            root: root.to_owned(),
+            governor: spec.governor.clone(),
+            store: spec.store.clone(),
+            logs: spec.logs.clone(),
+            pools: spec.pools.clone(),
+            access: spec.access.clone(),
+            scripts: spec.scripts.clone(),
+            notify: spec.notify.clone(),
+            chat: spec.chat.clone(),
+            cause,
+            at,
+        }
+    }
+
+    /// The settings in the form in which a plan compares them.
+    pub fn settings(&self) -> serde_json::Value {
+        let Cluster { governor, store, access, scripts, notify, chat, logs, pools, name: _, root: _, cause: _, at: _ } =
+            self;
+        serde_json::json!([
+            governor,
+            store,
+            {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs, "pools": pools},
+        ])
+    }
+}
+
 /// An object that needs no more than its part of the spec.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Object<T> {

@@ -53,4 +53,5 @@ pub const DECRYPTED_MODE: u32 = 0o600;
 /// Size, mode, and time of modification in seconds and nanoseconds.
 pub type Stamp = (u64, u32, i64, i64);
 
+/// The stamps of a checkout's files, by their paths.
 pub type Stamps = BTreeMap<String, Stamp>;

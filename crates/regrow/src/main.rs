@@ -1,6 +1,6 @@
 //! The `regrow` binary: parse, load, wire, run.
 
-pub mod cli;
+pub(crate) mod cli;
 mod features;
 
 use std::process::ExitCode;

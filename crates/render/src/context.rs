@@ -20,11 +20,14 @@ use std::sync::Mutex;
 /// One endpoint that may be sent traffic.
 #[derive(Clone, Debug)]
 pub enum Member {
+    /// The endpoint of an instance, and its service.
     Instance(Arc<observed::Endpoint>, Option<Arc<desired::Service>>),
+    #[expect(missing_docs, reason = "the methods below describe them")]
     Registered { id: String, node: String, address: String, record: Arc<Registration> },
 }
 
 impl Member {
+    /// Its id.
     pub fn id(&self) -> String {
         match self {
             Member::Instance(endpoint, _) => endpoint.instance.to_string(),
@@ -32,6 +35,7 @@ impl Member {
         }
     }
 
+    /// The name of its node.
     pub fn node(&self) -> &str {
         match self {
             Member::Instance(endpoint, _) => endpoint.node.as_str(),
@@ -39,6 +43,7 @@ impl Member {
         }
     }
 
+    /// Its address.
     pub fn address(&self) -> &str {
         match self {
             Member::Instance(endpoint, _) => &endpoint.address,
@@ -46,6 +51,7 @@ impl Member {
         }
     }
 
+    /// Its port.
     pub fn port(&self) -> u16 {
         match self {
             Member::Instance(endpoint, _) => endpoint.port,
@@ -53,6 +59,7 @@ impl Member {
         }
     }
 
+    /// Its tags.
     pub fn tags(&self) -> &[String] {
         match self {
             Member::Instance(_, service) => service.as_ref().map_or(&[], |service| &service.spec.tags),

@@ -1,6 +1,5 @@
 //! The system's errors in words.
 
-use std::fmt::Display;
 use std::io;
 
 /// The system's words for an error, without Rust's `(os error N)`, as a lower-case fragment.

@@ -3,55 +3,33 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// The allowed dependencies among our own crates: one way, and none on the binary. `sim` and `testing` are for tests.
-const MAY_KNOW: [(&str, &[&str]); 20] = [
-    ("testing", &[]),
-    ("text", &[]),
-    ("cache", &[]),
-    ("logs", &[]),
-    ("model", &[]),
-    ("compose", &["model"]),
-    ("gossip", &["model"]),
-    ("store", &["model", "text"]),
-    ("encryption", &["store", "text"]),
-    ("control", &["model"]),
-    ("confd", &["model", "control"]),
-    ("inventory", &["control"]),
-    ("effects", &["confd", "inventory", "logs", "model", "control", "redis-client", "text"]),
-    ("delivery", &["cache", "control", "effects", "model", "text"]),
-    ("serve", &["cache", "model", "control", "store", "gossip", "logs", "text"]),
-    ("redis-client", &["text"]),
-    ("redis", &["redis-client", "text"]),
-    ("jobs", &["model", "control", "store", "redis-client", "text"]),
-    ("sim", &["model", "control", "gossip", "store"]),
-    (
-        "regrow",
-        &[
-            "model",
-            "control",
-            "effects",
-            "serve",
-            "store",
-            "gossip",
-            "redis",
-            "jobs",
-            "text",
-            "compose",
-            "confd",
-            "inventory",
-            "cache",
-            "delivery",
-            "encryption",
-            "logs",
-        ],
-    ),
+/// The core, from the bottom up. A crate may depend on those of earlier rows only.
+const CORE: [&[&str]; 8] = [
+    &["backoff", "text", "sys", "testing"],
+    &["http", "model", "redis-client"],
+    &["gossip", "render", "spec", "store"],
+    &["control", "encryption"],
+    &["api", "node", "queue"],
+    &["client"],
+    &["agent"],
+    // They stand above the features: the binary lists them, and the simulator also runs the decisions of `notify`.
+    &["regrow", "sim"],
+];
+
+/// The features that a feature may depend on. A new edge is a design decision.
+const FEATURE_EDGES: [(&str, &[&str]); 5] = [
+    ("delivery", &["ec2"]),
+    ("ec2", &["jobs"]),
+    ("jobs", &["hosts", "logs"]),
+    ("notify", &["jobs"]),
+    ("page", &["access", "jobs", "logs"]),
 ];
 
 /// Crates that read no clock, no randomness, no environment, no file and no socket.
-const PURE: [&str; 6] = ["model", "gossip", "control", "compose", "confd", "inventory"];
+const PURE: [&str; 7] = ["backoff", "model", "spec", "render", "gossip", "control", "compose"];
 
 /// What a pure crate's sources may not name, and why.
-const BANNED: [(&str, &str); 13] = [
+const BANNED: [(&str, &str); 15] = [
     ("std::fs", "files"),
     ("std::net::Tcp", "sockets"),
     ("std::net::Udp", "sockets"),
@@ -65,36 +43,67 @@ const BANNED: [(&str, &str); 13] = [
     ("HashSet", "unordered maps"),
     ("tokio::", "the runtime"),
     ("getrandom", "randomness"),
+    ("regrow_text::read", "files"),
+    ("regrow_text::pem", "files"),
 ];
 
 /// Sources with a `read_to_string`: of files that the kernel or Regrow itself writes, and of what programs say. What people
 /// save is read through `text`, which knows byte-order marks and other encodings.
 const READS_OWN_FILES: [&str; 14] = [
-    "effects/src/doctor/resources.rs",
-    "effects/src/doctor/system.rs",
-    "effects/src/haproxy.rs",
-    "effects/src/port.rs",
-    "effects/src/proc.rs",
-    "effects/src/provider/process/record.rs",
-    "regrow/src/cli/redis/launch.rs",
-    "regrow/src/cli/store/relocate.rs",
-    "regrow/src/cli/store/restore.rs",
-    "regrow/src/runtime/agent.rs",
-    "regrow/src/runtime/folder.rs",
-    "regrow/src/runtime/hangup.rs",
-    "regrow/src/runtime/store_location.rs",
-    "store/src/disk/real.rs",
+    "crates/agent/src/folder.rs",
+    "crates/agent/src/hangup.rs",
+    "crates/agent/src/requests.rs",
+    "crates/agent/src/store_location.rs",
+    "crates/node/src/doctor/resources.rs",
+    "crates/node/src/doctor/system.rs",
+    "crates/node/src/haproxy.rs",
+    "crates/node/src/port.rs",
+    "crates/node/src/proc.rs",
+    "crates/node/src/provider/process/record.rs",
+    "crates/regrow/src/cli/redis/launch.rs",
+    "crates/store/src/disk/real.rs",
+    "features/etcd-api/src/cli/store/relocate.rs",
+    "features/etcd-api/src/cli/store/restore.rs",
 ];
 
 /// Crates that a pure crate may not depend on.
 const BANNED_CRATES: [&str; 8] = ["tokio", "rand", "getrandom", "hyper", "axum", "rustix", "nix", "mio"];
 
-fn crates() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("crates/").to_path_buf()
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the workspace").to_path_buf()
+}
+
+/// The names of the crates in `crates` or `features`.
+fn names(folder: &str) -> BTreeSet<String> {
+    let paths = std::fs::read_dir(root().join(folder)).expect("a folder").map(|entry| entry.expect("an entry").path());
+    paths
+        .filter(|path| path.is_dir())
+        .map(|path| path.file_name().expect("a name").to_string_lossy().into_owned())
+        .collect()
+}
+
+fn folder(krate: &str) -> PathBuf {
+    root().join(if names("features").contains(krate) { "features" } else { "crates" }).join(krate)
+}
+
+fn all_crates() -> BTreeSet<String> {
+    &names("crates") | &names("features")
+}
+
+fn own_dependencies(krate: &str) -> Vec<String> {
+    dependencies(krate)
+        .iter()
+        .filter(|name| name.starts_with("regrow"))
+        .map(|name| name.replace("regrow-", ""))
+        .collect()
+}
+
+fn row(krate: &str) -> Option<usize> {
+    CORE.iter().position(|row| row.contains(&krate))
 }
 
 fn dependencies(krate: &str) -> BTreeSet<String> {
-    let text = std::fs::read_to_string(crates().join(krate).join("Cargo.toml")).expect("its manifest");
+    let text = std::fs::read_to_string(folder(krate).join("Cargo.toml")).expect("its manifest");
     let mut in_dependencies = false;
     let mut names = BTreeSet::new();
     for line in text.lines() {
@@ -122,28 +131,47 @@ fn sources(folder: &Path, all: &mut BTreeMap<PathBuf, String>) {
     }
 }
 
-#[test]
-fn every_crate_is_in_the_table() {
-    let mut found: Vec<String> = std::fs::read_dir(crates())
-        .expect("crates/")
-        .map(|entry| entry.expect("an entry").path())
-        .filter(|path| path.is_dir())
-        .map(|path| path.file_name().expect("a name").to_string_lossy().into_owned())
-        .collect();
-    found.sort();
-    let mut known: Vec<String> = MAY_KNOW.iter().map(|(name, _)| (*name).to_owned()).collect();
-    known.sort();
-    assert_eq!(found, known);
+/// The lines of code below a folder, without comments and tests, each with its place.
+fn code_lines(folder: &Path) -> Vec<(String, String)> {
+    let mut all = BTreeMap::new();
+    sources(folder, &mut all);
+    assert!(!all.is_empty(), "{} has sources", folder.display());
+    let mut lines = Vec::new();
+    for (path, text) in all.iter().filter(|(path, _)| !path.to_string_lossy().ends_with("tests.rs")) {
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or(text).lines().enumerate();
+        lines.extend(code.map(|(at, line)| {
+            (format!("{}:{}", path.display(), at + 1), line.split("//").next().unwrap_or(line).to_owned())
+        }));
+    }
+    lines
+}
+
+fn assert_pure(folder: &Path) {
+    for (place, line) in code_lines(folder) {
+        for (banned, what) in BANNED {
+            assert!(!line.contains(banned), "{place}: pure code may not use {what} ({banned})");
+        }
+    }
 }
 
 #[test]
-fn dependencies_point_one_way() {
-    for (krate, may_know) in MAY_KNOW {
-        for dependency in dependencies(krate) {
-            if let Some(other) = dependency.strip_prefix("regrow-") {
-                assert!(may_know.contains(&other), "{krate} may not depend on {other}");
-            }
-            assert_ne!(dependency, "regrow", "{krate} depends on the binary");
+fn the_core_points_one_way_and_knows_no_feature() {
+    assert_eq!(names("crates"), CORE.concat().into_iter().map(str::to_owned).collect());
+    for krate in CORE[..CORE.len() - 1].concat() {
+        for other in own_dependencies(krate) {
+            assert!(row(&other).is_some(), "{krate} is of the core, and may not depend on the feature {other}");
+            assert!(row(&other) < row(krate), "{krate} may not depend on {other}");
+        }
+    }
+}
+
+#[test]
+fn features_hardly_know_each_other() {
+    for feature in names("features") {
+        let edges = FEATURE_EDGES.iter().find(|(name, _)| *name == feature).map_or(&[][..], |(_, edges)| edges);
+        for other in own_dependencies(&feature) {
+            let is_core = row(&other).is_some_and(|row| row < CORE.len() - 1);
+            assert!(is_core || edges.contains(&other.as_str()), "{feature} may not depend on {other}");
         }
     }
 }
@@ -154,22 +182,32 @@ fn pure_crates_touch_nothing() {
         for dependency in dependencies(krate) {
             assert!(!BANNED_CRATES.contains(&dependency.as_str()), "{krate} is pure and may not use {dependency}");
         }
-        let mut all = BTreeMap::new();
-        sources(&crates().join(krate).join("src"), &mut all);
-        assert!(!all.is_empty(), "{krate} has sources");
-        for (path, text) in all {
-            // What stands behind `#[cfg(test)]` at the end of a file is not part of the crate.
-            let code = text.split("#[cfg(test)]\nmod ").next().unwrap_or(&text);
-            for (number, line) in code.lines().enumerate() {
-                let line = line.split("//").next().unwrap_or(line);
-                for (banned, what) in BANNED {
-                    assert!(
-                        !line.contains(banned),
-                        "{}:{}: {krate} is pure and may not use {what} ({banned})",
-                        path.display(),
-                        number + 1
-                    );
-                }
+        for other in own_dependencies(krate) {
+            assert!(other == "text" || PURE.contains(&other.as_str()), "{krate} is pure and may not use {other}");
+        }
+        assert_pure(&folder(krate).join("src"));
+    }
+}
+
+/// A folder `decide` shares its crate with code that acts, so the compiler does not keep it pure.
+#[test]
+fn the_decisions_of_features_are_pure() {
+    let mut all = BTreeMap::new();
+    sources(&root().join("features"), &mut all);
+    let folders: Vec<&Path> =
+        all.keys().filter(|path| path.ends_with("decide/mod.rs")).filter_map(|path| path.parent()).collect();
+    assert!(folders.len() >= 5, "{folders:?}");
+    let impure = all_crates().into_iter().filter(|name| name != "text" && !PURE.contains(&name.as_str()));
+    let banned: Vec<String> = impure
+        .map(|name| format!("regrow_{}::", name.replace('-', "_")))
+        .chain(BANNED_CRATES.map(|name| format!("use {name}::")))
+        .collect();
+    for folder in folders {
+        assert_pure(folder);
+        for (place, line) in code_lines(folder) {
+            assert!(!banned.iter().any(|name| line.contains(name)), "{place} uses a crate that is not pure");
+            for path in line.split("crate::").skip(1) {
+                assert!(path.split("::").take(2).any(|part| part == "decide"), "{place} uses code outside `decide`");
             }
         }
     }
@@ -178,14 +216,14 @@ fn pure_crates_touch_nothing() {
 #[test]
 fn files_of_people_are_read_through_text() {
     let mut all = BTreeMap::new();
-    for (krate, _) in MAY_KNOW.iter().filter(|(krate, _)| !["text", "testing"].contains(krate)) {
-        sources(&crates().join(krate).join("src"), &mut all);
+    for krate in all_crates().iter().filter(|krate| !["text", "testing"].contains(&krate.as_str())) {
+        sources(&folder(krate).join("src"), &mut all);
     }
     let reads = |text: &String| text.split("#[cfg(test)]\nmod ").next().unwrap_or(text).contains("read_to_string");
     let found: BTreeSet<String> = all
         .iter()
-        .filter(|(_, text)| reads(text))
-        .filter_map(|(path, _)| Some(path.strip_prefix(crates()).ok()?.to_str()?.to_owned()))
+        .filter(|(path, text)| reads(text) && !path.to_string_lossy().contains("_tests/"))
+        .filter_map(|(path, _)| Some(path.strip_prefix(root()).ok()?.to_str()?.to_owned()))
         .collect();
     let known: BTreeSet<String> = READS_OWN_FILES.iter().map(|path| (*path).to_owned()).collect();
     assert_eq!(found, known, "use regrow_text::read, or add the source here if nobody saves what it reads");
@@ -194,7 +232,7 @@ fn files_of_people_are_read_through_text() {
 /// Otherwise each edit of a planner would compile all end-to-end tests again.
 #[test]
 fn end_to_end_tests_know_only_the_clients() {
-    let manifest = std::fs::read_to_string(crates().join("../tests/Cargo.toml")).expect("its manifest");
+    let manifest = std::fs::read_to_string(root().join("tests/Cargo.toml")).expect("its manifest");
     let ours: Vec<&str> =
         manifest.lines().filter_map(|line| line.strip_prefix("regrow-")?.split(['.', ' ']).next()).collect();
     assert_eq!(ours, ["gossip", "store", "testing"]);
@@ -204,8 +242,7 @@ fn end_to_end_tests_know_only_the_clients() {
 #[test]
 fn every_file_of_tests_is_a_module() {
     let mut all = BTreeMap::new();
-    let folders =
-        MAY_KNOW.iter().map(|(krate, _)| crates().join(krate).join("tests")).chain([crates().join("../tests")]);
+    let folders = all_crates().into_iter().map(|krate| folder(&krate).join("tests")).chain([root().join("tests")]);
     folders.filter(|folder| folder.exists()).for_each(|folder| sources(&folder, &mut all));
     for path in all.iter().filter(|(_, text)| text.contains("test]") || text.contains("\nmod ")).map(|(path, _)| path) {
         let module = if path.ends_with("mod.rs") { path.parent().expect("a folder") } else { path };

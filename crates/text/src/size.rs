@@ -12,3 +12,23 @@ pub fn size(bytes: u64) -> String {
     let digits = if unit == 0 || value >= 100.0 { 0 } else { 1 };
     format!("{value:.digits$} {}", UNITS[unit])
 }
+
+#[cfg(test)]
+mod tests {
+    use super::size;
+
+    /// Sizes have a unit that leaves few figures.
+    #[test]
+    fn sizes() {
+        for (bytes, expect) in [
+            (0, "0 B"),
+            (999, "999 B"),
+            (1024, "1.0 KiB"),
+            (20_480, "20.0 KiB"),
+            (1 << 31, "2.0 GiB"),
+            (1 << 60, "1048576 TiB"),
+        ] {
+            assert_eq!(size(bytes), expect);
+        }
+    }
+}

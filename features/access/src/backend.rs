@@ -3,7 +3,7 @@
 use super::tokens::Tokens;
 use crate::api::login::{Methods, Proof, Session};
 use crate::client::{Directory, Provider};
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_agent::secrets::Secrets;
 use regrow_api::AgentError;
 use regrow_control::access::Person;
@@ -19,7 +19,7 @@ use std::time::Duration;
 const REFUSAL_TAKES: Duration = Duration::from_secs(1);
 
 pub struct LoginsApi {
-    pub agent: Handle,
+    pub agent: Agent,
     pub(super) tokens: Arc<Tokens>,
     pub secrets: Secrets,
 }

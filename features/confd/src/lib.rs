@@ -3,6 +3,7 @@
 //! `regrow template run` renders resources with [`Resource::render`], and `regrow import confd` calls [`translate`].
 //! Errors are sentences for people. Source: the documentation of confd 0.16.
 
+/// `regrow template` and `regrow import confd`.
 pub mod cli;
 mod client;
 mod decide;

@@ -2,8 +2,8 @@
 
 use crate::registrations::Catalogs;
 use crate::tasks::files;
-use regrow_agent::Handle;
-use regrow_agent::handle::order;
+use regrow_agent::Agent;
+use regrow_agent::agent::order;
 use regrow_api::AgentError;
 use regrow_control::features::registry::{Operation, Request};
 use regrow_control::reconcile::Command;
@@ -11,7 +11,7 @@ use regrow_model::key::LEADER;
 use regrow_model::registry::Id;
 use regrow_model::{CauseId, Revision};
 use regrow_node::clock::now;
-use regrow_store::{RangeRequest, Store};
+use regrow_store::RangeRequest;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -27,14 +27,14 @@ type Heartbeat = tokio::sync::Mutex<Instant>;
 
 /// See the module.
 pub struct RegistryApi {
-    pub(super) agent: Handle,
+    pub(super) agent: Agent,
     /// The folder of service files.
     pub(super) folder: Option<PathBuf>,
     heartbeats: Mutex<BTreeMap<Id, Weak<Heartbeat>>>,
 }
 
 impl RegistryApi {
-    pub(crate) fn new(agent: Handle, folder: Option<PathBuf>) -> Arc<RegistryApi> {
+    pub(crate) fn new(agent: Agent, folder: Option<PathBuf>) -> Arc<RegistryApi> {
         Arc::new(RegistryApi { agent, folder, heartbeats: Mutex::default() })
     }
 

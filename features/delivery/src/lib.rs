@@ -37,7 +37,7 @@ fn say(text: impl std::fmt::Display) {
 }
 
 /// Serves the results of builds.
-pub fn start(agent: &regrow_agent::Handle) -> regrow_agent::Feature {
+pub fn start(agent: &regrow_agent::Agent) -> regrow_agent::Feature {
     let cache = cache::Cache::new(agent.data.join("cache"));
     cache.remove_uploads();
     regrow_agent::Feature { apis: vec![api::api(cache)], ..Default::default() }

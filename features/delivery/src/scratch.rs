@@ -65,11 +65,11 @@ impl Scratch {
         remove(&self.path).map_err(|error| Error::Failed(format!("{error}; `regrow cache clean` tries again")))
     }
 
-    pub fn cache(&self) -> &Cache {
+    pub(crate) fn cache(&self) -> &Cache {
         &self.cache
     }
 
-    pub fn root(&self) -> &Path {
+    pub(crate) fn root(&self) -> &Path {
         &self.path
     }
 

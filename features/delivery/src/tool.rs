@@ -23,7 +23,7 @@ pub(crate) const WORK: &str = "/work";
 pub struct Installed {
     /// Its files.
     pub folder: PathBuf,
-    pub program: String,
+    pub(crate) program: String,
     pub(crate) layout: Layout,
 }
 

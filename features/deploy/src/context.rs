@@ -2,7 +2,7 @@
 
 use super::file_store::FileStore;
 use crate::client::{Mirror, Remote};
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_control::features::deploy::Request;
 use regrow_control::reconcile::{Command, Reconciler};
@@ -19,8 +19,8 @@ use tokio::sync::watch;
 const STORE_RETRY: Duration = Duration::from_secs(2);
 
 /// Shared by all deploys of an agent.
-pub struct Context {
-    pub(super) agent: Handle,
+pub(crate) struct Context {
+    pub(super) agent: Agent,
     store: Arc<dyn Store>,
     /// The folder with a mirror for each deploy.
     folder: PathBuf,
@@ -44,7 +44,7 @@ pub(super) struct Task {
 }
 
 impl Context {
-    pub(super) fn new(agent: Handle, store: Arc<dyn Store>, folder: PathBuf) -> Context {
+    pub(super) fn new(agent: Agent, store: Arc<dyn Store>, folder: PathBuf) -> Context {
         Context { agent, store, folder, mirrors: Mutex::default() }
     }
 
@@ -99,19 +99,19 @@ impl Snapshot {
 }
 
 impl Task {
-    pub fn new(context: Arc<Context>, name: Name, mut snapshots: watch::Receiver<Arc<Snapshot>>) -> Task {
+    pub(crate) fn new(context: Arc<Context>, name: Name, mut snapshots: watch::Receiver<Arc<Snapshot>>) -> Task {
         snapshots.mark_changed();
         Task { context, name, snapshots }
     }
 
     /// Waits for the next snapshot. `None`: the agent is ending.
-    pub async fn next(&mut self) -> Option<Arc<Snapshot>> {
+    pub(crate) async fn next(&mut self) -> Option<Arc<Snapshot>> {
         self.snapshots.changed().await.ok()?;
         Some(self.snapshots.borrow_and_update().clone())
     }
 
     /// Records a result, and waits until the next snapshot has it. Returns whether the store took it.
-    pub async fn submit(&mut self, request: Request) -> bool {
+    pub(crate) async fn submit(&mut self, request: Request) -> bool {
         let answer = self.context.agent.command(Command::Deploy(self.name.clone(), Box::new(request))).await;
         match answer.map(|answer| answer.revision) {
             Ok(None) => {}

@@ -5,6 +5,7 @@
 //! it found, so it can be stopped at any time.
 
 pub mod api;
+/// `regrow deploy`.
 pub mod cli;
 pub mod client;
 mod context;
@@ -16,9 +17,9 @@ mod tasks;
 use context::{Context, Snapshot, Task};
 use futures_util::FutureExt;
 use regrow_agent::task::TaskSet;
-use regrow_agent::{Feature, Handle, Ticker};
+use regrow_agent::{Agent, Feature, Ticker};
 use regrow_model::{CauseId, Name};
-use regrow_store::Store;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +37,7 @@ struct Running {
 }
 
 /// Starts deploys from git.
-pub fn start(agent: &Handle) -> Feature {
+pub fn start(agent: &Agent) -> Feature {
     let context = Arc::new(Context::new(agent.clone(), agent.store.clone(), agent.data.join("git")));
     let backend = api::http::Backend { deploys: context.clone(), agent: agent.clone() };
     let apis = vec![api::http::api(backend.clone()), api::webhook::api(backend)];

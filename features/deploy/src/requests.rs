@@ -3,7 +3,7 @@
 use super::context::Context;
 use crate::api::{Diff, Revision};
 use crate::tasks::builder::{self, BuildError};
-use regrow_agent::handle::order;
+use regrow_agent::agent::order;
 use regrow_api::AgentError;
 use regrow_control::features::deploy::{Deploy, DeployDetails, DeployError};
 use regrow_model::Name;

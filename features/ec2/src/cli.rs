@@ -50,6 +50,7 @@ struct Change {
 }
 
 impl Pool {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {

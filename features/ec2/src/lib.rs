@@ -2,12 +2,13 @@
 //!
 //! The leader runs a task for each `group`. Each spot instance reads its own `notices`.
 
+/// `regrow pool`.
 pub mod cli;
 pub mod client;
 mod tasks;
 
 use regrow_agent::task::TaskSet;
-use regrow_agent::{Feature, Handle, Task, Ticker};
+use regrow_agent::{Agent, Feature, Task, Ticker};
 use regrow_control::reconcile::Reconciler;
 use regrow_jobs::JobsApi;
 use regrow_jobs::api::Jobs;
@@ -18,7 +19,7 @@ use std::time::Duration;
 use tokio::task::AbortHandle;
 
 /// Starts groups of machines and address pools.
-pub fn start(agent: &Handle) -> Feature {
+pub fn start(agent: &Agent) -> Feature {
     let tasks = vec![
         Task::new("machines", agent.clone(), supervise).on_change(Duration::from_millis(500)),
         Task::new("spot-notices", agent.clone(), tasks::notices::run).every(tasks::notices::INTERVAL),
@@ -28,7 +29,7 @@ pub fn start(agent: &Handle) -> Feature {
 }
 
 /// The task of a group ends by itself with the leadership or the group.
-async fn supervise(agent: Handle, mut ticker: Ticker) {
+async fn supervise(agent: Agent, mut ticker: Ticker) {
     let jobs: Arc<dyn Jobs> = Arc::new(JobsApi::new(agent.clone()));
     let (mut tasks, mut running) = (TaskSet::new(), BTreeMap::<Name, AbortHandle>::new());
     while let Ok(groups) = agent.look(led_groups).await {

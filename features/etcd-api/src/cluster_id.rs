@@ -28,7 +28,7 @@ pub async fn cluster_id(
 }
 
 /// Records the id that a store tells, unless it has a record; the id in force.
-pub async fn record_cluster_id(store: &dyn Store, told: u64) -> Result<u64, Error> {
+pub(crate) async fn record_cluster_id(store: &dyn Store, told: u64) -> Result<u64, Error> {
     let value = serde_json::to_vec(&format!("{told:x}")).expect("a text always serialises");
     let request = TxnRequest {
         compare: vec![Compare::new(CLUSTER_ID, CompareOp::Equal, CompareTarget::Version(0))],

@@ -8,7 +8,7 @@ use api::{EtcdApi, Identity, Member, serve};
 use cluster_id::cluster_id;
 use futures_util::FutureExt;
 use regrow_agent::store_location::{Hosted, opening};
-use regrow_agent::{Feature, Handle, Setup, Task, Ticker};
+use regrow_agent::{Agent, Feature, Setup, Task, Ticker};
 use regrow_api::access::{Audit, Guard};
 use regrow_client::exit::Failure;
 use regrow_model::View;
@@ -32,7 +32,7 @@ pub async fn start(setup: &mut Setup) -> Result<Feature, Failure> {
     Ok(Feature { tasks, servers, ..Feature::default() })
 }
 
-async fn follow_members((agent, members): (Handle, watch::Sender<Vec<Member>>), mut ticker: Ticker) {
+async fn follow_members((agent, members): (Agent, watch::Sender<Vec<Member>>), mut ticker: Ticker) {
     while let Ok(current) = agent.look(|it| members_of(it.view())).await {
         members.send_replace(current);
         ticker.tick().await;
@@ -46,7 +46,7 @@ fn members_of(view: &View) -> Vec<Member> {
 }
 
 /// The store is opened for the first client. Its connection is closed, and it connects again.
-async fn serve_hosted(listener: UnixListener, hosted: Hosted, agent: Handle) {
+async fn serve_hosted(listener: UnixListener, hosted: Hosted, agent: Agent) {
     let engine = loop {
         if let Err(error) = listener.accept().await {
             return tracing::error!(%error, "cannot serve the hosted store's socket");

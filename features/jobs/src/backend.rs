@@ -3,7 +3,7 @@
 use crate::api::Jobs;
 use crate::api::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use crate::tasks::cluster;
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_agent::queue::told;
 use regrow_api::{AgentError, BoxFuture};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
@@ -21,17 +21,18 @@ use std::sync::Arc;
 
 /// See the module.
 pub struct JobsApi {
-    handle: Handle,
+    agent: Agent,
     queue: Arc<dyn Queue>,
 }
 
 impl JobsApi {
-    pub fn new(handle: Handle) -> JobsApi {
-        JobsApi { queue: handle.queue.clone(), handle }
+    /// The jobs of this agent.
+    pub fn new(agent: Agent) -> JobsApi {
+        JobsApi { queue: agent.queue.clone(), agent }
     }
 
     async fn look<T: Send + 'static>(&self, look: impl FnOnce(&View) -> T + Send + 'static) -> Result<T, AgentError> {
-        let looked = self.handle.look(move |reconciler| look(reconciler.view())).await;
+        let looked = self.agent.look(move |reconciler| look(reconciler.view())).await;
         looked.map_err(|error: AgentError| AgentError::Unavailable(error.to_string()))
     }
 
@@ -120,7 +121,7 @@ impl JobsApi {
             })
             .await?;
         let Some((secret, root)) = found else { return Ok(None) };
-        self.handle.secrets.one("webhook", &secret, &root).await.map(Some).map_err(AgentError::Unavailable)
+        self.agent.secrets.one("webhook", &secret, &root).await.map(Some).map_err(AgentError::Unavailable)
     }
 }
 

@@ -23,7 +23,7 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    pub fn start(queue: &Arc<dyn Queue>, settings: worker::Settings, runner: JobRunner) -> Worker {
+    pub(crate) fn start(queue: &Arc<dyn Queue>, settings: worker::Settings, runner: JobRunner) -> Worker {
         let ((call, called), runner, drain) = (watch::channel(Call::Work), Arc::new(runner), Span(settings.drain));
         Worker {
             call,
@@ -34,7 +34,7 @@ impl Worker {
     }
 
     /// Takes no more runs, and prints those that it waits for.
-    pub fn drain(&self) {
+    pub(crate) fn drain(&self) {
         self.call.send_replace(Call::Drain);
         let running = self.runner.under_way();
         let mut lines: Vec<String> =
@@ -49,12 +49,12 @@ impl Worker {
     }
 
     /// Stops the runs.
-    pub fn stop(&self) {
+    pub(crate) fn stop(&self) {
         self.call.send_replace(Call::Stop);
     }
 
     /// Waits until the worker has ended after [`Worker::drain`] or [`Worker::stop`]. Cancel-safe.
-    pub async fn ended(&mut self) {
+    pub(crate) async fn ended(&mut self) {
         let _ = (&mut self.task).await;
     }
 }

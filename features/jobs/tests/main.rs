@@ -6,6 +6,7 @@ mod callers;
 mod hostile_values;
 mod memory_queue;
 mod openapi;
+mod runs;
 
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, StatusCode};

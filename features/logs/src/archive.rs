@@ -17,7 +17,7 @@ pub type Positions = BTreeMap<Source, u64>;
 /// A folder with a [`Log`] for each source. Only one process may have it open.
 #[derive(Debug)]
 pub struct Archive {
-    pub folder: PathBuf,
+    pub(crate) folder: PathBuf,
     /// Held while a cursor is written: a replaced shipper may still be writing when its successor starts.
     pub(crate) cursors: Mutex<()>,
     logs: Mutex<BTreeMap<Source, Arc<Log>>>,

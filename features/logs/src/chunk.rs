@@ -11,13 +11,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 #[derive(Clone, Copy, Debug)]
-pub struct Chunk {
+pub(crate) struct Chunk {
     pub span: Span,
     pub bytes: u64,
 }
 
 impl Chunk {
-    pub fn write(folder: &Path, span: Span, lines: &[u8]) -> io::Result<Chunk> {
+    pub(crate) fn write(folder: &Path, span: Span, lines: &[u8]) -> io::Result<Chunk> {
         let content =
             [Index::of(lines).encode()?, file::frame(&lz4_flex::block::compress_prepend_size(lines))].concat();
         let chunk = Chunk { span, bytes: content.len() as u64 };
@@ -26,7 +26,7 @@ impl Chunk {
     }
 
     /// `None` for other files.
-    pub fn of(entry: &DirEntry) -> Option<Chunk> {
+    pub(crate) fn of(entry: &DirEntry) -> Option<Chunk> {
         let name = entry.file_name();
         let mut numbers = name.to_str()?.strip_suffix(".chunk")?.split('-');
         let mut next = || numbers.next()?.parse().ok();
@@ -34,13 +34,13 @@ impl Chunk {
         Some(Chunk { span, bytes: entry.metadata().ok()?.len() })
     }
 
-    pub fn path(&self, folder: &Path) -> PathBuf {
+    pub(crate) fn path(&self, folder: &Path) -> PathBuf {
         let Span { first, count, oldest, newest } = self.span;
         folder.join(format!("{first:012}-{count}-{oldest}-{newest}.chunk"))
     }
 
     /// Decompresses into `lines`. Returns `false` instead if the file was dropped, or its index rules out the query.
-    pub fn read(&self, folder: &Path, query: &Query, lines: &mut Vec<u8>) -> io::Result<bool> {
+    pub(crate) fn read(&self, folder: &Path, query: &Query, lines: &mut Vec<u8>) -> io::Result<bool> {
         let Some(mut file) = file::if_exists(File::open(self.path(folder)))? else { return Ok(false) };
         if !query.may_match(&Index::decode(&mut file)?) {
             return Ok(false);

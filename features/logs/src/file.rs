@@ -1,8 +1,8 @@
 //! Files that survive a crash: atomic replacement, and frames with checksums.
 
 use serde::de::DeserializeOwned;
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read, Write};
+use std::fs::{self};
+use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 

@@ -36,13 +36,13 @@ pub struct Line<'a> {
 /// Lines to be appended together.
 #[derive(Debug, Default)]
 pub struct Lines {
-    pub bytes: Vec<u8>,
-    pub span: Span,
+    pub(crate) bytes: Vec<u8>,
+    pub(crate) span: Span,
 }
 
 /// The numbers and times of consecutive lines.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub struct Span {
+pub(crate) struct Span {
     pub first: u64,
     pub count: u64,
     pub oldest: u64,
@@ -61,7 +61,7 @@ impl Stream {
 }
 
 impl<'a> Line<'a> {
-    pub fn parse(stored: &'a [u8]) -> Option<Line<'a>> {
+    pub(crate) fn parse(stored: &'a [u8]) -> Option<Line<'a>> {
         let mut parts = std::str::from_utf8(stored).ok()?.splitn(5, '\t');
         let (time, name) = (parts.next()?.parse().ok()?, parts.next()?);
         let stream = [Stream::Stdout, Stream::Stderr, Stream::Regrow].into_iter().find(|it| it.as_str() == name)?;
@@ -83,16 +83,16 @@ impl Lines {
 
 impl Span {
     /// No lines; the next one has this number.
-    pub fn at(first: u64) -> Span {
+    pub(crate) fn at(first: u64) -> Span {
         Span { first, ..Span::default() }
     }
 
     /// The number of the line after it.
-    pub fn end(self) -> u64 {
+    pub(crate) fn end(self) -> u64 {
         self.first + self.count
     }
 
-    pub fn extend(&mut self, next: Span) {
+    pub(crate) fn extend(&mut self, next: Span) {
         if next.count > 0 {
             self.oldest = if self.count == 0 { next.oldest } else { self.oldest.min(next.oldest) };
             self.newest = self.newest.max(next.newest);

@@ -29,7 +29,7 @@ struct Files {
 }
 
 impl Log {
-    pub fn open(folder: PathBuf) -> io::Result<Log> {
+    pub(crate) fn open(folder: PathBuf) -> io::Result<Log> {
         file::create_folder(&folder)?;
         let mut chunks: Vec<Chunk> = fs::read_dir(&folder)?.flatten().filter_map(|entry| Chunk::of(&entry)).collect();
         chunks.sort_by_key(|chunk| chunk.span.first);
@@ -113,12 +113,12 @@ impl Log {
         (head.span.count + chunks.iter().map(|chunk| chunk.span.count).sum::<u64>(), head.span.end())
     }
 
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         let Files { chunks, head } = &*lock(&self.files);
         head.bytes + chunks.iter().map(|chunk| chunk.bytes).sum::<u64>()
     }
 
-    pub fn first_chunk(&self) -> Option<Chunk> {
+    pub(crate) fn first_chunk(&self) -> Option<Chunk> {
         lock(&self.files).chunks.front().copied()
     }
 

@@ -32,7 +32,7 @@ pub struct TargetStatus {
 
 type Backend = State<Arc<Notifier>>;
 
-pub fn api(notifications: Arc<Notifier>) -> Api {
+pub(crate) fn api(notifications: Arc<Notifier>) -> Api {
     Api::new("/api/notify", PERMISSIONS)
         .route("/api/notify", get(targets))
         .route("/api/notify/{target}/test", post(test))

@@ -43,6 +43,7 @@ enum Verb {
 }
 
 impl Notify {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {

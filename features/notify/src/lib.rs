@@ -2,6 +2,7 @@
 
 pub mod api;
 pub mod chat;
+/// `regrow notify`.
 pub mod cli;
 mod client;
 pub mod decide;
@@ -11,10 +12,10 @@ mod tasks;
 use client::{Attempt, Credentials, Pacer};
 use decide::{Delivery, MessageId, Readings, SendError};
 use regrow_agent::task::TaskSet;
-use regrow_agent::{Feature, Handle, Task, Ticker, json_key};
+use regrow_agent::{Agent, Feature, Task, Ticker, json_key};
 use regrow_model::desired::Cluster;
 use regrow_model::spec::{NotifyTarget, Topic};
-use regrow_store::{DeleteRangeRequest, Error, Store};
+use regrow_store::{DeleteRangeRequest, Error};
 use regrow_text::Secret;
 use std::path::Path;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ const LEDGERS: &str = "/regrow/notify/";
 
 /// Sends the notifications of an agent.
 pub struct Notifier {
-    agent: Handle,
+    agent: Agent,
     pacer: Pacer,
 }
 

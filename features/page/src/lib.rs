@@ -10,7 +10,7 @@ use events::EventCache;
 use regrow_access::api::login::LimitedLogins;
 use regrow_agent::record_store::RecordStore;
 use regrow_agent::task::spawn;
-use regrow_agent::{Feature, Handle};
+use regrow_agent::{Agent, Feature};
 use regrow_api::wire::UsageQuery;
 use regrow_api::{AgentError, Lines};
 use regrow_control::explain::{Explanation, explain};
@@ -41,7 +41,7 @@ const RUNS: usize = 6;
 
 /// The page's backend.
 pub struct DashboardApi {
-    agent: Handle,
+    agent: Agent,
     jobs: Arc<dyn Jobs>,
     events: EventCache,
     usage: watch::Sender<Arc<Usage>>,
@@ -56,7 +56,7 @@ struct Cached {
 }
 
 /// Starts the web page, and the scripts that answer as pages.
-pub fn start(agent: &Handle, logins: Arc<LimitedLogins>, logs: LogArchive) -> Feature {
+pub fn start(agent: &Agent, logins: Arc<LimitedLogins>, logs: LogArchive) -> Feature {
     let (jobs, scripts) =
         (Arc::new(JobsApi::new(agent.clone())), Arc::new(scripts::runner::ScriptRunner(agent.clone())));
     let dashboard = Arc::new(DashboardApi::new(agent.clone(), jobs.clone(), agent.records.clone()));
@@ -67,7 +67,7 @@ pub fn start(agent: &Handle, logins: Arc<LimitedLogins>, logs: LogArchive) -> Fe
 }
 
 impl DashboardApi {
-    pub(crate) fn new(agent: Handle, jobs: Arc<dyn Jobs>, record_store: RecordStore) -> DashboardApi {
+    pub(crate) fn new(agent: Agent, jobs: Arc<dyn Jobs>, record_store: RecordStore) -> DashboardApi {
         DashboardApi {
             agent,
             jobs,
@@ -138,7 +138,7 @@ impl DashboardApi {
         self.agent
             .dry_run(move |it| it.of_command(&command, now()))
             .await?
-            .map_err(|it| regrow_agent::handle::order(&it))
+            .map_err(|it| regrow_agent::agent::order(&it))
     }
 
     /// Whether a run would be accepted.

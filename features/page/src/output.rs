@@ -1,7 +1,7 @@
 //! The output of instances and runs as lines of text.
 
 use crate::api::LogSource;
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_agent::task::spawn;
 use regrow_api::wire::LogsQuery;
 use regrow_api::{AgentError, Lines, OutputOf};
@@ -24,7 +24,7 @@ const LINES_WAITING: usize = 256;
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// Follows it until the receiver is dropped.
-pub(super) fn follow(agent: Handle, jobs: Arc<dyn Jobs>, of: LogSource) -> Lines {
+pub(super) fn follow(agent: Agent, jobs: Arc<dyn Jobs>, of: LogSource) -> Lines {
     let (sender, lines) = mpsc::channel(LINES_WAITING);
     spawn(async move {
         let copy = async {
@@ -43,7 +43,7 @@ pub(super) fn follow(agent: Handle, jobs: Arc<dyn Jobs>, of: LogSource) -> Lines
     lines
 }
 
-async fn of_instances(agent: &Handle, of: OutputOf, sender: &Sender<String>) -> Result<(), AgentError> {
+async fn of_instances(agent: &Agent, of: OutputOf, sender: &Sender<String>) -> Result<(), AgentError> {
     let mut lines = agent.logs(of, LogsQuery { tail: Some(TAIL), follow: true, ..LogsQuery::default() }).await?;
     while let Some(line) = lines.recv().await {
         let line: Value = serde_json::from_str(&line).unwrap_or_default();

@@ -1,7 +1,7 @@
 //! Files that are their owner's alone, and that a power cut leaves old or new, never half.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 

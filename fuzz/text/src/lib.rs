@@ -93,6 +93,6 @@ fn plan<const N: usize>(spec: &str, sources: [(&str, &str); N]) {
     }
     // A plan does not render a template whose keys have not been read.
     for name in view.templates.keys() {
-        drop(regrow_render(&view, &snapshot.node, name).map_err(|it| it.to_string()));
+        drop(regrow_control::features::template::render(&view, &snapshot.node, name).map_err(|it| it.to_string()));
     }
 }

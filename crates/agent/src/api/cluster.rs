@@ -25,7 +25,7 @@
 //!
 //! A refusal is a [`Refusal`] with the HTTP status of its kind.
 
-use crate::Handle;
+use crate::Agent;
 use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
@@ -46,11 +46,9 @@ use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::{Drained, ServiceStatus, Status};
 use regrow_model::desired::{NodeGoal, StoreMember};
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
-use regrow_text::Secret;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-type Shared = Handle;
 type Answered<T> = Result<Json<T>, Refusal>;
 /// The response to a change, with its cause for the audit log.
 pub(crate) type Changed = Result<(Extension<CauseId>, Json<Applied>), Refusal>;
@@ -99,7 +97,7 @@ fn kind(word: &str) -> Option<Kind> {
 }
 
 /// The API of an agent.
-pub fn api(agent: Shared) -> Api {
+pub fn api(agent: Agent) -> Api {
     Api::new("/api", PERMISSIONS)
         .route("/api/health", get(async || "ok\n"))
         .route("/api/status", get(status))
@@ -130,11 +128,11 @@ pub fn api(agent: Shared) -> Api {
         .with_state(agent)
 }
 
-async fn status(State(agent): State<Shared>, context: Extension<RequestContext>) -> Answered<Status> {
+async fn status(State(agent): State<Agent>, context: Extension<RequestContext>) -> Answered<Status> {
     Ok(Json(as_seen_by(agent.status().await?, context.caller())))
 }
 
-async fn services(State(agent): State<Shared>, context: Extension<RequestContext>) -> Answered<Vec<ServiceStatus>> {
+async fn services(State(agent): State<Agent>, context: Extension<RequestContext>) -> Answered<Vec<ServiceStatus>> {
     Ok(Json(as_seen_by(agent.status().await?, context.caller()).services))
 }
 
@@ -149,22 +147,22 @@ pub fn as_seen_by(mut status: Status, caller: &Caller) -> Status {
     status
 }
 
-async fn hosts(State(agent): State<Shared>) -> Answered<ClusterHosts> {
+async fn hosts(State(agent): State<Agent>) -> Answered<ClusterHosts> {
     Ok(Json(agent.hosts().await?))
 }
 
 async fn usage_of_nodes(
-    State(agent): State<Shared>,
+    State(agent): State<Agent>,
     Query(query): Query<UsageQuery>,
 ) -> Answered<regrow_control::status::usage::Usage> {
     Ok(Json(agent.usage(query).await?))
 }
 
-async fn plan(State(agent): State<Shared>) -> Answered<Applied> {
+async fn plan(State(agent): State<Agent>) -> Answered<Applied> {
     Ok(Json(Applied::planned(Vec::new(), agent.plan().await?)))
 }
 
-async fn preview(State(agent): State<Shared>, context: Extension<RequestContext>, body: Bytes) -> Answered<Applied> {
+async fn preview(State(agent): State<Agent>, context: Extension<RequestContext>, body: Bytes) -> Answered<Applied> {
     let limit = if context.caller().may_apply() { SizeLimit::FULL } else { SizeLimit::READER };
     // A small spec can expand to tens of megabytes. `apply` does not wait here.
     static TURN: Semaphore = Semaphore::const_new(1);
@@ -178,59 +176,59 @@ async fn preview(State(agent): State<Shared>, context: Extension<RequestContext>
     Ok(Json(Applied::planned(differences, plan)))
 }
 
-async fn apply_bundle(State(agent): State<Shared>, context: Extension<RequestContext>, body: Bytes) -> Changed {
+async fn apply_bundle(State(agent): State<Agent>, context: Extension<RequestContext>, body: Bytes) -> Changed {
     let resolved = resolve(body, SizeLimit::FULL).await?;
     may_apply(&context, &agent, &resolved).await?;
     command(&agent, Command::Apply(Box::new(resolved))).await
 }
 
-async fn scale(State(agent): State<Shared>, Path(group): Path<String>, body: Bytes) -> Changed {
+async fn scale(State(agent): State<Agent>, Path(group): Path<String>, body: Bytes) -> Changed {
     let Scale { size } = read(body)?;
     command(&agent, Command::Scale(name(&group)?, size)).await
 }
 
-async fn replace(State(agent): State<Shared>, Path(group): Path<String>, body: Bytes) -> Changed {
+async fn replace(State(agent): State<Agent>, Path(group): Path<String>, body: Bytes) -> Changed {
     // The body is optional.
     let replace: Option<Replace> = if body.is_empty() { None } else { read(body)? };
     let Replace { pull } = replace.unwrap_or_default();
     command(&agent, Command::Replace { group: name(&group)?, pull, pinned: None }).await
 }
 
-async fn restart_group(State(agent): State<Shared>, Path(group): Path<String>) -> Changed {
+async fn restart_group(State(agent): State<Agent>, Path(group): Path<String>) -> Changed {
     command(&agent, Command::Restart(Restart::Group(name(&group)?))).await
 }
 
-async fn restart_instance(State(agent): State<Shared>, Path(id): Path<String>) -> Changed {
+async fn restart_instance(State(agent): State<Agent>, Path(id): Path<String>) -> Changed {
     command(&agent, Command::Restart(Restart::Instance(instance(&id)?))).await
 }
 
-async fn move_instance(State(agent): State<Shared>, Path(id): Path<String>, body: Bytes) -> Changed {
+async fn move_instance(State(agent): State<Agent>, Path(id): Path<String>, body: Bytes) -> Changed {
     let Move { node } = read(body)?;
     command(&agent, Command::Move { instance: instance(&id)?, node }).await
 }
 
-async fn drained(State(agent): State<Shared>, Path(node): Path<String>) -> Answered<Vec<Drained>> {
+async fn drained(State(agent): State<Agent>, Path(node): Path<String>) -> Answered<Vec<Drained>> {
     Ok(Json(agent.drained(name(&node)?).await?))
 }
 
-async fn drain(state: State<Shared>, node: Path<String>, body: Bytes) -> Changed {
+async fn drain(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
     node_goal(state, node, Some(NodeGoal::Drain), body).await
 }
 
-async fn leave(state: State<Shared>, node: Path<String>, body: Bytes) -> Changed {
+async fn leave(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
     node_goal(state, node, Some(NodeGoal::Leave), body).await
 }
 
-async fn stop(state: State<Shared>, node: Path<String>, body: Bytes) -> Changed {
+async fn stop(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
     node_goal(state, node, Some(NodeGoal::Stop), body).await
 }
 
-async fn ready(state: State<Shared>, node: Path<String>, body: Bytes) -> Changed {
+async fn ready(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
     node_goal(state, node, None, body).await
 }
 
 async fn node_goal(
-    State(agent): State<Shared>,
+    State(agent): State<Agent>,
     Path(node): Path<String>,
     goal: Option<NodeGoal>,
     body: Bytes,
@@ -239,12 +237,12 @@ async fn node_goal(
     command(&agent, Command::NodeGoal { node: name(&node)?, goal, why }).await
 }
 
-async fn replicate(State(agent): State<Shared>, body: Bytes) -> Changed {
+async fn replicate(State(agent): State<Agent>, body: Bytes) -> Changed {
     let wanted: Replicate = read(body)?;
     command(&agent, Command::Replicate((wanted.members > 0).then(|| replication(wanted)))).await
 }
 
-async fn plan_members(State(agent): State<Shared>, body: Bytes) -> Answered<Vec<StoreMember>> {
+async fn plan_members(State(agent): State<Agent>, body: Bytes) -> Answered<Vec<StoreMember>> {
     Ok(Json(agent.store_members(replication(read(body)?)).await?))
 }
 
@@ -253,21 +251,21 @@ fn replication(wanted: Replicate) -> Replication {
     Replication { size: members, nodes, client_port, peer_port }
 }
 
-async fn pause(State(agent): State<Shared>, body: Bytes) -> Changed {
+async fn pause(State(agent): State<Agent>, body: Bytes) -> Changed {
     let Pause { why, seconds } = read(body)?;
     command(&agent, Command::Pause { why, length: seconds.map(Duration::from_secs) }).await
 }
 
-async fn resume(State(agent): State<Shared>) -> Changed {
+async fn resume(State(agent): State<Agent>) -> Changed {
     command(&agent, Command::Resume).await
 }
 
-async fn halt(State(agent): State<Shared>) -> Changed {
+async fn halt(State(agent): State<Agent>) -> Changed {
     command(&agent, Command::Halt).await
 }
 
 async fn explain(
-    State(agent): State<Shared>,
+    State(agent): State<Agent>,
     context: Extension<RequestContext>,
     Path((kind, object)): Path<(String, String)>,
 ) -> Answered<Explanation> {
@@ -286,14 +284,14 @@ pub fn hide_other_objects(explanation: &mut Explanation, caller: &Caller) {
 }
 
 async fn template(
-    State(agent): State<Shared>,
+    State(agent): State<Agent>,
     Path(template): Path<String>,
 ) -> Answered<regrow_api::wire::RenderedTemplate> {
     Ok(Json(agent.template(name(&template)?).await?))
 }
 
 async fn events(
-    State(agent): State<Shared>,
+    State(agent): State<Agent>,
     context: Extension<RequestContext>,
     Query(query): Query<EventsQuery>,
 ) -> Result<Response, Refusal> {
@@ -305,7 +303,7 @@ async fn events(
 }
 
 async fn logs(
-    State(agent): State<Shared>,
+    State(agent): State<Agent>,
     Path(id): Path<String>,
     Query(query): Query<LogsQuery>,
 ) -> Result<Response, Refusal> {
@@ -313,14 +311,15 @@ async fn logs(
 }
 
 async fn group_logs(
-    State(agent): State<Shared>,
+    State(agent): State<Agent>,
     Path(group): Path<String>,
     Query(query): Query<LogsQuery>,
 ) -> Result<Response, Refusal> {
     Ok(lines(agent.logs(OutputOf::Group(name(&group)?), query).await?))
 }
 
-pub async fn command(agent: &Shared, command: Command) -> Changed {
+/// Carries out a command, and answers with what it changed.
+pub async fn command(agent: &Agent, command: Command) -> Changed {
     let answer = agent.command(command).await?;
     let applied = Applied {
         differences: answer.differences,
@@ -353,7 +352,7 @@ pub(crate) fn may_use(context: &RequestContext, secret: &str) -> Result<(), Refu
 }
 
 /// Refuses a spec that adds or changes an object with a secret to which the caller has no right.
-pub(crate) async fn may_apply(context: &RequestContext, agent: &Handle, resolved: &Resolved) -> Result<(), Refusal> {
+pub(crate) async fn may_apply(context: &RequestContext, agent: &Agent, resolved: &Resolved) -> Result<(), Refusal> {
     let mut foreign = secret::rights_needed(resolved);
     foreign.retain(|(_, secret)| context.caller().may(&Asked::Secret(secret)).is_err());
     if foreign.is_empty() {

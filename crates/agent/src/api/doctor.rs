@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// Reading is enough: nothing changes, and the caller cannot choose the addresses that are probed.
 const PERMISSIONS: &[Permission] = &[("/api/doctor/*", |_| Asked::Objects(Access::Read, Kind::Cluster))];
 
-pub fn api(doctor: Arc<DoctorApi>) -> Api {
+pub(crate) fn api(doctor: Arc<DoctorApi>) -> Api {
     Api::new("/api/doctor", PERMISSIONS)
         .route("/api/doctor/nodes/{node}/findings", get(findings))
         .route("/api/doctor/nodes/{node}/tasks", get(tasks))

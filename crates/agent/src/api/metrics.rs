@@ -1,6 +1,6 @@
 //! `GET /metrics`: what monitoring reads, in Prometheus' text format.
 
-use crate::Handle;
+use crate::Agent;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -14,11 +14,11 @@ use regrow_model::Kind;
 const PERMISSIONS: &[Permission] = &[("/metrics", |_| Asked::Overview(Kind::Cluster))];
 
 /// The API of metrics.
-pub fn api(metrics: Handle) -> Api {
+pub fn api(metrics: Agent) -> Api {
     Api::new("/metrics", PERMISSIONS).route("/metrics", get(page)).with_state(metrics)
 }
 
-async fn page(State(metrics): State<Handle>) -> Result<Response, Refusal> {
+async fn page(State(metrics): State<Agent>) -> Result<Response, Refusal> {
     let page = metrics.metrics().await?;
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], page.into_text()).into_response())
 }

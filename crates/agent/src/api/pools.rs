@@ -5,7 +5,7 @@
 //! | `GET /api/pools`, `GET /api/pools/{name}` | [`PoolStatus`] |
 //! | `POST /api/pools/{name}/claim`, `/release` with a [`Holder`] | the [`PoolStatus`] after the change |
 
-use crate::Handle;
+use crate::Agent;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{MethodRouter, get, post};
@@ -24,7 +24,7 @@ const PERMISSIONS: &[Permission] = &[("/api/pools/*", |request| Asked::Objects(r
 /// How often, and how far apart, the agent's view is asked for a change that the store has taken.
 const LOOKS: (u32, Duration) = (250, Duration::from_millis(20));
 
-type Shared = Handle;
+type Shared = Agent;
 
 /// The body of a claim or a release.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ pub struct Holder {
     pub holder: String,
 }
 
-pub fn api(agent: Shared) -> Api {
+pub(crate) fn api(agent: Shared) -> Api {
     let list = async |State(agent): State<Shared>| Ok::<_, Refusal>(Json(agent.status().await?.pools));
     let one =
         async |State(agent): State<Shared>, Path(pool): Path<String>| status(&agent, &name(&pool)?).await.map(Json);
@@ -47,13 +47,13 @@ pub fn api(agent: Shared) -> Api {
 }
 
 /// Errors: `NotFound`.
-pub async fn status(agent: &Handle, name: &Name) -> Result<PoolStatus, Refusal> {
+pub async fn status(agent: &Agent, name: &Name) -> Result<PoolStatus, Refusal> {
     let found = agent.status().await?.pools.into_iter().find(|pool| pool.name == *name);
     found.ok_or_else(|| not_found(PoolError::NotFound(name.clone()).to_string()))
 }
 
 /// Changes a pool, and returns when [`status`] shows the change.
-pub async fn change(agent: &Handle, pool: &Name, request: Request) -> Result<CauseId, Refusal> {
+pub async fn change(agent: &Agent, pool: &Name, request: Request) -> Result<CauseId, Refusal> {
     let answer = agent.command(Command::Pool(pool.clone(), Box::new(request))).await?;
     for _ in 0..LOOKS.0 {
         if Some(agent.status().await?.revision) >= answer.revision {

@@ -8,24 +8,20 @@
 //! | `POST /api/secrets/rotate` with [`Rotate`] | [`Rotated`] |
 
 use super::cluster::{Changed, command, may_use};
-use crate::Handle;
+use crate::Agent;
 use crate::secrets::SecretsApi;
 use crate::secrets::wire::{Rotated, SetSecret, SetSecrets};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use axum::{Extension, Json};
-use regrow_api::access::{RequestContext, Target};
+use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, name, read, usage};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
-use regrow_control::apply::Resolved;
-use regrow_control::features::secret::{self, Request, SecretsStatus};
+use regrow_control::features::secret::{Request, SecretsStatus};
 use regrow_control::reconcile::Command;
-use regrow_model::{CauseId, Kind, Name, Ref};
-use regrow_text::Secret;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use regrow_model::{CauseId, Kind};
 use std::sync::Arc;
 
 /// The handlers also ask for the right to each secret.
@@ -34,9 +30,9 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/secrets/rotate", |_| Asked::Maintenance("change the master key")),
 ];
 
-type Backend = State<(Arc<SecretsApi>, Handle)>;
+type Backend = State<(Arc<SecretsApi>, Agent)>;
 
-pub fn api(secrets: Arc<SecretsApi>, agent: Handle) -> Api {
+pub(crate) fn api(secrets: Arc<SecretsApi>, agent: Agent) -> Api {
     Api::new("/api/secrets", PERMISSIONS)
         .route("/api/secrets", get(status).post(set))
         .route("/api/secrets/{name}/remove", post(remove))

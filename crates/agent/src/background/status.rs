@@ -13,7 +13,7 @@ use tokio::sync::watch;
 const PANIC_SHOWN: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Debug, Default)]
-pub struct Status {
+pub(crate) struct Status {
     pub(super) is_leaders: bool,
     /// `false`: it waits for the leadership or a spec, or has nothing to do.
     pub(super) is_running: bool,
@@ -26,10 +26,10 @@ pub struct Status {
 
 /// The status of each task, by its name. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Statuses(watch::Sender<BTreeMap<&'static str, watch::Receiver<Status>>>);
+pub(crate) struct Statuses(watch::Sender<BTreeMap<&'static str, watch::Receiver<Status>>>);
 
 impl Statuses {
-    pub fn add(&self, name: &'static str, status: watch::Receiver<Status>) {
+    pub(crate) fn add(&self, name: &'static str, status: watch::Receiver<Status>) {
         self.0.send_modify(|all| assert!(all.insert(name, status).is_none(), "two tasks are called {name}"));
     }
 
@@ -42,7 +42,7 @@ impl Statuses {
         self.all().iter().map(|(name, status)| status.finding(name, now)).collect()
     }
 
-    pub fn write(&self, page: &mut Page) {
+    pub(crate) fn write(&self, page: &mut Page) {
         let all = self.all();
         let mut write = |name, kind, help, value: fn(&Status) -> Option<f64>| {
             let mut metric = page.metric(name, kind, help);

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 const RESTART: Backoff = Backoff::secs(1, 60);
 
 /// The background tasks of an agent. They end when this is dropped.
-pub struct Tasks {
+pub(crate) struct Tasks {
     running: TaskSet,
     published: Published,
     pub(crate) statuses: Statuses,
@@ -27,7 +27,7 @@ impl Tasks {
         Tasks { running: TaskSet::new(), published, statuses: Statuses::default() }
     }
 
-    pub fn start(&mut self, task: Task) {
+    pub(crate) fn start(&mut self, task: Task) {
         let status = watch::Sender::new(Status { is_leaders: task.is_leaders, ..Status::default() });
         self.statuses.add(task.name, status.subscribe());
         let changes = self.published.changes.clone();

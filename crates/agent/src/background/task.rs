@@ -13,9 +13,9 @@ type IsSameSection = Box<dyn Fn(&Cluster, &Cluster) -> bool + Send + Sync>;
 
 /// A loop with a name. By default it runs on every node, and its ticker wakes it each second.
 pub struct Task {
-    pub name: &'static str,
+    pub(super) name: &'static str,
     pub(super) is_leaders: bool,
-    pub schedule: Schedule,
+    pub(super) schedule: Schedule,
     is_same_section: Option<IsSameSection>,
     body: Body,
 }

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
 
 #[derive(Clone, Copy)]
-pub struct Schedule {
+pub(super) struct Schedule {
     pub(super) period: Duration,
     /// Least time between two ticks for changes of the view; `None`: changes do not wake the task.
     pub(super) gap: Option<Duration>,
@@ -23,9 +23,9 @@ impl Default for Schedule {
 /// Paces the loop of a task. Clones wait independently, and report for the same task.
 #[derive(Clone)]
 pub struct Ticker {
-    pub schedule: Schedule,
-    pub changes: watch::Receiver<()>,
-    pub status: watch::Sender<Status>,
+    pub(super) schedule: Schedule,
+    pub(super) changes: watch::Receiver<()>,
+    pub(super) status: watch::Sender<Status>,
     pub(super) woke: Instant,
 }
 

@@ -11,7 +11,7 @@ pub fn node_name(given: Option<&str>) -> Result<Name, Failure> {
     }
 }
 
-pub fn host() -> String {
+pub(crate) fn host() -> String {
     rustix::system::uname().nodename().to_string_lossy().to_lowercase()
 }
 

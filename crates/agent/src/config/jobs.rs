@@ -1,5 +1,6 @@
 //! The settings of the queue and the worker.
 
+use super::value::{masked, one_or_many};
 use clap::Args;
 use regrow_model::duration::Span;
 use serde::Deserialize;

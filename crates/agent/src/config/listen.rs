@@ -1,6 +1,6 @@
 //! The addresses of listeners, and which of them need credentials.
 
-use super::host::{self, host};
+use super::host::host;
 use regrow_client::exit::Failure;
 use regrow_model::Name;
 use serde::Deserialize;
@@ -12,13 +12,15 @@ use std::str::FromStr;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
 pub enum ListenAddress {
+    /// No listener.
     Off,
+    /// Its address.
     At(SocketAddr),
 }
 
 impl ListenAddress {
     /// The address to listen on. Refuses addresses that other machines can reach while there are no credentials.
-    fn open(self, name: &str, flag: &str, guard: &ListenPolicy) -> Result<Option<SocketAddr>, Failure> {
+    pub(crate) fn open(self, name: &str, flag: &str, guard: &ListenPolicy) -> Result<Option<SocketAddr>, Failure> {
         match self {
             ListenAddress::At(address) if !address.ip().is_loopback() && !guard.is_enough() => {
                 Err(Failure::usage(format!(
@@ -38,8 +40,8 @@ impl ListenAddress {
 /// Whether listeners can accept connections from other machines.
 pub(crate) struct ListenPolicy {
     pub(crate) data: PathBuf,
-    node: Name,
-    keyed: bool,
+    pub(crate) node: Name,
+    pub(crate) keyed: bool,
     pub(crate) insecure: bool,
 }
 

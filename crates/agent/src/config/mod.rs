@@ -10,7 +10,7 @@ mod value;
 use crate::gossip::{self, GossipFlags, GossipSettings};
 use crate::quota::Quota;
 use clap::Args;
-pub use host::{host, node_name};
+pub use host::node_name;
 use jobs::JobSettings;
 pub use jobs::WorkerFlags;
 pub use listen::ListenAddress;
@@ -23,14 +23,13 @@ use regrow_client::keys::Folder;
 use regrow_encryption::MasterKeySource;
 use regrow_model::Name;
 use regrow_model::access::LocalUsers;
-use regrow_model::duration::Span;
 use regrow_text::Secret;
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
-use value::{secret, span};
+use value::secret;
+use value::{comma_list, masked, one_or_many};
 
 /// Default of `--http`.
 const HTTP_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8500);
@@ -71,6 +70,7 @@ pub struct Flags {
     /// Use an external store: URLs of an etcd cluster, or of another agent's etcd API, as http://IP:PORT[,…]. Default: host the store in this agent
     #[arg(long, env = "REGROW_STORE", value_name = "URL[,URL]")]
     pub store: Option<Endpoints>,
+    /// The credentials for a store elsewhere.
     #[command(flatten)]
     #[serde(flatten)]
     pub access: Access,
@@ -109,6 +109,7 @@ pub struct Flags {
     #[arg(long, value_name = "HANDLER")]
     #[serde(alias = "handlers", deserialize_with = "one_or_many")]
     pub event_handler: Vec<String>,
+    /// The limits of gossip's messages.
     #[command(flatten)]
     #[serde(flatten)]
     pub message_limits: gossip::MessageLimits,
@@ -119,6 +120,7 @@ pub struct Flags {
     #[arg(long, env = "REGROW_RPC_AUTH", value_name = "KEY", hide_env_values = true, value_parser = secret)]
     #[serde(alias = "rpc_auth", deserialize_with = "masked")]
     pub rpc_auth: Option<Secret>,
+    /// The flags of DNS and the registry.
     #[command(flatten)]
     #[serde(flatten)]
     pub registry: RegistryFlags,
@@ -134,6 +136,7 @@ pub struct Flags {
     /// Maximum number of parallel job runs on this node, 0 to 4096. Default: 8 if this agent hosts the store, 0 with --store
     #[arg(long, env = "REGROW_JOBS", value_name = "N")]
     pub jobs: Option<u32>,
+    /// The flags of the queue and the worker.
     #[command(flatten)]
     #[serde(flatten)]
     pub work: WorkerFlags,
@@ -149,30 +152,36 @@ pub struct Flags {
 /// The settings that an agent runs with.
 #[derive(Clone, Debug)]
 pub struct Settings {
+    /// The name of this node.
     pub node: Name,
     /// `None`: it depends on who reaches this agent.
     pub address: Option<IpAddr>,
+    /// The data folder.
     pub data: PathBuf,
-    pub http: Option<SocketAddr>,
-    pub etcd: Option<SocketAddr>,
+    pub(crate) http: Option<SocketAddr>,
+    pub(crate) etcd: Option<SocketAddr>,
     pub(crate) etcd_legacy: Option<SocketAddr>,
     /// `None`: this agent hosts the store.
     pub store: Option<Endpoints>,
     /// Size limit of the store that this agent hosts, or could host.
     pub quota: Quota,
-    pub master_key: MasterKeySource,
+    pub(crate) master_key: MasterKeySource,
+    /// The credentials for a store elsewhere.
     pub access: Access,
-    pub gossip: Option<GossipSettings>,
+    pub(crate) gossip: Option<GossipSettings>,
     /// Prefix of the keys that list members; `None`: they are not listed.
     pub(crate) member_prefix: Option<String>,
-    pub rpc: Option<SocketAddr>,
+    pub(crate) rpc: Option<SocketAddr>,
+    /// The key that clients of Serf's RPC must send.
     pub rpc_auth: Option<Secret>,
     /// Access of other users on this machine while there are no keys.
     pub(crate) local_users: LocalUsers,
     /// Listeners accept other machines without credentials while there are no keys.
     pub(crate) insecure: bool,
-    pub rates: Rates,
+    pub(crate) rates: Rates,
+    /// Those of the queue and the worker.
     pub jobs: JobSettings,
+    /// Those of DNS and the registry.
     pub registry: RegistrySettings,
     /// `None`: clients are not asked for credentials.
     pub keys: Option<Folder>,
@@ -280,7 +289,7 @@ fn member_prefix(said: Option<String>) -> Result<Option<String>, Failure> {
     Ok(Some(prefix))
 }
 
-pub fn read(path: &Path) -> Result<Flags, Failure> {
+pub(crate) fn read(path: &Path) -> Result<Flags, Failure> {
     let text = regrow_text::read(path).map_err(|error| Failure::usage(format!("--config: {error}")))?;
     // The message does not quote the lines around the error, because they can contain secrets.
     serde_saphyr::from_str(&text)
@@ -372,7 +381,7 @@ mod tests {
     fn urls_without_passwords() {
         let store: Endpoints = "http://root:hunter2@10.0.0.1:2379/, https://10.0.0.2:2379".parse().expect("two URLs");
         assert_eq!(store.0, ["http://10.0.0.1:2379/", "https://10.0.0.2:2379"]);
-        assert_eq!(without_password("unix:/run/a@b.sock"), "unix:/run/a@b.sock");
+        assert_eq!(regrow_client::credentials::without_password("unix:/run/a@b.sock"), "unix:/run/a@b.sock");
     }
 
     /// A file from Notepad is read; and errors do not repeat secrets from the file.

@@ -47,9 +47,11 @@ pub struct RegistryFlags {
 /// What the flags come to.
 #[derive(Clone, Debug)]
 pub struct RegistrySettings {
+    /// The folder of service files.
     pub folder: Option<PathBuf>,
     /// `None`: [`DNS_DEFAULT`] if it is free.
     pub dns_address: Option<ListenAddress>,
+    /// Those of DNS.
     pub dns: DnsConfig,
 }
 

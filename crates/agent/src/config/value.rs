@@ -9,7 +9,7 @@ pub(crate) fn secret(text: &str) -> Result<Secret, std::convert::Infallible> {
     Ok(Secret::new(text))
 }
 
-fn masked<'de, D: Deserializer<'de>>(file: D) -> Result<Option<Secret>, D::Error> {
+pub(crate) fn masked<'de, D: Deserializer<'de>>(file: D) -> Result<Option<Secret>, D::Error> {
     Ok(Option::<String>::deserialize(file)?.map(Secret::new))
 }
 
@@ -22,7 +22,7 @@ enum OneOrMany {
     None(()),
 }
 
-fn one_or_many<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
+pub(crate) fn one_or_many<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
     Ok(match OneOrMany::deserialize(file)? {
         OneOrMany::One(text) => vec![text],
         OneOrMany::All(texts) => texts,

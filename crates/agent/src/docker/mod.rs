@@ -2,7 +2,7 @@
 
 mod pin;
 
-use super::Handle;
+use super::Agent;
 use super::other_agents::{self, OtherAgents, refused};
 use crate::api::docker::{Addressee, Archive, FindImage, FoundImage, PushedImage};
 use crate::secrets::Secrets;
@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 
 /// Answers requests about the Docker of any node.
 pub struct DockerApi {
-    pub agent: Handle,
+    pub agent: Agent,
     pub world: World,
     pub others: OtherAgents,
     pub secrets: Secrets,

@@ -10,7 +10,7 @@ mod skew;
 
 pub(super) use skew::task as clock_task;
 
-use super::Handle;
+use super::Agent;
 use super::docker::DockerApi;
 use super::other_agents::{self, refused};
 use crate::api::docker::Addressee;
@@ -36,8 +36,8 @@ const DOCKER_TIMEOUT: Duration = Duration::from_secs(20);
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Answers requests for the findings of any node.
-pub struct DoctorApi {
-    agent: Handle,
+pub(crate) struct DoctorApi {
+    agent: Agent,
     node: Name,
     data: PathBuf,
     names: Names,
@@ -47,7 +47,7 @@ pub struct DoctorApi {
 }
 
 impl DoctorApi {
-    pub(super) fn new(agent: Handle, settings: &Settings, features: Vec<Source<Vec<Finding>>>) -> DoctorApi {
+    pub(super) fn new(agent: Agent, settings: &Settings, features: Vec<Source<Vec<Finding>>>) -> DoctorApi {
         DoctorApi {
             node: settings.node.clone(),
             data: settings.data.clone(),

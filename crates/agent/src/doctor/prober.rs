@@ -1,6 +1,6 @@
 //! Probes the ports, the MTU and the clocks of peers.
 
-use crate::Handle;
+use crate::Agent;
 use crate::api::membership::Membership;
 use crate::gossip::{GossipHandle, Pinger};
 use futures_util::future::join_all;
@@ -19,7 +19,7 @@ const COMMON_MTUS: [usize; 14] = [576, 1000, 1200, 1280, 1350, 1400, 1420, 1450,
 /// Probes from this node.
 #[derive(Clone)]
 pub(super) struct Prober {
-    pub(super) agent: Handle,
+    pub(super) agent: Agent,
     pub(super) gossip: Option<GossipHandle>,
 }
 

@@ -1,7 +1,7 @@
 //! Measures this node's clock against the cluster's, for the log, the metrics and `clock` checks.
 
 use super::prober::Prober;
-use crate::Handle;
+use crate::Agent;
 use crate::background::{Task, Ticker};
 use crate::gossip::GossipHandle;
 use regrow_control::doctor::clock::{FIX, Offset};
@@ -16,11 +16,11 @@ const SKEWED_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the monitor looks for a reason to measure early.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(crate) fn task(gossip: &GossipHandle, agent: &Handle) -> Task {
+pub(crate) fn task(gossip: &GossipHandle, agent: &Agent) -> Task {
     Task::new("clock", (gossip.clone(), agent.clone()), run).every(POLL_INTERVAL)
 }
 
-async fn run((gossip, agent): (GossipHandle, Handle), mut ticker: Ticker) {
+async fn run((gossip, agent): (GossipHandle, Agent), mut ticker: Ticker) {
     let (gossip, prober) = (&gossip, Prober { agent: agent.clone(), gossip: agent.gossip.clone() });
     let (mut steps, mut is_skewed) = (ClockSteps::default(), false);
     loop {

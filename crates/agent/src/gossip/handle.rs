@@ -1,38 +1,29 @@
 //! The way to the node for everybody else.
 
 use super::address;
-use super::disk::{self, Disk};
 use super::history::MemberHistory;
-use super::node::{self, ASKS, Ask, Bound, Parts};
+use super::node::Ask;
 use super::ping::Pinger;
-use super::settings::GossipSettings;
-use super::start::log;
-use crate::api::membership::{
-    EVENTS_KEPT, JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent,
-};
-use crate::handlers;
-use crate::task::spawn;
+use crate::api::membership::{JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent};
 use regrow_api::BoxFuture;
-use regrow_client::exit::Failure;
-use regrow_gossip::{Config, Coordinate, Event, Gossip, Input, KeyOp, KeyReport, QueryRequest};
+use regrow_gossip::{Coordinate, Gossip, Input, KeyOp, KeyReport, QueryRequest};
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
-use std::time::Duration;
 use tokio::sync::{broadcast, mpsc, oneshot};
 
 /// The membership of this agent. A cheap clone.
 #[derive(Clone)]
 pub struct GossipHandle {
-    asks: mpsc::Sender<Ask>,
-    events: broadcast::Sender<Arc<TimedEvent>>,
-    thread: Arc<Mutex<Option<JoinHandle<()>>>>,
-    history: MemberHistory,
+    pub(crate) asks: mpsc::Sender<Ask>,
+    pub(crate) events: broadcast::Sender<Arc<TimedEvent>>,
+    pub(crate) thread: Arc<Mutex<Option<JoinHandle<()>>>>,
+    pub(crate) history: MemberHistory,
     /// Where its keys are, if it has some.
-    key_file: Option<PathBuf>,
+    pub(crate) key_file: Option<PathBuf>,
     /// The address that its sockets are bound to.
-    source: IpAddr,
+    pub(crate) source: IpAddr,
 }
 
 impl GossipHandle {

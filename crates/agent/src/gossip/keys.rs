@@ -5,9 +5,6 @@
 
 use regrow_client::exit::Failure;
 use regrow_gossip::wire::{Key, Keyring};
-use std::fs::{File, OpenOptions};
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 /// Reads the keys.

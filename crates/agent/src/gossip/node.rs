@@ -35,7 +35,7 @@ const PERSIST_INTERVAL: Duration = Duration::from_millis(500);
 const PORT_TRIES: usize = 32;
 
 /// What others ask of the node.
-pub(super) enum Ask {
+pub(crate) enum Ask {
     /// Feed the machine.
     Do(Input, oneshot::Sender<Result<(), CommandError>>),
     /// Meet these; answered when each has said yes or no. Begins anew after a leave.
@@ -60,7 +60,7 @@ pub(super) struct Bound {
 }
 
 impl Bound {
-    pub fn at(wanted: SocketAddr) -> Result<Bound, Failure> {
+    pub(super) fn at(wanted: SocketAddr) -> Result<Bound, Failure> {
         let refuse = |error: std::io::Error| {
             Failure::failed(format!(
                 "cannot open gossip at {wanted}: {error}\n  choose another with --gossip IP:PORT, any free one with \

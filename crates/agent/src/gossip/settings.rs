@@ -34,7 +34,7 @@ pub struct MessageLimits {
 
 impl MessageLimits {
     /// What is not said here is taken from there.
-    pub fn or(self, other: MessageLimits) -> MessageLimits {
+    pub(crate) fn or(self, other: MessageLimits) -> MessageLimits {
         MessageLimits {
             user_event_size_limit: self.user_event_size_limit.or(other.user_event_size_limit),
             query_size_limit: self.query_size_limit.or(other.query_size_limit),
@@ -43,7 +43,7 @@ impl MessageLimits {
     }
 
     /// Puts what is said into the machine's settings.
-    pub fn set(self, config: &mut Config) {
+    pub(crate) fn set(self, config: &mut Config) {
         for (limit, said) in [
             (&mut config.user_event_bytes_max, self.user_event_size_limit),
             (&mut config.query_bytes_max, self.query_size_limit),
@@ -67,14 +67,14 @@ pub(crate) struct GossipFlags {
 
 impl GossipSettings {
     /// The tags that this node starts with.
-    pub fn tags(&self) -> BTreeMap<String, String> {
+    pub(crate) fn tags(&self) -> BTreeMap<String, String> {
         self.tags.clone().into_iter().collect()
     }
 }
 
 /// The settings that gossip runs with.
 #[derive(Clone, Debug)]
-pub struct GossipSettings {
+pub(crate) struct GossipSettings {
     /// Where to listen, UDP and TCP alike.
     pub bind: SocketAddr,
     /// Where others reach us, when that is not where we listen. Port 0: the one that is listened on.

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 /// Ends after which the file is written anew.
@@ -31,7 +30,7 @@ pub(super) struct Journal {
 
 impl Journal {
     /// Opens it; gives what is pending, oldest first.
-    pub fn open(path: &Path) -> io::Result<(Journal, Vec<(u64, Case)>)> {
+    pub(super) fn open(path: &Path) -> io::Result<(Journal, Vec<(u64, Case)>)> {
         let mut pending = BTreeMap::new();
         match File::open(path) {
             Ok(file) => {
@@ -53,7 +52,7 @@ impl Journal {
     }
 
     /// Writes that a case is to be handled; its number.
-    pub fn add(&mut self, case: &Case) -> io::Result<u64> {
+    pub(super) fn add(&mut self, case: &Case) -> io::Result<u64> {
         let id = self.next;
         self.next += 1;
         self.append(&Entry::Add(id, std::borrow::Cow::Borrowed(case)))?;
@@ -62,7 +61,7 @@ impl Journal {
     }
 
     /// Writes that it was.
-    pub fn done(&mut self, id: u64) -> io::Result<()> {
+    pub(super) fn done(&mut self, id: u64) -> io::Result<()> {
         self.pending.remove(&id);
         self.done += 1;
         if self.done >= DONE_MAX {

@@ -21,7 +21,7 @@ use super::task::spawn;
 use crate::api::membership::TimedEvent;
 use case::Case;
 use journal::Journal;
-use pool::{Job, Line, Shared};
+use pool::{Job, Line, Shared, WAITING_MAX};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 

@@ -169,17 +169,17 @@ async fn handle_one(shared: &Shared, gossip_handle: &GossipHandle, case: &Case) 
 }
 
 /// Happenings waiting for their handlers.
-const WAITING_MAX: usize = 4_096;
+pub(crate) const WAITING_MAX: usize = 4_096;
 
 /// What the handlers share.
 pub(crate) struct Shared {
-    handlers: Vec<Handler>,
-    journal: Mutex<Journal>,
-    line: Line,
+    pub(crate) handlers: Vec<Handler>,
+    pub(crate) journal: Mutex<Journal>,
+    pub(crate) line: Line,
 }
 
 impl Shared {
-    fn done(&self, id: u64) {
+    pub(crate) fn done(&self, id: u64) {
         let written = self.journal.lock().map(|mut journal| journal.done(id));
         if let Ok(Err(error)) = written {
             tracing::error!("cannot write the handlers' journal: {error}");

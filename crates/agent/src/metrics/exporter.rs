@@ -1,6 +1,6 @@
 //! Gathers an agent's metrics.
 
-use crate::handle::Handle;
+use crate::agent::Agent;
 use regrow_api::AgentError;
 
 use regrow_control::metrics::MetricKind::{Counter, Gauge};
@@ -8,7 +8,7 @@ use regrow_control::metrics::{self, Known, Page};
 use regrow_model::run::State;
 use regrow_node::OwnUsage;
 use regrow_node::clock::now;
-use regrow_queue::Queue;
+
 use regrow_store::Status;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
@@ -20,7 +20,7 @@ const ASK_MAX: Duration = Duration::from_secs(2);
 const ENDS: [State; 7] =
     [State::Succeeded, State::Failed, State::Cancelled, State::TimedOut, State::Lost, State::Expired, State::Skipped];
 
-impl Handle {
+impl Agent {
     /// All metrics of this agent, also while the store is unreachable. Errors: `Unavailable`, the agent is ending.
     pub async fn metrics(&self) -> Result<Page, AgentError> {
         // Another agent may lead as soon as this one's lease has ended, whether this one knows it or not.

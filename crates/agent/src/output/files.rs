@@ -1,6 +1,6 @@
 //! Output in this node's files.
 
-use super::super::Handle;
+use super::super::Agent;
 use super::OutputOf;
 use super::filter::Filter;
 use regrow_api::AgentError;
@@ -30,7 +30,7 @@ static SEARCHES: Semaphore = Semaphore::const_new(1);
 
 /// The output of instances in this node's files.
 pub(super) struct Files {
-    agent: Handle,
+    agent: Agent,
     world: World,
     node: Name,
     of: OutputOf,
@@ -42,7 +42,7 @@ pub(super) struct Files {
 impl Files {
     /// Opens the files. `node`: this node.
     pub(super) async fn open(
-        agent: Handle,
+        agent: Agent,
         world: World,
         node: Name,
         of: OutputOf,

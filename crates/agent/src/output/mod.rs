@@ -19,7 +19,7 @@ pub use filter::time as parse_time;
 use super::other_agents::{self, OtherAgents};
 use super::record_store::RecordStore;
 use super::task::spawn;
-use super::{Handle, events};
+use super::{Agent, events};
 use files::{BUSY, CAUGHT_UP, Files, assigned, missing, time_of, time_text};
 use filter::Filter;
 use regrow_api::wire::LogsQuery;
@@ -27,7 +27,6 @@ use regrow_api::{AgentError, Lines, OutputOf};
 use regrow_model::event::EventKind;
 use regrow_model::{InstanceId, Name, Ref, View};
 use regrow_node::World;
-use regrow_node::clock::now;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::task::Poll;
@@ -48,7 +47,7 @@ const RETRY: Duration = Duration::from_secs(5);
 /// What output is read from.
 #[derive(Clone)]
 pub(super) struct Logs {
-    pub(super) agent: Handle,
+    pub(super) agent: Agent,
     pub(super) world: World,
     pub(super) record_store: RecordStore,
     pub(super) others: OtherAgents,

@@ -3,10 +3,9 @@
 use super::rotation::stored;
 use super::wire::{Rotate, Rotated, SetSecret, SetSecrets};
 use super::{rotation, submit};
-use crate::Handle;
-use crate::handle::order;
+use crate::Agent;
 use regrow_api::AgentError;
-use regrow_control::features::secret::{self, Request, SecretError, SecretsStatus};
+use regrow_control::features::secret::{self, Request, SecretsStatus};
 use regrow_encryption::Key;
 use regrow_model::limits::SECRET_BYTES_MAX;
 use regrow_model::secret::{Keyring, SealedValue};
@@ -14,7 +13,7 @@ use regrow_model::{CauseId, Name};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
 
-pub struct SecretsApi(pub(crate) Handle);
+pub(crate) struct SecretsApi(pub(crate) Agent);
 
 impl SecretsApi {
     /// The secrets without their values, and the state of the keys.
@@ -69,7 +68,7 @@ impl SecretsApi {
 }
 
 /// The cluster's keyring. The first call creates it under this node's first master key.
-pub(crate) async fn keyring(agent: &Handle) -> Result<Keyring, AgentError> {
+pub(crate) async fn keyring(agent: &Agent) -> Result<Keyring, AgentError> {
     if stored(agent).await.is_err() {
         submit(agent, Request::CreateKeyring(stored_or_new(agent).await?)).await?;
     }
@@ -77,7 +76,7 @@ pub(crate) async fn keyring(agent: &Handle) -> Result<Keyring, AgentError> {
     stored(agent).await
 }
 
-async fn stored_or_new(agent: &Handle) -> Result<Keyring, AgentError> {
+async fn stored_or_new(agent: &Agent) -> Result<Keyring, AgentError> {
     if let Ok(keyring) = stored(agent).await {
         return Ok(keyring);
     }

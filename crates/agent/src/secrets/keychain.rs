@@ -17,18 +17,19 @@ use tokio::sync::watch;
 #[derive(Clone)]
 pub struct Keychain {
     pub(crate) masters: Arc<MasterKeys>,
-    pub records: watch::Sender<Arc<Records>>,
+    pub(crate) records: watch::Sender<Arc<Records>>,
 }
 
 /// The part of the view that is about secrets.
 #[derive(Default)]
-pub struct Records {
+pub(crate) struct Records {
     pub(super) keyring: Option<Entry<Keyring>>,
     pub(super) encrypts_store: bool,
     secrets: BTreeMap<Name, Entry<StoredSecret>>,
 }
 
 impl Keychain {
+    /// A keychain that reads its master keys from `source`.
     pub fn new(source: MasterKeySource) -> Keychain {
         Keychain { masters: Arc::new(MasterKeys::new(source)), records: watch::Sender::default() }
     }
@@ -61,7 +62,7 @@ impl Keychain {
         Ok(())
     }
 
-    pub fn reader(&self) -> SecretReader {
+    pub(crate) fn reader(&self) -> SecretReader {
         let keychain = self.clone();
         SecretReader::new(move |secret| {
             keychain.open(&secret.name, Some(secret.number)).map_err(|error| error.to_string())

@@ -13,7 +13,7 @@ pub use keychain::Keychain;
 pub(super) use node::task as keyring_task;
 pub use reader::Secrets;
 
-use super::Handle;
+use super::Agent;
 use regrow_api::AgentError;
 use regrow_control::features::secret::Request;
 use regrow_control::reconcile::Command;
@@ -25,7 +25,7 @@ const POLL: Duration = Duration::from_millis(20);
 const WAIT_MAX: Duration = Duration::from_secs(25);
 
 /// Commits a request, and waits until this agent's view has it.
-async fn submit(agent: &Handle, request: Request) -> Result<CauseId, AgentError> {
+async fn submit(agent: &Agent, request: Request) -> Result<CauseId, AgentError> {
     let answer = agent.ask(Command::Secret(Box::new(request))).await?;
     let behind = move |view: &View| (Some(view.revision) < answer.revision).then(|| "the store is slow".to_owned());
     wait_while(agent, behind).await.map(|()| answer.cause)
@@ -33,7 +33,7 @@ async fn submit(agent: &Handle, request: Request) -> Result<CauseId, AgentError>
 
 /// Waits while `reason` says why. Errors: `Unavailable`, with the last reason.
 async fn wait_while(
-    agent: &Handle,
+    agent: &Agent,
     reason: impl Fn(&View) -> Option<String> + Clone + Send + 'static,
 ) -> Result<(), AgentError> {
     let start = tokio::time::Instant::now();

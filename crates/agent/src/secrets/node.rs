@@ -3,7 +3,7 @@
 //! A running agent remembers its keys. Without the report, a lost key file would be noticed only at the next restart.
 
 use super::{Keychain, submit};
-use crate::Handle;
+use crate::Agent;
 use crate::background::{Task, Ticker};
 use crate::store_location::Hosted;
 use regrow_control::features::secret::Request;
@@ -16,11 +16,11 @@ use std::time::{Duration, Instant};
 const INTERVAL: Duration = Duration::from_secs(5);
 const COMMAND_INTERVAL: Duration = Duration::from_secs(3_600);
 
-pub(crate) fn task(agent: &Handle, hosted: &Hosted) -> Task {
+pub(crate) fn task(agent: &Agent, hosted: &Hosted) -> Task {
     Task::new("master-key", (agent.clone(), hosted.clone()), run).every(INTERVAL)
 }
 
-async fn run((agent, hosted): (Handle, Hosted), mut ticker: Ticker) {
+async fn run((agent, hosted): (Agent, Hosted), mut ticker: Ticker) {
     let keychain = agent.keychain();
     let is_command = matches!(keychain.masters.source(), MasterKeySource::Command(_));
     let (mut changes, mut done, mut due) = (keychain.records.subscribe(), None, Instant::now());

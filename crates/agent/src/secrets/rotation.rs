@@ -8,14 +8,14 @@
 
 use super::wire::{Rotate, Rotated};
 use super::{submit, wait_while};
-use crate::Handle;
-use crate::handle::order;
+use crate::Agent;
+use crate::agent::order;
 use regrow_api::AgentError;
 use regrow_control::features::secret::{Request, SecretError, rotation};
 use regrow_encryption::Key;
 use regrow_model::secret::Keyring;
 
-pub(super) async fn rotate(agent: &Handle, Rotate { data_key, dry_run }: Rotate) -> Result<Rotated, AgentError> {
+pub(super) async fn rotate(agent: &Agent, Rotate { data_key, dry_run }: Rotate) -> Result<Rotated, AgentError> {
     agent.check_store()?;
     let old = stored(agent).await?;
     let new = rewrapped(agent, old.clone(), data_key).await?;
@@ -33,7 +33,7 @@ pub(super) async fn rotate(agent: &Handle, Rotate { data_key, dry_run }: Rotate)
     Ok(Rotated { from, to, absent })
 }
 
-async fn rewrapped(agent: &Handle, old: Keyring, add_key: bool) -> Result<Keyring, AgentError> {
+async fn rewrapped(agent: &Agent, old: Keyring, add_key: bool) -> Result<Keyring, AgentError> {
     let new = agent.keychain().blocking(move |keychain| {
         let master = keychain.masters.read()?.remove(0);
         let keys = (0..old.data_keys.len())
@@ -45,6 +45,6 @@ async fn rewrapped(agent: &Handle, old: Keyring, add_key: bool) -> Result<Keyrin
     new.await.map_err(AgentError::Refused)
 }
 
-pub(super) async fn stored(agent: &Handle) -> Result<Keyring, AgentError> {
+pub(super) async fn stored(agent: &Agent) -> Result<Keyring, AgentError> {
     agent.look(|it| it.view().keyring.as_deref().cloned()).await?.ok_or_else(|| order(&SecretError::NoKeyring.into()))
 }

@@ -1,6 +1,5 @@
 //! The requests and responses about secrets.
 
-use regrow_api::mount::name;
 use regrow_model::{Name, Ref};
 use regrow_text::Secret;
 use serde::{Deserialize, Serialize};

@@ -16,7 +16,7 @@ mod space;
 pub(super) use process::MemberProcess;
 pub(super) use space::task as space_task;
 
-use super::Handle;
+use super::Agent;
 use super::record_store::Lease;
 use crate::background::{Task, Ticker};
 use regrow_client::credentials::{Access, Endpoints};
@@ -51,7 +51,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(10);
 /// Runs the member of a node as the record says.
 pub(super) struct MemberSupervisor {
     pub(super) node: Name,
-    pub(super) agent: Handle,
+    pub(super) agent: Agent,
     pub(super) switch: Switch,
     pub(super) lease: Lease,
     pub(super) access: Access,

@@ -1,6 +1,6 @@
 //! The leader's part: members whose nodes are gone for good are replaced.
 
-use super::super::Handle;
+use super::super::Agent;
 use crate::background::Ticker;
 
 use regrow_client::credentials::{Access, Endpoints};
@@ -17,13 +17,13 @@ use std::time::Duration;
 pub(super) const PERIOD: Duration = Duration::from_secs(3);
 
 pub(super) struct MemberReplacement {
-    agent: Handle,
+    agent: Agent,
     switch: Switch,
     access: Access,
 }
 
 impl MemberReplacement {
-    pub(super) fn new(agent: Handle, switch: Switch, access: Access) -> MemberReplacement {
+    pub(super) fn new(agent: Agent, switch: Switch, access: Access) -> MemberReplacement {
         MemberReplacement { agent, switch, access }
     }
 

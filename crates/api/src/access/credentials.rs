@@ -18,6 +18,7 @@ pub struct Credentials<'a> {
 }
 
 impl<'a> Credentials<'a> {
+    /// The credentials in the headers of a request.
     pub fn of(headers: &'a HeaderMap) -> Credentials<'a> {
         let bytes = |value: &'a HeaderValue| value.as_bytes();
         Credentials {

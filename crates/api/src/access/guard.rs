@@ -114,6 +114,7 @@ impl Guard {
         )
     }
 
+    /// The limits on the rate of requests.
     pub fn rates(&self) -> &RateLimits {
         &self.1
     }

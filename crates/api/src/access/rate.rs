@@ -36,6 +36,7 @@ pub struct RateLimit {
 pub enum Key {
     /// An address, and on this machine the user.
     Client(IpAddr, Option<u32>),
+    /// An account that somebody tries to log in to.
     Login(String),
 }
 
@@ -43,6 +44,7 @@ pub enum Key {
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("too many requests: try again in {seconds} s")]
 pub struct TooMany {
+    /// Time until the next request is admitted.
     pub seconds: u64,
 }
 
@@ -64,6 +66,7 @@ impl RateLimit {
         RateLimit::new(Quota::per_second(rate).allow_burst(rate.saturating_mul(BURST_SECONDS)))
     }
 
+    /// So many requests a minute for each key.
     pub fn per_minute(rate: u32) -> RateLimit {
         RateLimit::new(Quota::per_minute(NonZeroU32::new(rate).unwrap_or(NonZeroU32::MIN)))
     }
@@ -87,6 +90,7 @@ impl RateLimit {
         keys.iter().flatten().filter(|_| !RateLimit::exempts(caller)).try_for_each(|key| self.count(key))
     }
 
+    /// Counts a request, and refuses it above the limit.
     pub fn count(&self, key: &Key) -> Result<(), TooMany> {
         if self.requests.fetch_add(1, Ordering::Relaxed).is_multiple_of(FORGET_EVERY) {
             self.counters.retain_recent();

@@ -20,6 +20,7 @@ pub struct RequestContext {
 }
 
 impl RequestContext {
+    /// The context of one request.
     pub fn new(caller: Arc<Caller>, from: Source, audit: Audit) -> RequestContext {
         RequestContext { caller, from, audit }
     }

@@ -34,6 +34,7 @@ pub struct GuardedStore {
 }
 
 impl GuardedStore {
+    /// The store as the caller of `context` may use it.
     pub fn new(inner: Arc<dyn Store>, context: RequestContext) -> GuardedStore {
         GuardedStore { inner, context, is_checked: false }
     }

@@ -29,6 +29,7 @@ pub struct Messages {
 }
 
 impl Messages {
+    /// `bytes_max`: the limit of one message.
     pub fn new(body: RecvStream, bytes_max: usize) -> Self {
         Self { body, received: Bytes::new(), bytes_max }
     }

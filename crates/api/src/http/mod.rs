@@ -55,7 +55,9 @@ pub trait ConnectionApi: Send + Sync {
 
 /// A request over HTTP/2, and the way to send its response.
 pub struct Call {
+    /// The request.
     pub request: Request<RecvStream>,
+    /// Sends its response.
     pub respond: SendResponse<Bytes>,
 }
 

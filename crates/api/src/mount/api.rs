@@ -96,7 +96,7 @@ impl Api {
         &self.paths
     }
 
-    pub fn permissions(&self) -> &'static [Permission] {
+    pub(super) fn permissions(&self) -> &'static [Permission] {
         self.permissions
     }
 
@@ -108,7 +108,7 @@ impl Api {
         self.dialect
     }
 
-    pub fn rule(&self) -> CrossOrigin {
+    pub(super) fn rule(&self) -> CrossOrigin {
         self.cross_origin
     }
 

@@ -64,10 +64,12 @@ pub fn lines(lines: Lines) -> Response {
     ([(header::CONTENT_TYPE, "application/x-ndjson")], Body::from_stream(stream)).into_response()
 }
 
+/// The refusal of a wrong request.
 pub fn usage(error: String) -> Refusal {
     Refusal { kind: RefusalKind::Usage, error }
 }
 
+/// The refusal of a request for something that does not exist.
 pub fn not_found(error: String) -> Refusal {
     Refusal { kind: RefusalKind::NotFound, error }
 }

@@ -39,6 +39,7 @@ pub enum Role {
 }
 
 impl Role {
+    /// Its name in certificates.
     pub fn as_str(self) -> &'static str {
         match self {
             Role::Admin => "admin",
@@ -54,17 +55,23 @@ pub(crate) type Names = Vec<String>;
 /// A certificate to issue.
 #[derive(Clone, Debug)]
 pub struct CertificateRequest {
+    /// The name of the node or person.
     pub subject: String,
     /// `None`: a certificate of a node.
     pub role: Option<Role>,
+    /// The host names and addresses that it is valid for.
     pub names: Names,
+    /// How long it is valid.
     pub days: u32,
 }
 
 /// A certificate and its private key, as PEM.
 pub struct IssuedCertificate {
+    /// The certificate, as PEM.
     pub certificate: String,
+    /// Its private key, as PEM.
     pub key: String,
+    /// Its fields.
     pub info: CertificateInfo,
 }
 

@@ -14,15 +14,23 @@ const SOON_SECONDS: i64 = 30 * 86_400;
 /// The fields of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificateInfo {
+    /// The name of the node or person.
     pub subject: String,
     /// `authority`, `node`, or a client's role.
     pub unit: String,
+    /// Its serial number, in hex.
     pub serial: String,
+    /// The same as bytes.
     pub raw_serial: Vec<u8>,
+    /// The host names and addresses that it is valid for.
     pub names: Vec<String>,
+    /// The name of the authority.
     pub issuer: String,
+    /// The start of its validity, in seconds since 1970.
     pub from: i64,
+    /// The end of its validity, in the same unit.
     pub until: i64,
+    /// The subject's public key.
     pub public_key: Vec<u8>,
 }
 
@@ -110,6 +118,7 @@ impl RevocationLists {
         self.0.iter().filter_map(|list| x509_parser::parse_x509_crl(list).ok()).map(|(_, list)| list)
     }
 
+    /// Whether there is no list.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

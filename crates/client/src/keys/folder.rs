@@ -4,9 +4,9 @@ use crate::exit::Failure;
 use regrow_api::access::Material;
 use regrow_store::tls::Tls;
 use regrow_text::pem::{self, PemError};
-use std::fs::{DirBuilder, File, OpenOptions};
-use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::fs::DirBuilder;
+
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 /// Certificates of the trusted authorities.

@@ -16,28 +16,8 @@ pub(super) fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time
     // Templates that print this time would change, and be loaded, because of another folder alone.
     let spec = &resolved.spec;
     let same = old.filter(|old| old.name == spec.cluster && old.governor == spec.governor && old.store == spec.store);
-    let wanted = desired::Cluster {
-        name: spec.cluster.clone(),
-        root: resolved.root.clone(),
-        governor: spec.governor.clone(),
-        store: spec.store.clone(),
-        logs: spec.logs.clone(),
-        pools: spec.pools.clone(),
-        access: spec.access.clone(),
-        scripts: spec.scripts.clone(),
-        notify: spec.notify.clone(),
-        chat: spec.chat.clone(),
-        cause: cause.clone(),
-        at: same.map_or(now, |same| same.at),
-    };
-    let settings = |cluster: &desired::Cluster| {
-        let desired::Cluster { governor, store, access, scripts, notify, chat, logs, pools, .. } = cluster;
-        serde_json::json!([
-            governor,
-            store,
-            {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs, "pools": pools},
-        ])
-    };
+    let wanted = desired::Cluster::of(spec, &resolved.root, cause.clone(), same.map_or(now, |same| same.at));
+    let settings = desired::Cluster::settings;
     if same.is_none_or(|same| same.root != wanted.root || settings(same) != settings(&wanted)) {
         let object = Ref::new(Kind::Cluster, &wanted.name);
         let difference = Difference::between(object, old.map(settings).as_ref(), &settings(&wanted))

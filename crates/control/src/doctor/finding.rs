@@ -50,7 +50,7 @@ impl Finding {
         Finding { fix: Some(fix.into()), ..self }
     }
 
-    fn unreadable(subject: &str, why: &str) -> Finding {
+    pub(crate) fn unreadable(subject: &str, why: &str) -> Finding {
         Finding::note(format!("cannot check {subject}: {why}"))
     }
 }

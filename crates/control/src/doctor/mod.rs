@@ -17,4 +17,3 @@ mod tests;
 pub use docker::{DockerFacts, docker};
 
 pub use finding::{Finding, Reading, Severity};
-use serde::{Deserialize, Serialize};

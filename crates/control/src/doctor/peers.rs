@@ -37,7 +37,7 @@ pub enum Service {
 }
 
 impl Service {
-    pub fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Service::Gossip => "gossip",
             Service::Http => "HTTP API",

@@ -132,3 +132,10 @@ pub struct Spec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<Box<Replica>>,
 }
+
+impl Spec {
+    /// The spec that has only a name.
+    pub fn empty(cluster: &Name) -> Spec {
+        serde_json::from_value(serde_json::json!({"cluster": cluster})).expect("every section has a default")
+    }
+}

@@ -9,10 +9,10 @@ pub(crate) mod protocol;
 pub(crate) mod registered;
 pub(crate) mod request;
 
+use crate::probe;
 use crate::provider::docker::Containers;
 use crate::release::Release;
 use crate::secrets::SecretReader;
-use crate::{http, probe};
 use clock::Clock;
 use regrow_http::Target;
 use regrow_model::plan::CheckTarget;

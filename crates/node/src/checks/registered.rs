@@ -2,7 +2,7 @@
 
 use super::{Limits, protocol, request};
 use crate::exec::{self, Exec, Leftovers};
-use crate::{World, http, probe};
+use crate::{World, probe};
 use regrow_model::registry::{Definition, Health, Probe};
 use std::time::Duration;
 

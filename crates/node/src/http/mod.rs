@@ -7,10 +7,10 @@ mod answer;
 use answer::Answer;
 pub use answer::ReadMode;
 use http::{HeaderName, HeaderValue};
+use regrow_http::Response;
 use regrow_http::Target;
-pub(crate) use regrow_http::authority;
+use regrow_http::response::cut;
 use regrow_http::tls::Tls;
-use regrow_http::{Response, cut};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
@@ -21,14 +21,17 @@ pub(crate) const CHECK_BYTES_MAX: usize = 16 << 10;
 /// What is sent, beside the headers that every request has.
 #[derive(Debug)]
 pub struct Request<'a> {
+    /// Where to.
     pub target: &'a Target,
     /// `GET`, `POST` …
     pub method: &'a str,
     /// `Host` and `User-Agent` replace the defaults.
     pub headers: Vec<(HeaderName, HeaderValue)>,
+    /// Empty for none.
     pub body: &'a [u8],
     /// For an `https://` target.
     pub tls: Tls,
+    /// How much of the response is needed.
     pub mode: ReadMode,
 }
 

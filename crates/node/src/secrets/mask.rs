@@ -72,6 +72,7 @@ impl std::fmt::Debug for Mask {
 }
 
 impl Mask {
+    /// A mask that hides these secrets.
     pub fn new<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> Mask {
         let (mut plain, mut patterns) = (BTreeSet::<String>::new(), BTreeSet::new());
         for value in secrets.into_iter().map(Secret::expose) {

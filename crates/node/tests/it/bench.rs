@@ -157,7 +157,7 @@ pub(crate) fn shim() -> ShimCommand {
 
 /// The test program.
 pub(crate) fn program() -> PathBuf {
-    PathBuf::from(env!("CARGO_BIN_EXE_regrow-effects-test"))
+    PathBuf::from(env!("CARGO_BIN_EXE_regrow-node-test"))
 }
 
 pub(crate) fn id(text: &str) -> InstanceId {

@@ -10,6 +10,5 @@ mod protocols;
 mod proxy;
 mod refusals;
 mod requests;
-mod runs;
 mod stops;
 mod telling;

@@ -1,8 +1,8 @@
 use clap::{Args, Subcommand};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
-pub use regrow_client::node::order;
-pub use regrow_client::node::until_empty;
+pub(crate) use regrow_client::node::order;
+pub(crate) use regrow_client::node::until_empty;
 pub(crate) use regrow_client::node::until_gone;
 use regrow_client::target::Target;
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};

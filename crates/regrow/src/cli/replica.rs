@@ -2,7 +2,7 @@
 
 use crate::cli::apply::until_healthy;
 use clap::Args;
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_agent::config::Flags;
 
 use regrow_client::bundle;
@@ -24,7 +24,7 @@ const LOG_LINES: &str = "20";
 
 #[derive(Args)]
 #[command(next_help_heading = "Replica")]
-pub struct Replica {
+pub(crate) struct Replica {
     /// Start the spec as a replica with this name, beside the real cluster; run its tests, and remove it
     #[arg(long = "as", id = "replica", value_name = "NAME")]
     pub(crate) name: Option<Name>,
@@ -90,7 +90,7 @@ impl Replica {
         }
     }
 
-    async fn test(&self, agent: &Handle, resolved: Resolved, target: &Target) -> Result<(), Failure> {
+    async fn test(&self, agent: &Agent, resolved: Resolved, target: &Target) -> Result<(), Failure> {
         let plan = resolved.spec.replica.clone().unwrap_or_default();
         let (cluster, groups) =
             (resolved.spec.cluster.clone(), resolved.spec.groups.keys().cloned().collect::<Vec<_>>());

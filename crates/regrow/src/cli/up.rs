@@ -81,7 +81,7 @@ impl Up {
 }
 
 /// Prints the status once everything is healthy.
-async fn show_when_ready(agent: regrow_agent::Handle) -> Result<(), Failure> {
+async fn show_when_ready(agent: regrow_agent::Agent) -> Result<(), Failure> {
     loop {
         let status: Status = agent.status().await.map_err(Failure::failed)?;
         if status.health == Overall::Healthy {

@@ -14,7 +14,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json};
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, lines, name, read};
@@ -32,7 +32,7 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API of a registry.
-pub fn api(registry: Shared, agent: Handle) -> Api {
+pub fn api(registry: Shared, agent: Agent) -> Api {
     Api::new("/api", PERMISSIONS)
         .route("/api/tokens", get(list).post(create).layer(Extension(agent)))
         .route("/api/tokens/{id}", get(show))
@@ -48,7 +48,7 @@ async fn list(State(registry): State<Shared>) -> Answered<Vec<TokenLine>> {
 async fn create(
     State(registry): State<Shared>,
     Extension(context): Extension<RequestContext>,
-    Extension(agent): Extension<Handle>,
+    Extension(agent): Extension<Agent>,
     body: Bytes,
 ) -> Answered<CreatedToken> {
     let request: TokenRequest = read(body)?;

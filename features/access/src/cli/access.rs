@@ -48,6 +48,7 @@ enum Verb {
 }
 
 impl Access {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {

@@ -32,6 +32,7 @@ pub struct Audit {
 }
 
 impl Audit {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let who = self.who.map(|who| format!("&who={}", escaped(&who))).unwrap_or_default();
         let path = format!("/api/audit?last={}&follow={}{who}", self.last, self.follow);

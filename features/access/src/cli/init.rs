@@ -33,6 +33,7 @@ pub struct Init {
 }
 
 impl Init {
+    /// Runs the command.
     pub fn run(self, target: &Target) -> Result<(), Failure> {
         let data = data_folder(target.data.as_deref(), true);
         let node = node_name(self.node.as_deref())?;

@@ -35,6 +35,7 @@ pub struct Login {
 pub struct Logout {}
 
 impl Login {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let ((client, address), folder) = (with_saved_login(target)?, saved_login::folder()?);
         folder.create()?;
@@ -70,6 +71,7 @@ impl Login {
 }
 
 impl Logout {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let (client, address) = with_saved_login(target)?;
         if saved_login::token(&address).is_none() {

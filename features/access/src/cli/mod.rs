@@ -1,8 +1,13 @@
 //! The commands for keys, tokens, logins and the audit log.
 
+/// `regrow access`.
 pub mod access;
+/// `regrow audit`.
 pub mod audit;
+/// `regrow init`.
 pub mod init;
 pub mod key;
+/// `regrow login` and `regrow logout`.
 pub mod login;
+/// `regrow token`.
 pub mod token;

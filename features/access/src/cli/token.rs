@@ -88,6 +88,7 @@ fn secret(text: &str) -> Result<String, &'static str> {
 }
 
 impl Token {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {

@@ -6,5 +6,5 @@ mod id_token;
 mod ldap;
 mod oidc;
 
-pub use ldap::Directory;
-pub use oidc::Provider;
+pub(crate) use ldap::Directory;
+pub(crate) use oidc::Provider;

@@ -19,7 +19,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(10);
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 /// A provider, as it describes itself now.
-pub struct Provider {
+pub(crate) struct Provider {
     settings: Oidc,
     ca: Option<PathBuf>,
     secret: Option<Secret>,
@@ -28,7 +28,7 @@ pub struct Provider {
 
 impl Provider {
     /// Reads the provider's description. `root`: the spec's folder; `secret`: that of `settings.client_secret`.
-    pub async fn discover(settings: &Oidc, root: &str, secret: Option<Secret>) -> Result<Provider, String> {
+    pub(crate) async fn discover(settings: &Oidc, root: &str, secret: Option<Secret>) -> Result<Provider, String> {
         let ca = settings.ca.as_ref().map(|ca| Path::new(root).join(ca));
         let mut provider = Provider { settings: settings.clone(), ca, secret, metadata: Value::Null };
         let issuer = settings.issuer.trim_end_matches('/');
@@ -41,7 +41,7 @@ impl Provider {
     }
 
     /// Where a browser logs in. `verifier`: a secret that only this browser has.
-    pub fn authorization_url(&self, redirect: &str, state: &str, verifier: &Secret) -> Result<String, String> {
+    pub(crate) fn authorization_url(&self, redirect: &str, state: &str, verifier: &Secret) -> Result<String, String> {
         let (url, challenge) = (self.url("authorization_endpoint")?, challenge(verifier));
         let query = encoded(&[
             ("response_type", "code"),
@@ -57,7 +57,7 @@ impl Provider {
     }
 
     /// The person whose browser has come back with this code.
-    pub async fn by_code(&self, code: &Secret, redirect: &str, verifier: &Secret) -> Result<Person, String> {
+    pub(crate) async fn by_code(&self, code: &Secret, redirect: &str, verifier: &Secret) -> Result<Person, String> {
         let form = [
             ("grant_type", "authorization_code"),
             ("code", code.expose()),
@@ -68,12 +68,12 @@ impl Provider {
     }
 
     /// Begins a login on another device. Returns the provider's answer (RFC 8628 3.2).
-    pub async fn device_code(&self) -> Result<Value, String> {
+    pub(crate) async fn device_code(&self) -> Result<Value, String> {
         accepted(self.post("device_authorization_endpoint", &[("scope", &self.scope())]).await?)
     }
 
     /// The person who has confirmed a device code; `None`: nobody has yet.
-    pub async fn by_device_code(&self, code: &Secret) -> Result<Option<Person>, String> {
+    pub(crate) async fn by_device_code(&self, code: &Secret) -> Result<Option<Person>, String> {
         let form = [("grant_type", "urn:ietf:params:oauth:grant-type:device_code"), ("device_code", code.expose())];
         let tokens = self.post("token_endpoint", &form).await?;
         match tokens["error"].as_str() {

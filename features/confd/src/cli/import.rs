@@ -33,6 +33,7 @@ pub struct Confd {
 }
 
 impl Confd {
+    /// Runs the command.
     pub fn run(self) -> Result<(), Failure> {
         let settings = read_confd_settings(&self.confdir, None)?;
         if settings.noop || settings.sync_only {

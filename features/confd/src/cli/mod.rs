@@ -49,6 +49,7 @@ enum Verb {
 }
 
 impl Template {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         match self.verb {
             Verb::Run(command) => command.run(target).await,

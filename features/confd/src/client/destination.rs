@@ -21,7 +21,7 @@ use tempfile::NamedTempFile;
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A rendered file, and how it is installed.
-pub struct Destination<'a> {
+pub(crate) struct Destination<'a> {
     /// What should be there.
     pub file: File,
     /// The resource with the commands; `None`: none are run.
@@ -34,7 +34,7 @@ pub struct Destination<'a> {
 
 impl Destination<'_> {
     /// Whether the file on disk has this content, mode and owner.
-    pub fn is_in_place(&self) -> bool {
+    pub(crate) fn is_in_place(&self) -> bool {
         let File { destination, content, mode, keeps_mode, owner, .. } = &self.file;
         let Some(found) = fs::metadata(destination).ok().filter(fs::Metadata::is_file) else { return false };
         let has_owner = |owner: &str| regrow_node::owner::ids(owner) == Ok((found.uid().into(), found.gid().into()));
@@ -44,7 +44,7 @@ impl Destination<'_> {
     }
 
     /// Returns whether there was anything to do. An error says which file is in place.
-    pub async fn update(&self) -> Result<bool, String> {
+    pub(crate) async fn update(&self) -> Result<bool, String> {
         let destination = &self.file.destination;
         if fs::metadata(destination).is_ok_and(|found| !found.is_file()) {
             return Err(format!("{destination} is not a regular file"));

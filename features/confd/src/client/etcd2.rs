@@ -16,7 +16,7 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/');
 const MISSING: [u64; 2] = [100, 104];
 
 /// The keys at and below `prefixes`, from the server at `url`.
-pub async fn read(url: &str, ca: Option<&Path>, prefixes: &[String]) -> Result<Values, String> {
+pub(crate) async fn read(url: &str, ca: Option<&Path>, prefixes: &[String]) -> Result<Values, String> {
     let mut values = Values::new();
     for prefix in prefixes {
         let path = utf8_percent_encode(prefix, ESCAPED);

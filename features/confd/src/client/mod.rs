@@ -3,9 +3,9 @@
 //! Errors are sentences for people.
 
 mod destination;
-pub mod etcd2;
-pub mod redis;
+pub(crate) mod etcd2;
+pub(crate) mod redis;
 mod tree;
 
-pub use destination::Destination;
-pub use tree::{read_key_files, read_resource, resource_files};
+pub(crate) use destination::Destination;
+pub(crate) use tree::{read_key_files, read_resource, resource_files};

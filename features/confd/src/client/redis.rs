@@ -10,7 +10,7 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The keys at and below `prefixes`. `node`: `HOST:PORT[/DB]`. `separator`: what stands for `/` in Redis.
-pub async fn read(
+pub(crate) async fn read(
     node: &str,
     password: Option<&Secret>,
     separator: &str,

@@ -9,19 +9,19 @@ use std::path::{Path, PathBuf};
 const DEPTH_MAX: usize = 8;
 
 /// All `*.toml` below `conf.d`, in the order of their paths.
-pub fn resource_files(confdir: &Path) -> Result<Vec<PathBuf>, String> {
+pub(crate) fn resource_files(confdir: &Path) -> Result<Vec<PathBuf>, String> {
     files(&confdir.join("conf.d"), "*.toml", 0)
 }
 
 /// A resource and the text of its source.
-pub fn read_resource(confdir: &Path, file: &Path, prefix: Option<&str>) -> Result<(Resource, String), String> {
+pub(crate) fn read_resource(confdir: &Path, file: &Path, prefix: Option<&str>) -> Result<(Resource, String), String> {
     let resource = Resource::parse(&regrow_text::read(file).map_err(|error| error.to_string())?, prefix)?;
     let source = regrow_text::read_exact(&confdir.join("templates").join(&resource.src));
     Ok((resource, source.map_err(|error| error.to_string())?))
 }
 
 /// The keys of YAML files, and of the files in folders whose names match `filter`. Later ones win.
-pub fn read_key_files(paths: &[PathBuf], filter: &str) -> Result<Values, String> {
+pub(crate) fn read_key_files(paths: &[PathBuf], filter: &str) -> Result<Values, String> {
     let mut values = Values::new();
     for path in paths {
         for file in if path.is_dir() { files(path, filter, 0)? } else { vec![path.clone()] } {

@@ -5,10 +5,10 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Values by their keys, which begin with `/`.
-pub type Values = BTreeMap<String, Vec<u8>>;
+pub(crate) type Values = BTreeMap<String, Vec<u8>>;
 
 /// `DATABASE_HOST` is `/database/host`.
-pub fn of_environment(variables: &BTreeMap<String, String>, prefixes: &[String]) -> Values {
+pub(crate) fn of_environment(variables: &BTreeMap<String, String>, prefixes: &[String]) -> Values {
     let starts: Vec<String> =
         prefixes.iter().map(|it| it.trim_start_matches('/').replace('/', "_").to_uppercase()).collect();
     let wanted = variables.iter().filter(|(name, _)| starts.iter().any(|start| name.starts_with(start)));
@@ -16,7 +16,7 @@ pub fn of_environment(variables: &BTreeMap<String, String>, prefixes: &[String])
 }
 
 /// Adds a file of YAML or JSON. Maps are folders, and so are lists, with the names 0, 1 and so on.
-pub fn add_file(values: &mut Values, text: &str) -> Result<(), String> {
+pub(crate) fn add_file(values: &mut Values, text: &str) -> Result<(), String> {
     let root: Value = serde_json::from_str(text).or_else(|_| serde_saphyr::from_str(text)).map_err(|error| {
         format!(
             "it is not valid YAML{}",
@@ -34,7 +34,7 @@ pub fn add_file(values: &mut Values, text: &str) -> Result<(), String> {
 }
 
 /// The prefixes that do not begin with another one.
-pub fn outermost(prefixes: impl Iterator<Item = String>) -> Vec<String> {
+pub(crate) fn outermost(prefixes: impl Iterator<Item = String>) -> Vec<String> {
     let mut all: Vec<String> = prefixes.collect();
     all.sort();
     all.dedup_by(|inner, outer| inner.starts_with(outer.as_str()));

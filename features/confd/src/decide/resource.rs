@@ -22,8 +22,8 @@ pub struct Resource {
     /// A shell command; empty for none.
     pub reload_cmd: String,
     check_cmd: String,
-    pub keys: Vec<String>,
-    pub prefix: String,
+    pub(crate) keys: Vec<String>,
+    pub(crate) prefix: String,
     /// After [`Resource::parse`], four octal digits.
     pub mode: Option<String>,
     uid: Option<u32>,

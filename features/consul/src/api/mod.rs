@@ -30,7 +30,7 @@ pub use routes::api;
 pub use session::reap as reap_sessions;
 
 use crate::registry::RegistryApi;
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_agent::api::membership::Membership;
 
 use regrow_store::Store;
@@ -53,17 +53,17 @@ pub struct Consul {
     store: Arc<dyn Store>,
     events: Events,
     registry: Arc<RegistryApi>,
-    agent: Handle,
+    agent: Agent,
     membership: Option<Arc<dyn Membership>>,
     responses: blocking::ResponseCache,
     waking: Semaphore,
 }
 
 impl Consul {
-    pub fn new(
+    pub(crate) fn new(
         ConsulBackend { datacenter, store, events }: ConsulBackend,
         registry: Arc<RegistryApi>,
-        agent: Handle,
+        agent: Agent,
         membership: Option<Arc<dyn Membership>>,
     ) -> Consul {
         let (responses, waking) = (blocking::ResponseCache::default(), Semaphore::new(blocking::WAKING_MAX));

@@ -49,6 +49,7 @@ enum Resolver {
 }
 
 impl Dns {
+    /// Runs the command.
     pub fn run(self, target: &Target) -> Result<(), Failure> {
         let Verb::Setup { resolver, mut address, write } = self.verb;
         if address.is_empty() {

@@ -1,4 +1,6 @@
 //! `regrow service` and `regrow dns`.
 
+/// `regrow dns`.
 pub mod dns;
+/// `regrow service`.
 pub mod service;

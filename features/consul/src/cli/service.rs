@@ -81,6 +81,7 @@ struct Options {
 }
 
 impl Service {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let (change, Options { node, dry_run, json }) = match self.verb {
             Verb::Ls { json } => return ls(target, json).await,

@@ -27,7 +27,7 @@ const FORWARDS_MAX: usize = 256;
 /// The pause after an error of a socket, as when there are too many open files.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
 /// Answers queries until the future is dropped. `own`: this node. Errors: the thread cannot be set up.
-pub async fn serve(listener: &DnsListener, config: DnsConfig, catalogs: Catalogs, own: Id) -> io::Result<()> {
+pub(crate) async fn serve(listener: &DnsListener, config: DnsConfig, catalogs: Catalogs, own: Id) -> io::Result<()> {
     let responder = Arc::new(Responder::new(config, catalogs, own));
     let (udp, tcp) = (listener.udp.try_clone()?, listener.tcp.try_clone()?);
     let (mut result, ended) = oneshot::channel();

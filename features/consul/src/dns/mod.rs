@@ -16,4 +16,4 @@ mod tests;
 mod udp;
 mod zone;
 
-pub use listen::serve;
+pub(crate) use listen::serve;

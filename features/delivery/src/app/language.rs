@@ -29,7 +29,7 @@ pub enum Language {
 type Commands<'a> = &'a dyn Fn(&str, &[&str]) -> Command;
 
 impl Language {
-    pub fn of(folder: &Path) -> Vec<Language> {
+    pub(crate) fn of(folder: &Path) -> Vec<Language> {
         let has = |file: &str| folder.join(file).is_file();
         let is_project = regrow_text::read(&folder.join("pyproject.toml")).is_ok_and(|text| text.contains("[project]"));
         let all = [

@@ -45,9 +45,9 @@ pub struct App {
     /// The entries of its Procfile.
     pub processes: Vec<Process>,
     #[serde(skip)]
-    pub folder: PathBuf,
+    pub(crate) folder: PathBuf,
     #[serde(skip)]
-    pub options: Options,
+    pub(crate) options: Options,
 }
 
 /// The files of an app as they are installed.

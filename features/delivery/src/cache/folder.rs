@@ -120,7 +120,7 @@ impl Cache {
         let _ = fs::remove_dir_all(self.root.join("uploads"));
     }
 
-    pub fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), CacheError> {
+    pub(crate) fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), CacheError> {
         let mut file = self.temporary()?;
         file.write_all(bytes).and_then(|()| persist(file, path)).map_err(|source| self.disk(source))
     }

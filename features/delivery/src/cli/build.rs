@@ -44,6 +44,7 @@ pub struct Build {
 }
 
 impl Build {
+    /// Runs the command.
     pub fn run(self, target: &Target) -> Result<(), Failure> {
         let (spec, root) = self.spec.read()?;
         if spec.builds.is_empty() {

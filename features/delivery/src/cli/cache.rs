@@ -47,6 +47,7 @@ enum Verb {
 }
 
 impl Cache {
+    /// Runs the command.
     pub fn run(self) -> Result<(), Failure> {
         match self.verb {
             Verb::Status { json } => {

@@ -44,6 +44,7 @@ pub struct BuildImage {
 }
 
 impl BuildImage {
+    /// Runs the command.
     pub fn run(self) -> Result<(), Failure> {
         let (destination, folder) = (Destination::new(&self.tag, self.out.as_deref())?, self.folder.display());
         let AppFlags { name, exclude, runtime, no_install } = &self.app;

@@ -22,6 +22,7 @@ use regrow_client::exit::Failure;
 use regrow_model::spec::Spec;
 use std::path::{Path, PathBuf};
 
+#[expect(missing_docs, reason = "a comment here would replace the help of the commands that have this flag")]
 #[derive(Args)]
 pub struct CacheFolder {
     /// The folder of the cache. Default: ~/.cache/regrow
@@ -39,6 +40,7 @@ impl CacheFolder {
         folder.map(crate::cache::Cache::new).ok_or_else(missing)
     }
 
+    /// A temporary folder in the cache.
     pub fn scratch(&self) -> Result<Scratch, Failure> {
         Ok(Scratch::new(&self.open()?)?)
     }
@@ -67,6 +69,7 @@ fn is_trusted(file: &Path) -> bool {
     file.symlink_metadata().is_ok_and(|file| owners.contains(&file.uid()))
 }
 
+/// Reads a spec; also returns its folder.
 pub fn read_spec(path: &Path) -> Result<(Spec, PathBuf), Failure> {
     let bundle = bundle::read(path)?;
     let resolved = bundle.resolve().map_err(|errors| Failure::usage(errors.render(&bundle.files, false)))?;

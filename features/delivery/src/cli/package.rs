@@ -48,6 +48,7 @@ pub struct Package {
 }
 
 impl Package {
+    /// Runs the command.
     pub fn run(mut self) -> Result<(), Failure> {
         let app = self.app.read(&self.folder)?;
         let package = package::Package::new(app, self.version.as_deref(), &self.maintainer, &self.depends)?;

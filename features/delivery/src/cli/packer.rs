@@ -73,6 +73,7 @@ struct Input {
 }
 
 impl Packer {
+    /// Runs the command.
     pub async fn run(self) -> Result<(), Failure> {
         let runtime = Handle::current();
         tokio::task::spawn_blocking(move || self.verb.run(&runtime)).await.map_err(Failure::failed)?

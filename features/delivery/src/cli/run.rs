@@ -29,6 +29,7 @@ pub struct Run {
 }
 
 impl Run {
+    /// Runs the command.
     pub fn run(self) -> Result<(), Failure> {
         let (spec, root) = self.spec.read()?;
         let wanted = self.words[0].to_string_lossy();

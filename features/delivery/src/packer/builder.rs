@@ -73,7 +73,7 @@ pub(super) struct Image {
 }
 
 impl Builder {
-    pub fn read(name: &str, written: &Value, context: &Context) -> Result<Builder> {
+    pub(super) fn read(name: &str, written: &Value, context: &Context) -> Result<Builder> {
         let region = context.text(written["region"].as_str().unwrap_or_default())?;
         let regions = ["AWS_REGION", "AWS_DEFAULT_REGION"].into_iter().flat_map(std::env::var);
         let region = [region].into_iter().chain(regions).find(|region| !region.is_empty()).unwrap_or_default();

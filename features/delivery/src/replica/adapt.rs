@@ -8,31 +8,22 @@ use std::path::{Path, PathBuf};
 ///
 /// `scale`: the share of each group's size, above 0. A group keeps at least one instance.
 pub fn adapt(spec: &mut Spec, name: &Name, scale: f64) {
+    // Every other section is left out, so that a replica touches nothing outside itself.
     let Spec {
-        cluster,
+        services,
         groups,
-        machine_groups,
-        pools,
+        machine_groups: machines,
         templates,
-        schedules,
-        deploy,
-        store,
-        logs,
-        access,
-        notify,
-        chat,
-        services: _,
         jobs,
-        governor: _,
-        scripts: _,
-        builds: _,
-        tools: _,
-        replica: _,
-    } = spec;
-    *cluster = name.clone();
-    (*schedules, *deploy, *store, *logs, *access, *notify, *chat) = Default::default();
-    pools.clear();
-    let machines = std::mem::take(machine_groups);
+        governor,
+        scripts,
+        builds,
+        tools,
+        replica,
+        ..
+    } = spec.clone();
+    *spec = Spec { services, groups, templates, jobs, governor, scripts, builds, tools, replica, ..Spec::empty(name) };
+    let Spec { groups, templates, jobs, .. } = spec;
     jobs.values_mut().for_each(|job| job.labels.clear());
     for group in groups.values_mut() {
         let most = if group.node_ports().fixed().is_some() { 1 } else { u32::MAX };

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{MethodRouter, get, post};
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 
 use regrow_agent::api::cluster::command;
 use regrow_api::mount::{Api, Permission, name, not_found, read};
@@ -23,12 +23,12 @@ const PERMISSIONS: &[Permission] = &[("/api/deploys/*", |request| Asked::Objects
 type Answered<T> = Result<Json<T>, Refusal>;
 
 #[derive(Clone)]
-pub struct Backend {
-    pub deploys: Arc<Context>,
-    pub agent: Handle,
+pub(crate) struct Backend {
+    pub(crate) deploys: Arc<Context>,
+    pub(crate) agent: Agent,
 }
 
-pub fn api(backend: Backend) -> Api {
+pub(crate) fn api(backend: Backend) -> Api {
     Api::new("/api/deploys", PERMISSIONS)
         .route("/api/deploys", get(list))
         .route("/api/deploys/{name}", get(one))

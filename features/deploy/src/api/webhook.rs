@@ -25,7 +25,7 @@ const SIGNATURES: [&str; 4] = ["x-hub-signature-256", "x-gitea-signature", "x-fo
 
 const PERMISSIONS: &[Permission] = &[("/api/deploy-hooks/*", |_| Asked::Signed)];
 
-pub fn api(backend: Backend) -> Api {
+pub(crate) fn api(backend: Backend) -> Api {
     let api = Api::new("/api/deploy-hooks", PERMISSIONS).cross_origin(CrossOrigin::Signed);
     api.route("/api/deploy-hooks/{name}", post(pushed).layer(DefaultBodyLimit::max(BODY_BYTES_MAX))).with_state(backend)
 }

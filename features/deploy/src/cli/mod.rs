@@ -96,6 +96,7 @@ struct WhichCommit {
 }
 
 impl Deploy {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = &target.client()?;
         let all: Vec<DeployDetails> = client.get("/api/deploys").await?;

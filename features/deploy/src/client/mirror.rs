@@ -92,7 +92,7 @@ impl Mirror {
         git
     }
 
-    pub async fn run(&self, arguments: &[&str], input: &[u8]) -> Result<Vec<u8>, String> {
+    pub(crate) async fn run(&self, arguments: &[&str], input: &[u8]) -> Result<Vec<u8>, String> {
         program::output(self.git().args(arguments), input, LOCAL_TIMEOUT).await
     }
 

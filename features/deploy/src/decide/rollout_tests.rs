@@ -6,7 +6,7 @@ use regrow_control::features::deploy::{settings, *};
 use regrow_control::world::{Fate, World, name};
 use regrow_model::deploy::{Checkout, CommitFile, CommitFiles, CommitId, CommitInfo, Verdict};
 use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
-use regrow_model::{CauseId, Digest, Name, Plan, Time, View};
+use regrow_model::{Digest, Name};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

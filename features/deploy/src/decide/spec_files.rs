@@ -60,42 +60,15 @@ fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, String> {
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
 fn check_sections(cluster: &Name, spec: &Spec) -> Result<(), String> {
-    let Spec {
-        cluster: named,
-        services: _,
-        groups: _,
-        machine_groups: _,
-        pools,
-        templates: _,
-        jobs: _,
-        schedules: _,
-        builds: _,
-        tools: _,
-        replica: _,
-        deploy,
-        governor,
-        store,
-        logs,
-        access,
-        scripts,
-        notify,
-        chat,
-    } = spec;
+    const FROM_GIT: [&str; 9] =
+        ["services", "groups", "machine_groups", "templates", "jobs", "schedules", "builds", "tools", "replica"];
+    let named = &spec.cluster;
     if named != cluster {
         return Err(format!("the spec is for cluster `{named}`, but this is cluster `{cluster}`"));
     }
-    let unset = [
-        ("deploy", deploy.is_empty()),
-        ("governor", *governor == spec::Governor::default()),
-        ("store", *store == spec::Store::default()),
-        ("logs", logs.is_empty()),
-        ("pools", pools.is_empty()),
-        ("access", *access == spec::Access::default()),
-        ("scripts", scripts.is_empty()),
-        ("notify", notify.is_empty()),
-        ("chat", chat.is_none()),
-    ];
-    match unset.iter().find(|(_, is_unset)| !is_unset) {
+    let (sections, empty) = (serde_json::json!(spec), serde_json::json!(Spec::empty(cluster)));
+    let mut sections = sections.as_object().into_iter().flatten();
+    match sections.find(|(key, value)| !FROM_GIT.contains(&key.as_str()) && empty.get(key) != Some(value)) {
         Some((key, _)) => {
             Err(format!("`{key}` cannot come from git; move it to the spec that you apply with `regrow apply`"))
         }

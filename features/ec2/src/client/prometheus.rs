@@ -11,7 +11,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// Errors: for people. No result is an error, never 0: a lost metric must not empty a group.
-pub async fn query(server: &str, query: &str, token: Option<Secret>) -> Result<f64, String> {
+pub(crate) async fn query(server: &str, query: &str, token: Option<Secret>) -> Result<f64, String> {
     let query: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
     let target = &Target::url(&format!("{}/api/v1/query?query={query}", server.trim_end_matches('/')))?;
     let bearer = token.map(|token| format!("Bearer {}", token.expose().trim()).parse()).transpose();

@@ -1,7 +1,7 @@
 //! Carries out the calls of a controller.
 
 use crate::client::{Ec2, prometheus};
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_control::features::job::order::RunRequest;
 use regrow_control::features::machines::{Call, CloudError, CloudErrorKind, Reply, hook_parameters};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// What the calls for one committed state need.
 #[derive(Clone)]
 pub(super) struct Caller {
-    pub(super) agent: Handle,
+    pub(super) agent: Agent,
     pub(super) jobs: Arc<dyn Jobs>,
     pub(super) ec2: Ec2,
     pub(super) group: Name,

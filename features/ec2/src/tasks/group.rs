@@ -2,7 +2,7 @@
 
 use super::calls::Caller;
 use crate::client::Ec2;
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_agent::task::TaskSet;
 
 use regrow_control::features::machines::{Controller, GroupView, Request};
@@ -20,7 +20,7 @@ const TICK: Duration = Duration::from_millis(500);
 const VIEW_WAIT: Duration = Duration::from_millis(50);
 
 /// Runs while this agent leads and the group exists.
-pub(crate) async fn run(agent: Handle, jobs: Arc<dyn Jobs>, group: Name) {
+pub(crate) async fn run(agent: Agent, jobs: Arc<dyn Jobs>, group: Name) {
     let (mut controller, mut calls, mut regions) = (Controller::default(), TaskSet::new(), BTreeMap::new());
     while let Some(facts) = facts(&agent, &group).await {
         while let Some(Ok((call, result))) = calls.try_join_next() {
@@ -59,7 +59,7 @@ pub(crate) async fn run(agent: Handle, jobs: Arc<dyn Jobs>, group: Name) {
     }
 }
 
-async fn facts(agent: &Handle, group: &Name) -> Option<GroupView> {
+async fn facts(agent: &Agent, group: &Name) -> Option<GroupView> {
     let group = group.clone();
     agent.look(move |it| GroupView::of(it.view(), &group, now()).filter(|_| it.leads())).await.ok()?
 }

@@ -1,7 +1,7 @@
 //! On a spot instance, reads EC2's notices and records them for the leader.
 
 use crate::client::aws::Metadata;
-use regrow_agent::{Handle, Ticker};
+use regrow_agent::{Agent, Ticker};
 use regrow_control::features::machines::{Request, watches_notices};
 use regrow_control::reconcile::Command;
 use regrow_model::machines::Notice;
@@ -11,7 +11,7 @@ use std::time::Duration;
 /// As AWS recommends.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(5);
 
-pub(crate) async fn run(agent: Handle, mut ticker: Ticker) {
+pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
     let mut metadata = Metadata::new();
     while let Ok(node) = agent.look(|it| watches_notices(it.view(), it.node()).then(|| it.node().clone())).await {
         if let Some(node) = node {

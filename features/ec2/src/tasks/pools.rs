@@ -1,7 +1,7 @@
 //! On the leader, keeps EC2's elastic IPs in line with the claims of pools. `control::features::pool` decides.
 
 use crate::client::Ec2;
-use regrow_agent::{Handle, Ticker};
+use regrow_agent::{Agent, Ticker};
 use regrow_api::AgentError;
 use regrow_backoff::Backoff;
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
@@ -25,14 +25,14 @@ const STEPS_MAX: usize = 4;
 
 /// The task of one pool.
 struct PoolTask {
-    agent: Handle,
+    agent: Agent,
     name: Name,
     ec2: Ec2,
     /// Why the last step for an address failed.
     errors: BTreeMap<IpAddr, String>,
 }
 
-pub(crate) async fn run(agent: Handle, cluster: Arc<Cluster>, ticker: Ticker) {
+pub(crate) async fn run(agent: Agent, cluster: Arc<Cluster>, ticker: Ticker) {
     let elastic =
         cluster.pools.iter().filter_map(|(name, pool)| Some((name.clone(), Ec2::new(pool.elastic.as_ref()?))));
     let tasks = elastic.map(|(name, ec2)| PoolTask { agent: agent.clone(), name, ec2, errors: BTreeMap::new() });

@@ -59,7 +59,7 @@ impl Identity {
         self.cluster
     }
 
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.own.name
     }
 
@@ -78,7 +78,7 @@ impl Identity {
         self.all.borrow().first().unwrap_or(&self.own).clone()
     }
 
-    pub fn header(&self, revision: Revision) -> ResponseHeader {
+    pub(crate) fn header(&self, revision: Revision) -> ResponseHeader {
         ResponseHeader { cluster_id: self.cluster, member_id: self.member, revision: revision.0, raft_term: TERM }
     }
 }

@@ -26,7 +26,7 @@ pub(super) struct Share {
 
 impl Share {
     /// `None`: the caller has no share.
-    pub fn of(context: &RequestContext) -> Option<Share> {
+    pub(super) fn of(context: &RequestContext) -> Option<Share> {
         let (keys, ranges) = (Claim::new(context, Lane::KeyResponse)?, Claim::new(context, Lane::RangeResponse)?);
         Some(Share { keys, ranges, unread: Unread::of(context)? })
     }

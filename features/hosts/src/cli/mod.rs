@@ -1,4 +1,5 @@
 //! `regrow exec`, `inventory`, `ssh-config` and `hosts`.
 
 pub mod exec;
+/// `regrow inventory`, `ssh-config` and `hosts`.
 pub mod inventory;

@@ -12,12 +12,14 @@ use regrow_model::spec::Job;
 use regrow_model::{Kind, Name, RunId};
 use std::collections::BTreeMap;
 
+/// The jobs that the caller may see.
 pub async fn jobs(jobs: &dyn Jobs, context: &RequestContext) -> Result<BTreeMap<Name, Job>, Refusal> {
     let mut all = jobs.jobs().await?;
     all.retain(|name, _| context.caller().reads(Kind::Job, name.as_str()));
     Ok(all)
 }
 
+/// The runs that the caller may see.
 pub async fn runs(jobs: &dyn Jobs, context: &RequestContext, query: RunsQuery) -> Result<Vec<Run>, Refusal> {
     if let Some(job) = &query.job {
         context.may_object(Access::Read, Kind::Job, job.as_str())?;
@@ -29,6 +31,7 @@ pub async fn runs(jobs: &dyn Jobs, context: &RequestContext, query: RunsQuery) -
     Ok(all.filter(|run| context.caller().reads(Kind::Job, run.order.job.as_str())).take(query.limit).collect())
 }
 
+/// A run, if the caller has this access to its job.
 pub async fn run(jobs: &dyn Jobs, context: &RequestContext, access: Access, id: &RunId) -> Result<Run, Refusal> {
     let gone = || not_found(format!("there is no run {id}: it was never accepted here, or its retention is over"));
     let run = jobs.run(id.clone()).await?.ok_or_else(gone)?;

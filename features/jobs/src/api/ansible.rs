@@ -29,7 +29,7 @@ use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_api::mount::{Api, CrossOrigin, Permission, is_json, read, usage};
 use regrow_api::wire::{Refusal, RefusalKind};
@@ -73,7 +73,7 @@ const PERMISSIONS: &[Permission] = &[
 ];
 
 /// The API for clients of Ansible job servers. Its routes work with and without a slash at the end.
-pub fn api(jobs: Arc<dyn Jobs>, pools: Option<Handle>) -> Api {
+pub fn api(jobs: Arc<dyn Jobs>, pools: Option<Agent>) -> Api {
     let api = Api::new("/ansible", PERMISSIONS).cross_origin(CrossOrigin::ByHeaders);
     let add = |api: Api<JobsApi>, Route { path, handler, .. }: Route| {
         let path = path.trim_end_matches('/');

@@ -24,7 +24,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, name, not_found, usage};
 use regrow_api::wire::{Refusal, RefusalKind};
@@ -43,7 +43,7 @@ pub(super) struct JobsApi {
     pub(super) jobs: Arc<dyn Jobs>,
     pub(super) followers: Followers,
     /// The agent, for the API that also claims addresses of pools.
-    pub(super) pools: Option<Handle>,
+    pub(super) pools: Option<Agent>,
 }
 
 impl JobsApi {

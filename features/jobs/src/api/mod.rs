@@ -69,6 +69,6 @@ pub trait Jobs: Send + Sync + 'static {
 }
 
 /// All routes of jobs. `pools`: the agent that claims addresses for `/ansible/set_eip` while no job has that name.
-pub fn apis(jobs: std::sync::Arc<dyn Jobs>, pools: Option<regrow_agent::Handle>) -> Vec<regrow_api::mount::Api> {
+pub fn apis(jobs: std::sync::Arc<dyn Jobs>, pools: Option<regrow_agent::Agent>) -> Vec<regrow_api::mount::Api> {
     vec![http::api(jobs.clone()), webhooks::api(jobs.clone()), ansible::api(jobs, pools)]
 }

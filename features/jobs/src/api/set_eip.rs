@@ -2,7 +2,7 @@
 //!
 //! The id that the caller gets names the claim, so its result is read from the pool and needs no record of its own.
 
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_api::mount::usage;
 use regrow_api::wire::Refusal;
 
@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 const SEPARATOR: char = '~';
 
 /// Returns the id of the claim; `None`: the spec has no such pool.
-pub(super) async fn claim(agent: &Handle, fields: &BTreeMap<String, Value>) -> Result<Option<String>, Refusal> {
+pub(super) async fn claim(agent: &Agent, fields: &BTreeMap<String, Value>) -> Result<Option<String>, Refusal> {
     let text = |field: &str| fields.get(field).and_then(Value::as_str).filter(|text| !text.is_empty());
     let parts: Vec<&str> = text("role").into_iter().chain(text("env")).collect();
     let Ok(pool) = Name::new(&parts.join("-")) else { return Ok(None) };
@@ -31,7 +31,7 @@ pub(super) async fn claim(agent: &Handle, fields: &BTreeMap<String, Value>) -> R
 }
 
 /// A claim as if it were a run on its instance; `None`: the id is none of a claim.
-pub(super) async fn result(agent: &Handle, id: &str) -> Result<Option<(State, BTreeMap<String, Recap>)>, Refusal> {
+pub(super) async fn result(agent: &Agent, id: &str) -> Result<Option<(State, BTreeMap<String, Recap>)>, Refusal> {
     let Some((pool, holder)) = id.split_once(SEPARATOR) else { return Ok(None) };
     let pool = pools::status(agent, &regrow_api::mount::name(pool)?).await?;
     Ok(Some(match pool.held_by(holder).and_then(|address| address.phase) {

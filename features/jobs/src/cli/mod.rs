@@ -1,4 +1,5 @@
 //! `regrow job` and `regrow worker`.
 
 pub mod job;
+/// `regrow worker`.
 pub mod worker;

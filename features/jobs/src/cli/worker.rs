@@ -42,6 +42,7 @@ pub struct Worker {
 }
 
 impl Worker {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         if self.jobs == 0 {
             return Err(Failure::usage("--jobs must be at least 1"));

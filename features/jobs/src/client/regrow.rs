@@ -42,7 +42,7 @@ impl Runs {
         }
     }
 
-    pub fn cache(&self) -> PathBuf {
+    pub(crate) fn cache(&self) -> PathBuf {
         self.data().join("cache")
     }
 

@@ -1,6 +1,6 @@
 //! The cluster as the loop sees it, for the tender and for the API of jobs.
 
-use regrow_agent::{Handle, Ticker};
+use regrow_agent::{Agent, Ticker};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
 use regrow_model::run::Order;
 use regrow_model::{Entry, Name, Standing, View, desired};
@@ -43,7 +43,7 @@ fn host_of(address: &str) -> &str {
 }
 
 /// Expires, sweeps and schedules the runs of the queue.
-pub(crate) async fn tend(agent: Handle, ticker: Ticker) {
+pub(crate) async fn tend(agent: Agent, ticker: Ticker) {
     let (_until_cancelled, end) = watch::channel(false);
     regrow_queue::tend::tend(
         agent.queue.clone(),
@@ -55,7 +55,7 @@ pub(crate) async fn tend(agent: Handle, ticker: Ticker) {
 }
 
 struct AgentCluster {
-    agent: Handle,
+    agent: Agent,
     ticker: Ticker,
 }
 

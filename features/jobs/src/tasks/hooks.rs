@@ -4,7 +4,7 @@
 
 use super::cluster;
 use regrow_agent::queue::told;
-use regrow_agent::{Handle, Ticker};
+use regrow_agent::{Agent, Ticker};
 use regrow_control::features::instance::{Wanted, wanted};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
 use regrow_model::run::{Order, State};
@@ -18,10 +18,10 @@ use std::time::Duration;
 pub(crate) const POLL: Duration = Duration::from_millis(250);
 
 /// Submits the runs that instances wait for, and reports their results.
-pub(crate) async fn follow(handle: Handle, mut ticker: Ticker) {
-    let (queue, mut submitted) = (&handle.queue, BTreeMap::<String, RunId>::new());
+pub(crate) async fn follow(agent: Agent, mut ticker: Ticker) {
+    let (queue, mut submitted) = (&agent.queue, BTreeMap::<String, RunId>::new());
     loop {
-        let wanted = handle.look(|reconciler| {
+        let wanted = agent.look(|reconciler| {
             let view = reconciler.view();
             if has_hooks(view) { wanted(view, reconciler.node()) } else { Vec::new() }
         });
@@ -35,7 +35,7 @@ pub(crate) async fn follow(handle: Handle, mut ticker: Ticker) {
             let word = one.key();
             let ended = match submitted.get(&word) {
                 Some(id) => ended(&**queue, id, &one).await,
-                None => match submit(&handle, &**queue, &one).await {
+                None => match submit(&agent, &**queue, &one).await {
                     Ok(Ok(id)) => {
                         submitted.insert(word, id);
                         Ok(None)
@@ -48,7 +48,7 @@ pub(crate) async fn follow(handle: Handle, mut ticker: Ticker) {
                 Ok(Some((succeeded, why))) => {
                     let Wanted { instance, incarnation, moment, .. } = one;
                     let seen = Observation::Hooked { instance, incarnation, moment, succeeded, why };
-                    handle.observe(seen).await;
+                    agent.observe(seen).await;
                 }
                 Ok(None) => {}
                 Err(error) => tracing::debug!(error = told(&error), "cannot read a hook's run from the queue"),
@@ -76,7 +76,7 @@ fn has_hooks(view: &View) -> bool {
 }
 
 /// Accepts the run that is wanted. `Err` inside: a sentence, why it never will be.
-async fn submit(handle: &Handle, queue: &dyn Queue, wanted: &Wanted) -> Result<Result<RunId, String>, Error> {
+async fn submit(agent: &Agent, queue: &dyn Queue, wanted: &Wanted) -> Result<Result<RunId, String>, Error> {
     let request = RunRequest {
         parameters: wanted.parameters.clone(),
         deadline: Some(wanted.until),
@@ -85,7 +85,7 @@ async fn submit(handle: &Handle, queue: &dyn Queue, wanted: &Wanted) -> Result<R
     };
     let (job, by) = (wanted.job.clone(), format!("hook/{}", wanted.instance));
     let (asked, earlier) = (request.clone(), wanted.earlier.clone());
-    let looked = handle.look(move |reconciler| {
+    let looked = agent.look(move |reconciler| {
         let view = reconciler.view();
         let order = match &earlier {
             Some(earlier) => order::order_of(view, &job, earlier, &asked, &by, now()),

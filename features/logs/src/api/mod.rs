@@ -55,7 +55,7 @@ pub async fn search_as(
     Ok(logs.search(request).await?)
 }
 
-pub fn api(logs: Arc<LogArchive>) -> Api {
+pub(crate) fn api(logs: Arc<LogArchive>) -> Api {
     Api::new("/api/logs", PERMISSIONS)
         .route("/api/logs/search", post(search))
         .route("/api/logs/status", get(status))

@@ -82,6 +82,7 @@ pub struct Logs {
 const FILTERS: [&str; 7] = ["follow", "tail", "limit", "since", "until", "grep", "histogram"];
 
 impl Logs {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let Some(name) = &self.name else { return status::show(&target.client()?, self.node, self.json).await };
         let how_to_load = "to load files: regrow logs load --into TARGET FILE...";

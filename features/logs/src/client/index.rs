@@ -10,7 +10,7 @@ const FOR_LOADS: [(&str, &str); 3] =
 
 /// The settings that a load changes, as they were before it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct IndexSettings {
+pub(crate) struct IndexSettings {
     /// The index itself, also where the target names an alias.
     pub url: String,
     /// `null` for a setting that had its default.
@@ -19,7 +19,7 @@ pub struct IndexSettings {
 
 impl LogServer {
     /// Reads the settings of the target's index, which is created if necessary.
-    pub async fn index_settings(&self) -> Result<IndexSettings, String> {
+    pub(crate) async fn index_settings(&self) -> Result<IndexSettings, String> {
         let url = format!("{}/_settings?flat_settings=true", self.url);
         if self.call("GET", &url, "").await?.is_none() {
             self.call("PUT", &self.url, "{}").await?;
@@ -33,12 +33,12 @@ impl LogServer {
     }
 
     /// Sets what makes a load quick.
-    pub async fn tune(&self, index: &IndexSettings) -> Result<(), String> {
+    pub(crate) async fn tune(&self, index: &IndexSettings) -> Result<(), String> {
         self.call("PUT", &format!("{}/_settings", index.url), &Value::from_iter(FOR_LOADS).to_string()).await.map(drop)
     }
 
     /// Restores the settings, and makes what was loaded durable and searchable. It may be repeated.
-    pub async fn restore(&self, IndexSettings { url, values }: &IndexSettings) -> Result<(), String> {
+    pub(crate) async fn restore(&self, IndexSettings { url, values }: &IndexSettings) -> Result<(), String> {
         self.call("PUT", &format!("{url}/_settings"), &values.to_string()).await?;
         self.call("POST", &format!("{url}/_flush"), "").await?;
         self.call("POST", &format!("{url}/_refresh"), "").await.map(drop)

@@ -3,7 +3,7 @@
 mod index;
 mod syslog;
 
-pub use index::IndexSettings;
+pub(crate) use index::IndexSettings;
 
 use crate::ship::{Document, Protocol, Reply, Verdict};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(45);
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// A target of the spec, with its credentials.
-pub struct LogServer {
+pub(crate) struct LogServer {
     protocol: Protocol,
     url: String,
     tls: Tls,
@@ -33,7 +33,7 @@ pub struct LogServer {
 }
 
 /// What a target speaks.
-pub fn protocol(target: &LogTarget) -> Protocol {
+pub(crate) fn protocol(target: &LogTarget) -> Protocol {
     match target.protocol {
         LogProtocol::Elasticsearch => Protocol::Elasticsearch,
         LogProtocol::Loki => Protocol::Loki,
@@ -44,7 +44,7 @@ pub fn protocol(target: &LogTarget) -> Protocol {
 
 impl LogServer {
     /// `root`: the spec's folder. `secret`: the value of the target's password or token.
-    pub fn new(target: &LogTarget, root: &str, secret: Option<Secret>) -> LogServer {
+    pub(crate) fn new(target: &LogTarget, root: &str, secret: Option<Secret>) -> LogServer {
         let protocol = protocol(target);
         let authorization = secret.as_ref().map(Secret::expose).map(|secret| match &target.user {
             Some(user) => ("Basic", Secret::new(BASE64_STANDARD.encode(format!("{user}:{secret}")))),
@@ -60,7 +60,7 @@ impl LogServer {
     }
 
     /// Sends documents once.
-    pub async fn send(&self, documents: &[Document]) -> Reply {
+    pub(crate) async fn send(&self, documents: &[Document]) -> Reply {
         self.try_send(documents).await.unwrap_or_else(|why| Reply::All(Verdict::Retry(why)))
     }
 

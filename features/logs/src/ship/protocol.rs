@@ -53,7 +53,7 @@ struct JsonDocument<'a> {
 }
 
 impl Encoder {
-    pub fn encode(&self, source: &Source, number: u64, line: Line<'_>) -> Document {
+    pub(crate) fn encode(&self, source: &Source, number: u64, line: Line<'_>) -> Document {
         let Encoder { protocol, cluster, node } = self;
         let time = rfc3339(line.time);
         // With the time, ids stay unique when a node loses its disk and counts from 0 again.

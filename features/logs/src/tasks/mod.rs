@@ -15,7 +15,7 @@ use crate::api::{LoadRequest, LogsStatus, SearchRequest, SearchResponse, StatusQ
 use crate::client::LogServer;
 use crate::ship::Reply;
 use crate::{Archive, Collector};
-use regrow_agent::{Feature, Handle, Task, source};
+use regrow_agent::{Agent, Feature, Task, source};
 use regrow_api::AgentError;
 use regrow_client::exit::{Failure, plain};
 use regrow_model::spec::LogTarget;
@@ -27,7 +27,7 @@ use tokio::sync::{Mutex, watch};
 /// The archive and its tasks. Cheap to clone.
 #[derive(Clone)]
 pub struct LogArchive {
-    agent: Handle,
+    agent: Agent,
     archive: Arc<Archive>,
     collector: Arc<Mutex<Collector>>,
     collector_error: LastError,
@@ -39,7 +39,7 @@ pub struct LogArchive {
 struct LastError(watch::Sender<Option<String>>);
 
 /// Opens the archive. Also returns it, for the output of jobs and for the web page.
-pub fn start(agent: &Handle) -> Result<(Feature, LogArchive), Failure> {
+pub fn start(agent: &Agent) -> Result<(Feature, LogArchive), Failure> {
     let cannot = |error| Failure::failed(format!("cannot open {}/logs: {error}", agent.data.display()));
     let archive = Arc::new(Archive::open(agent.data.join("logs")).map_err(cannot)?);
     let logs = LogArchive {

@@ -5,7 +5,6 @@ use crate::api::Shipping;
 use crate::client;
 use crate::ship::{Delivery, Encoder, Outbox};
 use regrow_agent::Ticker;
-use regrow_backoff::Backoff;
 use regrow_model::Name;
 use regrow_model::desired::Cluster;
 use std::sync::{Arc, OnceLock};

@@ -27,7 +27,7 @@ mod worker;
 
 use crate::client::{Credentials, Pacer};
 use crate::decide::SendError;
-use regrow_agent::{Handle, Ticker};
+use regrow_agent::{Agent, Ticker};
 use regrow_api::access::Audit;
 use regrow_jobs::JobsApi;
 use regrow_model::desired::Cluster;
@@ -38,7 +38,7 @@ use tokio::sync::Mutex;
 
 /// What chat needs of an agent.
 pub struct ChatApi {
-    agent: Handle,
+    agent: Agent,
     store: Arc<dyn Store>,
     jobs: Arc<JobsApi>,
     audit: Audit,
@@ -56,7 +56,7 @@ struct Bot {
 }
 
 impl ChatApi {
-    pub(super) fn new(agent: &Handle, audit: Audit, pacer: Pacer) -> ChatApi {
+    pub(super) fn new(agent: &Agent, audit: Audit, pacer: Pacer) -> ChatApi {
         ChatApi {
             agent: agent.clone(),
             store: agent.store.clone(),

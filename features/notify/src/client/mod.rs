@@ -9,7 +9,7 @@ mod slack;
 mod teams;
 mod webhook;
 
-pub use pacer::Pacer;
+pub(crate) use pacer::Pacer;
 
 use crate::decide::{Delivery, MessageId, SendError};
 use regrow_model::spec::Destination;
@@ -21,7 +21,7 @@ use std::time::Duration;
 pub(crate) const CLOCK_SKEW_MAX: Duration = Duration::from_secs(300);
 
 /// What a destination is reached with.
-pub struct Credentials {
+pub(crate) struct Credentials {
     /// The value of [`Destination::secret`]; empty if there is none.
     pub secret: Secret,
     /// PEM file of the authorities to trust; `None`: those of the system.
@@ -30,7 +30,7 @@ pub struct Credentials {
 
 /// Whether a message may have been posted already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Attempt {
+pub(crate) enum Attempt {
     /// It was not.
     First,
     /// It is looked for first, where the destination allows that.
@@ -38,7 +38,7 @@ pub enum Attempt {
 }
 
 /// Sends a delivery, and returns its message.
-pub async fn send(
+pub(crate) async fn send(
     destination: Destination<'_>,
     credentials: &Credentials,
     delivery: &Delivery,

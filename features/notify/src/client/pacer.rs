@@ -12,11 +12,11 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// When each channel takes its next message. Clones share that.
 #[derive(Clone, Default)]
-pub struct Pacer(Arc<Mutex<BTreeMap<String, Arc<Mutex<Instant>>>>>);
+pub(crate) struct Pacer(Arc<Mutex<BTreeMap<String, Arc<Mutex<Instant>>>>>);
 
 impl Pacer {
     /// Runs a request a second after the last one to its channel, or after that one's `Retry-After`.
-    pub async fn run<T>(
+    pub(crate) async fn run<T>(
         &self,
         channel: &str,
         request: impl Future<Output = Result<T, SendError>>,

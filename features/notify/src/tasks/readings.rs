@@ -2,7 +2,7 @@
 
 use crate::Notifier;
 use crate::decide::Readings;
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 
 use regrow_api::wire::UsageQuery;
 use regrow_control::doctor::resources::Capacity;
@@ -53,7 +53,7 @@ pub(crate) async fn poll_own_disk(notifier: Arc<Notifier>, readings: Sender<Read
     }
 }
 
-pub(crate) async fn poll_other_disks(agent: Handle, readings: Sender<Readings>) {
+pub(crate) async fn poll_other_disks(agent: Agent, readings: Sender<Readings>) {
     loop {
         if agent.others().await > 0 {
             let nodes = agent.usage(UsageQuery::default()).await.unwrap_or_default().nodes.into_iter();

@@ -31,7 +31,7 @@ type ByViewer = BTreeMap<(String, Vec<bool>), Weak<Shared>>;
 
 /// The open pages.
 #[derive(Default)]
-pub struct Streams(Mutex<ByViewer>);
+pub(crate) struct Streams(Mutex<ByViewer>);
 
 struct Rendered {
     at: Instant,

@@ -24,7 +24,7 @@ pub(crate) use login::refused;
 use crate::DashboardApi;
 use crate::scripts::runner::ScriptRunner;
 use regrow_access::api::login::LimitedLogins;
-use regrow_agent::Handle;
+use regrow_agent::Agent;
 use regrow_agent::samples::Sample;
 use regrow_api::mount::{Api, CrossOrigin, FORM_BYTES_MAX, Permission};
 use regrow_jobs::api::Jobs;
@@ -69,13 +69,13 @@ pub enum LogSource {
 
 /// The state of the handlers.
 pub struct Pages {
-    pub dashboard: Arc<DashboardApi>,
-    pub agent: Handle,
-    pub jobs: Arc<dyn Jobs>,
-    pub scripts: Arc<ScriptRunner>,
-    pub logins: Arc<LimitedLogins>,
-    pub logs: LogArchive,
-    pub streams: live::Streams,
+    pub(crate) dashboard: Arc<DashboardApi>,
+    pub(crate) agent: Agent,
+    pub(crate) jobs: Arc<dyn Jobs>,
+    pub(crate) scripts: Arc<ScriptRunner>,
+    pub(crate) logins: Arc<LimitedLogins>,
+    pub(crate) logs: LogArchive,
+    pub(crate) streams: live::Streams,
 }
 
 /// Views and changes ask for more, by what they show or do.

@@ -21,7 +21,7 @@ const PIPES_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// What a script has printed.
 #[derive(Debug)]
-pub struct Printed {
+pub(super) struct Printed {
     /// Headers and body.
     pub output: Vec<u8>,
     /// The beginning and the end of its standard error.
@@ -29,7 +29,7 @@ pub struct Printed {
 }
 
 /// The names of the scripts in a folder, sorted: its executable files, without hidden ones and copies. Reads the disk.
-pub fn list(folder: &Path) -> Vec<String> {
+pub(super) fn list(folder: &Path) -> Vec<String> {
     let names =
         std::fs::read_dir(folder).into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let mut names: Vec<String> = names.filter(|name| is_script(folder, name)).collect();
@@ -40,7 +40,7 @@ pub fn list(folder: &Path) -> Vec<String> {
 /// Runs one of them. `program`: this binary; `settings.folder` is absolute. If the future is dropped, the script is killed.
 ///
 /// Errors: `NotFound`, there is no such script; `Timeout`; others, it has failed.
-pub async fn run(
+pub(super) async fn run(
     program: &Path,
     settings: &ScriptFolder,
     name: &str,

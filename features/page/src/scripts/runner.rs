@@ -2,7 +2,7 @@
 
 use super::client;
 use bytes::Bytes;
-use regrow_agent::{Handle, OWN_PROGRAM};
+use regrow_agent::{Agent, OWN_PROGRAM};
 use regrow_api::AgentError;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::ScriptFolder;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Lists and runs the scripts.
-pub struct ScriptRunner(pub(crate) Handle);
+pub struct ScriptRunner(pub(crate) Agent);
 
 impl ScriptRunner {
     /// The folders of the spec by their URL paths, each with an absolute `folder`.

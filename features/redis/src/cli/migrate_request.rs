@@ -2,13 +2,11 @@
 
 use regrow_sys::file;
 use std::fs;
-use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::disk::private;
 use crate::migrate::MigrateError;
 use crate::migrate::cut_over::{CutOver, CutOverReport};
 use crate::migrate::journal::State;

@@ -41,14 +41,14 @@ impl<'a> Edit<'a> {
     }
 
     /// Adds an event. The first line of `text` is its message, and the others are its detail.
-    pub fn event(&mut self, kind: EventKind, text: &str) {
+    pub(super) fn event(&mut self, kind: EventKind, text: &str) {
         let text = shortened(text);
         let (message, detail) =
             text.split_once('\n').map_or((&*text, None), |(first, rest)| (first, Some(rest.to_owned())));
         self.recorded.events.push(Draft { detail, ..Draft::new(kind, self.deploy.object(), message, &self.cause) });
     }
 
-    pub fn commit(&mut self, id: &CommitId) -> Option<&mut Commit> {
+    pub(super) fn commit(&mut self, id: &CommitId) -> Option<&mut Commit> {
         self.state.commits.iter_mut().find(|commit| commit.info.id == *id)
     }
 
@@ -64,7 +64,7 @@ impl<'a> Edit<'a> {
     }
 
     /// Stores a release, and returns its id.
-    pub fn store(&mut self, release: &Release) -> Digest {
+    pub(super) fn store(&mut self, release: &Release) -> Digest {
         let id = release.id();
         if self.deploy.release(id).is_none() {
             self.recorded.changes.push(Change::Put(Record::Release(self.deploy.name.clone(), id, release.clone())));
@@ -72,13 +72,13 @@ impl<'a> Edit<'a> {
         id
     }
 
-    pub fn add(&mut self, recorded: Recorded) {
+    pub(super) fn add(&mut self, recorded: Recorded) {
         self.recorded.changes.extend(recorded.changes);
         self.recorded.events.extend(recorded.events);
     }
 
     /// The transaction. It also removes the releases and checkouts that are no longer needed.
-    pub fn finish(self) -> Recorded {
+    pub(super) fn finish(self) -> Recorded {
         let Edit { deploy, mut state, mut recorded, .. } = self;
         if state == *deploy.state {
             return recorded;

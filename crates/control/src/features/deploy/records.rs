@@ -11,6 +11,7 @@ static NO_RELEASE: Release = Release { objects: BTreeMap::new() };
 /// The records of one deploy.
 #[derive(Clone, Copy)]
 pub struct Deploy<'a> {
+    /// The view that the records are from.
     pub view: &'a View,
     /// Its name.
     pub name: &'a Name,

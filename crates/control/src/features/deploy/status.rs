@@ -113,6 +113,7 @@ impl<'a> Deploy<'a> {
         }
     }
 
+    /// How far its latest commit is.
     pub fn progress(self) -> Progress {
         let state = self.state;
         let awaits_fetch = state.head.is_none() && state.fetch_error.is_none();
@@ -134,7 +135,7 @@ impl<'a> Deploy<'a> {
 
     /// Whether it has no commit to run, or could never fetch the source that its settings name. Otherwise a deploy that
     /// fails goes on running a healthy commit of that source.
-    pub(crate) fn has_never_worked(self) -> bool {
+    pub fn has_never_worked(self) -> bool {
         match self.progress() {
             Progress::Failed => self.state.current.is_none(),
             Progress::Unreachable => self.state.current.is_none() || self.state.head.is_none(),

@@ -16,7 +16,7 @@ pub(crate) struct Target<'a> {
 }
 
 impl<'a> Target<'a> {
-    pub fn of(wanted: &'a desired::Group, status: Option<&'a observed::Group>) -> Target<'a> {
+    pub(crate) fn of(wanted: &'a desired::Group, status: Option<&'a observed::Group>) -> Target<'a> {
         let version = wanted.version();
         let good = status.and_then(|status| status.good.as_ref()).filter(|good| good.version != version);
         let bad = status.and_then(|status| status.bad.iter().find(|bad| bad.version == version));

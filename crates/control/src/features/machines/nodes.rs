@@ -1,7 +1,7 @@
 //! Machines as nodes: what a controller needs to know of them, and the orders that they get.
 
 use crate::apply::node::node_goal;
-use crate::features::member::withdraw::leftovers;
+use crate::features::member::leftovers;
 use crate::features::record;
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::Change;
@@ -42,6 +42,7 @@ impl NodeFacts {
         is_forgotten: true,
     };
 
+    /// The facts about the nodes of these machines.
     pub fn of<'a>(view: &View, machines: impl Iterator<Item = &'a Name>) -> BTreeMap<Name, NodeFacts> {
         let mut holds = BTreeMap::new();
         for (id, data) in view.data.iter().filter(|(id, _)| view.groups.contains_key(&id.group)) {

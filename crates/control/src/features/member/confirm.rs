@@ -1,7 +1,7 @@
 //! What the leader does: a node that gossip calls gone is dead when its lease has ended too.
 
 use super::FailedShare;
-use super::withdraw::{FRESH, leftovers, object, serving, withdraw};
+use super::withdrawal::{FRESH, leftovers, object, serving, withdraw};
 use crate::features::record;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};

@@ -1,6 +1,6 @@
 //! Whether so many nodes seem to have failed at once that it is more likely the network than the nodes.
 
-use super::withdraw::FRESH;
+use super::withdrawal::FRESH;
 use regrow_model::{Name, Standing, Time, View, observed};
 
 /// How many of the cluster's nodes look dead from here.

@@ -23,22 +23,17 @@ mod confirm;
 mod doubt;
 mod other_store;
 mod verdict;
-pub(crate) mod withdraw;
+mod withdrawal;
 
 pub use confirm::confirm;
 pub(crate) use doubt::FailedShare;
 pub(crate) use other_store::OTHER_STORE;
 pub use other_store::on_other_store;
 pub use verdict::plan;
+pub(crate) use withdrawal::leftovers;
 
-use super::service::endpoint;
-use regrow_model::key::{Change, Key, Record};
-use regrow_model::observed::{Endpoint, EndpointState};
-use regrow_model::{CauseId, Kind, Name, Ref, Revision, Time, View};
-use std::collections::BTreeSet;
 use std::time::Duration;
-use withdraw::withdraw::withdraw;
-pub use withdraw::withdraw::{ENDPOINTS_AT_ONCE, FRESH};
+pub use withdrawal::{ENDPOINTS_AT_ONCE, FRESH};
 
 /// How long each node leaves a verdict to the one before it; the leader comes first and waits for nobody.
 pub const TURN: Duration = Duration::from_millis(200);

@@ -1,6 +1,6 @@
 //! What every node does: records members that come, verdicts on those that go, and its own return.
 
-use super::withdraw::{object, unlist, withdraw};
+use super::withdrawal::{object, unlist, withdraw};
 use super::{FailedShare, OWN_BUSINESS, TURN};
 use crate::features::{record, span};
 use regrow_model::desired::NodeGoal;

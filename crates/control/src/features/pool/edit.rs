@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// A copy of a pool's record, with the events of its changes.
-pub struct Edit<'a> {
+pub(crate) struct Edit<'a> {
     pub(super) view: &'a View,
     pub(super) name: &'a Name,
     pub(super) spec: &'a spec::Pool,

@@ -66,7 +66,7 @@ pub fn steps(state: &PoolState, survey: &Survey) -> Vec<(IpAddr, Step)> {
 }
 
 impl Survey {
-    pub fn apply(&self, edit: &mut Edit<'_>) {
+    pub(crate) fn apply(&self, edit: &mut Edit<'_>) {
         if edit.state.problem.take().is_some() {
             edit.event(EventKind::CloudRecovered, "can ask EC2 again".to_owned());
         }

@@ -25,20 +25,20 @@ impl<'a> Edit<'a> {
     }
 
     /// The place of an endpoint: to read, replace or remove it.
-    pub fn endpoint(&mut self, id: &Id) -> &mut Option<Registration> {
+    pub(super) fn endpoint(&mut self, id: &Id) -> &mut Option<Registration> {
         let stored = || self.view.registrations.get(self.name, id).map(|entry| Registration::clone(entry));
         self.endpoints.entry(id.clone()).or_insert_with(stored)
     }
 
     /// The checks of an endpoint, or of the node.
-    pub fn checks(&mut self, endpoint: Option<&Id>) -> Result<&mut Checks, RegistryError> {
+    pub(super) fn checks(&mut self, endpoint: Option<&Id>) -> Result<&mut Checks, RegistryError> {
         let Some(id) = endpoint else { return Ok(&mut self.node.checks) };
         let (view, node) = (self.view, self.name);
         self.endpoint(id).as_mut().map(|endpoint| &mut endpoint.checks).ok_or_else(|| no_endpoint(view, node, id))
     }
 
     /// The endpoint that a check belongs to; `None`: the node.
-    pub fn owner(&self, check: &Id) -> Result<Option<Id>, RegistryError> {
+    pub(super) fn owner(&self, check: &Id) -> Result<Option<Id>, RegistryError> {
         if self.node.checks.contains_key(check) {
             return Ok(None);
         }
@@ -53,7 +53,7 @@ impl<'a> Edit<'a> {
     }
 
     /// The writes and events for all that differs from the view. `is_routine`: only a change of health is an event.
-    pub fn finish(self, is_routine: bool, cause: &CauseId) -> Result<Recorded, RegistryError> {
+    pub(super) fn finish(self, is_routine: bool, cause: &CauseId) -> Result<Recorded, RegistryError> {
         let changed = || (!is_routine).then(|| (EventKind::Registered, "its registration was changed".to_owned()));
         let Edit { view, name, node, endpoints, why } = self;
         let Recorded { mut changes, mut events } = Recorded::default();

@@ -94,6 +94,7 @@ pub enum ReplicationRole {
 }
 
 impl Redis {
+    /// The rules that its type cannot express.
     pub fn validate(&self) -> Result<(), String> {
         if self.user.is_some() && self.password.is_none() {
             return Err("`user` needs `password`".into());
@@ -104,6 +105,7 @@ impl Redis {
 }
 
 impl Postgres {
+    /// The rules that its type cannot express.
     pub fn validate(&self) -> Result<(), String> {
         validate_name("user", self.user.as_deref())?;
         validate_name("database", self.database.as_deref())
@@ -111,6 +113,7 @@ impl Postgres {
 }
 
 impl Mysql {
+    /// The rules that its type cannot express.
     pub fn validate(&self) -> Result<(), String> {
         if self.password.is_some() && self.user.is_none() {
             return Err("`password` needs `user`".into());
@@ -120,6 +123,7 @@ impl Mysql {
 }
 
 impl Galera {
+    /// The rules that its type cannot express.
     pub fn validate(&self) -> Result<(), String> {
         if self.min_size == Some(0) {
             return Err("`min_size` must be at least 1".into());

@@ -79,6 +79,7 @@ pub struct Udp {
 }
 
 impl Grpc {
+    /// The rules that its type cannot express.
     pub fn validate(&self) -> Result<(), String> {
         if !self.service.is_empty() {
             validate_name("service", Some(&self.service))?;
@@ -88,6 +89,7 @@ impl Grpc {
 }
 
 impl Dns {
+    /// The rules that its type cannot express.
     pub fn validate(&self) -> Result<(), String> {
         if !is_domain(&self.name) {
             return Err(format!("{} is not a DNS name", quoted(&self.name)));
@@ -122,6 +124,7 @@ impl RecordType {
 }
 
 impl Udp {
+    /// The rules that its type cannot express.
     pub fn validate(&self) -> Result<(), String> {
         for (key, text) in [("send", self.send.as_str()), ("expect", self.expect.as_deref().unwrap_or_default())] {
             if text.len() > DATAGRAM_BYTES_MAX {

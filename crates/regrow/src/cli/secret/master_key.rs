@@ -1,8 +1,7 @@
 //! `regrow secret new-key` and `regrow secret rotate`.
 
 use clap::Args;
-use regrow_agent::api::secrets;
-use regrow_agent::secrets::wire::Rotated;
+use regrow_agent::secrets::wire::{self, Rotated};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, print_json, say};
 use regrow_encryption::{Key, MasterKeySource, MasterKeys};
@@ -57,7 +56,7 @@ impl NewKey {
 impl Rotate {
     pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
         let Rotate { data_key, dry_run, json } = self;
-        let rotated: Rotated = client.post("/api/secrets/rotate", &secrets::Rotate { data_key, dry_run }).await?;
+        let rotated: Rotated = client.post("/api/secrets/rotate", &wire::Rotate { data_key, dry_run }).await?;
         if json {
             return print_json(&rotated);
         }

@@ -73,13 +73,14 @@ pub struct Session {
 
 /// Logins, behind limits against guessing. The API and the web page share it.
 pub struct LimitedLogins {
+    /// The logins without the limit.
     pub logins: Arc<LoginsApi>,
     clients: RateLimit,
     names: RateLimit,
 }
 
 impl LimitedLogins {
-    pub fn new(logins: Arc<LoginsApi>) -> Arc<LimitedLogins> {
+    pub(crate) fn new(logins: Arc<LoginsApi>) -> Arc<LimitedLogins> {
         Arc::new(LimitedLogins {
             logins,
             clients: RateLimit::per_minute(CLIENT_ATTEMPTS),

@@ -41,6 +41,7 @@ enum Verb {
 }
 
 impl Key {
+    /// Runs the command.
     pub fn run(self, target: &Target) -> Result<(), Failure> {
         match self.verb {
             Verb::Node(verb) => verb.run(target),

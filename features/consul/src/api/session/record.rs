@@ -26,7 +26,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub fn read(stored: &KeyValue) -> Option<Session> {
+    pub(super) fn read(stored: &KeyValue) -> Option<Session> {
         Some(Session { index: stored.mod_revision.0, ..serde_json::from_slice(&stored.value).ok()? })
     }
 
@@ -39,7 +39,7 @@ impl Session {
         })
     }
 
-    pub fn describe(&self) -> Value {
+    pub(super) fn describe(&self) -> Value {
         json!({
             "ID": self.id, "Name": self.name, "Node": self.node, "LockDelay": self.release.delay_ms * 1_000_000,
             "Behavior": if self.release.deletes { "delete" } else { "release" }, "TTL": self.ttl,

@@ -81,12 +81,12 @@ pub(super) struct Refused {
 
 impl Refused {
     /// An error in the request itself.
-    pub fn request(code: Code, cause: impl Into<String>) -> Self {
+    pub(super) fn request(code: Code, cause: impl Into<String>) -> Self {
         Self { code, cause: cause.into(), index: Revision(0) }
     }
 
     /// An error because of a node.
-    pub fn node(code: Code, path: &Path, index: Revision) -> Self {
+    pub(super) fn node(code: Code, path: &Path, index: Revision) -> Self {
         Self { code, cause: path.to_string(), index }
     }
 }

@@ -36,6 +36,7 @@ enum Verb {
 }
 
 impl Kv {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let data = target.data.as_deref();
         let open = |store: &StoreTarget| store.open(data);

@@ -29,6 +29,7 @@ enum Verb {
 }
 
 impl Store {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let data = target.data.as_deref();
         match self.verb {
@@ -41,26 +42,6 @@ impl Store {
             Verb::Restore(verb) => verb.run(target).await,
             Verb::Move(verb) => verb.run(&verb.store.open(data)?, data).await,
             Verb::Compact(verb) => verb.run(&verb.store.open(data)?).await,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::size;
-
-    /// Sizes have a unit that leaves few figures.
-    #[test]
-    fn sizes() {
-        for (bytes, expect) in [
-            (0, "0 B"),
-            (999, "999 B"),
-            (1024, "1.0 KiB"),
-            (20_480, "20.0 KiB"),
-            (1 << 31, "2.0 GiB"),
-            (1 << 60, "1048576 TiB"),
-        ] {
-            assert_eq!(size(bytes), expect);
         }
     }
 }

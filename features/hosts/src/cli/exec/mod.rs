@@ -128,6 +128,7 @@ enum HostMessage {
 }
 
 impl Exec {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let line = self.line()?;
         let hosts = select::hosts(&self.hosts, &self.inventory, target).await?;

@@ -64,6 +64,7 @@ struct Options {
 }
 
 impl SshConfig {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let or_default = |path: Option<PathBuf>, name| {
             let default = || Some(std::env::home_dir()?.join(".ssh").join(name));
@@ -78,6 +79,7 @@ impl SshConfig {
 }
 
 impl Hosts {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let content = self.options.inventory(target).await?.map(|it| lines::hosts(&it, self.domain.as_deref()));
         let file = self.options.update(&self.file, content.clone(), 0o644)?;

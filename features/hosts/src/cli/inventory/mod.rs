@@ -39,6 +39,7 @@ pub struct Inventory {
 }
 
 impl Inventory {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let inventory = self.sources.read(target, self.with_failed).await?;
         match &self.host {

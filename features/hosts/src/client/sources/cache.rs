@@ -9,18 +9,18 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 /// The cache of one source. The digest is of all that says which hosts the source has.
-pub struct Cache(pub Digest);
+pub(crate) struct Cache(pub Digest);
 
 impl Cache {
     /// The hosts, and how long ago the source had them.
-    pub fn read(&self) -> Option<(Vec<Host>, Duration)> {
+    pub(crate) fn read(&self) -> Option<(Vec<Host>, Duration)> {
         let path = folder().ok()?.join(self.0.to_string());
         let age = path.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default();
         Some((serde_json::from_slice(&fs::read(path).ok()?).ok()?, age))
     }
 
     /// Replaces them whole or not at all.
-    pub fn write(&self, hosts: &[Host]) -> io::Result<()> {
+    pub(crate) fn write(&self, hosts: &[Host]) -> io::Result<()> {
         let (folder, json) = (folder()?, serde_json::to_vec(hosts)?);
         let path = folder.join(self.0.to_string());
         if fs::read(&path).is_ok_and(|known| known == json) {

@@ -4,6 +4,6 @@ mod cache;
 mod shared_file;
 mod sql;
 
-pub use cache::Cache;
-pub use shared_file::SharedFile;
-pub use sql::query;
+pub(crate) use cache::Cache;
+pub(crate) use shared_file::SharedFile;
+pub(crate) use sql::query;

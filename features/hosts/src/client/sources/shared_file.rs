@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const LOCK_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// A file that was read. Other commands of Regrow wait until it is dropped.
-pub struct SharedFile {
+pub(crate) struct SharedFile {
     /// Behind symbolic links.
     path: PathBuf,
     /// Empty if it does not exist.
@@ -20,7 +20,7 @@ pub struct SharedFile {
 
 impl SharedFile {
     /// Creates nothing. Blocks.
-    pub fn read(path: &Path) -> io::Result<SharedFile> {
+    pub(crate) fn read(path: &Path) -> io::Result<SharedFile> {
         let path = if path.is_symlink() { path.canonicalize()? } else { std::path::absolute(path)? };
         let (lock, start) = (path.parent().and_then(|folder| File::open(folder).ok()), Instant::now());
         let is_taken = |folder: &File| matches!(folder.try_lock(), Err(fs::TryLockError::WouldBlock));
@@ -31,7 +31,7 @@ impl SharedFile {
     }
 
     /// Keeps its owner and mode; a new file gets `mode`. A mounted file, or one with hard links, is written in place.
-    pub fn write(self, bytes: &[u8], mode: u32) -> io::Result<()> {
+    pub(crate) fn write(self, bytes: &[u8], mode: u32) -> io::Result<()> {
         let has_links = self.path.metadata().is_ok_and(|found| found.nlink() > 1);
         let is_fixed = |kind| {
             matches!(kind, ErrorKind::ResourceBusy | ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem)

@@ -8,7 +8,7 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs a query that may only read. Errors: what the client says, or that it took more than 10 s.
-pub async fn query(database: &Database, query: &str) -> Result<Vec<Host>, String> {
+pub(crate) async fn query(database: &Database, query: &str) -> Result<Vec<Host>, String> {
     let (program, place, flags, first) = match database {
         Database::Sqlite(file) => {
             ("sqlite3", file.display().to_string(), "-init /dev/null -readonly -bail -csv -header", ".timeout 5000")

@@ -26,7 +26,7 @@ const DEPTH_MAX: usize = 16;
 ///
 /// # Errors
 /// `Refused` when an inventory program fails; else when something cannot be read or makes no sense, with file and line.
-pub fn read(sources: &[PathBuf]) -> Result<Inventory, WorldError> {
+pub(crate) fn read(sources: &[PathBuf]) -> Result<Inventory, WorldError> {
     let mut inventory = Inventory::default();
     for source in sources {
         read_source(&mut inventory, source, 0)?;

@@ -11,11 +11,11 @@
 //! **A jump host is not overrun.** See [`opening`].
 
 mod folder;
-pub mod inventory;
+pub(crate) mod inventory;
 mod opening;
 mod run;
 
-pub use run::{Run, Stream};
+pub(crate) use run::{Run, Stream};
 
 use crate::decide::Target;
 use folder::Folder;
@@ -27,11 +27,11 @@ use std::time::Duration;
 use tokio::process::Command;
 
 /// Most connections that are kept open at a time: each is a process of some 4 MB.
-pub const KEPT_MAX: usize = 512;
+pub(crate) const KEPT_MAX: usize = 512;
 
 /// How hosts are reached. What is not set here is as in the user's ssh configuration.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// Another configuration file than the user's.
     pub config: Option<PathBuf>,
     /// User to log in as, where the host names none.
@@ -85,7 +85,7 @@ fn program() -> Command {
 
 /// The way to other hosts.
 #[derive(Debug)]
-pub struct Ssh {
+pub(crate) struct Ssh {
     settings: Settings,
     folder: Folder,
     openings: Openings,
@@ -96,7 +96,7 @@ impl Ssh {
     ///
     /// # Errors
     /// When the folder cannot be made, or belongs to somebody else; when a jump host could be taken for an option.
-    pub fn open(settings: Settings) -> Result<Ssh, WorldError> {
+    pub(crate) fn open(settings: Settings) -> Result<Ssh, WorldError> {
         let hostile = |text: &&String| text.starts_with('-') || text.contains(char::is_whitespace);
         if let Some(hostile) = [&settings.jump, &settings.user].into_iter().flatten().find(hostile) {
             return Err(error(WorldErrorKind::Other, format!("`{hostile}` is neither a user nor a host")));

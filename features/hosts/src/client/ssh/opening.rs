@@ -47,7 +47,7 @@ pub(super) struct Openings {
 
 /// How often a host's server has hung up.
 #[derive(Debug)]
-pub struct ClosedConnections {
+pub(crate) struct ClosedConnections {
     since: Instant,
     tries: u32,
     /// Whether it is known to be a server that did it, and not the end of a program on the way.
@@ -139,7 +139,7 @@ impl Ssh {
     ///
     /// The reason why it will not otherwise: a jump host whose login is refused, or that does not reach the host, looks
     /// the same from here. What it says can only be read from a connection of its own, so one is opened that runs `true`.
-    pub async fn dropped(&self, target: &Target, reason: &str, drops: &mut ClosedConnections) -> Option<String> {
+    pub(crate) async fn dropped(&self, target: &Target, reason: &str, drops: &mut ClosedConnections) -> Option<String> {
         self.openings.narrow.store(true, Ordering::Relaxed);
         // What ends on the way looks like a server that hung up, but only a server can reset a connection.
         drops.by_server |= reason.contains(RESET) || !self.openings.jump.load(Ordering::Relaxed);

@@ -25,7 +25,7 @@ const LINE_BYTES_MAX: usize = 64 << 10;
 
 /// Which output a line came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stream {
+pub(crate) enum Stream {
     /// Standard output.
     Stdout,
     /// Standard error.
@@ -34,7 +34,7 @@ pub enum Stream {
 
 /// What is to be run, the same on every host.
 #[derive(Clone, Copy, Debug)]
-pub struct Run<'a> {
+pub(crate) struct Run<'a> {
     /// A line for the remote user's shell; see [`crate::decide::quoted`].
     pub line: &'a str,
     /// File that the command reads as its standard input; without one it reads nothing.
@@ -47,7 +47,7 @@ pub struct Run<'a> {
 
 /// What came of it.
 #[derive(Clone, Debug)]
-pub struct CommandResult {
+pub(crate) struct CommandResult {
     /// How it ended.
     pub ending: Ending,
     /// Standard output.
@@ -58,7 +58,7 @@ pub struct CommandResult {
 
 impl Ssh {
     /// Runs a command on a host; `each` is told every line as it comes.
-    pub async fn run(&self, target: &Target, run: Run<'_>, mut each: impl FnMut(Stream, &str)) -> CommandResult {
+    pub(crate) async fn run(&self, target: &Target, run: Run<'_>, mut each: impl FnMut(Stream, &str)) -> CommandResult {
         let mut until = Instant::now() + run.timeout;
         let mut drops = ClosedConnections::new();
         loop {
@@ -195,7 +195,7 @@ impl Ssh {
     }
 
     /// Asks `ssh` whether there is a connection to a host that it keeps for further commands.
-    pub async fn is_kept(&self, target: &Target) -> SharedConnection {
+    pub(crate) async fn is_kept(&self, target: &Target) -> SharedConnection {
         // Also where we keep none: the user's own configuration may.
         let log = self.folder.log();
         let mut command = super::program();
@@ -211,7 +211,7 @@ impl Ssh {
 
 /// Whether a connection is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SharedConnection {
+pub(crate) enum SharedConnection {
     Yes,
     No,
     /// Neither we nor the user's configuration keep any.

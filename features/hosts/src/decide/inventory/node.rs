@@ -51,7 +51,7 @@ impl Node {
     }
 
     /// Nothing, or empty.
-    pub fn is_nothing(&self) -> bool {
+    pub(super) fn is_nothing(&self) -> bool {
         match &self.data {
             Data::Scalar(value) => value.is_null() || value == "" || value == false || value == 0,
             Data::Vaulted => false,
@@ -61,7 +61,7 @@ impl Node {
     }
 
     /// What it is, for a message.
-    pub fn kind(&self) -> &'static str {
+    pub(super) fn kind(&self) -> &'static str {
         match &self.data {
             Data::Scalar(Value::Null) => "nothing",
             Data::Scalar(_) | Data::Vaulted => "a single value",
@@ -71,7 +71,7 @@ impl Node {
     }
 
     /// The plain value; `None` where a part of it is encrypted.
-    pub fn value(&self) -> Option<Value> {
+    pub(super) fn value(&self) -> Option<Value> {
         match &self.data {
             Data::Scalar(value) => Some(value.clone()),
             Data::Vaulted => None,
@@ -84,7 +84,7 @@ impl Node {
     }
 
     /// A map of variables; nothing is none.
-    pub fn variables(&self, file: &Arc<str>) -> Result<Variables, InventoryError> {
+    pub(super) fn variables(&self, file: &Arc<str>) -> Result<Variables, InventoryError> {
         let place = |line| Position { file: file.clone(), line };
         match &self.data {
             Data::Map(members) => {

@@ -12,8 +12,8 @@ pub(crate) const KEY_FILE: &str = "ansible_ssh_private_key_file";
 /// A host. Its name, address, user, port and key file are checked, so they are safe in the files of ssh.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Host {
-    pub name: String,
-    pub groups: Vec<String>,
+    pub(crate) name: String,
+    pub(crate) groups: Vec<String>,
     /// By the names that Ansible knows.
     pub(crate) vars: Map<String, Value>,
     /// The public keys of its SSH server.
@@ -101,7 +101,7 @@ impl Host {
         Ok(self)
     }
 
-    pub fn get(&self, variable: &str) -> Option<String> {
+    pub(crate) fn get(&self, variable: &str) -> Option<String> {
         self.vars.get(variable).map(text)
     }
 

@@ -65,7 +65,7 @@ fn state(text: &str) -> Result<State, String> {
 }
 
 impl Runs {
-    pub async fn run(self, client: &Client) -> Result<(), Failure> {
+    pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
         let mut path = format!("/api/runs?limit={}", self.limit);
         path.extend(self.job.iter().map(|job| format!("&job={job}")));
         path.extend(self.state.iter().map(|state| format!("&state={state}")));

@@ -48,6 +48,7 @@ enum Verb {
 }
 
 impl Job {
+    /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {

@@ -23,7 +23,7 @@ const BODY_BYTES_MAX: usize = 512 << 10;
 
 const PERMISSIONS: &[Permission] = &[("/api/chat/slack", |_| Asked::Signed)];
 
-pub fn api(inbox: Arc<ChatApi>) -> Api {
+pub(crate) fn api(inbox: Arc<ChatApi>) -> Api {
     Api::new("/api/chat", PERMISSIONS)
         .cross_origin(CrossOrigin::Signed)
         .route("/api/chat/slack", post(receive).layer(DefaultBodyLimit::max(BODY_BYTES_MAX)))

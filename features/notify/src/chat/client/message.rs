@@ -14,7 +14,7 @@ const SECTIONS_MAX: usize = 4;
 
 /// A message. Its texts never become mentions or labelled links.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Message {
+pub(crate) struct Message {
     /// A sentence.
     pub heading: String,
     /// Preformatted text below it, or nothing.
@@ -25,7 +25,7 @@ pub struct Message {
 
 impl Message {
     /// A message without buttons.
-    pub fn new(heading: impl Into<String>, body: impl Into<String>) -> Message {
+    pub(crate) fn new(heading: impl Into<String>, body: impl Into<String>) -> Message {
         Message { heading: heading.into(), body: body.into(), approval: None }
     }
 

@@ -4,6 +4,6 @@ mod message;
 mod socket;
 mod web_api;
 
-pub use message::Message;
-pub use socket::Socket;
-pub use web_api::{Post, WebApi};
+pub(crate) use message::Message;
+pub(crate) use socket::Socket;
+pub(crate) use web_api::{Post, WebApi};

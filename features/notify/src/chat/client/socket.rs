@@ -19,11 +19,11 @@ use url::Url;
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 /// A WebSocket over which Slack sends events, slash commands and clicks.
-pub struct Socket(WebSocketStream<Box<dyn Transport>>);
+pub(crate) struct Socket(WebSocketStream<Box<dyn Transport>>);
 
 /// Something that Slack sends again unless it is acknowledged within 3 s.
 #[derive(Deserialize)]
-pub struct Envelope {
+pub(crate) struct Envelope {
     envelope_id: String,
     /// What the Events API would have posted.
     pub payload: Value,
@@ -34,7 +34,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
 impl Socket {
     /// Connects. `api` has the app-level token.
-    pub async fn connect(api: &WebApi<'_>) -> Result<Socket, SendError> {
+    pub(crate) async fn connect(api: &WebApi<'_>) -> Result<Socket, SendError> {
         let url = Url::parse(&api.socket_url().await?).map_err(lost)?;
         let (host, port) =
             url.host_str().zip(url.port_or_known_default()).ok_or_else(|| lost("the URL has no host"))?;
@@ -56,7 +56,7 @@ impl Socket {
     }
 
     /// The next envelope; `None`: Slack asks for a new connection.
-    pub async fn next(&mut self) -> Result<Option<Envelope>, SendError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Envelope>, SendError> {
         loop {
             let Message::Text(text) = self.receive().await? else { continue };
             let message: Value = serde_json::from_str(&text).unwrap_or_default();
@@ -70,7 +70,7 @@ impl Socket {
     }
 
     /// Confirms that an envelope has arrived.
-    pub async fn acknowledge(&mut self, envelope: &Envelope) -> Result<(), SendError> {
+    pub(crate) async fn acknowledge(&mut self, envelope: &Envelope) -> Result<(), SendError> {
         self.send(Message::text(json!({"envelope_id": envelope.envelope_id}).to_string())).await
     }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 const PAGES_MAX: usize = 20;
 
 /// The Web API, with one token.
-pub struct WebApi<'a> {
+pub(crate) struct WebApi<'a> {
     /// Its base URL.
     pub url: &'a str,
     /// The token.
@@ -18,7 +18,7 @@ pub struct WebApi<'a> {
 }
 
 /// Where a message goes, and how it is found again.
-pub struct Post<'a> {
+pub(crate) struct Post<'a> {
     /// It is kept in the message's metadata.
     pub id: Digest,
     /// No attempt was made before.
@@ -31,7 +31,12 @@ pub struct Post<'a> {
 
 impl WebApi<'_> {
     /// Posts a message, unless an earlier attempt has.
-    pub async fn post(&self, post: &Post<'_>, message: &Message, attempt: Attempt) -> Result<MessageId, SendError> {
+    pub(crate) async fn post(
+        &self,
+        post: &Post<'_>,
+        message: &Message,
+        attempt: Attempt,
+    ) -> Result<MessageId, SendError> {
         let mut arguments = message.arguments(post.channel);
         arguments["metadata"] = json!({"event_type": "regrow_message", "event_payload": {"id": post.id}});
         arguments["unfurl_links"] = false.into();
@@ -47,7 +52,7 @@ impl WebApi<'_> {
     }
 
     /// Replaces the text and the buttons of a message.
-    pub async fn update(&self, posted: &MessageId, message: &Message) -> Result<(), SendError> {
+    pub(crate) async fn update(&self, posted: &MessageId, message: &Message) -> Result<(), SendError> {
         let mut arguments = message.arguments(&posted.channel);
         arguments["ts"] = posted.id.as_str().into();
         self.call("chat.update", &arguments).await.map(drop)

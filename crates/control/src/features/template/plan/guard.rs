@@ -43,7 +43,7 @@ impl Step<'_> {
     }
 
     /// Renders the set, with the guarded services as they were if another one has changed.
-    pub fn rendered(&self) -> Result<RenderedSet, Box<Failure>> {
+    pub(super) fn rendered(&self) -> Result<RenderedSet, Box<Failure>> {
         let kept = self.kept_services();
         let Some(Rendered { inputs: loaded, .. }) = self.status.loaded.as_ref().filter(|_| !kept.is_empty()) else {
             let world = self.world.get_or_init(|| Arc::new(world(self.view, self.node)));

@@ -20,7 +20,7 @@ impl Step<'_> {
     }
 
     /// Records a refusal: with an event when it is a new one, without when only the inputs have moved on.
-    pub fn refuse(&self, stage: Stage, reason: &str, inputs: Inputs, digest: Option<Digest>, plan: &mut Plan) {
+    pub(super) fn refuse(&self, stage: Stage, reason: &str, inputs: Inputs, digest: Option<Digest>, plan: &mut Plan) {
         let reason = outcome::shortened(reason);
         let change = self.change(&inputs);
         let cause = self.cause(&change);

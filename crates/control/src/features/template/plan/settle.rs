@@ -9,7 +9,7 @@ impl Step<'_> {
     ///
     /// Quiet is counted from the newest change of a service that was read; of a key or a record nobody knows when it
     /// was changed, so there it is counted from when the change was first seen.
-    pub fn settled(&self, inputs: &Inputs, plan: &mut Plan) -> bool {
+    pub(super) fn settled(&self, inputs: &Inputs, plan: &mut Plan) -> bool {
         let wait = &self.template.spec.wait;
         if wait.min.0.is_zero() || self.status.written.is_none() && self.status.problem.is_none() {
             return true;

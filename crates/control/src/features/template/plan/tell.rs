@@ -44,7 +44,7 @@ pub(super) struct Haproxy<'a> {
 
 impl Step<'_> {
     /// Loads the set that is in place. False when its readers have to be waited for.
-    pub fn load(&self, written: &Rendered, plan: &mut Plan) -> bool {
+    pub(super) fn load(&self, written: &Rendered, plan: &mut Plan) -> bool {
         let spec = &self.template.spec;
         // HAProxy gets servers of these files back that it was told to do without: the files have passed their probe.
         let loaded = self.status.loaded.as_ref().filter(|loaded| loaded.digest == written.digest);

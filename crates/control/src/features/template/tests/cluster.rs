@@ -30,20 +30,7 @@ impl Cluster {
     pub(super) fn new() -> Cluster {
         let mut cluster = Cluster { view: View::default(), now: Time(1_000_000), events: Vec::new() };
         let cause = cluster.cause();
-        let record = desired::Cluster {
-            logs: Default::default(),
-            pools: Default::default(),
-            access: Default::default(),
-            scripts: Default::default(),
-            notify: Default::default(),
-            chat: None,
-            name: name("shop"),
-            root: "/srv".to_owned(),
-            governor: spec::Governor::default(),
-            store: spec::Store::default(),
-            cause,
-            at: cluster.now,
-        };
+        let record = desired::Cluster::of(&spec::Spec::empty(&name("shop")), "/srv", cause, cluster.now);
         cluster.put(Record::Cluster(Box::new(record)));
         cluster
     }

@@ -124,7 +124,7 @@ fn a_mode_is_for_new_files_unless_it_is_named() {
     let [plain, named] = [None, Some("0644".to_owned())].map(|mode| {
         let mut cluster = Cluster::new();
         cluster.template("x", |spec| spec.mode = mode);
-        regrow_render(&cluster.view, &name("n1"), &name("web")).unwrap()
+        crate::features::template::render(&cluster.view, &name("n1"), &name("web")).unwrap()
     });
     let mode = |set: &crate::features::template::RenderedSet| (set.files[0].mode, set.files[0].keeps_mode);
     assert_eq!((mode(&plain), mode(&named)), ((0o644, true), (0o644, false)));

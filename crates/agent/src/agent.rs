@@ -33,7 +33,7 @@ use tokio::sync::{Mutex, mpsc, oneshot, watch};
 
 /// A running agent. Cheap to clone.
 #[derive(Clone)]
-pub struct Handle(Arc<Shared>);
+pub struct Agent(Arc<Shared>);
 
 /// The parts of an agent.
 pub struct Shared {
@@ -59,18 +59,18 @@ pub struct Shared {
     pub published: Published,
     /// The figures of the last hour.
     pub samples: History,
-    pub inbox: mpsc::Sender<Message>,
+    pub(crate) inbox: mpsc::Sender<Message>,
     pub(crate) store_contact: StoreContact,
     pub(crate) timed_store: Arc<TimedStore>,
-    pub tasks: Statuses,
-    pub phase: watch::Sender<Phase>,
+    pub(crate) tasks: Statuses,
+    pub(crate) phase: watch::Sender<Phase>,
     pub(crate) last_usage: Mutex<Option<(tokio::time::Instant, NodeUsage)>>,
     /// How far this node's clock is from the cluster's.
     pub(crate) clock_offset: watch::Sender<Option<Offset>>,
     pub(crate) feature_metrics: OnceLock<Vec<Source<Page>>>,
 }
 
-impl std::ops::Deref for Handle {
+impl std::ops::Deref for Agent {
     type Target = Shared;
 
     fn deref(&self) -> &Shared {
@@ -78,9 +78,9 @@ impl std::ops::Deref for Handle {
     }
 }
 
-impl Handle {
-    pub(crate) fn new(shared: Shared) -> Handle {
-        Handle(Arc::new(shared))
+impl Agent {
+    pub(crate) fn new(shared: Shared) -> Agent {
+        Agent(Arc::new(shared))
     }
 
     /// Refuses while the store does not answer.
@@ -137,7 +137,7 @@ impl Handle {
         })
     }
 
-    /// Reads something from the reconciler, inside the loop. What takes longer is for [`Handle::report`].
+    /// Reads something from the reconciler, inside the loop. What takes longer is for [`Agent::report`].
     pub async fn look<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Reconciler) -> T + Send + 'static,

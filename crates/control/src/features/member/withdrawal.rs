@@ -32,7 +32,7 @@ pub(crate) fn withdraw(view: &View, node: &Name, cause: &CauseId, now: Time, cha
 }
 
 /// Endpoints of a node that are not out of the catalog yet.
-fn serving<'a>(
+pub(crate) fn serving<'a>(
     view: &'a View,
     node: &'a Name,
 ) -> impl Iterator<Item = (&'a Name, &'a regrow_model::InstanceId, &'a Endpoint)> {
@@ -50,11 +50,11 @@ pub(crate) fn leftovers(view: &View, node: &Name) -> Vec<Key> {
     own.into_iter().chain(templates).chain(checkouts).filter(|key| view.revision_of(key) != Revision::ZERO).collect()
 }
 
-fn object(node: &Name) -> Ref {
+pub(crate) fn object(node: &Name) -> Ref {
     Ref::new(Kind::Node, node)
 }
 
 /// The removal of the key that lists a member.
-fn unlist(member: &regrow_model::observed::Member) -> Option<Change> {
+pub(crate) fn unlist(member: &regrow_model::observed::Member) -> Option<Change> {
     member.listing.clone().map(|key| Change::Delete(Key::Listing(key)))
 }

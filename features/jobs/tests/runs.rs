@@ -28,7 +28,7 @@ struct TestWorker {
 impl TestWorker {
     fn new() -> TestWorker {
         let folder = tempfile::tempdir().expect("a folder");
-        let program = env!("CARGO_BIN_EXE_regrow-effects-test").into();
+        let program = env!("CARGO_BIN_EXE_regrow-jobs-test").into();
         TestWorker {
             runs: Runs::open(folder.path().join("runs"), program).expect("a folder"),
             folder,
@@ -250,7 +250,7 @@ async fn is_lost() {
 /// A worker in a process of its own that runs a script of `sh`.
 fn worker(place: &TestWorker, script: &str) -> std::process::Child {
     let run = place.run_of(json!({"task": {"exec": {"command": ["sh", "-c", script]}}}));
-    let mut command = Command::new(env!("CARGO_BIN_EXE_regrow-effects-test"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_regrow-jobs-test"));
     command.arg("worker").arg(place.folder.path().join("workers")).arg(serde_json::to_string(&run).expect("JSON"));
     command.stdout(Stdio::piped()).spawn().expect("the program runs")
 }
