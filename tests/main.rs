@@ -45,6 +45,7 @@ mod membership;
 mod metrics;
 mod package;
 mod page;
+mod proxy;
 mod redis_launch;
 mod registry;
 mod released;

@@ -1,6 +1,6 @@
 //! The decoder of Serf's RPC requests, from the crate that it is part of.
 
-#[path = "../../../crates/api/src/serf/request.rs"]
+#[path = "../../../features/serf/src/api/request.rs"]
 #[allow(dead_code, reason = "here requests are read and never done")]
 mod request;
 

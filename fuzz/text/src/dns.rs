@@ -1,14 +1,12 @@
 //! The answers of DNS, from the crate that they are part of.
 
-#[path = "../../../crates/api/src/dns/config.rs"]
-mod config;
-#[path = "../../../crates/api/src/dns/responder.rs"]
+#[path = "../../../features/consul/src/dns/responder.rs"]
 #[allow(dead_code, reason = "here nothing is forwarded")]
 mod responder;
-#[path = "../../../crates/api/src/dns/zone.rs"]
+#[path = "../../../features/consul/src/dns/zone.rs"]
 mod zone;
 
-use config::{AMPLIFICATION_MAX, DnsConfig, ZONES};
+use crate::config::dns::{AMPLIFICATION_MAX, DnsConfig, ZONES};
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::Name;
 use regrow_control::features::registry::Catalog;

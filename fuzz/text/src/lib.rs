@@ -1,17 +1,36 @@
 //! The parsers of text that users and readers send. What parses is also used: planned, rendered or matched.
 
+extern crate self as regrow_agent;
+
+#[path = "../../../crates/agent/src/config"]
+mod config {
+    pub mod dns;
+}
 pub mod dns;
-#[path = "../../../crates/api/src/consul/filter.rs"]
+#[path = "../../../features/consul/src/api/filter.rs"]
 mod filter;
+#[path = "../../../features/logs/src/index.rs"]
+#[allow(dead_code, reason = "here only queries are matched")]
+mod index;
+#[path = "../../../features/logs/src/json.rs"]
+#[allow(dead_code, reason = "here only queries are matched")]
+mod json;
+#[path = "../../../features/logs/src/line.rs"]
+#[allow(dead_code, reason = "here only queries are matched")]
+mod line;
+#[path = "../../../features/logs/src/query/mod.rs"]
+#[allow(dead_code, reason = "here only queries are matched")]
+mod query;
 
 use regrow_control::apply::{SizeLimit, resolve_within};
 use regrow_control::reconcile::Snapshot;
-use regrow_logs::{Line, Query};
+use line::Line;
+use query::Query;
 use regrow_model::{Name, Time, View};
 use std::collections::BTreeMap;
 
 /// What the files of DNS expect of their crate.
-mod registry {
+mod registrations {
     pub type Catalogs = tokio::sync::watch::Receiver<std::sync::Arc<regrow_control::features::registry::Catalog>>;
 }
 
@@ -64,7 +83,6 @@ pub fn log_query(text: &str) {
             .map(|query| query.matches(&Line { text, ..Line::default() }))
             .map_err(|it| it.to_string()),
     );
-    let _ = regrow_node::clock::parse_time(query);
 }
 
 fn template(name: &str, source: &str) {
