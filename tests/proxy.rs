@@ -35,6 +35,7 @@ fn notifications_go_through_the_proxy_unless_their_server_is_local() {
     let proxy = format!("http://127.0.0.1:{proxy}");
     let variables = ["http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY"].map(|name| (name, proxy.as_str()));
     cluster.start_with(&["agent", "--node", "n1"], &[&variables[..], &[("no_proxy", ""), ("NO_PROXY", "")]].concat());
+    cluster.until_status("the agent answers", |_| true);
     cluster.ok(&["apply"]);
 
     cluster.ok(&["notify", "test", "local"]);

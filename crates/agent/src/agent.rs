@@ -94,7 +94,7 @@ impl Agent {
 
     /// Where gossip reaches the members that the store lists as alive.
     pub(super) async fn living_members(&self) -> Result<Vec<String>, AgentError> {
-        self.look(|reconciler| {
+        self.inspect(|reconciler| {
             let members = reconciler.view().members.values();
             members.filter(|member| member.standing == Standing::Alive).map(|member| member.address.clone()).collect()
         })
@@ -103,8 +103,8 @@ impl Agent {
 
     /// How many other nodes the cluster has.
     pub async fn others(&self) -> usize {
-        let others =
-            self.look(|reconciler| reconciler.view().nodes.keys().filter(|other| *other != reconciler.node()).count());
+        let others = self
+            .inspect(|reconciler| reconciler.view().nodes.keys().filter(|other| *other != reconciler.node()).count());
         others.await.unwrap_or(0)
     }
 
@@ -138,7 +138,7 @@ impl Agent {
     }
 
     /// Reads something from the reconciler, inside the loop. What takes longer is for [`Agent::report`].
-    pub async fn look<T: Send + 'static>(
+    pub async fn inspect<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Reconciler) -> T + Send + 'static,
     ) -> Result<T, AgentError> {

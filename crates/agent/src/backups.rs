@@ -23,7 +23,7 @@ pub(super) fn task(agent: &Agent) -> Task {
 }
 
 async fn run(agent: Agent, mut ticker: Ticker) {
-    while let Ok(next) = agent.look(|it| backup::next(it.view(), it.node())).await {
+    while let Ok(next) = agent.inspect(|it| backup::next(it.view(), it.node())).await {
         let at = now();
         let Some((_, order)) = next.as_ref().filter(|(due, _)| *due <= at) else {
             ticker.tick_within(next.map_or(PERIOD, |(due, _)| due.since(at).min(PERIOD))).await;
@@ -33,7 +33,7 @@ async fn run(agent: Agent, mut ticker: Ticker) {
         ticker.report(&result);
         agent.observe(Observation::BackedUp { at, result }).await;
         let recorded = async {
-            while agent.look(move |it| is_recorded(it, at)).await == Ok(false) {
+            while agent.inspect(move |it| is_recorded(it, at)).await == Ok(false) {
                 ticker.tick().await;
             }
         };

@@ -36,7 +36,7 @@ impl Agent {
         work: impl FnOnce(&Snapshot) -> T + Send + 'static,
     ) -> Result<T, AgentError> {
         let turn = turns.acquire().await;
-        let snapshot = self.look(Reconciler::snapshot).await?;
+        let snapshot = self.inspect(Reconciler::snapshot).await?;
         let result = tokio::task::spawn_blocking(move || {
             // The work goes on when its caller has gone, so it keeps the turn.
             let _turn = turn;

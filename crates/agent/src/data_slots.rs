@@ -20,7 +20,8 @@ pub(super) fn task(world: World, slots: watch::Receiver<DataSlots>) -> Task {
 async fn save((world, mut slots): (World, watch::Receiver<DataSlots>), mut ticker: Ticker) {
     while slots.changed().await.is_ok() {
         let (world, newest) = (world.clone(), slots.borrow_and_update().clone());
-        let Ok(saved) = tokio::task::spawn_blocking(move || world.save_data_slots(&newest)).await else { return };
+        let saved = tokio::task::spawn_blocking(move || world.save_data_slots(&newest)).await;
+        let saved = saved.map_err(std::io::Error::other).flatten();
         if let Some(error) = ticker.report(&saved) {
             tracing::warn!("cannot save which instances have their data on this node: {error}");
         }

@@ -1,6 +1,6 @@
 //! The newest runs of a job, for its explanation.
 
-use crate::queue::told;
+use crate::queue::with_causes;
 use regrow_model::duration::Span;
 use regrow_model::run::Run;
 use regrow_model::{Name, Time};
@@ -16,7 +16,7 @@ const TOLD_MAX: usize = 5;
 pub(super) async fn last_runs(queue: &dyn Queue, job: &Name, now: Time) -> Vec<String> {
     let mut runs = match queue.list(true, LOOKED_AT).await {
         Ok(runs) => runs,
-        Err(error) => return vec![format!("its runs are not known: {}", told(&error))],
+        Err(error) => return vec![format!("its runs are not known: {}", with_causes(&error))],
     };
     runs.retain(|run| run.order.job == *job);
     runs.sort_by(|one, other| other.id.cmp(&one.id));

@@ -18,7 +18,7 @@ async fn run(agent: Agent, mut ticker: Ticker) {
     let (mut resolver, mut renewed) = (Resolver::default(), Instant::now());
     loop {
         let is_due = !resolver.answers().is_empty() && renewed.elapsed() >= lookup::INTERVAL;
-        let wanted = agent.look(move |it| {
+        let wanted = agent.inspect(move |it| {
             let waits = it.held().iter().any(|held| held.object.kind == Kind::Template && held.rule == Rule::After);
             (is_due || waits).then(|| template::lookups(it.view(), it.node()))
         });

@@ -2,7 +2,7 @@
 
 use super::Agent;
 use super::gossip::{GossipHandle, MemberHistory, reason};
-use crate::api::membership::{Membership, TimedEvent};
+use crate::api::membership::TimedEvent;
 use crate::background::{Task, Ticker};
 use crate::inbox::Message;
 use regrow_backoff::Backoff;

@@ -24,7 +24,7 @@ pub async fn open(
 }
 
 /// An error with all of its causes, in one line.
-pub fn told(error: &Error) -> String {
+pub fn with_causes(error: &Error) -> String {
     let mut text = error.to_string();
     let mut source = std::error::Error::source(error);
     while let Some(cause) = source {

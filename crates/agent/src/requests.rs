@@ -51,7 +51,7 @@ impl Agent {
     /// The members that an order to replicate the store would start.
     pub fn store_members(&self, wanted: Replication) -> BoxFuture<'_, Result<Vec<StoreMember>, AgentError>> {
         Box::pin(async move {
-            let members = self.look(move |reconciler| apply::members(reconciler.view(), &wanted)).await?;
+            let members = self.inspect(move |reconciler| apply::members(reconciler.view(), &wanted)).await?;
             members.map_err(|error| order(&error))
         })
     }
@@ -87,14 +87,16 @@ impl Agent {
 
     /// Refuses a feature that the agent of some node lacks.
     pub fn require(&self, feature: Feature) -> BoxFuture<'_, Result<(), AgentError>> {
-        Box::pin(async move { self.look(move |it| apply::require(it.view(), feature)).await?.map_err(|it| order(&it)) })
+        Box::pin(
+            async move { self.inspect(move |it| apply::require(it.view(), feature)).await?.map_err(|it| order(&it)) },
+        )
     }
 
     /// What draining a node would do to each instance there.
     pub fn drained(&self, node: Name) -> BoxFuture<'_, Result<Vec<Drained>, AgentError>> {
         Box::pin(async move {
             let wanted = node.clone();
-            let known = self.look(move |reconciler| {
+            let known = self.inspect(move |reconciler| {
                 let view = reconciler.view();
                 let is_known = view.nodes.contains_key(&wanted) || view.members.contains_key(&wanted);
                 is_known.then(|| status::drained(view, &wanted))

@@ -2,7 +2,7 @@
 
 use crate::access::Journal;
 use crate::agent::Agent;
-use crate::api::membership::Membership;
+
 use crate::background::Tasks;
 use crate::config::Settings;
 use crate::feature::Phase;

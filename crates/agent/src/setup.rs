@@ -2,7 +2,7 @@
 
 use crate::access::Journal;
 use crate::agent::Agent;
-use crate::api::membership::Membership;
+
 use crate::config::Settings;
 use crate::doctor::{self, DoctorApi};
 use crate::feature::Feature;
@@ -11,7 +11,7 @@ use crate::runtime::{Joined, Runtime};
 use crate::service_manager::{self, State};
 use crate::store_location::Hosted;
 use crate::store_members::MemberSupervisor;
-use crate::{backups, listing, lookups, other_store, peers, secrets, tidy, usage};
+use crate::{backups, lookups, member_keys, peers, secrets, split_store, tidy, usage};
 use regrow_api::access::Guard;
 use regrow_api::mount::{Api, mount};
 use regrow_store::relocate::Switch;
@@ -64,7 +64,7 @@ impl Setup {
         let findings = features.iter_mut().filter_map(|it| it.findings.take()).collect();
         let core = [
             crate::api::cluster::api(agent.clone()),
-            crate::api::membership::http::api(agent.gossip.clone().map(|it| Arc::new(it) as Arc<dyn Membership>)),
+            crate::api::membership::http::api(agent.gossip.clone()),
             crate::api::secrets::api(Arc::new(secrets::SecretsApi(agent.clone())), agent.clone()),
             crate::api::pools::api(agent.clone()),
             crate::api::docker::http::api(Arc::new(agent.docker())),
@@ -95,10 +95,10 @@ impl Setup {
         if let Some(gossip) = &agent.gossip {
             tasks.extend([
                 peers::meet_task(gossip, agent),
-                other_store::task(agent),
+                split_store::task(agent),
                 doctor::clock_task(gossip, agent),
             ]);
-            tasks.extend(self.settings.member_prefix.clone().map(|prefix| listing::task(gossip, agent, prefix)));
+            tasks.extend(self.settings.member_prefix.clone().map(|prefix| member_keys::task(gossip, agent, prefix)));
         }
         tasks
     }

@@ -18,7 +18,7 @@ async fn run(agent: Agent, mut ticker: Ticker) {
     let (world, mut wait) = (&agent.world, FIRST);
     loop {
         ticker.tick_within(std::mem::replace(&mut wait, PERIOD)).await;
-        let wanted = agent.look(|reconciler| {
+        let wanted = agent.inspect(|reconciler| {
             let view = reconciler.view();
             let instances: BTreeSet<_> = view.assignments.keys().chain(view.instances.keys()).cloned().collect();
             let templates: BTreeSet<_> =

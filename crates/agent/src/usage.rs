@@ -28,7 +28,7 @@ pub(super) fn task(agent: &Agent) -> Task {
 
 async fn sample(agent: Agent, mut ticker: Ticker) {
     let count = |view: &View| (view.assignments.keys().filter(|id| view.is_healthy(id)).count(), !view.jobs.is_empty());
-    while let Ok((healthy, has_jobs)) = agent.look(move |it| count(it.view())).await {
+    while let Ok((healthy, has_jobs)) = agent.inspect(move |it| count(it.view())).await {
         let runs = match has_jobs {
             true => tokio::time::timeout(QUEUE_WAIT_MAX, agent.queue.length()).await.ok().and_then(Result::ok),
             false => Some(0),
@@ -41,7 +41,7 @@ async fn sample(agent: Agent, mut ticker: Ticker) {
 /// What the nodes use that a query asks for. Those that do not answer in time are named.
 pub(super) async fn gather(agent: &Agent, query: UsageQuery) -> Result<Usage, AgentError> {
     let UsageQuery { node: only, forwarded } = query;
-    let look = agent.look(move |reconciler| {
+    let look = agent.inspect(move |reconciler| {
         let (view, own) = (reconciler.view(), reconciler.node());
         let with_instances = view.active_assignments().map(|(_, assignment)| &assignment.node);
         let all: BTreeSet<&Name> = view.nodes.keys().chain(with_instances).collect();

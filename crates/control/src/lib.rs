@@ -21,4 +21,5 @@ pub mod reconcile;
 pub mod status;
 
 #[cfg(any(test, feature = "suite"))]
+#[doc(hidden)]
 pub mod world;

@@ -1,5 +1,6 @@
 //! One request to an outside service. Redirects are not followed: they could take credentials elsewhere.
 
+use crate::proxy;
 use crate::response::{Response, cut};
 use crate::retry_after::retry_after;
 use crate::target::Target;
@@ -7,7 +8,6 @@ use crate::tls::{self, Tls};
 use http::header::{CONTENT_LENGTH, LOCATION, RETRY_AFTER};
 use http::{HeaderName, HeaderValue, Method};
 use std::error::Error;
-use std::net::IpAddr;
 
 /// What is sent.
 #[derive(Debug)]
@@ -27,8 +27,23 @@ pub struct Request<'a> {
 /// Sends a request and reads at most `limit` bytes of the body. The caller bounds the time.
 ///
 /// Errors: why there is no response, for people. They never quote the URL, which may be a secret.
-pub async fn send(
+pub async fn send(request: Request<'_>, limit: usize) -> Result<Response, String> {
+    let Some(proxy) = proxy::choose(request.target, |name| std::env::var(name).ok()) else {
+        return exchange(request, None, limit).await;
+    };
+    exchange(request, Some(&proxy.url), limit)
+        .await
+        .map_err(|why| format!("{why} (through the proxy {})", proxy.authority))
+}
+
+/// Whether an error of [`send`] says that the server closed the connection during the request.
+pub fn is_cut_off(error: &str) -> bool {
+    ["connection reset", "broken pipe", "connection closed"].iter().any(|cause| error.starts_with(cause))
+}
+
+async fn exchange(
     Request { target, method, headers, body, tls }: Request<'_>,
+    proxy: Option<&str>,
     limit: usize,
 ) -> Result<Response, String> {
     let config = match target.is_secure {
@@ -38,7 +53,11 @@ pub async fn send(
     let client =
         reqwest::Client::builder().tls_backend_preconfigured(config).user_agent("regrow").http1_title_case_headers();
     let client = client.redirect(reqwest::redirect::Policy::none()).retry(reqwest::retry::never());
-    let client = if is_local(target.host()) { client.no_proxy() } else { client }.build().map_err(cause)?;
+    let client = match proxy {
+        Some(url) => client.proxy(reqwest::Proxy::all(url).map_err(|_| "its URL is not valid")?),
+        None => client.no_proxy(),
+    };
+    let client = client.build().map_err(cause)?;
     let method: Method = method.parse().map_err(|_| format!("`{method}` is not a method of HTTP"))?;
     let length = (!body.is_empty() || !method.is_safe()).then(|| (CONTENT_LENGTH, body.len().into()));
     let url = format!("{}://{}{}", if target.is_secure { "https" } else { "http" }, target.authority, target.path);
@@ -65,35 +84,9 @@ pub async fn send(
     })
 }
 
-/// A proxy would reach its own machine under these addresses. Link-local ones, and EC2's `fd00:ec2::/32`, hand out credentials.
-fn is_local(host: &str) -> bool {
-    match host.parse().map(|address: IpAddr| address.to_canonical()) {
-        Ok(IpAddr::V4(address)) => address.is_loopback() || address.is_link_local(),
-        Ok(IpAddr::V6(address)) => {
-            address.is_loopback() || address.is_unicast_link_local() || address.segments()[..2] == [0xfd00, 0xec2]
-        }
-        Err(_) => host.eq_ignore_ascii_case("localhost"),
-    }
-}
-
 fn cause(error: reqwest::Error) -> String {
     let error = error.without_url();
     let innermost =
         std::iter::successors(Some(&error as &dyn Error), |error| (*error).source()).last().unwrap_or(&error);
     innermost.downcast_ref().map_or_else(|| innermost.to_string(), regrow_sys::error::reason)
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn this_machine_and_metadata_services_are_never_asked_through_a_proxy() {
-        for host in
-            ["localhost", "127.0.0.2", "::1", "::ffff:127.0.0.1", "169.254.169.254", "169.254.170.2", "fd00:ec2::254"]
-        {
-            assert!(super::is_local(host), "{host}");
-        }
-        for host in ["10.0.0.1", "slack.com", "localhost.example.com", "fd00::1"] {
-            assert!(!super::is_local(host), "{host}");
-        }
-    }
 }

@@ -1,15 +1,16 @@
 //! The HTTP client for outside services, and TLS for other connections.
 //!
-//! [`send`] follows `https_proxy`, `http_proxy`, `all_proxy` and `no_proxy`. Checks and the HTTP steps of jobs do not use it: they
+//! [`send`] follows `https_proxy`, `http_proxy` and `no_proxy`. Checks and the HTTP steps of jobs do not use it: they
 //! must reach their endpoint directly, with the exact bytes of their path.
 
 mod client;
+mod proxy;
 pub mod response;
 pub mod retry_after;
 pub mod target;
 pub mod tls;
 mod unverified;
 
-pub use client::{Request, send};
+pub use client::{Request, is_cut_off, send};
 pub use response::Response;
 pub use target::{Target, authority};

@@ -7,7 +7,7 @@ use crate::logs::Reader;
 use crate::provider::docker::Containers;
 use crate::provider::{Providers, ShimCommand};
 use crate::secrets::SecretReader;
-use crate::{durable, haproxy, probe, tell};
+use crate::{durable, haproxy, notify, probe};
 use futures_util::future::BoxFuture;
 use regrow_control::status::usage::NodeUsage;
 use regrow_model::action::Tell;
@@ -111,7 +111,7 @@ impl World {
                 providers.stop(instance, *incarnation, signal, *grace).await
             }
             Action::Disable { socket, commands, .. } => match haproxy::tell(socket, commands).await {
-                Ok(()) => Outcome::Loaded { how: tell::by_socket(socket, commands) },
+                Ok(()) => Outcome::Loaded { how: notify::by_socket(socket, commands) },
                 Err(error) => failed(Stage::Reload, error),
             },
             Action::Install { template, digest, files: set, last_good, check, directory, .. } => {
@@ -141,7 +141,7 @@ impl World {
         directory: &str,
     ) -> Outcome {
         let files = &self.inner.files;
-        let how = match tell::tell(&self.inner.providers, tell, directory).await {
+        let how = match notify::tell(&self.inner.providers, tell, directory).await {
             Ok(how) => how,
             Err(error) => return failed(Stage::Reload, files.masked(template, digest, directory, error).await),
         };

@@ -27,7 +27,7 @@ pub struct LoginsApi {
 impl LoginsApi {
     /// The settings, and the spec's folder.
     pub async fn settings(&self) -> Result<(spec::Access, String), AgentError> {
-        let look = self.agent.look(|it| it.view().cluster.as_ref().map(|it| (it.access.clone(), it.root.clone())));
+        let look = self.agent.inspect(|it| it.view().cluster.as_ref().map(|it| (it.access.clone(), it.root.clone())));
         Ok(look.await?.unwrap_or_default())
     }
 

@@ -10,7 +10,7 @@ mod tasks;
 use api::{Consul, ConsulBackend};
 use futures_util::FutureExt;
 use registry::RegistryApi;
-use regrow_agent::api::membership::Membership;
+
 use regrow_agent::config::registry::DNS_DEFAULT;
 use regrow_agent::{Bound, Feature, Setup, Task, Ticker, source};
 
@@ -38,7 +38,7 @@ pub async fn start(setup: &mut Setup) -> Feature {
         Task::new("consul-events", state, |(events, gossip, registry), _| events.follow(gossip.events(), registry))
     }));
     let backend = ConsulBackend { datacenter: settings.dns.datacenter.clone(), store: agent.store.clone(), events };
-    let membership = agent.gossip.clone().map(|it| Arc::new(it) as Arc<dyn Membership>);
+    let membership = agent.gossip.clone();
     let consul = Consul::new(backend, registry.clone(), agent.clone(), membership);
     let lacks_dns = settings.dns_address.is_none() && setup.listeners.dns.is_none();
     let (config, catalogs, node) = (settings.dns.clone(), registry.catalogs(), registry.node());

@@ -94,7 +94,7 @@ impl RegistryApi {
     /// What a change would do, as the messages of its events.
     pub(crate) async fn preview(&self, request: Request) -> Result<Vec<String>, AgentError> {
         self.catch_up().await?;
-        let recorded = self.agent.look(move |it| request.work_out(it.view(), &CauseId::new(now(), 0))).await?;
+        let recorded = self.agent.inspect(move |it| request.work_out(it.view(), &CauseId::new(now(), 0))).await?;
         let recorded = recorded.map_err(|error| order(&error.into()))?;
         Ok(recorded.events.iter().map(|event| format!("{}: {}", event.object, event.message)).collect())
     }

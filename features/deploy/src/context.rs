@@ -49,7 +49,7 @@ impl Context {
     }
 
     pub(super) async fn snapshot(&self) -> Result<Arc<Snapshot>, AgentError> {
-        self.agent.look(Snapshot::of).await.map(Arc::new)
+        self.agent.inspect(Snapshot::of).await.map(Arc::new)
     }
 
     pub(super) fn mirror(&self, name: &Name) -> Arc<Mirror> {

@@ -29,7 +29,7 @@ impl Context {
         let commit = self.fetch(deploy, revision.as_deref()).await.map_err(AgentError::Unavailable)?;
         let result = match builder::read(self, &cluster.name, deploy, &commit).await {
             Ok((build, _)) => {
-                self.look(name, move |deploy| Ok(build.release(deploy).and_then(|it| deploy.preview(&it, now()))))
+                self.inspect(name, move |deploy| Ok(build.release(deploy).and_then(|it| deploy.preview(&it, now()))))
                     .await?
             }
             Err(BuildError::Refused(why)) => Err(why),
@@ -40,7 +40,7 @@ impl Context {
 
     /// What going back would change.
     pub(crate) async fn plan_back(&self, name: Name, Revision { revision }: Revision) -> Result<Diff, AgentError> {
-        self.look(name, move |deploy| {
+        self.inspect(name, move |deploy| {
             let target = deploy.back_to(revision.as_deref())?;
             let release = deploy.release(target.release).ok_or_else(|| "its release is not in the store".to_owned());
             Ok(Diff::new(target.commit, release.and_then(|release| deploy.preview(release, now()))))
@@ -59,7 +59,7 @@ impl Context {
 
 impl Context {
     /// Computes something from a deploy in the whole view.
-    async fn look<T: Send + 'static>(
+    async fn inspect<T: Send + 'static>(
         &self,
         name: Name,
         look: impl FnOnce(Deploy<'_>) -> Result<T, DeployError> + Send + 'static,

@@ -22,7 +22,7 @@ pub async fn start(setup: &mut Setup) -> Result<Feature, Failure> {
     let Setup { agent, settings, listeners, .. } = setup;
     let own = Identity::new(agent.node.as_str(), listeners.etcd_urls.clone());
     let cluster = cluster_id(&*agent.store, settings.store.as_ref(), &settings.access, own.cluster()).await?;
-    let (members, known) = watch::channel(agent.look(|it| members_of(it.view())).await.unwrap_or_default());
+    let (members, known) = watch::channel(agent.inspect(|it| members_of(it.view())).await.unwrap_or_default());
     let api = EtcdApi::new(Arc::new(setup.switch.clone()), own.among(cluster, known), setup.guard.clone());
     let mut servers: Vec<_> = listeners.etcd.drain(..).map(|listener| serve(listener, api.clone()).boxed()).collect();
     let hosted = listeners.hosted_store.take();
@@ -33,7 +33,7 @@ pub async fn start(setup: &mut Setup) -> Result<Feature, Failure> {
 }
 
 async fn follow_members((agent, members): (Agent, watch::Sender<Vec<Member>>), mut ticker: Ticker) {
-    while let Ok(current) = agent.look(|it| members_of(it.view())).await {
+    while let Ok(current) = agent.inspect(|it| members_of(it.view())).await {
         members.send_replace(current);
         ticker.tick().await;
     }

@@ -4,7 +4,7 @@ use crate::api::Jobs;
 use crate::api::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use crate::tasks::cluster;
 use regrow_agent::Agent;
-use regrow_agent::queue::told;
+use regrow_agent::queue::with_causes;
 use regrow_api::{AgentError, BoxFuture};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
 use regrow_control::features::job::schedule::next_after;
@@ -31,8 +31,11 @@ impl JobsApi {
         JobsApi { queue: agent.queue.clone(), agent }
     }
 
-    async fn look<T: Send + 'static>(&self, look: impl FnOnce(&View) -> T + Send + 'static) -> Result<T, AgentError> {
-        let looked = self.agent.look(move |reconciler| look(reconciler.view())).await;
+    async fn inspect<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&View) -> T + Send + 'static,
+    ) -> Result<T, AgentError> {
+        let looked = self.agent.inspect(move |reconciler| look(reconciler.view())).await;
         looked.map_err(|error: AgentError| AgentError::Unavailable(error.to_string()))
     }
 
@@ -70,7 +73,7 @@ impl JobsApi {
         };
         let (job, asked) = (run.order.job.clone(), request.clone());
         let (order, dead) = self
-            .look(move |view| {
+            .inspect(move |view| {
                 let order = order::order(view, &job, &asked, &by, now());
                 // A job that is gone is repeated as it was, unless other hosts are wanted.
                 let kept = |order: &Order| Order { by: by.clone(), deadline: None, ..order.clone() };
@@ -92,12 +95,12 @@ impl JobsApi {
         }
         let live = self.queue.list(false, LISTED_MAX).await.map_err(unavailable)?;
         let workers = self.queue.workers().await.map_err(unavailable)?;
-        let dead = self.look(cluster::dead).await?;
+        let dead = self.inspect(cluster::dead).await?;
         Ok(waits(&run, Around { live: &live, workers: &workers, dead: &dead }, now()))
     }
 
     async fn schedule_lines(&self) -> Result<Vec<ScheduleLine>, AgentError> {
-        let schedules = self.look(|view| view.schedules.clone()).await?;
+        let schedules = self.inspect(|view| view.schedules.clone()).await?;
         let mut lines = Vec::with_capacity(schedules.len());
         for (name, schedule) in schedules {
             let fired = self.queue.fired(name.clone()).await.map_err(unavailable)?.unwrap_or_default();
@@ -115,7 +118,7 @@ impl JobsApi {
 
     async fn secret_of(&self, job: Name) -> Result<Option<Secret>, AgentError> {
         let found = self
-            .look(move |view| {
+            .inspect(move |view| {
                 let job = view.jobs.get(&job)?;
                 Some((job.spec.webhook.clone()?, job.root.clone()))
             })
@@ -132,7 +135,7 @@ fn no_run(id: &RunId) -> AgentError {
 fn unavailable(error: Error) -> AgentError {
     match error {
         Error::NoRun(id) => no_run(&id),
-        error => AgentError::Unavailable(told(&error)),
+        error => AgentError::Unavailable(with_causes(&error)),
     }
 }
 
@@ -146,7 +149,7 @@ fn refused(error: OrderError) -> AgentError {
 impl Jobs for JobsApi {
     fn jobs(&self) -> BoxFuture<'_, Result<BTreeMap<Name, Job>, AgentError>> {
         let jobs = |view: &View| view.jobs.iter().map(|(name, job)| (name.clone(), job.spec.clone())).collect();
-        Box::pin(self.look(jobs))
+        Box::pin(self.inspect(jobs))
     }
 
     fn schedules(&self) -> BoxFuture<'_, Result<Vec<ScheduleLine>, AgentError>> {
@@ -157,7 +160,7 @@ impl Jobs for JobsApi {
         Box::pin(async move {
             let asked = request.clone();
             let (order, dead) =
-                self.look(move |view| (order::order(view, &job, &asked, &by, now()), cluster::dead(view))).await?;
+                self.inspect(move |view| (order::order(view, &job, &asked, &by, now()), cluster::dead(view))).await?;
             self.accept(order.map_err(refused)?, &request, &dead).await
         })
     }

@@ -3,7 +3,7 @@
 use super::{JobRunner, Worker};
 use crate::client::Runs;
 use regrow_agent::config::jobs::{JobSettings, QueueLocation};
-use regrow_agent::queue::{open, told};
+use regrow_agent::queue::{open, with_causes};
 use regrow_agent::secrets::{Keychain, Secrets};
 use regrow_agent::{OWN_PROGRAM, folder, logging, store_location};
 use regrow_client::credentials::{Access, Endpoints};
@@ -109,13 +109,13 @@ async fn queue(
             Ok(queue) => return Ok(queue),
             Err(error) if error.is_retryable() => {
                 if !was_told {
-                    tracing::warn!("waiting for the queue: {}", told(&error));
+                    tracing::warn!("waiting for the queue: {}", with_causes(&error));
                 }
                 was_told = true;
                 tokio::time::sleep(QUEUE_PAUSE).await;
             }
-            Err(error @ Error::Store(_)) => return Err(Failure::new(Code::Unreachable, told(&error))),
-            Err(error) => return Err(Failure::failed(told(&error))),
+            Err(error @ Error::Store(_)) => return Err(Failure::new(Code::Unreachable, with_causes(&error))),
+            Err(error) => return Err(Failure::failed(with_causes(&error))),
         }
     }
 }

@@ -13,7 +13,7 @@ use regrow_node::clock::now;
 impl Notifier {
     /// All targets, by name.
     pub(crate) async fn targets(&self) -> Result<Vec<TargetStatus>, AgentError> {
-        let Some(cluster) = self.agent.look(|it| it.view().cluster.clone()).await? else { return Ok(Vec::new()) };
+        let Some(cluster) = self.agent.inspect(|it| it.view().cluster.clone()).await? else { return Ok(Vec::new()) };
         let mut targets = Vec::new();
         for (name, target) in &cluster.notify {
             let stored = JsonKey::read(&self.agent.store, format!("{LEDGERS}{name}")).await;
@@ -33,7 +33,7 @@ impl Notifier {
     /// Sends a test message. `by`: the caller's name. Errors: `NotFound`; `Refused`, the message was not delivered.
     pub(crate) async fn test(&self, name: Name, by: String) -> Result<Notice, AgentError> {
         let unknown = || AgentError::NotFound(format!("there is no target `{name}`: `regrow notify ls` lists them"));
-        let cluster = self.agent.look(|it| it.view().cluster.clone()).await?.ok_or_else(unknown)?;
+        let cluster = self.agent.inspect(|it| it.view().cluster.clone()).await?.ok_or_else(unknown)?;
         let target = cluster.notify.get(&name).ok_or_else(unknown)?;
         let delivery = Delivery::test(&cluster.name, &by, now());
         match self.send(&cluster.root, target, &delivery, Attempt::First).await {

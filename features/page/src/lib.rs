@@ -82,7 +82,7 @@ impl DashboardApi {
             return Ok(true);
         }
         let is_current = cached.taken.elapsed() < KEPT_MAX
-            && cached.snapshot.status.revision == self.agent.look(|it| it.view().revision).await?
+            && cached.snapshot.status.revision == self.agent.inspect(|it| it.view().revision).await?
             && Arc::ptr_eq(&cached.snapshot.usage, &self.usage.borrow());
         if is_current {
             cached.checked = Instant::now();
@@ -143,7 +143,7 @@ impl DashboardApi {
 
     /// Whether a run would be accepted.
     pub(crate) async fn check_run(&self, job: Name, request: RunRequest) -> Result<(), AgentError> {
-        let order = self.agent.look(move |it| order::order(it.view(), &job, &request, "", now())).await?;
+        let order = self.agent.inspect(move |it| order::order(it.view(), &job, &request, "", now())).await?;
         order.map(drop).map_err(|error| AgentError::Usage(error.to_string()))
     }
 

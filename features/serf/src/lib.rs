@@ -14,6 +14,6 @@ pub fn start(setup: &mut Setup) -> Feature {
         return Feature::default();
     };
     let auth = setup.settings.rpc_auth.as_ref().map(|key| Arc::from(key.expose()));
-    let api = RpcApi { membership: Arc::new(gossip), auth, guard: setup.guard.clone() };
+    let api = RpcApi { membership: gossip, auth, guard: setup.guard.clone() };
     Feature { servers: vec![serve(listener, api).boxed()], ..Feature::default() }
 }

@@ -9,6 +9,9 @@ mod config {
 pub mod dns;
 #[path = "../../../features/consul/src/api/filter.rs"]
 mod filter;
+#[path = "../../../features/logs/src/file.rs"]
+#[allow(dead_code, reason = "here only queries are matched")]
+mod file;
 #[path = "../../../features/logs/src/index.rs"]
 #[allow(dead_code, reason = "here only queries are matched")]
 mod index;

@@ -68,7 +68,7 @@ impl Status {
         match (&self.error, self.is_running, self.last_run) {
             (Some(error), true, _) => Finding::note(format!("task {name} failed in its last run: {error}")),
             (None, true, Some(at)) => Finding::ok(format!("task {name} last ran {}", ago(at))),
-            (None, true, None) => Finding::ok(format!("task {name} runs")),
+            (None, true, None) => Finding::ok(format!("task {name} waits for its first event")),
             (_, false, _) if self.is_leaders => {
                 Finding::ok(format!("task {name} is idle; it runs on the leader when needed"))
             }

@@ -37,7 +37,7 @@ impl DockerApi {
     /// The agent that a request is forwarded to, and the path there; `None`: it is for this node.
     async fn forward(&self, at: &Addressee, route: &str) -> Result<Option<(Client, String)>, AgentError> {
         let node = at.node.clone();
-        let look = self.agent.look(move |it| (it.node().clone(), other_agents::url(it.view(), &node)));
+        let look = self.agent.inspect(move |it| (it.node().clone(), other_agents::url(it.view(), &node)));
         let (own, url) = look.await?;
         if at.forwarded || at.node == own {
             return other_agents::check_addressee(Some(&at.node), &own).map(|()| None);
@@ -49,13 +49,13 @@ impl DockerApi {
     async fn unused_here(&self) -> Result<Vec<Resource>, AgentError> {
         // An old view may lack a group that uses something.
         self.agent.check_store()?;
-        let has_had_docker = self.agent.look(|it| it.view().images.contains_key(it.node())).await?;
+        let has_had_docker = self.agent.inspect(|it| it.view().images.contains_key(it.node())).await?;
         let idle = match self.world.containers().facts().await {
             Ok(facts) => facts.idle,
             Err(error) if error.kind == WorldErrorKind::NotFound || !has_had_docker => Vec::new(),
             Err(error) => return Err(failed(error)),
         };
-        self.agent.look(|it| idle.into_iter().filter(|resource| is_unused(it.view(), resource)).collect()).await
+        self.agent.inspect(|it| idle.into_iter().filter(|resource| is_unused(it.view(), resource)).collect()).await
     }
 }
 
@@ -63,7 +63,7 @@ impl DockerApi {
     /// The nodes that may need an image, or all nodes.
     pub(crate) async fn nodes(&self, image: Option<String>) -> Result<Vec<Name>, AgentError> {
         self.agent
-            .look(move |it| match image {
+            .inspect(move |it| match image {
                 Some(image) => push_targets(it.view(), &image),
                 None => {
                     let with_instances = it.view().active_assignments().map(|(_, assignment)| &assignment.node);
@@ -81,7 +81,7 @@ impl DockerApi {
             return client.get(&path).await.map_err(refused);
         }
         let facts = self.world.containers().facts().await;
-        self.agent.look(|it| doctor::docker(it.view(), it.node(), facts)).await
+        self.agent.inspect(|it| doctor::docker(it.view(), it.node(), facts)).await
     }
 
     /// What `regrow prune` can remove there.

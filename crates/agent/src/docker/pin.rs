@@ -28,7 +28,7 @@ impl DockerApi {
                 continue;
             };
             let asked = (name.clone(), image.clone());
-            if self.agent.look(move |it| apply::pinned(it.view(), &asked.0, &asked.1).is_none()).await? {
+            if self.agent.inspect(move |it| apply::pinned(it.view(), &asked.0, &asked.1).is_none()).await? {
                 let registry = group.registry.as_ref().map(|registry| registry.in_folder(&resolved.root));
                 let pinned = self.look_up(image, registry, false).await.map_err(|error| of_group(name, error))?;
                 resolved.images.insert(image.clone(), pinned);
@@ -40,7 +40,7 @@ impl DockerApi {
     /// What the image of a group means now. `None`: there is no such group, which the order itself says better.
     pub async fn newest(&self, name: &Name) -> Result<Option<String>, AgentError> {
         let asked = name.clone();
-        let Some(group) = self.agent.look(move |it| it.view().groups.get(&asked).cloned()).await? else {
+        let Some(group) = self.agent.inspect(move |it| it.view().groups.get(&asked).cloned()).await? else {
             return Ok(None);
         };
         let no_image = || AgentError::Usage(format!("--pull is for containers, and group {name} runs processes"));
@@ -50,7 +50,7 @@ impl DockerApi {
 
     /// A sentence for each group whose image was built again under the same tag. Registries are not asked.
     pub(crate) async fn moved_tags(&self) -> Vec<String> {
-        let built = self.agent.look(|it| {
+        let built = self.agent.inspect(|it| {
             let groups = it.view().groups.iter();
             let built = groups.filter_map(|(name, group)| {
                 let pinned = group.pinned.clone().filter(|pinned| is_id(pinned))?;
@@ -97,7 +97,7 @@ impl DockerApi {
             let at = Addressee { node, forwarded: false };
             self.find(at.clone(), FindImage::Node { name: image.to_owned() }).await.map(|found| (at, found))
         };
-        let own = self.agent.look(|it| it.node().clone()).await?;
+        let own = self.agent.inspect(|it| it.node().clone()).await?;
         let mut others = self.nodes(Some(image.to_owned())).await?;
         // A node that no push reaches can have an older image under the same tag.
         let may_be_old = !others.contains(&own);

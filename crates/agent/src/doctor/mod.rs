@@ -96,12 +96,12 @@ impl DoctorApi {
         }
         let text = format!("Docker did not answer within {} s", DOCKER_TIMEOUT.as_secs());
         let facts = Err(WorldError { kind: WorldErrorKind::Unavailable, text });
-        self.agent.look(|it| docker(it.view(), it.node(), facts)).await
+        self.agent.inspect(|it| docker(it.view(), it.node(), facts)).await
     }
 
     async fn forward(&self, node: Name, what: &str) -> Result<Vec<Finding>, AgentError> {
         let path = format!("/api/doctor/nodes/{node}/{what}?forwarded=true");
-        let url = self.agent.look(move |it| other_agents::url(it.view(), &node)).await?;
+        let url = self.agent.inspect(move |it| other_agents::url(it.view(), &node)).await?;
         let url = url.map_err(AgentError::Unavailable)?;
         let client = self.docker.others.client(&url)?;
         let slow = |_| AgentError::Unavailable(format!("the agent at {url} did not answer in time"));

@@ -1,7 +1,7 @@
 //! Probes the ports, the MTU and the clocks of peers.
 
 use crate::Agent;
-use crate::api::membership::Membership;
+
 use crate::gossip::{GossipHandle, Pinger};
 use futures_util::future::join_all;
 use regrow_api::AgentError;
@@ -33,7 +33,7 @@ impl Prober {
             let staying = list.members.into_iter().filter(|it| matches!(it.status, Status::Alive | Status::Failed));
             members.extend(staying.map(|member| (member.name, member.address)));
         }
-        self.agent.look(|it| peers::all(it.view(), it.node().as_str(), members)).await
+        self.agent.inspect(|it| peers::all(it.view(), it.node().as_str(), members)).await
     }
 
     pub(super) async fn link(&self, peer: &Peer) -> Link {

@@ -4,13 +4,13 @@ use super::address;
 use super::history::MemberHistory;
 use super::node::Ask;
 use super::ping::Pinger;
-use crate::api::membership::{JoinResult, MemberList, Membership, MembershipError, QueryAnswer, TimedEvent};
-use regrow_api::BoxFuture;
+use crate::api::membership::{JoinResult, MemberList, MembershipError, QueryAnswer, TimedEvent};
 use regrow_gossip::{Coordinate, Gossip, Input, KeyOp, KeyReport, QueryRequest};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
+use std::time::Duration;
 use tokio::sync::{broadcast, mpsc, oneshot};
 
 /// The membership of this agent. A cheap clone.
@@ -34,7 +34,7 @@ impl GossipHandle {
         answer.await.map_err(|_| ending())
     }
 
-    async fn look<T: Send + 'static>(
+    async fn inspect<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Gossip) -> T + Send + 'static,
     ) -> Result<T, MembershipError> {
@@ -43,12 +43,12 @@ impl GossipHandle {
 
     /// How many members are alive or suspect, this one included.
     pub async fn living(&self) -> Result<usize, MembershipError> {
-        self.look(|gossip| gossip.stats().living).await
+        self.inspect(|gossip| gossip.stats().living).await
     }
 
     /// A pinger for a member, with the current keys. `None`: gossip is ending, or the system has no entropy.
     pub(crate) async fn pinger(&self, name: &str, address: SocketAddr) -> Option<Pinger> {
-        let envelope = self.look(|gossip| gossip.envelope().clone()).await.ok()?;
+        let envelope = self.inspect(|gossip| gossip.envelope().clone()).await.ok()?;
         Pinger::new(envelope, self.source, name, address).ok()
     }
 
@@ -74,60 +74,71 @@ impl GossipHandle {
     }
 }
 
-impl Membership for GossipHandle {
-    fn member_list(&self) -> BoxFuture<'_, Result<MemberList, MembershipError>> {
-        Box::pin(self.look(|gossip| MemberList {
+impl GossipHandle {
+    /// Duration of a query without a timeout, by the number of members that are alive.
+    pub fn query_timeout(&self, living: usize) -> Duration {
+        // Serf's formula: 16 gossip intervals of 200 ms for each digit of the cluster's size.
+        let digits = ((living + 1) as f64).log10().ceil().max(1.0);
+        Duration::from_millis(200 * 16).mul_f64(digits)
+    }
+
+    /// All members.
+    pub async fn member_list(&self) -> Result<MemberList, MembershipError> {
+        self.inspect(|gossip| MemberList {
             name: gossip.name().to_owned(),
             members: gossip.members().collect(),
             stats: gossip.stats(),
             encrypted: !gossip.keys().is_empty(),
-        }))
-    }
-
-    fn coordinate(&self, name: String) -> BoxFuture<'_, Result<Option<Coordinate>, MembershipError>> {
-        Box::pin(self.look(move |gossip| gossip.coordinate(&name)))
-    }
-
-    fn command(&self, input: Input) -> BoxFuture<'_, Result<(), MembershipError>> {
-        Box::pin(async move { Ok(self.ask(|answer| Ask::Do(input, answer)).await??) })
-    }
-
-    fn join(
-        &self,
-        addresses: Vec<String>,
-        ignore_old_events: bool,
-    ) -> BoxFuture<'_, Result<JoinResult, MembershipError>> {
-        Box::pin(async move {
-            let (mut found, mut failed) = (Vec::new(), Vec::new());
-            for address in addresses {
-                match address::resolve(&address).await {
-                    Ok(addresses) => found.extend(addresses),
-                    Err(why) => failed.push((address, why)),
-                }
-            }
-            let mut joining = self.ask(|answer| Ask::Join(found, ignore_old_events, answer)).await?;
-            joining.failed.extend(failed);
-            Ok(joining)
         })
+        .await
     }
 
-    fn leave(&self) -> BoxFuture<'_, Result<(), MembershipError>> {
-        Box::pin(async move { Ok(self.ask(Ask::Leave).await??) })
+    /// A member's network coordinate, which estimates round-trip times; `None`: it is not known.
+    pub async fn coordinate(&self, name: String) -> Result<Option<Coordinate>, MembershipError> {
+        self.inspect(move |gossip| gossip.coordinate(&name)).await
     }
 
-    fn query(&self, request: QueryRequest) -> BoxFuture<'_, Result<mpsc::Receiver<QueryAnswer>, MembershipError>> {
-        Box::pin(async move { Ok(self.ask(|answer| Ask::Query(request, answer)).await??) })
+    /// Passes an input to gossip: a user event, tags, a reply, a force-leave.
+    pub async fn command(&self, input: Input) -> Result<(), MembershipError> {
+        Ok(self.ask(|answer| Ask::Do(input, answer)).await??)
     }
 
-    fn keys(&self, op: KeyOp, relay_factor: u8) -> BoxFuture<'_, Result<KeyReport, MembershipError>> {
-        Box::pin(async move { Ok(self.ask(|answer| Ask::Keys(op, relay_factor, answer)).await??) })
+    /// Joins the cluster by the addresses of members, as `host[:port]`. Also works after a leave.
+    pub async fn join(&self, addresses: Vec<String>, ignore_old_events: bool) -> Result<JoinResult, MembershipError> {
+        let (mut found, mut failed) = (Vec::new(), Vec::new());
+        for address in addresses {
+            match address::resolve(&address).await {
+                Ok(addresses) => found.extend(addresses),
+                Err(why) => failed.push((address, why)),
+            }
+        }
+        let mut joining = self.ask(|answer| Ask::Join(found, ignore_old_events, answer)).await?;
+        joining.failed.extend(failed);
+        Ok(joining)
     }
 
-    fn events(&self) -> broadcast::Receiver<Arc<TimedEvent>> {
+    /// Leaves the cluster; returns when that is done.
+    pub async fn leave(&self) -> Result<(), MembershipError> {
+        Ok(self.ask(Ask::Leave).await??)
+    }
+
+    /// Sends a query to the cluster. Its implementation chooses `request.token`.
+    pub async fn query(&self, request: QueryRequest) -> Result<mpsc::Receiver<QueryAnswer>, MembershipError> {
+        Ok(self.ask(|answer| Ask::Query(request, answer)).await??)
+    }
+
+    /// Changes or lists the gossip keys of the whole cluster.
+    pub async fn keys(&self, op: KeyOp, relay_factor: u8) -> Result<KeyReport, MembershipError> {
+        Ok(self.ask(|answer| Ask::Keys(op, relay_factor, answer)).await??)
+    }
+
+    /// Events from now on.
+    pub fn events(&self) -> broadcast::Receiver<Arc<TimedEvent>> {
         self.events.subscribe()
     }
 
-    fn log(&self) -> broadcast::Receiver<Arc<(tracing::Level, String)>> {
+    /// Lines of the agent's log from now on, with their level.
+    pub fn log(&self) -> broadcast::Receiver<Arc<(tracing::Level, String)>> {
         crate::logging::follow()
     }
 }

@@ -6,7 +6,7 @@ use super::handle::GossipHandle;
 use super::history::MemberHistory;
 use super::node::{self, ASKS, Bound, Parts};
 use super::settings::GossipSettings;
-use crate::api::membership::{EVENTS_KEPT, Membership, TimedEvent};
+use crate::api::membership::{EVENTS_KEPT, TimedEvent};
 use crate::handlers;
 use crate::task::spawn;
 use regrow_client::exit::Failure;

@@ -4,7 +4,7 @@ use super::case::Case;
 use super::journal::Journal;
 use super::script::Handler;
 use crate::NOTIFY_SOCKET;
-use crate::api::membership::Membership;
+
 use crate::gossip::GossipHandle;
 use crate::task::TaskSet;
 use regrow_gossip::Input;

@@ -90,7 +90,7 @@ impl Files {
     /// The wanted instances that are assigned to this node.
     async fn instances(&self) -> Result<Vec<InstanceId>, AgentError> {
         let (of, node) = (self.of.clone(), self.node.clone());
-        self.agent.look(move |reconciler| assigned(reconciler.view(), &of).remove(&node).unwrap_or_default()).await
+        self.agent.inspect(move |reconciler| assigned(reconciler.view(), &of).remove(&node).unwrap_or_default()).await
     }
 
     /// Sends all lines by time, and with `follow` new ones as they come, until no wanted instance is assigned to this node

@@ -75,7 +75,7 @@ impl Logs {
     /// The lines that a query asks for.
     pub(super) async fn lines(self, of: OutputOf, query: LogsQuery) -> Result<Lines, AgentError> {
         Filter::of(&query)?;
-        let own = self.agent.look(|reconciler| reconciler.node().clone()).await?;
+        let own = self.agent.inspect(|reconciler| reconciler.node().clone()).await?;
         let (sender, lines) = mpsc::channel(LINES_WAITING);
         if query.forwarded {
             other_agents::check_addressee(query.node.as_ref(), &own)?;
@@ -154,7 +154,7 @@ impl Merge {
     /// an instance that was removed.
     async fn places(&self, removed_from: Option<Name>) -> Result<(BTreeMap<Name, Place>, bool), AgentError> {
         let (own, of, only) = (self.own.clone(), self.of.clone(), self.query.node.clone());
-        let look = self.logs.agent.look(move |reconciler| {
+        let look = self.logs.agent.inspect(move |reconciler| {
             let view = reconciler.view();
             let mut nodes = assigned(view, &of);
             if let (OutputOf::Instance(id), Some(node)) = (&of, removed_from) {

@@ -18,7 +18,7 @@ pub(crate) struct SecretsApi(pub(crate) Agent);
 impl SecretsApi {
     /// The secrets without their values, and the state of the keys.
     pub(crate) async fn status(&self) -> Result<SecretsStatus, AgentError> {
-        self.0.look(|it| secret::status(it.view())).await
+        self.0.inspect(|it| secret::status(it.view())).await
     }
 
     /// Sets all of them, or none. Also returns the chain of the change, if there was one.
@@ -56,7 +56,7 @@ impl SecretsApi {
         keyring: Keyring,
         values: BTreeMap<Name, Secret>,
     ) -> Result<BTreeMap<Name, SealedValue>, AgentError> {
-        let stored = self.0.look(|it| it.view().secrets.clone()).await?;
+        let stored = self.0.inspect(|it| it.view().secrets.clone()).await?;
         let sealed = self.0.keychain().blocking(move |keychain| {
             keychain.masters.for_sealing(&keyring.master)?;
             let newest = |name| keychain.unseal(&keyring, name, stored.get(name)?.versions.values().next_back()?).ok();

@@ -39,7 +39,7 @@ async fn wait_while(
     let start = tokio::time::Instant::now();
     loop {
         let reason = reason.clone();
-        match agent.look(move |it| reason(it.view())).await? {
+        match agent.inspect(move |it| reason(it.view())).await? {
             None => return Ok(()),
             Some(why) if start.elapsed() > WAIT_MAX => return Err(AgentError::Unavailable(why)),
             Some(_) => tokio::time::sleep(POLL).await,

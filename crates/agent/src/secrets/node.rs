@@ -33,7 +33,7 @@ async fn run((agent, hosted): (Agent, Hosted), mut ticker: Ticker) {
         let records = changes.borrow_and_update().clone();
         let Some(keyring) = records.keyring.as_deref().cloned() else { continue };
         let own =
-            agent.look(|it| (it.node().clone(), it.view().node_keys.get(it.node()).map(|keys| keys.value.clone())));
+            agent.inspect(|it| (it.node().clone(), it.view().node_keys.get(it.node()).map(|keys| keys.value.clone())));
         let Ok((node, known)) = own.await else { return };
         let (disk, encrypts) = (hosted.disk(), records.encrypts_store);
         let inputs = Some((keyring.clone(), encrypts, disk.is_some()));

@@ -23,7 +23,7 @@ pub(super) async fn rotate(agent: &Agent, Rotate { data_key, dry_run }: Rotate) 
     wait_while(agent, rotation::not_answered).await?;
     let (from, to) = (old.master.clone(), new.master.clone());
     let master = to.clone();
-    let absent = agent.look(move |it| rotation::check(it.view(), &master)).await?.map_err(AgentError::Refused)?;
+    let absent = agent.inspect(move |it| rotation::check(it.view(), &master)).await?.map_err(AgentError::Refused)?;
     if !dry_run {
         if from != to || data_key {
             submit(agent, Request::Rotate { old, new }).await?;
@@ -46,5 +46,8 @@ async fn rewrapped(agent: &Agent, old: Keyring, add_key: bool) -> Result<Keyring
 }
 
 pub(super) async fn stored(agent: &Agent) -> Result<Keyring, AgentError> {
-    agent.look(|it| it.view().keyring.as_deref().cloned()).await?.ok_or_else(|| order(&SecretError::NoKeyring.into()))
+    agent
+        .inspect(|it| it.view().keyring.as_deref().cloned())
+        .await?
+        .ok_or_else(|| order(&SecretError::NoKeyring.into()))
 }

@@ -76,7 +76,7 @@ impl MemberSupervisor {
         loop {
             ticker.tick().await;
             let node = self.node.clone();
-            let told = self.agent.look(move |reconciler| {
+            let told = self.agent.inspect(move |reconciler| {
                 let view = reconciler.view();
                 let status = view.store_member_status.get(&node).map(|entry| (*entry.value).clone());
                 let is_unknown = view.unknown.contains_key(&regrow_model::Key::StoreMembers);

@@ -32,7 +32,7 @@ impl MemberReplacement {
         loop {
             ticker.tick().await;
             let announced = addresses(&self.switch);
-            let told = self.agent.look(move |reconciler| {
+            let told = self.agent.inspect(move |reconciler| {
                 let view = reconciler.view();
                 let record = view.store_members.as_ref().map(|record| (*record.value).clone());
                 reconciler.leads().then(|| (record, restored(view, &announced)))
@@ -61,7 +61,7 @@ impl MemberReplacement {
         let look = move |reconciler: &regrow_control::reconcile::Reconciler| {
             next(reconciler.view(), &listed, &announced, now())
         };
-        let step = self.agent.look(look).await.map_err(|error| error.to_string())?;
+        let step = self.agent.inspect(look).await.map_err(|error| error.to_string())?;
         let text = |error: regrow_store::Error| error.to_string();
         match step {
             None => Ok(()),

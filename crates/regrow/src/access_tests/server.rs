@@ -98,7 +98,7 @@ impl Server {
         let mut serving = JoinSet::new();
         serving.spawn(serve(one, EtcdApi::new(store, Identity::new("test", Vec::new()), guard.clone())));
         serving.spawn(http::serve(two, mount(agent.apis, guard.clone())));
-        let rpc_api = api::RpcApi { membership: Arc::new(agent.gossip), auth: None, guard: guard.clone() };
+        let rpc_api = api::RpcApi { membership: agent.gossip, auth: None, guard: guard.clone() };
         serving.spawn(api::serve(three, rpc_api));
         Server { _folders: [folder, agent.folder], engine, guard, queue, etcd, http, rpc, _serving: serving }
     }

@@ -3,18 +3,18 @@
 //! What fits comes out as JSON that the types of this module take without a further error: numbers written where text
 //! is wanted as their text, keys without a value left out.
 
-mod told;
+mod message;
 
 use super::diagnostic::{Wrong, Wrongs};
 use super::tree::{Member, Node, Position, Scalar, Value};
 use super::{near, schema};
+pub(super) use message::no_name;
+use message::{bad_name, bad_span, example, last, mismatch};
 use regrow_model::spec::quoted::{clipped, quoted};
 use regrow_model::spec::{ExtraPort, NodeSelector, Ports, Volume};
 use regrow_model::{Name, Ref};
 use serde_json::{Map, Value as Json};
 use std::str::FromStr;
-pub(super) use told::no_name;
-use told::{bad_name, bad_span, example, last, mismatch};
 
 /// The schema that trees are read by.
 pub(super) struct Shapes {

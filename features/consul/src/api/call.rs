@@ -8,7 +8,8 @@ use axum::extract::{FromRequest, FromRequestParts, RawPathParams, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
-use regrow_agent::api::membership::Membership;
+use regrow_agent::gossip::GossipHandle;
+
 use regrow_api::access::RequestContext;
 use regrow_api::mount::Share;
 use regrow_control::access::{Access, Asked};
@@ -95,8 +96,8 @@ impl Call {
         other.map_or(Ok(()), |_| Err(Error::failed(format!("No path to datacenter: this is {own} (--datacenter)"))))
     }
 
-    pub(super) fn membership(&self) -> Result<&dyn Membership> {
-        self.consul.membership.as_deref().ok_or_else(|| Error::failed("gossip is off (--gossip off)"))
+    pub(super) fn membership(&self) -> Result<&GossipHandle> {
+        self.consul.membership.as_ref().ok_or_else(|| Error::failed("gossip is off (--gossip off)"))
     }
 
     /// The catalog as it is now. As in Consul, a service that the token is not for seems not to exist.

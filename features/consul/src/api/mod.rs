@@ -31,7 +31,7 @@ pub use session::reap as reap_sessions;
 
 use crate::registry::RegistryApi;
 use regrow_agent::Agent;
-use regrow_agent::api::membership::Membership;
+use regrow_agent::gossip::GossipHandle;
 
 use regrow_store::Store;
 use std::sync::Arc;
@@ -54,7 +54,7 @@ pub struct Consul {
     events: Events,
     registry: Arc<RegistryApi>,
     agent: Agent,
-    membership: Option<Arc<dyn Membership>>,
+    membership: Option<GossipHandle>,
     responses: blocking::ResponseCache,
     waking: Semaphore,
 }
@@ -64,7 +64,7 @@ impl Consul {
         ConsulBackend { datacenter, store, events }: ConsulBackend,
         registry: Arc<RegistryApi>,
         agent: Agent,
-        membership: Option<Arc<dyn Membership>>,
+        membership: Option<GossipHandle>,
     ) -> Consul {
         let (responses, waking) = (blocking::ResponseCache::default(), Semaphore::new(blocking::WAKING_MAX));
         Consul { datacenter, store, events, registry, agent, membership, responses, waking }

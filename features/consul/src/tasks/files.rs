@@ -24,7 +24,7 @@ type Files = BTreeMap<String, Result<String, String>>;
 pub(crate) async fn follow(registry: Arc<RegistryApi>, mut ticker: Ticker) {
     let look = async || read(registry.folder.clone()).await.map_err(|error| error.to_string());
     let mut applied = None;
-    while let Ok(joined) = registry.agent.look(|it| it.view().revision_of(&Key::Node(it.node().clone()))).await {
+    while let Ok(joined) = registry.agent.inspect(|it| it.view().revision_of(&Key::Node(it.node().clone()))).await {
         let seen = (joined, look().await);
         if applied.as_ref() != Some(&seen) {
             tokio::time::sleep(SETTLE).await;

@@ -88,7 +88,10 @@ async fn update(context: &Context, deploy: Deploy<'_>, known: Option<&Checkout>)
 
 async fn prune(context: &Context, deploy: Deploy<'_>) -> Result<(), FileError> {
     let name = deploy.name.clone();
-    match context.agent.look(move |it| Deploy::of(it.view(), &name).map(|deploy| deploy.trees_in_use(it.node()))).await
+    match context
+        .agent
+        .inspect(move |it| Deploy::of(it.view(), &name).map(|deploy| deploy.trees_in_use(it.node())))
+        .await
     {
         Ok(Ok(used)) => in_folder(deploy, move |folder| folder.prune(&used)).await,
         _ => Ok(()),

@@ -61,5 +61,5 @@ pub(crate) async fn run(agent: Agent, jobs: Arc<dyn Jobs>, group: Name) {
 
 async fn facts(agent: &Agent, group: &Name) -> Option<GroupView> {
     let group = group.clone();
-    agent.look(move |it| GroupView::of(it.view(), &group, now()).filter(|_| it.leads())).await.ok()?
+    agent.inspect(move |it| GroupView::of(it.view(), &group, now()).filter(|_| it.leads())).await.ok()?
 }

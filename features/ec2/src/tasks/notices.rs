@@ -13,7 +13,7 @@ pub(crate) const INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
     let mut metadata = Metadata::new();
-    while let Ok(node) = agent.look(|it| watches_notices(it.view(), it.node()).then(|| it.node().clone())).await {
+    while let Ok(node) = agent.inspect(|it| watches_notices(it.view(), it.node()).then(|| it.node().clone())).await {
         if let Some(node) = node {
             let result = match &mut metadata {
                 Some(metadata) => crate::client::notice(metadata, now()).await,

@@ -90,7 +90,7 @@ impl PoolTask {
     async fn state(&self) -> Result<PoolState, AgentError> {
         let name = self.name.clone();
         self.agent
-            .look(move |it| it.view().pools.get(&name).map(|state| PoolState::clone(state)).unwrap_or_default())
+            .inspect(move |it| it.view().pools.get(&name).map(|state| PoolState::clone(state)).unwrap_or_default())
             .await
     }
 }

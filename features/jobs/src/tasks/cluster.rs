@@ -61,20 +61,22 @@ struct AgentCluster {
 
 impl Cluster for AgentCluster {
     fn schedules(&self) -> BoxFuture<'_, BTreeMap<Name, Entry<desired::Schedule>>> {
-        Box::pin(async { self.agent.look(|reconciler| reconciler.view().schedules.clone()).await.unwrap_or_default() })
+        Box::pin(async {
+            self.agent.inspect(|reconciler| reconciler.view().schedules.clone()).await.unwrap_or_default()
+        })
     }
 
     fn order(&self, job: Name, request: RunRequest, by: String) -> BoxFuture<'_, Option<Result<Order, OrderError>>> {
         Box::pin(async move {
             let now = regrow_node::clock::now();
-            self.agent.look(move |reconciler| order::order(reconciler.view(), &job, &request, &by, now)).await.ok()
+            self.agent.inspect(move |reconciler| order::order(reconciler.view(), &job, &request, &by, now)).await.ok()
         })
     }
 
     fn dead(&self) -> BoxFuture<'_, Option<BTreeSet<String>>> {
         // Each round begins with this.
         self.ticker.ran();
-        Box::pin(async { self.agent.look(|reconciler| dead(reconciler.view())).await.ok() })
+        Box::pin(async { self.agent.inspect(|reconciler| dead(reconciler.view())).await.ok() })
     }
 }
 

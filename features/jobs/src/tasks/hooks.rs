@@ -3,7 +3,7 @@
 //! A run is submitted under a word of the life's own, so that an agent which starts anew finds the one that is there.
 
 use super::cluster;
-use regrow_agent::queue::told;
+use regrow_agent::queue::with_causes;
 use regrow_agent::{Agent, Ticker};
 use regrow_control::features::instance::{Wanted, wanted};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
@@ -21,7 +21,7 @@ pub(crate) const POLL: Duration = Duration::from_millis(250);
 pub(crate) async fn follow(agent: Agent, mut ticker: Ticker) {
     let (queue, mut submitted) = (&agent.queue, BTreeMap::<String, RunId>::new());
     loop {
-        let wanted = agent.look(|reconciler| {
+        let wanted = agent.inspect(|reconciler| {
             let view = reconciler.view();
             if has_hooks(view) { wanted(view, reconciler.node()) } else { Vec::new() }
         });
@@ -51,7 +51,7 @@ pub(crate) async fn follow(agent: Agent, mut ticker: Ticker) {
                     agent.observe(seen).await;
                 }
                 Ok(None) => {}
-                Err(error) => tracing::debug!(error = told(&error), "cannot read a hook's run from the queue"),
+                Err(error) => tracing::debug!(error = with_causes(&error), "cannot read a hook's run from the queue"),
             }
         }
         if is_waiting { ticker.tick_within(POLL).await } else { ticker.tick().await }
@@ -63,7 +63,7 @@ async fn give_up(queue: &dyn Queue, unwanted: BTreeMap<String, RunId>) {
     for (word, id) in unwanted {
         // One that has ended stays as it ended, and the time of one that cannot be reached is bounded by its job.
         if let Err(error) = queue.cancel(id, word).await {
-            tracing::debug!(error = told(&error), "cannot cancel a hook's run that is no longer needed");
+            tracing::debug!(error = with_causes(&error), "cannot cancel a hook's run that is no longer needed");
         }
     }
 }
@@ -85,7 +85,7 @@ async fn submit(agent: &Agent, queue: &dyn Queue, wanted: &Wanted) -> Result<Res
     };
     let (job, by) = (wanted.job.clone(), format!("hook/{}", wanted.instance));
     let (asked, earlier) = (request.clone(), wanted.earlier.clone());
-    let looked = agent.look(move |reconciler| {
+    let looked = agent.inspect(move |reconciler| {
         let view = reconciler.view();
         let order = match &earlier {
             Some(earlier) => order::order_of(view, &job, earlier, &asked, &by, now()),

@@ -20,6 +20,8 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(45);
 /// Enough for a bulk response with an error for each line.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
+/// A request that no server refuses for its size.
+const SMALL_BYTES: usize = 16 << 10;
 
 /// A target of the spec, with its credentials.
 pub(crate) struct LogServer {
@@ -71,7 +73,13 @@ impl LogServer {
             return Ok(Reply::All(Verdict::Accepted));
         };
         let url = format!("{}{path}", self.url);
-        let response = self.request("POST", &url, content_type, &body).await?;
+        let response = match self.request("POST", &url, content_type, &body).await {
+            // A server may answer 413 and close before it has read the body. Its answer is then lost, so the request is halved.
+            Err(why) if documents.len() > 1 && body.len() > SMALL_BYTES && regrow_http::is_cut_off(&why) => {
+                return Ok(Reply::All(Verdict::Refused(why)));
+            }
+            response => response?,
+        };
         let reply = self.protocol.reply(response.code, &response.body, response.summary());
         // A refusal that an empty request gets too is not about the line: HTTP to a TLS port, for example.
         if let (Reply::All(Verdict::Refused(why)), [_]) = (&reply, documents)
@@ -108,5 +116,24 @@ impl LogServer {
         let late = |_| Err(format!("no response within {} s", TIMEOUT.as_secs()));
         let result = tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(late);
         result.map_err(|why| format!("{}: {}", self.url, self.mask.masked(why)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_request_that_is_cut_off_is_halved_and_no_line_is_given_up() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        std::thread::spawn(move || {
+            listener.incoming().flatten().for_each(|mut it| _ = std::io::Read::read(&mut it, &mut [0; 1]))
+        });
+        let target = serde_json::from_value(serde_json::json!({"protocol": "loki", "url": url})).expect("a target");
+        let server = LogServer::new(&target, "/", None);
+        let line = || Document { key: "{}".to_owned(), body: "x".repeat(1 << 20) };
+        assert!(matches!(server.send(&[line(), line()]).await, Reply::All(Verdict::Refused(_))));
+        assert!(matches!(server.send(&[line()]).await, Reply::All(Verdict::Retry(_))));
     }
 }

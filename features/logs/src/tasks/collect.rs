@@ -35,7 +35,7 @@ impl LogArchive {
 
     pub(super) async fn keep_expiring(self, mut ticker: Ticker) {
         let error = LastError::default();
-        while let Ok(limits) = self.agent.look(|it| limits(it.view())).await {
+        while let Ok(limits) = self.agent.inspect(|it| limits(it.view())).await {
             let archive = self.archive.clone();
             error.record("compress or drop old logs", blocking(move || archive.expire(&limits, now().0)).await);
             ticker.report(&error.get().map_or(Ok(()), Err));

@@ -111,7 +111,7 @@ impl LogArchive {
 
     /// The target, and the spec's folder.
     async fn load_target(&self, name: &Name) -> Result<(LogTarget, String), AgentError> {
-        let cluster = self.agent.look(|it| it.view().cluster.clone()).await?;
+        let cluster = self.agent.inspect(|it| it.view().cluster.clone()).await?;
         let found = cluster.and_then(|cluster| Some((cluster.logs.get(name)?.clone(), cluster.root.clone())));
         let unknown = || NotFound(format!("`logs` in the spec has no target `{name}` with the protocol elasticsearch"));
         found.filter(|(target, _)| target.protocol == LogProtocol::Elasticsearch).ok_or_else(unknown)

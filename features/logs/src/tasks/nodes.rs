@@ -43,7 +43,7 @@ impl LogArchive {
 
     /// Failed nodes are included: they have lines too.
     async fn urls(&self, only: Option<&Name>) -> Result<BTreeMap<Name, Result<String, String>>, AgentError> {
-        let look = self.agent.look(|reconciler| {
+        let look = self.agent.inspect(|reconciler| {
             let view = reconciler.view();
             let mut nodes: BTreeSet<_> = view.nodes.keys().chain([reconciler.node()]).collect();
             nodes.extend(view.assignments.values().map(|assignment| &assignment.node));

@@ -33,7 +33,7 @@ impl LogArchive {
         }
         let (name, at, after) = (request.name.take(), now().0, std::mem::take(&mut request.after));
         let (search, steps) = plan(&request, &self.agent.node, at)?;
-        let (name, is_known) = self.agent.look(|it| resolve(it.view(), name)).await?;
+        let (name, is_known) = self.agent.inspect(|it| resolve(it.view(), name)).await?;
         let mut all = SearchResponse { at, step_ms: search.step.map_or(0, NonZeroU64::get), ..Default::default() };
         all.found.histogram.extend(steps.into_iter().map(|start| (start, 0)));
         let ask = |node: Name, client: Option<Client>| {

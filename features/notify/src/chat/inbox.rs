@@ -30,7 +30,7 @@ pub(super) struct Pending {
 impl ChatApi {
     /// The key of Slack's signatures; `None`: the spec has none.
     pub(crate) async fn signing_secret(&self) -> Result<Option<Secret>, AgentError> {
-        let look = self.agent.look(|it| {
+        let look = self.agent.inspect(|it| {
             let cluster = it.view().cluster.as_ref()?;
             Some((cluster.chat.as_ref()?.slack.signing_secret.clone()?, cluster.root.clone()))
         });

@@ -41,7 +41,7 @@ pub(crate) async fn poll_runs(queue: Arc<dyn Queue>, readings: Sender<Readings>)
 }
 
 pub(crate) async fn poll_own_disk(notifier: Arc<Notifier>, readings: Sender<Readings>) {
-    let Ok(node) = notifier.agent.look(|it| it.node().clone()).await else { return };
+    let Ok(node) = notifier.agent.inspect(|it| it.node().clone()).await else { return };
     loop {
         let is_store_full = notifier.agent.store.status().await.ok().map(|status| status.no_space);
         let disk = regrow_node::doctor::disk(notifier.agent.data.clone()).await;

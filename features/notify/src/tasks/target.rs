@@ -89,7 +89,7 @@ impl TargetTask {
         revision: &mut Revision,
     ) -> Result<Vec<(EventId, Event)>, Interruption> {
         let (cursor, known) = (ledger.cursor.clone(), *revision);
-        let look = self.notifier.agent.look(move |it| {
+        let look = self.notifier.agent.inspect(move |it| {
             let view = it.view();
             (view.revision, if view.revision == known { None } else { cursor.unread(view) })
         });
@@ -106,7 +106,7 @@ impl TargetTask {
 
     async fn observe(&self, mut ledger: Ledger, events: Vec<(EventId, Event)>) -> Result<Ledger, AgentError> {
         let (cluster, name, readings) = (self.cluster.clone(), self.name.clone(), self.readings.clone());
-        let look = self.notifier.agent.look(move |it| {
+        let look = self.notifier.agent.inspect(move |it| {
             let (view, held, readings) = (it.view(), it.held(), &*readings.borrow());
             let facts = Facts { cluster: &cluster.name, view, held, events: &events, readings, now: now() };
             ledger.observe(&cluster.notify[&name], &facts);

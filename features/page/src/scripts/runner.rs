@@ -16,7 +16,7 @@ impl ScriptRunner {
     /// The folders of the spec by their URL paths, each with an absolute `folder`.
     pub(crate) async fn folders(&self) -> Result<BTreeMap<String, ScriptFolder>, AgentError> {
         self.0
-            .look(|it| {
+            .inspect(|it| {
                 let Some(cluster) = &it.view().cluster else { return BTreeMap::new() };
                 let folders = cluster.scripts.iter().map(|(name, scripts)| {
                     let folder = Path::new(&cluster.root).join(&scripts.folder).display().to_string();

@@ -15,7 +15,7 @@ mod request;
 mod session;
 mod stream;
 
-use regrow_agent::api::membership::Membership;
+use regrow_agent::gossip::GossipHandle;
 use regrow_api::access::{Guard, Origin, Peer, peer_user};
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -28,7 +28,7 @@ const CLIENTS_MAX: usize = 256;
 #[derive(Clone)]
 pub struct RpcApi {
     /// The membership.
-    pub membership: Arc<dyn Membership>,
+    pub membership: GossipHandle,
     /// A key that clients may send with `auth`. They must if they have no other credentials.
     pub auth: Option<Arc<str>>,
     /// Who may do what. The key that a client sends may also be a token.

@@ -13,7 +13,7 @@ use clap::{Args, Subcommand};
 use regrow_client::exit::Failure;
 use regrow_client::target::Target;
 
-/// Members, events and queries, as Serf has them
+/// Membership, events and queries, compatible with Serf
 ///
 /// Each of these commands also works without the word `serf`.
 ///

@@ -15,7 +15,8 @@ use super::wire::{
     ClusterQuery, ForceLeave, JoinRequest, JoinResponse, KeysRequest, KeysResponse, MemberLine, QueryLine, Rtt,
     TagsChange, UserEvent,
 };
-use super::{MemberList, Membership, MembershipError, QueryAnswer};
+use super::{MemberList, MembershipError, QueryAnswer};
+use crate::gossip::GossipHandle;
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Query, State};
@@ -28,11 +29,10 @@ use regrow_gossip::wire::{Filter, Key};
 use regrow_gossip::{CommandError, Input, KeyOp, Member, QueryRequest};
 use regrow_model::Kind;
 use serde::Deserialize;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{broadcast, mpsc};
 
-type Shared = Arc<dyn Membership>;
+type Shared = GossipHandle;
 type Answered<T> = Result<Json<T>, Refusal>;
 type Nothing = serde_json::Map<String, serde_json::Value>;
 

@@ -3,11 +3,8 @@
 pub mod http;
 pub mod wire;
 
-use regrow_api::BoxFuture;
-use regrow_gossip::{CommandError, Coordinate, Event, Input, KeyOp, KeyReport, Member, QueryRequest, Stats};
-use std::sync::Arc;
-use std::time::{Duration, SystemTime};
-use tokio::sync::{broadcast, mpsc};
+use regrow_gossip::{CommandError, Event, Member, Stats};
+use std::time::SystemTime;
 
 /// Events kept for a slow reader. It loses older ones, and learns how many.
 pub const EVENTS_KEPT: usize = 4_096;
@@ -69,36 +66,4 @@ pub enum MembershipError {
     /// Gossip is off, or the agent is stopping.
     #[error("{0}")]
     Unavailable(String),
-}
-
-/// The membership as the APIs use it.
-pub trait Membership: Send + Sync + 'static {
-    /// All members.
-    fn member_list(&self) -> BoxFuture<'_, Result<MemberList, MembershipError>>;
-    /// A member's network coordinate, which estimates round-trip times; `None`: it is not known.
-    fn coordinate(&self, name: String) -> BoxFuture<'_, Result<Option<Coordinate>, MembershipError>>;
-    /// Passes an input to gossip: a user event, tags, a reply, a force-leave.
-    fn command(&self, input: Input) -> BoxFuture<'_, Result<(), MembershipError>>;
-    /// Joins the cluster by the addresses of members, as `host[:port]`. Also works after a leave.
-    fn join(
-        &self,
-        addresses: Vec<String>,
-        ignore_old_events: bool,
-    ) -> BoxFuture<'_, Result<JoinResult, MembershipError>>;
-    /// Leaves the cluster; returns when that is done.
-    fn leave(&self) -> BoxFuture<'_, Result<(), MembershipError>>;
-    /// Sends a query to the cluster. Its implementation chooses `request.token`.
-    fn query(&self, request: QueryRequest) -> BoxFuture<'_, Result<mpsc::Receiver<QueryAnswer>, MembershipError>>;
-    /// Changes or lists the gossip keys of the whole cluster.
-    fn keys(&self, op: KeyOp, relay_factor: u8) -> BoxFuture<'_, Result<KeyReport, MembershipError>>;
-    /// Events from now on.
-    fn events(&self) -> broadcast::Receiver<Arc<TimedEvent>>;
-    /// Lines of the agent's log from now on, with their level.
-    fn log(&self) -> broadcast::Receiver<Arc<(tracing::Level, String)>>;
-    /// Duration of a query without a timeout, by the number of members that are alive.
-    fn query_timeout(&self, living: usize) -> Duration {
-        // Serf's formula: 16 gossip intervals of 200 ms for each digit of the cluster's size.
-        let digits = ((living + 1) as f64).log10().ceil().max(1.0);
-        Duration::from_millis(200 * 16).mul_f64(digits)
-    }
 }

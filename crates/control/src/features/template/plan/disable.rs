@@ -5,7 +5,7 @@
 //! happens: if the change then comes to nothing, the files in place are loaded again and HAProxy has its servers back.
 
 use super::Step;
-use super::tell::Readers;
+use super::notify::Readers;
 use crate::features::template::haproxy;
 use crate::features::template::set::RenderedSet;
 use regrow_model::key::{Change as Write, Record};
@@ -54,7 +54,7 @@ impl Step<'_> {
     }
 
     /// The HAProxy that runs with the files in place, if it may be told something before them.
-    fn running_haproxy(&self) -> Option<super::tell::Haproxy<'_>> {
+    fn running_haproxy(&self) -> Option<super::notify::Haproxy<'_>> {
         let reload = self.template.spec.reload.as_ref().filter(|reload| reload.haproxy_socket.is_some())?;
         let written = self.status.written.as_ref()?;
         // What a new source leaves out may be its fault, so that waits for the wave.

@@ -2,9 +2,9 @@
 
 mod disable;
 mod guard;
+mod notify;
 mod refuse;
 mod settle;
-mod tell;
 mod wave;
 
 use super::inputs::{self, Change, Folders};

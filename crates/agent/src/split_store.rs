@@ -14,7 +14,7 @@ async fn run(agent: Agent, mut ticker: Ticker) {
     let mut known = Vec::new();
     loop {
         ticker.tick().await;
-        let found = agent.look(|reconciler| {
+        let found = agent.inspect(|reconciler| {
             let view = reconciler.view();
             let hosts_store = view.nodes.get(reconciler.node()).is_some_and(|node| node.hosts_store);
             (on_other_store(view, now()).map(ToString::to_string).collect::<Vec<String>>(), hosts_store)

@@ -10,7 +10,7 @@
 
 use super::Agent;
 use super::gossip::GossipHandle;
-use crate::api::membership::{Membership, TimedEvent};
+use crate::api::membership::TimedEvent;
 use crate::background::{Task, Ticker};
 use regrow_control::reconcile::Reconciler;
 use regrow_gossip::{Event, Member, Status};
@@ -47,7 +47,7 @@ async fn run((gossip_handle, agent, under): (GossipHandle, Agent, String), mut t
     loop {
         let Ok(list) = gossip_handle.member_list().await else { return };
         let is_member = list.members.iter().any(|member| member.name == list.name && member.status == Status::Alive);
-        let Ok(is_first) = agent.look(is_first).await else { return };
+        let Ok(is_first) = agent.inspect(is_first).await else { return };
         if is_member
             && is_first
             && let Err(error) = repair(&*agent.store, &under, &list.members).await
