@@ -17,6 +17,7 @@ pub struct Progress {
 
 impl Progress {
     /// Creates a bar without drawing it.
+    #[expect(clippy::new_without_default, reason = "it looks at the terminal")]
     pub fn new() -> Progress {
         Progress { shown: rustix::termios::isatty(std::io::stderr()), drawn: None }
     }

@@ -65,6 +65,7 @@ pub struct World {
 }
 
 impl World {
+    #[expect(clippy::new_without_default, reason = "it is a cluster with a node and a spec, not an empty value")]
     pub fn new() -> World {
         let mut world = World {
             view: View::default(),

@@ -71,7 +71,7 @@ pub fn serve_dns_early(bound: &Bound) -> impl Future<Output = Infallible> + use<
 }
 
 async fn reap_sessions(registry: Arc<RegistryApi>, _: Ticker) {
-    api::reap_sessions(&*registry.agent.store, &*registry).await;
+    api::reap_sessions(&*registry.agent.store, &registry).await;
 }
 
 async fn findings((registry, lacks_dns): (Arc<RegistryApi>, bool)) -> Vec<Finding> {

@@ -1,7 +1,7 @@
 //! Resources as the `templates` of a spec.
 
 use super::keys::join;
-use crate::Resource;
+use super::resource::Resource;
 use regrow_control::features::template;
 use regrow_model::Name;
 use regrow_model::spec::Language;

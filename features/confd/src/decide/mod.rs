@@ -4,3 +4,4 @@ pub(crate) mod import;
 pub(crate) mod keys;
 pub(crate) mod resource;
 pub(crate) mod settings;
+mod toml_file;

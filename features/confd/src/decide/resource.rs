@@ -42,7 +42,7 @@ struct ResourceFile {
 impl Resource {
     /// `prefix` takes the place of the resource's own, as in confd.
     pub fn parse(text: &str, prefix: Option<&str>) -> Result<Resource, String> {
-        let ResourceFile { template: mut resource } = crate::from_toml(text)?;
+        let ResourceFile { template: mut resource } = super::toml_file::from_toml(text)?;
         if resource.src.is_empty() || resource.dest.is_empty() {
             return Err("[template] needs `src` and `dest`".to_owned());
         }

@@ -39,7 +39,7 @@ pub struct Settings {
 impl Settings {
     /// Errors: it is not TOML, or a value has the wrong type.
     pub fn parse(text: &str) -> Result<Settings, String> {
-        crate::from_toml(text)
+        super::toml_file::from_toml(text)
     }
 
     /// The keys of the file that have no effect.

@@ -47,7 +47,7 @@ impl Events {
                 Err(RecvError::Closed) => return,
             };
             if let Some(event) = event {
-                self.remember(event, &*registry);
+                self.remember(event, &registry);
             }
         }
     }
@@ -122,7 +122,7 @@ pub(super) async fn fire(call: Call, body: Bytes) -> Result {
     let event = event.ok_or_else(|| Error::failed("the event was sent, but its id is not known"))?;
     let response = call.json(event.describe());
     // The caller's next request may come before `follow` has had its turn.
-    call.consul.events.remember(event, &*call.consul.registry);
+    call.consul.events.remember(event, &call.consul.registry);
     Ok(response)
 }
 

@@ -83,6 +83,6 @@ async fn here(call: &Call, operation: Operation) -> Result<()> {
 }
 
 async fn change(call: &Call, request: Request) -> Result<()> {
-    authorize(&call.context, &*call.consul.registry, &request).await?;
+    authorize(&call.context, &call.consul.registry, &request).await?;
     Ok(call.consul.registry.change(request).await?)
 }

@@ -68,7 +68,7 @@ async fn change(
     let RegistryRequest { node, change, dry_run } = read(body)?;
     let node = node.map_or_else(|| Ok(registry.node()), |node| Id::new(&node)).map_err(usage)?;
     let request = Request { node, operation: operation(change).map_err(usage)? };
-    authorize(&context, &*registry, &request).await?;
+    authorize(&context, &registry, &request).await?;
     if let Operation::Register { definitions, host, .. } = &request.operation {
         check_node(&registry.catalogs().borrow(), &request.node, host.as_ref(), definitions).map_err(usage)?;
     }

@@ -35,7 +35,7 @@ impl Share {
     pub(super) async fn place(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         match bytes {
             0 => None,
-            ..=REQUEST_BYTES_MAX => Some(self.keys.take().await),
+            1..=REQUEST_BYTES_MAX => Some(self.keys.take().await),
             _ => Some(self.ranges.take().await),
         }
     }

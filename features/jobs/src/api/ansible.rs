@@ -141,7 +141,7 @@ async fn start(
     let submitted = api.jobs.submit(job, run, by(&caller)).await;
     if let (Err(AgentError::NotFound(_)), Some(agent)) = (&submitted, &api.pools)
         && request.job == SET_EIP.job
-        && let Some(id) = set_eip::claim(&agent, &parameters).await?
+        && let Some(id) = set_eip::claim(agent, &parameters).await?
     {
         return Ok(id);
     }
@@ -238,7 +238,7 @@ async fn results(
     let wants_word = accept.contains("text/plain") && !accept.contains(JSON);
     if let Some(agent) = &api.pools
         && caller.caller().reads(Kind::Job, SET_EIP.job)
-        && let Some((state, recap)) = set_eip::result(&agent, &id).await?
+        && let Some((state, recap)) = set_eip::result(agent, &id).await?
     {
         return Ok(result_of(state, recap, wants_word));
     }

@@ -70,7 +70,7 @@ async fn search(
     context: Extension<RequestContext>,
     body: Bytes,
 ) -> Result<Json<SearchResponse>, Refusal> {
-    search_as(&**logs, context.caller(), read(body)?).await.map(Json)
+    search_as(&logs, context.caller(), read(body)?).await.map(Json)
 }
 
 async fn status(logs: Backend, Query(query): Query<StatusQuery>) -> Result<Json<LogsStatus>, Refusal> {
