@@ -38,7 +38,7 @@ pub async fn send(request: Request<'_>, limit: usize) -> Result<Response, String
 
 /// Whether an error of [`send`] says that the server closed the connection during the request.
 pub fn is_cut_off(error: &str) -> bool {
-    ["connection reset", "broken pipe", "connection closed"].iter().any(|cause| error.starts_with(cause))
+    ["connection reset", "broken pipe", "connection closed"].iter().any(|cause| error.contains(cause))
 }
 
 async fn exchange(

@@ -11,8 +11,3 @@ mod decide;
 pub use decide::import::{Translation, translate};
 pub use decide::resource::Resource;
 pub use decide::settings::Settings;
-
-fn lowercase(value: toml::Value) -> toml::Value {
-    let toml::Value::Table(table) = value else { return value };
-    toml::Value::Table(table.into_iter().map(|(key, value)| (key.to_lowercase(), lowercase(value))).collect())
-}

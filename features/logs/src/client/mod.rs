@@ -133,7 +133,8 @@ mod tests {
         let target = serde_json::from_value(serde_json::json!({"protocol": "loki", "url": url})).expect("a target");
         let server = LogServer::new(&target, "/", None);
         let line = || Document { key: "{}".to_owned(), body: "x".repeat(1 << 20) };
-        assert!(matches!(server.send(&[line(), line()]).await, Reply::All(Verdict::Refused(_))));
+        let reply = server.send(&[line(), line()]).await;
+        assert!(matches!(reply, Reply::All(Verdict::Refused(_))), "{reply:?}");
         assert!(matches!(server.send(&[line()]).await, Reply::All(Verdict::Retry(_))));
     }
 }
