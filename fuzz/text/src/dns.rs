@@ -6,7 +6,7 @@ mod responder;
 #[path = "../../../features/consul/src/dns/zone.rs"]
 mod zone;
 
-use crate::config::dns::{AMPLIFICATION_MAX, DnsConfig, ZONES};
+use crate::config::dns::{AMPLIFICATION_MAX, DnsConfig};
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::Name;
 use regrow_control::features::registry::Catalog;
