@@ -11,7 +11,7 @@
 
 mod address;
 mod disk;
-mod handle;
+pub(crate) mod handle;
 mod history;
 mod join;
 mod keys;

@@ -16,9 +16,9 @@ mod script;
 
 pub(crate) use script::Handler;
 
-use super::gossip::GossipHandle;
 use super::task::spawn;
 use crate::api::membership::TimedEvent;
+use crate::gossip::handle::GossipHandle;
 use case::Case;
 use journal::Journal;
 use pool::{Job, Line, Shared, WAITING_MAX};

@@ -5,7 +5,7 @@ use super::journal::Journal;
 use super::script::Handler;
 use crate::NOTIFY_SOCKET;
 
-use crate::gossip::GossipHandle;
+use crate::gossip::handle::GossipHandle;
 use crate::task::TaskSet;
 use regrow_gossip::Input;
 use regrow_node::{Script, handle};
