@@ -55,7 +55,7 @@ pub struct Shared {
     pub secrets: Secrets,
     /// `None`: gossip is off.
     pub gossip: Option<GossipHandle>,
-    /// What can be read without asking the loop.
+    /// The catalog and the revision, which can be read without asking the loop.
     pub published: Published,
     /// The figures of the last hour.
     pub samples: History,

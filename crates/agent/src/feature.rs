@@ -13,7 +13,7 @@ use regrow_control::metrics::Page;
 /// Answers a question of the agent.
 pub(crate) type Source<T> = Box<dyn Fn() -> BoxFuture<'static, T> + Send + Sync>;
 
-/// What a feature adds to an agent. Most have only tasks and APIs.
+/// The tasks, routes and hooks of one feature. Most have only tasks and routes.
 #[derive(Default)]
 pub struct Feature {
     /// Its background tasks.

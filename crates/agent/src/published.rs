@@ -1,4 +1,4 @@
-//! What the reconciler's loop publishes, so that APIs and tasks need not ask it.
+//! The state that the reconciler's loop publishes, so that APIs and tasks need not ask it.
 
 use regrow_control::features::registry::{Catalog, Stale};
 use regrow_control::reconcile::{Input, Reconciler};
@@ -7,7 +7,7 @@ use regrow_model::{Key, Revision, Time};
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// What decides which background tasks run.
+/// The leadership and the spec, which decide the background tasks that run.
 #[derive(Clone, Default)]
 pub struct Role {
     pub leads: bool,

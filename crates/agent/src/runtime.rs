@@ -25,7 +25,7 @@ use tokio::task::JoinHandle;
 /// How long a node that leaves tries to tell the others: somewhat more than gossip itself takes.
 const LEAVE_MAX: Duration = Duration::from_secs(8);
 
-/// What runs since the node has joined, and must be ended in order.
+/// The parts that run since the node has joined, and must be ended in order.
 pub(crate) struct Joined {
     pub agent: Agent,
     pub(crate) driver: JoinHandle<Ending>,

@@ -17,7 +17,7 @@ use regrow_api::mount::{Api, mount};
 use regrow_store::relocate::Switch;
 use std::sync::Arc;
 
-/// What a feature starts with.
+/// The agent, its settings and its listeners, for the start of a feature.
 pub struct Setup {
     /// The agent.
     pub agent: Agent,

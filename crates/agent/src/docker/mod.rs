@@ -75,7 +75,7 @@ impl DockerApi {
             .await
     }
 
-    /// What `regrow doctor` finds about Docker there.
+    /// The findings of `regrow doctor` about Docker there.
     pub(crate) async fn findings(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
         if let Some((client, path)) = self.forward(&at, "findings").await? {
             return client.get(&path).await.map_err(refused);
@@ -84,7 +84,7 @@ impl DockerApi {
         self.agent.inspect(|it| doctor::docker(it.view(), it.node(), facts)).await
     }
 
-    /// What `regrow prune` can remove there.
+    /// The resources that `regrow prune` can remove there.
     pub(crate) async fn unused(&self, at: Addressee) -> Result<Vec<Resource>, AgentError> {
         match self.forward(&at, "unused").await? {
             Some((client, path)) => client.get(&path).await.map_err(refused),
@@ -103,7 +103,7 @@ impl DockerApi {
         self.world.containers().remove(&unused.ok_or_else(in_use)?).await.map_err(failed)
     }
 
-    /// What the name of an image means there. Errors: `Unavailable`, the node has no Docker that answers.
+    /// The image that has this name there. Errors: `Unavailable`, the node has no Docker that answers.
     pub(crate) async fn find(&self, at: Addressee, wanted: FindImage) -> Result<Option<FoundImage>, AgentError> {
         if let Some((client, path)) = self.forward(&at, "find").await? {
             return client.post(&path, &wanted).await.map_err(refused);

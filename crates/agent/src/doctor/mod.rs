@@ -132,7 +132,7 @@ impl DoctorApi {
         Ok(self.agent.tasks.findings(now()))
     }
 
-    /// What is found on a node and on its links. If its agent cannot be reached, what this node can see of it.
+    /// The findings about a node and its links. If its agent cannot be reached, this node checks it from outside.
     ///
     /// Errors: `NotFound` or `Refused`, its agent is older than this API.
     pub(crate) async fn findings(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
