@@ -1,5 +1,6 @@
 //! The etcd API, with the remote store and plain gRPC as clients.
 
+use prost::Message;
 use std::{sync::Arc, time::Duration};
 
 use futures_util::stream::poll_fn;
@@ -13,8 +14,8 @@ use regrow_store::{
             self as pb, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchResponse,
             kv_client::KvClient, watch_client::WatchClient, watch_request::RequestUnion,
         },
-        health::{HealthCheckRequest, health_client::HealthClient},
-        v3lockpb::{LockRequest, UnlockRequest, lock_client::LockClient},
+        health::{HealthCheckRequest, HealthCheckResponse},
+        v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse},
     },
     suite::{self, Harness},
 };
@@ -305,6 +306,21 @@ async fn a_connection_has_thousands_of_streams() {
     assert_eq!(told.events.len(), 1);
 }
 
+const HEALTH: &str = "/grpc.health.v1.Health/Check";
+
+/// Calls a method for which Regrow has no client.
+async fn call<T: Message + Default + 'static>(
+    channel: Channel,
+    path: &'static str,
+    request: impl Message + 'static,
+) -> tonic::Result<T> {
+    let mut client = tonic::client::Grpc::new(channel);
+    client.ready().await.expect("a connection");
+    let response =
+        client.unary(tonic::Request::new(request), path.parse().expect("a path"), tonic_prost::ProstCodec::default());
+    Ok(response.await?.into_inner())
+}
+
 /// A lock by RPC goes from one to the next in order; who gives up while it waits is passed over, and leaves no key.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn locks_are_handed_on() {
@@ -313,7 +329,7 @@ async fn locks_are_handed_on() {
         let channel = member.channel();
         async move {
             let request = LockRequest { name: "job".into(), lease };
-            LockClient::new(channel.await).lock(request).await.map(|answer| answer.into_inner().key)
+            call::<LockResponse>(channel.await, "/v3lockpb.Lock/Lock", request).await.map(|answer| answer.key)
         }
     };
     for id in 1..=3 {
@@ -335,7 +351,7 @@ async fn locks_are_handed_on() {
     }
     until(2).await;
     let unlock = UnlockRequest { key: "job/1".into() };
-    LockClient::new(member.channel().await).unlock(unlock).await.expect("given back");
+    call::<UnlockResponse>(member.channel().await, "/v3lockpb.Lock/Unlock", unlock).await.expect("given back");
     assert_eq!(third.await.expect("its turn"), "job/3");
     assert_eq!(keys().await, 1);
     let refused = lock(9).await.expect_err("no such lease");
@@ -360,10 +376,10 @@ async fn operations_are_counted() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn health_and_what_is_not_offered() {
     let member = Member::start().await;
-    let mut client = HealthClient::new(member.channel().await);
-    let answer = client.check(HealthCheckRequest::default()).await.expect("an answer").into_inner();
+    let check = async |request| call::<HealthCheckResponse>(member.channel().await, HEALTH, request).await;
+    let answer = check(HealthCheckRequest::default()).await.expect("an answer");
     assert_eq!(answer.status().as_str_name(), "SERVING");
-    let unknown = client.check(HealthCheckRequest { service: "x".into() }).await.expect_err("unknown");
+    let unknown = check(HealthCheckRequest { service: "x".into() }).await.expect_err("unknown");
     assert_eq!(unknown.code(), Code::NotFound);
     let mut grpc = tonic::client::Grpc::new(member.channel().await);
     grpc.ready().await.expect("ready");
@@ -405,6 +421,7 @@ async fn plain_http_is_answered_too() {
     let (told, said) = ask("GET /version HTTP/1.1\r\nhost: page.example:2379\r\n").await;
     assert!(told == "403" && said.contains("by its address"), "{told} {said}");
     // And gRPC goes on beside it.
-    let mut client = HealthClient::new(member.channel().await);
-    client.check(HealthCheckRequest::default()).await.expect("an answer");
+    call::<HealthCheckResponse>(member.channel().await, HEALTH, HealthCheckRequest::default())
+        .await
+        .expect("an answer");
 }

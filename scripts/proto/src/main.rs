@@ -9,10 +9,9 @@ fn main() -> anyhow::Result<()> {
     let set = protox::compile(files, [&sources])?;
     std::fs::write(format!("{store}/src/proto/descriptors.bin"), set.encode_to_vec())?;
     // Without `connect` functions: how connections are made is the remote store's business.
-    tonic_prost_build::configure()
-        .build_transport(false)
-        .bytes(".")
-        .out_dir(format!("{store}/src/proto"))
-        .compile_fds(set)?;
+    let generator = tonic_prost_build::configure().build_transport(false).bytes(".").out_dir(format!("{store}/src/proto"));
+    generator.clone().build_client(false).compile_fds(set)?;
+    // Regrow calls only the services of this file.
+    generator.compile_fds(protox::compile([format!("{sources}/rpc.proto")], [&sources])?)?;
     Ok(())
 }
