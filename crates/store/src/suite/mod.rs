@@ -3,6 +3,13 @@
 //! A case uses keys of its own and revisions relative to where it starts, so cases may follow each other on one
 //! store, such as a real etcd. Each runs alone on its store while it runs: nobody else may write.
 
+/// A table of cases: each is its name and an async closure.
+macro_rules! cases {
+    ($(($name:literal, async |$trial:ident| $body:block),)*) => {
+        &[$(($name, |$trial| Box::pin(async move $body)),)*]
+    };
+}
+
 mod compact;
 mod lease;
 mod put;
