@@ -1,10 +1,9 @@
 //! etcd 2's interface: Regrow beside a real etcd, and etcd's own clients as they come.
 
-use crate::support::http::{ask, try_ask};
-use crate::support::{Cluster, Ports, until};
-use regrow_testing::needs;
+use crate::support::http::ask;
+use crate::support::{Cluster, until};
+use regrow_testing::{EtcdCluster, needs};
 use serde_json::Value;
-use std::process::{Child, Command, Stdio};
 
 /// An agent with etcd doors on any free ports.
 fn agent() -> (Cluster, String) {
@@ -21,41 +20,6 @@ fn door(cluster: &Cluster, name: &str) -> String {
         let doors = std::fs::read_to_string(cluster.path("data").join("doors.json")).ok()?;
         Some(serde_json::from_str::<Value>(&doors).ok()?[name].as_str()?.to_owned())
     })
-}
-
-/// A real etcd of one member, with etcd 2's interface.
-struct Etcd {
-    child: Child,
-    endpoint: String,
-    _folder: tempfile::TempDir,
-    _ports: Ports,
-}
-
-impl Etcd {
-    fn start() -> Etcd {
-        let (folder, mut ports) = (tempfile::tempdir().expect("a folder"), Ports::take());
-        let (client, peer) = (ports.one(), ports.one());
-        let url = |port: u16| format!("http://127.0.0.1:{port}");
-        let mut command = Command::new("etcd");
-        command.arg("--enable-v2=true").arg("--data-dir").arg(folder.path().join("data"));
-        command.args(["--name", "one", "--listen-client-urls", &url(client), "--advertise-client-urls", &url(client)]);
-        command.args(["--listen-peer-urls", &url(peer), "--initial-advertise-peer-urls", &url(peer)]);
-        command.args(["--initial-cluster", &format!("one={}", url(peer))]);
-        let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("etcd runs");
-        let endpoint = format!("127.0.0.1:{client}");
-        until("etcd serves", || {
-            let answer = try_ask(&endpoint, "GET", "/health", "").ok()?;
-            (answer.status == 200).then_some(())
-        });
-        Etcd { child, endpoint, _folder: folder, _ports: ports }
-    }
-}
-
-impl Drop for Etcd {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 /// One of the two servers that are asked the same.
@@ -149,9 +113,9 @@ impl Side {
 #[test]
 fn answers_are_those_of_etcd() {
     needs!("etcd");
-    let etcd = Etcd::start();
+    let etcd = EtcdCluster::start_with(1, &["--enable-v2=true"], |_| {});
     let (_cluster, endpoint) = agent();
-    let (mut theirs, mut ours) = (Side::new(&etcd.endpoint), Side::new(&endpoint));
+    let (mut theirs, mut ours) = (Side::new(etcd.urls[0].trim_start_matches("http://")), Side::new(&endpoint));
     let mut differ = Vec::new();
     let script = include_str!("etcd2/compare.txt");
     let lines = script.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));

@@ -14,9 +14,9 @@ fn restore(agent: &Agent) -> Etcd {
         let mut command = Command::new("etcdctl");
         command.env("ETCDCTL_API", "3").args(["snapshot", "restore"]).arg(&file);
         // The peer's address is of no use here: it is asked for, and has to be that of the member in its cluster.
-        command.args(["--name", MEMBER, "--initial-cluster", "real=http://127.0.0.1:1"]);
+        command.args(["--name", MEMBER, "--initial-cluster", &format!("{MEMBER}=http://127.0.0.1:1")]);
         command.args(["--initial-advertise-peer-urls", "http://127.0.0.1:1", "--data-dir"]);
-        let output = command.arg(folder.join("data")).output().expect("etcdctl runs");
+        let output = command.arg(folder.join(MEMBER)).output().expect("etcdctl runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     })
 }

@@ -5,11 +5,11 @@
 use crate::support;
 use crate::support::{Cluster, until};
 use regrow_gossip::Rng;
-use regrow_testing::needs;
+use regrow_testing::{Process, needs};
 use serde_json::Value;
 use std::io::Write;
 use std::net::{SocketAddr, TcpStream, UdpSocket};
-use std::process::{Child, Command};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// How long it goes on: longer than the death of a member of so small a cluster takes to be declared.
@@ -194,7 +194,7 @@ fn memory_kib(cluster: &Cluster, line: &str) -> u64 {
 
 /// A real agent as a witness.
 struct Serf {
-    child: Child,
+    _child: Process,
     rpc: String,
     folder: tempfile::TempDir,
     _ports: support::Ports,
@@ -210,7 +210,7 @@ impl Serf {
         command.args(["agent", "-node=witness", "-profile=lan", "-log-level=debug", &format!("-rpc-addr={rpc}")]);
         command.args([&format!("-bind=127.0.0.1:{}", ports.one()), &format!("-join={join}")]);
         let child = command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("serf starts");
-        Serf { child, rpc, folder, _ports: ports }
+        Serf { _child: Process(child), rpc, folder, _ports: ports }
     }
 
     fn run(&self, words: &[&str]) -> String {
@@ -229,12 +229,5 @@ impl Serf {
     fn saw_failed(&self, name: &str) -> bool {
         let log = std::fs::read_to_string(self.folder.path().join("log")).expect("a log");
         log.contains(&format!("EventMemberFailed: {name} "))
-    }
-}
-
-impl Drop for Serf {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

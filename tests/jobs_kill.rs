@@ -311,8 +311,8 @@ fn on_etcd() {
     let urls = etcd.urls();
     let mut cluster = Cluster::with_spec(SPEC);
     let restart = || {
-        etcd.kill(0);
-        etcd.restart(0);
+        etcd.members.kill(0);
+        etcd.members.restart(0);
     };
     let words = texts(&["--store", &urls]);
     let backend = Backend { agent: words.clone(), worker: words, restart: Some(Box::new(restart)) };

@@ -44,7 +44,7 @@ fn runs_outlive_a_move() {
     }
     let output = mover.wait_with_output().expect("it ends");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    (0..3).for_each(|member| etcd.kill(member));
+    (0..3).for_each(|member| etcd.members.kill(member));
     cluster.write("go", "");
     assert_eq!(api.becomes(&held, "succeeded")["attempt"], 1, "{}", cluster.read("workers.log"));
     for id in &counted {

@@ -2,7 +2,7 @@
 
 use crate::support;
 use crate::support::{Cluster, guide, until};
-use regrow_testing::needs;
+use regrow_testing::{Process, needs};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -76,7 +76,7 @@ fn shown(cluster: &Cluster, port: u16) -> String {
 
 /// A watch by etcdctl that has begun.
 struct Watching {
-    child: Child,
+    _child: Process,
     lines: std::io::Lines<BufReader<std::process::ChildStdout>>,
 }
 
@@ -86,7 +86,7 @@ impl Watching {
         let mut command = etcdctl(cluster, port, keys, &["watch", key, "--rev", "1"]);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("etcdctl starts");
         let lines = BufReader::new(child.stdout.take().expect("piped")).lines();
-        let mut watching = Watching { child, lines };
+        let mut watching = Watching { _child: Process(child), lines };
         watching.next();
         watching
     }
@@ -95,13 +95,6 @@ impl Watching {
     fn next(&mut self) -> Option<String> {
         let mut lines = (0..3).map(|_| self.lines.next().and_then(Result::ok));
         lines.try_fold(String::new(), |_, line| line)
-    }
-}
-
-impl Drop for Watching {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

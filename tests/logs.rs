@@ -1,9 +1,10 @@
 //! Output and resource use of instances on several nodes, asked at any of their agents.
 
 use crate::support::{Cluster, until};
+use regrow_testing::Process;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 
 /// Two agents on one store. `web` has two instances on each node. Each prints ten lines, and a line more for each file
 /// `go` that it finds in the spec's folder.
@@ -53,7 +54,7 @@ impl Nodes {
 
 /// A command whose lines are read as they come.
 struct Following {
-    child: Child,
+    child: Process,
     lines: std::io::Lines<BufReader<std::process::ChildStdout>>,
 }
 
@@ -61,18 +62,11 @@ impl Following {
     fn start(cluster: &Cluster, words: &[&str]) -> Following {
         let mut child = cluster.command(words).stdout(Stdio::piped()).spawn().expect("it starts");
         let lines = BufReader::new(child.stdout.take().expect("piped")).lines();
-        Following { child, lines }
+        Following { child: Process(child), lines }
     }
 
     fn next(&mut self, count: usize) -> Vec<String> {
         self.lines.by_ref().take(count).map(|line| line.expect("UTF-8")).collect()
-    }
-}
-
-impl Drop for Following {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -2,12 +2,12 @@
 
 use crate::support;
 use crate::support::{Cluster, guide, signal, until};
-use regrow_testing::needs;
+use regrow_testing::{Process, needs};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 /// One instance that ends at once, and fails its check, while there is a file `broken`.
 const SPEC: &str = r#"
@@ -78,7 +78,7 @@ fn address(cluster: &Cluster) -> String {
 
 /// A Prometheus with the guide's settings. Its minutes last a second.
 struct Prometheus {
-    process: Child,
+    _process: Process,
     address: String,
 }
 
@@ -107,7 +107,7 @@ impl Prometheus {
         command.current_dir(&folder).args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
         command.arg(format!("--web.listen-address={address}")).stdout(Stdio::null()).stderr(log);
         let process = command.spawn().expect("prometheus is installed: make test installs it");
-        let prometheus = Prometheus { process, address };
+        let prometheus = Prometheus { _process: Process(process), address };
         until("Prometheus answers", || prometheus.ask("/api/v1/alerts"));
         prometheus
     }
@@ -137,13 +137,6 @@ impl Prometheus {
             let found = self.firing().into_iter().find(|(name, _)| name == alert);
             (found.is_some() == fires).then(|| found.map(|(_, summary)| summary).unwrap_or_default())
         })
-    }
-}
-
-impl Drop for Prometheus {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 

@@ -172,7 +172,7 @@ fn status_and_compaction_of_three_members() {
     cluster.fails(2, &["store", "compact", "3", "--keep", "3"]);
 
     let follower = (etcd.leader() + 1) % 3;
-    etcd.kill(follower);
+    etcd.members.kill(follower);
     let output = cluster.run(&["store", "status", "--store", &urls]);
     assert_eq!(output.status.code(), Some(5), "{}", String::from_utf8_lossy(&output.stderr));
     let text = String::from_utf8_lossy(&output.stdout).into_owned();

@@ -5,21 +5,18 @@
 use crate::support::etcd::Etcd;
 use crate::support::{Cluster, until};
 use regrow_store::relocate::{COPY, MOVED, MOVER, PLACE, RESERVED};
+use regrow_store::suite::load::{Load, Watcher};
 use regrow_store::{
-    KeyValue, LeaseGrantRequest, LeaseId, PutRequest, RangeRequest, Remote, Revision, Store, WatchItem, WatchRequest,
+    KeyValue, LeaseGrantRequest, LeaseId, PutRequest, RangeRequest, Remote, Store, WatchItem, WatchRequest,
 };
 use regrow_testing::{needs, size};
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::process::{Child, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Runtime;
-use tokio::task::JoinSet;
 
 /// Writers; with the pause between two writes of each, 1,000 a second in all.
-const WRITERS: u64 = 10;
+const WRITERS: usize = 10;
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Between two looks at whether a mover has ended.
@@ -73,119 +70,6 @@ impl Site {
     }
 }
 
-/// Writers that each count up in a key of their own, and remember what was acknowledged.
-struct Load {
-    stop: Arc<AtomicBool>,
-    acknowledged: Arc<Vec<AtomicU64>>,
-    tasks: JoinSet<()>,
-}
-
-impl Load {
-    /// `pause`: between two writes of one writer.
-    fn start(site: &Site, pause: Duration) -> Load {
-        let stop = Arc::new(AtomicBool::new(false));
-        let acknowledged: Arc<Vec<AtomicU64>> = Arc::new((0..WRITERS).map(|_| AtomicU64::new(0)).collect());
-        let mut tasks = JoinSet::new();
-        for writer in 0..WRITERS {
-            let (store, stop, acknowledged) = (site.client(), stop.clone(), acknowledged.clone());
-            let work = async move {
-                let mut beat = tokio::time::interval(pause);
-                let mut value = 1;
-                while !stop.load(Ordering::Relaxed) {
-                    beat.tick().await;
-                    let put = PutRequest::new(format!("load/{writer}"), value.to_string());
-                    match store.put(put).await {
-                        Ok(_) => {
-                            acknowledged[writer as usize].store(value, Ordering::Relaxed);
-                            value += 1;
-                        }
-                        // The agent was killed, or the answer was lost: the same value again.
-                        Err(error) => assert!(error.is_retryable(), "{error}"),
-                    }
-                }
-            };
-            tasks.spawn_on(work, site.runtime.handle());
-        }
-        Load { stop, acknowledged, tasks }
-    }
-
-    fn count(&self) -> u64 {
-        self.acknowledged.iter().map(|value| value.load(Ordering::Relaxed)).sum()
-    }
-
-    /// Waits until so many more writes were acknowledged.
-    fn more(&self, writes: u64) {
-        let wanted = self.count() + writes;
-        let mut count = self.count();
-        while count < wanted {
-            count = until("writes go on", || (self.count() > count).then(|| self.count()));
-        }
-    }
-
-    /// Stops, and checks that every acknowledged write is in each of the stores.
-    fn end(mut self, site: &Site, stores: &[&Remote]) {
-        self.stop.store(true, Ordering::Relaxed);
-        site.runtime.block_on(async {
-            while let Some(ended) = self.tasks.join_next().await {
-                ended.expect("no writer panics");
-            }
-        });
-        for store in stores {
-            let found = site.keys(store, "load/");
-            assert_eq!(found.len() as u64, WRITERS);
-            for kv in &found {
-                let key = std::str::from_utf8(&kv.key).expect("text");
-                let writer: usize = key.trim_start_matches("load/").parse().expect("a number");
-                let last = self.acknowledged[writer].load(Ordering::Relaxed);
-                let there: u64 = std::str::from_utf8(&kv.value).expect("text").parse().expect("a number");
-                assert!(there == last || there == last + 1, "{key}: {last} was acknowledged, {there} is there");
-            }
-        }
-    }
-}
-
-/// A watch of the agent's door that must see each value of each writer in order, none left out.
-struct Watcher {
-    seen: Arc<Mutex<BTreeMap<Vec<u8>, u64>>>,
-    task: tokio::task::JoinHandle<()>,
-}
-
-impl Watcher {
-    fn start(site: &Site) -> Watcher {
-        let store = site.client();
-        let seen: Arc<Mutex<BTreeMap<Vec<u8>, u64>>> = Arc::default();
-        let told = seen.clone();
-        let task = site.runtime.spawn(async move {
-            let mut watch = store.watch(WatchRequest::prefix("load/").from(Revision(1))).await.expect("a watch");
-            let mut last = Revision(0);
-            while let Some(item) = watch.next().await {
-                let WatchItem::Events { events, .. } = item.expect("it goes on") else { continue };
-                for event in events {
-                    assert!(event.kv.mod_revision >= last, "revisions rise");
-                    last = event.kv.mod_revision;
-                    let value: u64 = std::str::from_utf8(&event.kv.value).expect("text").parse().expect("a number");
-                    let before = told.lock().expect("whole").insert(event.kv.key.to_vec(), value).unwrap_or(0);
-                    // The same again is a write whose answer was lost.
-                    assert!(value == before + 1 || value == before, "{:?}: {before} to {value}", event.kv.key);
-                }
-            }
-        });
-        Watcher { seen, task }
-    }
-
-    fn catches_up(self, site: &Site) {
-        for kv in site.keys(&site.client(), "load/") {
-            let there: u64 = std::str::from_utf8(&kv.value).expect("text").parse().expect("a number");
-            until("the watch sees the last write", || {
-                assert!(!self.task.is_finished(), "the watch ended");
-                let seen = self.seen.lock().expect("whole").get(&kv.key.to_vec()).copied();
-                (seen == Some(there)).then_some(())
-            });
-        }
-        self.task.abort();
-    }
-}
-
 /// What users have in a store: keys, values and leases, in order.
 fn contents(site: &Site, store: &Remote) -> Vec<(Vec<u8>, Vec<u8>, i64)> {
     let keys = site.keys(store, "").into_iter().filter(|kv| !kv.key.starts_with(RESERVED.as_bytes()));
@@ -212,10 +96,10 @@ fn there_and_back_under_load() {
         client.lease_grant(LeaseGrantRequest { id: lease, ttl: 600 }).await.expect("a lease");
         client.put(PutRequest { lease, ..PutRequest::new("leased", "1") }).await.expect("put");
     });
-    let load = Load::start(&site, size(5 * PAUSE, PAUSE));
-    let watcher = Watcher::start(&site);
+    let mut load = site.runtime.block_on(async { Load::start(&site.client(), WRITERS, size(5 * PAUSE, PAUSE)) });
+    let watcher = site.runtime.block_on(Watcher::start(&client));
     let some = size(300, 20_000);
-    load.more(some);
+    site.runtime.block_on(load.more(some));
 
     let urls = etcd.urls();
     let check: Value =
@@ -224,7 +108,7 @@ fn there_and_back_under_load() {
     assert!(etcd.keys("").is_empty(), "a rehearsal changes nothing");
     let moved = site.moves(&urls);
     assert!(moved["copied"].as_i64() > moved["decided"].as_i64(), "{moved}");
-    load.more(some);
+    site.runtime.block_on(load.more(some));
     assert!(!etcd.keys("load/").is_empty() && etcd.keys(COPY).is_empty() && !etcd.keys(PLACE).is_empty());
 
     // Both agents act on the new place: a spec given to one is seen by the other.
@@ -240,7 +124,7 @@ fn there_and_back_under_load() {
     // A restart goes to the new place, whatever the settings say.
     site.cluster.kill_agent();
     site.restart();
-    load.more(some);
+    site.runtime.block_on(load.more(some));
     let direct = etcd.with(|store| async move { store });
     assert_eq!(contents(&site, &direct).iter().filter(|(key, ..)| key.starts_with(b"k/")).count(), size(300, 20_000));
     let leased = site.keys(&direct, "leased");
@@ -249,14 +133,14 @@ fn there_and_back_under_load() {
     // And back, to the agent where it came from; the etcd is not needed afterwards.
     let back = site.moves("hosted");
     assert!(back["decided"].as_i64() > moved["copied"].as_i64(), "{back}");
-    load.more(some);
+    site.runtime.block_on(load.more(some));
     for member in 0..3 {
-        etcd.kill(member);
+        etcd.members.kill(member);
     }
-    load.more(some);
+    site.runtime.block_on(load.more(some));
     applied(&site, &other, "back", &["apply", "--replace-cluster", "moved"]);
-    load.end(&site, &[&client]);
-    watcher.catches_up(&site);
+    site.runtime.block_on(load.end(&client));
+    site.runtime.block_on(watcher.catches_up(&client));
     let before = contents(&site, &client);
     site.cluster.kill_agent();
     site.restart();
@@ -282,7 +166,7 @@ fn a_restore_counts_after_a_move() {
     let said = site.cluster.fails(3, &["store", "restore", "backup.db", "--data", data]);
     assert!(said.contains("stop it first"), "{said}");
     site.cluster.kill_agent();
-    etcd.kill(0);
+    etcd.members.kill(0);
     site.cluster.write("damaged.db", "no snapshot");
     site.cluster.fails(1, &["store", "restore", "damaged.db", "--data", data]);
     assert!(site.cluster.path("data/store").exists(), "a restore that fails changes nothing");
@@ -324,10 +208,10 @@ fn a_new_address_is_not_a_move() {
     uses(&site, &urls[0]);
     assert_eq!(site.moves(&urls[1])["same_store"], true);
     uses(&site, &urls[1]);
-    etcd.kill(0);
+    etcd.members.kill(0);
     let put = || site.cluster.run(&["kv", "put", "color", "green"]).status.success().then_some(());
     until("the old address is not needed", put);
-    etcd.restart(0);
+    etcd.members.restart(0);
 
     // An address that does not lead to the store from this machine is not used.
     let wrong = r#"{"place": {"urls": ["http://127.0.0.1:1"]}}"#;
@@ -360,8 +244,8 @@ fn killed_on_the_way() {
             client.put(PutRequest::new(format!("k/{key:03}"), "value")).await.expect("put");
         }
     });
-    let load = Load::start(&site, size(25, 10) * PAUSE);
-    load.more(100);
+    let mut load = site.runtime.block_on(async { Load::start(&site.client(), WRITERS, size(25, 10) * PAUSE) });
+    site.runtime.block_on(load.more(100));
     let urls = etcd.urls();
     let direct = etcd.with(|store| async move { store });
     let decided = |kv: &KeyValue| kv.value.windows(8).any(|some| some == b"\"copied\"");
@@ -410,7 +294,7 @@ fn killed_on_the_way() {
                 site.cluster.kill_agent();
                 site.restart();
             }
-            load.more(50);
+            site.runtime.block_on(load.more(50));
             // The door tells of the old place, where there is never a copy, or of the new one.
             let is_moved = until("the fence is gone", || {
                 let found = site.runtime.block_on(client.range(RangeRequest::prefix(RESERVED))).ok()?;
@@ -422,8 +306,9 @@ fn killed_on_the_way() {
                 until("the move is finished without its mover", || etcd.keys(COPY).is_empty().then_some(()));
             }
             if is_moved {
-                load.more(50);
-                load.end(&site, &[&client, &direct]);
+                site.runtime.block_on(load.more(50));
+                site.runtime.block_on(load.end(&client));
+                site.runtime.block_on(load.end(&direct));
                 return;
             }
         }

@@ -119,10 +119,10 @@ fn on_one_etcd() {
     let (cluster, front) = web_on(&etcd.urls());
     heals(&cluster, front);
     let before = cluster.pids("web");
-    etcd.kill(0);
+    etcd.members.kill(0);
     assert_eq!(get(front, "/").expect("an answer").0, 200, "it serves without its store");
     signal(u32::try_from(before[2].1).expect("a pid"), "KILL");
-    etcd.restart(0);
+    etcd.members.restart(0);
     cluster.until_status("what died meanwhile has grown back", |status| {
         let now = cluster.pids("web");
         restarted(status) && now.len() == 3 && now[2] != before[2]
@@ -138,7 +138,7 @@ fn on_three_etcd_members_with_one_killed() {
     let (cluster, front) = web_on(&etcd.urls());
     heals(&cluster, front);
     let leader = etcd.leader();
-    etcd.kill(leader);
+    etcd.members.kill(leader);
     heals(&cluster, front);
 }
 
@@ -163,8 +163,8 @@ fn a_compacted_absence_is_read_anew() {
     until("both keys are listed", || (listed(&cluster) == "/app/a=1\n/app/b=2\n").then_some(()));
     // Its connection breaks while it is stopped, so that nothing waits for it in a buffer.
     cluster.signal_agent("STOP");
-    etcd.kill(0);
-    etcd.restart(0);
+    etcd.members.kill(0);
+    etcd.members.restart(0);
     etcd.with(|store| async move {
         store.delete_range(regrow_store::DeleteRangeRequest::key("/app/a")).await.expect("etcd takes it");
         let put = store.put(PutRequest::new("/app/c", "3")).await.expect("etcd takes it");

@@ -15,6 +15,12 @@ fn builds_are_cached_and_see_only_their_inputs() {
 }
 
 #[test]
+fn downloads_follow_redirects_and_proxies() {
+    needs!(SCRIPT, "bwrap");
+    run("downloads.sh", &[]);
+}
+
+#[test]
 fn an_agent_shares_its_cache() {
     needs!(SCRIPT, "bwrap");
     run("cache.sh", &[]);

@@ -3,14 +3,14 @@
 use crate::support::etcd3::{Agent, Ctl};
 use crate::support::http::ask;
 use crate::support::{LONG, Ports, until};
-use regrow_testing::needs;
+use regrow_testing::{Process, needs};
 use std::path::Path;
-use std::process::{Child, Command};
+use std::process::Command;
 use tempfile::TempDir;
 
 /// A real member that knows nothing of the others but the URL.
 struct Member {
-    child: Child,
+    child: Process,
     log: std::path::PathBuf,
     ctl: Ctl,
 }
@@ -27,18 +27,11 @@ impl Member {
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         let child = command.stdout(out.try_clone().expect("a copy")).stderr(out).spawn().expect("etcd starts");
         let ctl = Ctl { endpoint: client.trim_start_matches("http://").to_owned(), folder: folder.to_owned() };
-        Member { child, log, ctl }
+        Member { child: Process(child), log, ctl }
     }
 
     fn said(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

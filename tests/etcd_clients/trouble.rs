@@ -8,13 +8,13 @@ use crate::support::needs::PYTHON;
 use crate::support::small::Small;
 use crate::support::{Cluster, python, until};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use regrow_testing::needs;
+use regrow_testing::{Process, needs};
 use serde_json::Value;
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 
 /// Memory that an agent holds, in KiB.
 fn memory(agent: &Agent) -> u64 {
@@ -179,7 +179,7 @@ fn a_flipped_bit_is_named_and_never_served() {
 
 /// An agent whose clock is told by a file.
 struct Shifted {
-    child: Child,
+    _child: Process,
     shift: PathBuf,
 }
 
@@ -193,16 +193,9 @@ impl Shifted {
         command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("DONT_FAKE_MONOTONIC", "1");
         let log = std::fs::File::create(cluster.path("agent.log")).expect("a log");
         Shifted {
-            child: command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("it starts"),
+            _child: Process(command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("it starts")),
             shift,
         }
-    }
-}
-
-impl Drop for Shifted {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -1,23 +1,18 @@
 //! `etcdctl` with API 3 on an agent with an etcd door, and real etcd members to compare it with.
 
-use super::{Cluster, LONG, pause, until};
+use super::{Cluster, until};
+use regrow_testing::{EtcdCluster, Process};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, Output, Stdio};
-use std::time::Instant;
-use tempfile::TempDir;
+use std::process::{ChildStdout, Command, Output, Stdio};
 
 /// What `etcdctl` waits for an answer at most; far beyond what it takes.
 const ANSWER: &str = "--command-timeout=60s";
 
-/// The name of a real member.
-pub const MEMBER: &str = "real";
-
-/// Attempts to start on ports that were free a moment ago.
-const STARTS_MAX: usize = 5;
+/// The name of a real member, and of its data folder.
+pub const MEMBER: &str = "m0";
 
 /// `etcdctl` at an endpoint, working in a folder.
 pub struct Ctl {
@@ -67,8 +62,7 @@ impl Agent {
 
 /// A real etcd of one member.
 pub struct Etcd {
-    child: Child,
-    folder: TempDir,
+    _members: EtcdCluster,
     ctl: Ctl,
 }
 
@@ -85,44 +79,11 @@ impl Etcd {
         Self::start_on(|_| {})
     }
 
-    /// The same on the folder `data` that is made by `fill` in the folder that it is given.
+    /// The same on the folder [`MEMBER`] that is made by `fill` in the folder that it is given.
     pub fn start_on(fill: impl Fn(&Path)) -> Etcd {
-        // The ports are free when they are looked for, but may be taken a moment later.
-        (0..STARTS_MAX).find_map(|_| Self::launch(&fill)).expect("etcd starts")
-    }
-
-    fn launch(fill: &impl Fn(&Path)) -> Option<Etcd> {
-        let folder = tempfile::Builder::new().prefix("regrow-etcd-").tempdir().expect("a folder");
-        fill(folder.path());
-        let [client, peer] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port"));
-        let [client, peer] = [client, peer].map(|port| format!("http://{}", port.local_addr().expect("an address")));
-        let log = std::fs::File::create(folder.path().join("etcd.log")).expect("a log");
-        let mut command = Command::new("etcd");
-        command.args(["--name", MEMBER, "--log-level", "error", "--data-dir"]).arg(folder.path().join("data"));
-        command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
-        command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
-        command.args(["--initial-cluster", &format!("{MEMBER}={peer}")]);
-        let child = command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("etcd starts");
-        let endpoint = client.trim_start_matches("http://").to_owned();
-        let ctl = Ctl { endpoint, folder: folder.path().to_owned() };
-        let mut etcd = Etcd { child, folder, ctl };
-        let end = Instant::now() + LONG;
-        while !etcd.run(&["endpoint", "health"]).status.success() {
-            if etcd.child.try_wait().expect("a child").is_some() {
-                eprintln!("etcd: {}", std::fs::read_to_string(etcd.folder.path().join("etcd.log")).unwrap_or_default());
-                return None;
-            }
-            assert!(Instant::now() < end, "etcd is not healthy after {LONG:?}");
-            pause();
-        }
-        Some(etcd)
-    }
-}
-
-impl Drop for Etcd {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        let members = EtcdCluster::start_with(1, &[], fill);
+        let endpoint = members.urls[0].trim_start_matches("http://").to_owned();
+        Etcd { ctl: Ctl { endpoint, folder: members.folder.path().to_owned() }, _members: members }
     }
 }
 
@@ -188,7 +149,7 @@ pub fn endpoint(cluster: &Cluster) -> String {
 
 /// An `etcdctl` that runs until it is dropped.
 pub struct Follower {
-    pub child: Child,
+    pub child: Process,
     lines: BufReader<ChildStdout>,
 }
 
@@ -196,7 +157,7 @@ impl Follower {
     pub fn of(mut command: Command) -> Follower {
         let mut child = command.stdout(Stdio::piped()).spawn().expect("etcdctl runs");
         let lines = BufReader::new(child.stdout.take().expect("piped"));
-        Follower { child, lines }
+        Follower { child: Process(child), lines }
     }
 
     pub fn line(&mut self) -> String {
@@ -207,12 +168,5 @@ impl Follower {
 
     pub fn lines(&mut self, count: usize) -> Vec<String> {
         (0..count).map(|_| self.line()).collect()
-    }
-}
-
-impl Drop for Follower {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

@@ -30,12 +30,17 @@ pub fn ask(endpoint: &str, method: &str, path: &str, form: &str) -> Answer {
 }
 
 pub fn try_ask(endpoint: &str, method: &str, path: &str, form: &str) -> std::io::Result<Answer> {
+    exchange(endpoint, method, path, "application/x-www-form-urlencoded", form)
+}
+
+/// One request. `kind`: the content type of the body, if that is not empty.
+pub fn exchange(endpoint: &str, method: &str, path: &str, kind: &str, body: &str) -> std::io::Result<Answer> {
     let mut stream = TcpStream::connect(endpoint)?;
     stream.set_read_timeout(Some(LONG))?;
-    let kind = if form.is_empty() { "" } else { "content-type: application/x-www-form-urlencoded\r\n" };
-    let length = form.len();
+    let kind = if body.is_empty() { String::new() } else { format!("content-type: {kind}\r\n") };
+    let length = body.len();
     let head = format!("{method} {path} HTTP/1.1\r\nhost: {endpoint}\r\nconnection: close\r\n{kind}");
-    stream.write_all(format!("{head}content-length: {length}\r\n\r\n{form}").as_bytes())?;
+    stream.write_all(format!("{head}content-length: {length}\r\n\r\n{body}").as_bytes())?;
     let mut bytes = Vec::new();
     stream.read_to_end(&mut bytes)?;
     answer(&bytes)

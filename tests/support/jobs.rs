@@ -2,8 +2,8 @@
 
 use super::http::{Answer, try_ask};
 use super::{Cluster, LONG, back_off, pause, until};
+use regrow_testing::Process;
 use serde_json::{Value, json};
-use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -41,21 +41,8 @@ impl Api {
 
     /// A request with JSON in it; `None`: nobody answers, or not whole.
     pub fn post(&self, path: &str, body: &Value) -> Option<(u16, Value)> {
-        let body = body.to_string();
-        let mut stream = TcpStream::connect(&self.0).ok()?;
-        stream.set_read_timeout(Some(LONG)).ok()?;
-        let length = body.len();
-        let head = format!("POST {path} HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n", self.0);
-        stream
-            .write_all(
-                format!("{head}content-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}").as_bytes(),
-            )
-            .ok()?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).ok()?;
-        let (head, body) = answer.split_once("\r\n\r\n")?;
-        let status = head.split(' ').nth(1)?.parse().ok()?;
-        Some((status, serde_json::from_str(body).unwrap_or(Value::String(body.to_owned()))))
+        let answer = super::http::exchange(&self.0, "POST", path, "application/json", &body.to_string()).ok()?;
+        Some((answer.status, answer.json()))
     }
 
     /// Submits a run; its id. `request`: an object.
@@ -119,7 +106,7 @@ impl Api {
 
 /// A Redis that syncs what it acknowledges; ends with the test.
 pub struct Redis {
-    process: Child,
+    process: Process,
     folder: tempfile::TempDir,
     pub address: String,
 }
@@ -133,7 +120,7 @@ impl Redis {
                 let address = port.local_addr().expect("an address").to_string();
                 drop(port);
                 let process = launch(folder.path(), &address).expect("redis-server runs");
-                let mut redis = Redis { process, folder, address };
+                let mut redis = Redis { process: Process(process), folder, address };
                 redis.is_up().then_some(redis)
             })
             .expect("Redis starts")
@@ -165,7 +152,7 @@ impl Redis {
     pub fn kill_and_restart(&mut self) {
         self.process.kill().expect("it can be killed");
         self.process.wait().expect("it ends");
-        self.process = launch(self.folder.path(), &self.address).expect("it starts");
+        self.process = Process(launch(self.folder.path(), &self.address).expect("it starts"));
         assert!(self.is_up(), "Redis does not start again");
     }
 }
@@ -178,16 +165,9 @@ fn launch(folder: &Path, address: &str) -> std::io::Result<Child> {
     command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()
 }
 
-impl Drop for Redis {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
 /// A `regrow worker` process; killed with the test.
 pub struct Worker {
-    process: Child,
+    process: Process,
     pub node: String,
 }
 
@@ -204,7 +184,7 @@ impl Worker {
         let log = log.expect("a log");
         let mut command = cluster.command(&[&["worker", "--node", node], words].concat());
         command.env("REGROW_DATA", data).stdout(log.try_clone().expect("a copy")).stderr(log);
-        Worker { process: command.spawn().expect("the binary starts"), node: node.to_owned() }
+        Worker { process: Process(command.spawn().expect("the binary starts")), node: node.to_owned() }
     }
 
     pub fn pid(&self) -> u32 {
@@ -218,12 +198,5 @@ impl Worker {
 
     pub fn has_ended(&mut self) -> Option<std::process::ExitStatus> {
         self.process.try_wait().expect("a child")
-    }
-}
-
-impl Drop for Worker {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }

@@ -1,10 +1,10 @@
 //! The newest runs of a job, for its explanation.
 
-use crate::queue::with_causes;
 use regrow_model::duration::Span;
 use regrow_model::run::Run;
 use regrow_model::{Name, Time};
 use regrow_queue::Queue;
+use regrow_sys::error::with_causes;
 
 /// Runs looked at, the newest, for those of one job.
 const LOOKED_AT: usize = 1_000;

@@ -9,6 +9,7 @@ use regrow_api::access::Keys;
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_api::{BoxFuture, DnsListener, Listener, http};
 use regrow_client::exit::Failure;
+use regrow_sys::file::if_exists;
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -222,10 +223,7 @@ fn listen_private(socket: &Path) -> Result<UnixListener, Failure> {
     let refuse =
         |error: std::io::Error| Failure::failed(format!("cannot bind the socket {}: {error}", socket.display()));
     // This agent holds the lock on the data folder, so an agent that failed has left an existing socket.
-    match std::fs::remove_file(socket) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(refuse(error)),
-        _ => {}
-    }
+    if_exists(std::fs::remove_file(socket)).map_err(refuse)?;
     let listener = UnixListener::bind(socket).map_err(refuse)?;
     std::fs::set_permissions(socket, std::fs::Permissions::from_mode(0o600)).map_err(refuse)?;
     Ok(listener)

@@ -22,15 +22,3 @@ pub async fn open(
         QueueLocation::Redis(url) => Arc::new(RedisQueue::new(url.expose(), clock())?),
     })
 }
-
-/// An error with all of its causes, in one line.
-pub fn with_causes(error: &Error) -> String {
-    let mut text = error.to_string();
-    let mut source = std::error::Error::source(error);
-    while let Some(cause) = source {
-        text.push_str(": ");
-        text.push_str(&cause.to_string());
-        source = cause.source();
-    }
-    text
-}

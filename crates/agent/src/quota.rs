@@ -26,11 +26,7 @@ impl Default for Quota {
 impl FromStr for Quota {
     type Err = String;
     fn from_str(text: &str) -> Result<Quota, String> {
-        let units = [("KiB", 1 << 10), ("MiB", MIB), ("GiB", GIB)];
-        let unit = units.iter().find_map(|(unit, bytes)| Some((text.strip_suffix(unit)?, *bytes)));
-        let (number, unit) = unit.unwrap_or((text, 1));
-        let bytes = number.trim().parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
-        match bytes {
+        match regrow_text::parse_size(text) {
             Some(0) => Ok(Quota::default()),
             Some(bytes) if RANGE.contains(&bytes) => Ok(Quota(bytes)),
             _ => Err(format!("`{text}` is not a size from 1MiB to 64GiB: write it in bytes, or with KiB, MiB or GiB")),

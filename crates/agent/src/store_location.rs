@@ -14,6 +14,7 @@ use regrow_store::disk::RealDisk;
 use regrow_store::relocate::{COPY, MOVED, Origin, Standing, StoreAddress, Switch, Ways, is_store_of};
 use regrow_store::{Engine, Error, Options, RangeRequest, Store};
 use regrow_sys::file;
+use regrow_sys::file::if_exists;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -113,11 +114,8 @@ impl Ways for StoreLocations {
         let data = &self.hosted.data;
         write(data, STANDING, &serde_json::to_vec(standing)?)?;
         // Commands read it to find the store when the agent has no etcd listener.
-        let addresses = match std::fs::read(data.join(LISTENERS)) {
-            // The agent writes the file with all addresses when it binds its listeners.
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
-            read => read?,
-        };
+        // The agent writes the file with all addresses when it binds its listeners.
+        let Some(addresses) = if_exists(std::fs::read(data.join(LISTENERS)))? else { return Ok(()) };
         let mut addresses: serde_json::Value = serde_json::from_slice(&addresses)?;
         if let Some(addresses) = addresses.as_object_mut() {
             match self.is_here(standing) {
@@ -192,11 +190,8 @@ async fn whole(data: &Path, engine: Result<Engine, Error>) -> Result<Engine, Fai
 }
 
 fn read(path: &Path) -> Result<Option<Standing>, Failure> {
-    let text = match std::fs::read(path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(Failure::failed(format!("cannot read {}: {error}", path.display()))),
-    };
+    let unread = |error| Failure::failed(format!("cannot read {}: {error}", path.display()));
+    let Some(text) = if_exists(std::fs::read(path)).map_err(unread)? else { return Ok(None) };
     let standing = serde_json::from_slice(&text);
     standing.map(Some).map_err(|error| {
         let hint = "it says where the store was moved to: name that store with --store and remove the file";
@@ -206,12 +201,7 @@ fn read(path: &Path) -> Result<Option<Standing>, Failure> {
 
 /// The error of a store in the data folder that cannot be opened.
 pub fn opening(data: &Path, error: &Error) -> Failure {
-    let mut message = format!("cannot open the store in {}: {error}", data.display());
-    let mut source = std::error::Error::source(error);
-    while let Some(cause) = source {
-        message.push_str(&format!(": {cause}"));
-        source = cause.source();
-    }
+    let mut message = format!("cannot open the store in {}: {}", data.display(), regrow_sys::error::with_causes(error));
     if let Error::Corrupt { .. } = error {
         message.push_str(
             "; nothing of the store is served. Check the disk; move the folder away, and restore a snapshot into a new one: \

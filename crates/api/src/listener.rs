@@ -1,17 +1,10 @@
 //! Listeners: TCP, TCP with TLS, and Unix sockets.
 
-use std::{
-    io,
-    net::SocketAddr,
-    pin::Pin,
-    task::{Context, Poll},
-};
+use std::{io, net::SocketAddr};
+use tokio_util::either::Either::{self, Left, Right};
 
 use http::Extensions;
-use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::{TcpListener, TcpStream, UnixListener, UnixStream},
-};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio_rustls::server::TlsStream;
 use tonic::transport::server::Connected;
 
@@ -85,12 +78,12 @@ impl Incoming {
         let (stream, origin, session) = match self {
             Incoming::Unix(stream) => {
                 let uid = stream.peer_cred().ok().map(|peer| peer.uid());
-                (Stream::Unix(stream), Origin::Unix { uid }, None)
+                (Right(Right(stream)), Origin::Unix { uid }, None)
             }
             Incoming::Tcp(stream, remote, None) => {
                 extensions.insert(stream.connect_info());
                 let user = peer_user(&stream);
-                (Stream::Tcp(stream), Origin::Tcp { remote, tls: false, user }, None)
+                (Left(stream), Origin::Tcp { remote, tls: false, user }, None)
             }
             Incoming::Tcp(stream, remote, Some(keys)) => {
                 extensions.insert(stream.connect_info());
@@ -98,7 +91,7 @@ impl Incoming {
                 let (stream, session) = accepted.inspect_err(|error| {
                     tracing::debug!(%remote, "refused a connection: {error}");
                 })?;
-                (Stream::Tls(Box::new(stream)), Origin::Tcp { remote, tls: true, user: None }, Some(session))
+                (Right(Left(Box::new(stream))), Origin::Tcp { remote, tls: true, user: None }, Some(session))
             }
         };
         let certificate = session.as_ref().and_then(|session| session.certificate.clone());
@@ -118,60 +111,8 @@ pub(crate) async fn while_valid(session: Option<TlsSession>, serving: impl Futur
     }
 }
 
-/// The bytes of a connection.
-#[derive(Debug)]
-pub(crate) enum Stream {
-    Tcp(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
-    Unix(UnixStream),
-}
-
-/// Does the same with each kind of stream.
-macro_rules! each {
-    ($self:expr, $stream:ident => $what:expr) => {
-        match $self.get_mut() {
-            Stream::Tcp($stream) => $what,
-            Stream::Tls($stream) => $what,
-            Stream::Unix($stream) => $what,
-        }
-    };
-}
-
-impl AsyncRead for Stream {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        each!(self, stream => Pin::new(stream).poll_read(context, buf))
-    }
-}
-
-impl AsyncWrite for Stream {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        each!(self, stream => Pin::new(stream).poll_write(context, buf))
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        each!(self, stream => Pin::new(stream).poll_write_vectored(context, bufs))
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        match self {
-            Stream::Tcp(stream) => stream.is_write_vectored(),
-            Stream::Tls(stream) => stream.is_write_vectored(),
-            Stream::Unix(stream) => stream.is_write_vectored(),
-        }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        each!(self, stream => Pin::new(stream).poll_flush(context))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        each!(self, stream => Pin::new(stream).poll_shutdown(context))
-    }
-}
+/// A connection by TCP, by TLS or by a Unix socket.
+pub(crate) type Stream = Either<TcpStream, Either<Box<TlsStream<TcpStream>>, UnixStream>>;
 
 /// How many ports are tried for port 0, until one is free for both protocols.
 const PORT_TRIES: usize = 16;

@@ -1,6 +1,8 @@
 //! HTTP client for the agent's API, over its Unix socket or TCP.
 
-use crate::credentials::{Access, without_password};
+use crate::credentials::Access;
+use regrow_text::url::without_password;
+
 use crate::exit::{Code, Failure, plain};
 use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt};
@@ -283,15 +285,7 @@ impl Client {
 
     /// Includes the sources of the error, which have the reason, such as a revoked certificate.
     fn broken(&self, error: &hyper::Error) -> Failure {
-        let mut text = format!("the connection to {} failed: {error}", self.place());
-        let mut source = std::error::Error::source(error);
-        while let Some(inner) = source {
-            let inner_text = inner.to_string();
-            if !text.ends_with(&inner_text) {
-                text.push_str(&format!(": {inner_text}"));
-            }
-            source = inner.source();
-        }
+        let text = format!("the connection to {} failed: {}", self.place(), regrow_sys::error::with_causes(error));
         Failure::new(Code::Unreachable, text)
     }
 }
@@ -338,10 +332,9 @@ fn said(body: &[u8]) -> String {
     }
 }
 
-/// Escapes a value for a URL's query (RFC 3986 §2.1).
+/// Escapes a value for a URL, except for its slashes.
 pub fn escaped(text: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~' | b'/');
-    text.bytes().map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
+    regrow_text::url::escaped(text).replace("%2F", "/")
 }
 
 /// The parts of `HOST:PORT`, `[IPv6]:PORT` or `HOST`.

@@ -6,6 +6,7 @@ use clap::Args;
 use regrow_store::tls::Tls;
 use regrow_store::{Remote, RemoteOptions};
 use regrow_text::Secret;
+use regrow_text::url::without_password;
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -96,16 +97,6 @@ impl TryFrom<String> for Endpoints {
     type Error = String;
     fn try_from(text: String) -> Result<Endpoints, String> {
         text.parse()
-    }
-}
-
-/// A URL without its user and password: they are not used here, and URLs are printed and logged.
-pub fn without_password(url: &str) -> String {
-    let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
-    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    match host.rsplit_once('@') {
-        Some((_, host)) if !scheme.is_empty() => format!("{scheme}://{host}{path}"),
-        _ => url.to_owned(),
     }
 }
 

@@ -6,20 +6,8 @@ use std::time::{Duration, SystemTime};
 
 /// A table with a heading. Each column is as wide as its longest cell.
 pub fn columns(heads: &[&str], rows: &[Vec<String>]) -> String {
-    let width = |column: usize| {
-        let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count());
-        cells.max().unwrap_or(0).max(heads[column].len())
-    };
-    let widths: Vec<usize> = (0..heads.len()).map(width).collect();
-    let line = |cells: &mut dyn Iterator<Item = &str>| {
-        let cells: Vec<String> = cells.zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
-        cells.join("  ").trim_end().to_owned() + "\n"
-    };
-    let mut text = line(&mut heads.iter().copied());
-    for row in rows {
-        text.push_str(&line(&mut row.iter().map(String::as_str)));
-    }
-    text
+    let heads = heads.iter().map(|head| (*head).to_owned()).collect();
+    regrow_text::columns(&[&[heads], rows].concat())
 }
 
 /// A time as `2026-01-31T12:00:00Z`.

@@ -5,6 +5,7 @@ use crate::exit::{Code, Failure, say};
 use regrow_api::wire::{Applied, NodeOrder};
 use regrow_control::status::{NodeStatus, Status};
 use regrow_model::{InstanceId, Name, Revision};
+use regrow_text::counted;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -54,11 +55,6 @@ pub async fn until_gone(client: &Client, name: &Name, here: bool, wait: Duration
     ended.unwrap_or_else(|_| Err(progress.late(name, wait)))
 }
 
-/// As `1 instance` or `2 instances`.
-pub fn count(instances: usize) -> String {
-    format!("{instances} instance{}", if instances == 1 { "" } else { "s" })
-}
-
 /// What was last printed of a node that becomes empty.
 #[derive(Default)]
 pub struct Progress {
@@ -71,7 +67,7 @@ impl Progress {
     fn show(&mut self, status: &Status, node: Option<&NodeStatus>) {
         let leaving = node.map(|node| node.leaving.clone()).unwrap_or_default();
         if leaving.len() != self.leaving.len() && !self.leaving.is_empty() && !leaving.is_empty() {
-            say(format!("{} left", count(leaving.len())));
+            say(format!("{} left", counted(leaving.len(), "instance")));
         }
         let concerns = |object: &str| {
             leaving.iter().any(|id| object == format!("instance/{id}") || object == format!("group/{}", id.group))
@@ -85,7 +81,7 @@ impl Progress {
         let leaving: Vec<String> = self.leaving.iter().map(ToString::to_string).collect();
         let mut text = format!(
             "node {name} still runs {} after {}: {}",
-            count(leaving.len()),
+            counted(leaving.len(), "instance"),
             humantime::format_duration(wait),
             leaving.join(", ")
         );

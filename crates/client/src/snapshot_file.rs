@@ -92,8 +92,7 @@ pub async fn save(
     let verified = verified.map_err(|error| wrong("verify", io::Error::other(error)))?;
     let summary = verified.map_err(SnapshotError::Incomplete)?;
     tokio::fs::rename(part, file).await.map_err(|error| wrong("rename", error))?;
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let synced = async { File::open(folder).await?.sync_all().await }.await;
+    let synced = async { File::open(regrow_sys::file::folder_of(file)).await?.sync_all().await }.await;
     synced.map_err(|error| wrong("sync the folder of", error))?;
     Ok(summary)
 }

@@ -7,10 +7,11 @@ use crate::file::{EncryptedFile, is_encrypted};
 use crate::{Key, MasterKeys, WrappedKey, invalid, snapshot};
 use regrow_store::Snapshot;
 use regrow_store::disk::{Disk, DiskFile};
+use regrow_sys::lock;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 const KEY_FILE: &str = "key";
 /// The engine removes files with this ending when it opens.
@@ -247,8 +248,4 @@ impl DiskFile for Handle {
         *unsynced = None;
         self.file().sync()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,7 +4,9 @@
 //! bytes with its number; only the last may be shorter. A disk writes a sector whole or not at all, so after a power
 //! cut each one opens, with its old or its new content. The store's own checksums find the torn write.
 
-use crate::key::{Cipher, OVERHEAD, fill_random};
+use crate::key::{Cipher, OVERHEAD};
+use regrow_sys::random::fill_random;
+
 use crate::{Key, invalid};
 use regrow_store::disk::DiskFile;
 use ring::aead::NONCE_LEN;

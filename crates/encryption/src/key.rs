@@ -2,10 +2,10 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use regrow_sys::random::fill_random;
 use regrow_text::Secret;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, UnboundKey};
 use ring::hmac;
-use ring::rand::{SecureRandom, SystemRandom};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -51,12 +51,12 @@ impl Key {
 
     /// As 64 hexadecimal digits.
     pub fn to_text(&self) -> Secret {
-        Secret::new(hex(&self.0))
+        Secret::new(hex::encode(&self.0))
     }
 
     /// A name of 12 digits, which says nothing about the key.
     pub fn id(&self) -> String {
-        hex(&self.derive("id", &[]).as_ref()[..6])
+        hex::encode(&self.derive("id", &[]).as_ref()[..6])
     }
 
     /// Seals bytes, and returns them in base64. They open only for the same `purpose`.
@@ -117,12 +117,4 @@ impl Cipher {
         let (nonce, rest) = sealed.split_first_chunk_mut()?;
         Some(self.0.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::from(context), rest).ok()?)
     }
-}
-
-pub(crate) fn fill_random(bytes: &mut [u8]) {
-    SystemRandom::new().fill(bytes).expect("Linux has getrandom");
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    hex::encode(bytes)
 }

@@ -5,7 +5,7 @@
 //! can be verified without a key.
 
 use crate::file::{EncryptedFile, PAYLOAD, SECTOR, Sectors, is_encrypted};
-use crate::key::hex;
+
 use crate::{Key, MasterKeys, WrappedKey, invalid};
 use regrow_store::disk::DiskFile;
 use regrow_store::{BoxFuture, Snapshot, SnapshotPart, SnapshotSource};
@@ -55,7 +55,7 @@ impl EncryptedSnapshot {
             return Err(invalid("its checksum is wrong: it is cut off or damaged"));
         }
         let footer = serde_json::from_slice(&read(end.saturating_sub(SECTOR), SECTOR)?)?;
-        Ok(Some(EncryptedSnapshot { file, footer, sha256: hex(&checksum) }))
+        Ok(Some(EncryptedSnapshot { file, footer, sha256: hex::encode(&checksum) }))
     }
 
     /// The plain snapshot. It is decrypted as it is read, and never written to a disk.

@@ -1,4 +1,4 @@
-//! One request to an outside service. Redirects are not followed: they could take credentials elsewhere.
+//! Requests to outside services.
 
 use crate::proxy;
 use crate::response::{Response, cut};
@@ -7,7 +7,8 @@ use crate::target::Target;
 use crate::tls::{self, Tls};
 use http::header::{CONTENT_LENGTH, LOCATION, RETRY_AFTER};
 use http::{HeaderName, HeaderValue, Method};
-use std::error::Error;
+use regrow_sys::error::{causes, reason};
+use std::io::{self, ErrorKind};
 
 /// What is sent.
 #[derive(Debug)]
@@ -24,47 +25,75 @@ pub struct Request<'a> {
     pub tls: Tls,
 }
 
+/// Why there is no response. It never quotes the URL, which may be a secret.
+#[derive(Debug, thiserror::Error)]
+#[error("{why}")]
+pub struct Error {
+    /// For people.
+    pub why: String,
+    /// The server closed the connection during the request.
+    pub is_cut_off: bool,
+}
+
+impl From<String> for Error {
+    fn from(why: String) -> Error {
+        Error { why, is_cut_off: false }
+    }
+}
+
+impl From<Error> for String {
+    fn from(error: Error) -> String {
+        error.why
+    }
+}
+
+impl From<reqwest::Error> for Error {
+    fn from(error: reqwest::Error) -> Error {
+        let error = error.without_url();
+        let first = causes(&error).last().unwrap_or(&error);
+        let system = first.downcast_ref::<io::Error>();
+        let is_cut_off = system
+            .is_some_and(|it| matches!(it.kind(), ErrorKind::ConnectionReset | ErrorKind::BrokenPipe))
+            || first.downcast_ref().is_some_and(hyper::Error::is_incomplete_message);
+        Error { why: system.map_or_else(|| first.to_string(), reason), is_cut_off }
+    }
+}
+
 /// Sends a request and reads at most `limit` bytes of the body. The caller bounds the time.
 ///
-/// Errors: why there is no response, for people. They never quote the URL, which may be a secret.
-pub async fn send(request: Request<'_>, limit: usize) -> Result<Response, String> {
+/// Redirects are not followed: they could take credentials elsewhere.
+pub async fn send(request: Request<'_>, limit: usize) -> Result<Response, Error> {
     let Some(proxy) = proxy::choose(request.target, |name| std::env::var(name).ok()) else {
         return exchange(request, None, limit).await;
     };
-    exchange(request, Some(&proxy.url), limit)
-        .await
-        .map_err(|why| format!("{why} (through the proxy {})", proxy.authority))
+    let result = exchange(request, Some(&proxy.url), limit).await;
+    result.map_err(|error| Error { why: format!("{error} (through the proxy {})", proxy.authority), ..error })
 }
 
-/// Whether an error of [`send`] says that the server closed the connection during the request.
-pub fn is_cut_off(error: &str) -> bool {
-    ["connection reset", "broken pipe", "connection closed"].iter().any(|cause| error.contains(cause))
+/// A client that uses no proxy and repeats no request.
+pub(crate) fn builder(tls: rustls::ClientConfig) -> reqwest::ClientBuilder {
+    let client = reqwest::Client::builder().tls_backend_preconfigured(tls).user_agent("regrow");
+    client.http1_title_case_headers().retry(reqwest::retry::never()).no_proxy()
 }
 
 async fn exchange(
     Request { target, method, headers, body, tls }: Request<'_>,
     proxy: Option<&str>,
     limit: usize,
-) -> Result<Response, String> {
-    let config = match target.is_secure {
-        true => tls::config(tls).await?.as_ref().clone(),
-        false => regrow_sys::tls::client().with_root_certificates(rustls::RootCertStore::empty()).with_no_client_auth(),
-    };
-    let client =
-        reqwest::Client::builder().tls_backend_preconfigured(config).user_agent("regrow").http1_title_case_headers();
-    let client = client.redirect(reqwest::redirect::Policy::none()).retry(reqwest::retry::never());
-    let client = match proxy {
-        Some(url) => client.proxy(reqwest::Proxy::all(url).map_err(|_| "its URL is not valid")?),
-        None => client.no_proxy(),
-    };
-    let client = client.build().map_err(cause)?;
+) -> Result<Response, Error> {
+    let config = if target.is_secure { tls::config(tls).await?.as_ref().clone() } else { tls::none() };
+    let mut client = builder(config).redirect(reqwest::redirect::Policy::none());
+    if let Some(url) = proxy {
+        client = client.proxy(reqwest::Proxy::all(url).map_err(|_| "its URL is not valid".to_owned())?);
+    }
+    let client = client.build()?;
     let method: Method = method.parse().map_err(|_| format!("`{method}` is not a method of HTTP"))?;
     let length = (!body.is_empty() || !method.is_safe()).then(|| (CONTENT_LENGTH, body.len().into()));
     let url = format!("{}://{}{}", if target.is_secure { "https" } else { "http" }, target.authority, target.path);
     let request = client.request(method, url).headers(headers.into_iter().chain(length).collect()).body(body.to_vec());
-    let (mut response, mut body) = (request.send().await.map_err(cause)?, Vec::new());
+    let (mut response, mut body) = (request.send().await?, Vec::new());
     while body.len() < limit
-        && let Some(chunk) = response.chunk().await.map_err(cause)?
+        && let Some(chunk) = response.chunk().await?
     {
         body.extend_from_slice(&chunk[..chunk.len().min(limit - body.len())]);
     }
@@ -82,11 +111,4 @@ async fn exchange(
         retry_after: header(RETRY_AFTER).and_then(|text| retry_after(text, jiff::Timestamp::now())),
         body,
     })
-}
-
-fn cause(error: reqwest::Error) -> String {
-    let error = error.without_url();
-    let innermost =
-        std::iter::successors(Some(&error as &dyn Error), |error| (*error).source()).last().unwrap_or(&error);
-    innermost.downcast_ref().map_or_else(|| innermost.to_string(), regrow_sys::error::reason)
 }

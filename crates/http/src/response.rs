@@ -33,8 +33,7 @@ impl Response {
 
 /// The beginning of a server's text, for a message.
 pub fn cut(text: &str) -> String {
-    let text = text.trim();
-    text[..text.floor_char_boundary(QUOTED_BYTES_MAX)].to_owned()
+    regrow_text::truncated(text.trim(), QUOTED_BYTES_MAX)
 }
 
 /// Most of a body that is quoted.

@@ -55,7 +55,7 @@ impl Target {
 
     /// The host's name or address, without brackets.
     pub fn host(&self) -> &str {
-        self.address.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
+        regrow_text::url::host_of(&self.address)
     }
 }
 

@@ -1,8 +1,8 @@
 //! TLS to the server of a request, and the certificate authorities that it is checked against.
 
 use super::unverified::AnyCertificate;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
+use regrow_sys::tls;
+use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -72,10 +72,7 @@ pub(crate) async fn config(tls: Tls) -> Result<Arc<ClientConfig>, String> {
         Trust::System => trusting(None).await?,
         Trust::File(ca) => trusting(Some(ca)).await?,
         Trust::Any => Arc::new(
-            regrow_sys::tls::client()
-                .dangerous()
-                .with_custom_certificate_verifier(Arc::new(AnyCertificate))
-                .with_no_client_auth(),
+            tls::client().dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate)).with_no_client_auth(),
         ),
     };
     if let Some(protocol) = tls.alpn {
@@ -86,7 +83,7 @@ pub(crate) async fn config(tls: Tls) -> Result<Arc<ClientConfig>, String> {
 
 /// The settings of a client that trusts these authorities.
 pub async fn trusting(ca: Option<PathBuf>) -> Result<Arc<ClientConfig>, String> {
-    let reading = move || ca.map_or_else(of_system, |ca| read(Some(&ca)).map(Arc::new));
+    let reading = move || ca.map_or_else(of_system, |ca| read(Some(&ca), None).map(Arc::new));
     tokio::task::spawn_blocking(reading).await.map_err(|error| error.to_string())?
 }
 
@@ -96,33 +93,23 @@ fn of_system() -> Result<Arc<ClientConfig>, String> {
     if let Some((_, config)) = kept.as_ref().filter(|(since, _)| since.elapsed() < ROOTS_KEPT) {
         return Ok(config.clone());
     }
-    let fresh = Arc::new(read(None)?);
+    let fresh = Arc::new(read(None, None)?);
     *kept = Some((Instant::now(), fresh.clone()));
     Ok(fresh)
 }
 
-fn read(ca: Option<&Path>) -> Result<ClientConfig, String> {
-    let mut roots = RootCertStore::empty();
-    match ca {
-        Some(file) => {
-            let wrong = |why: String| format!("{}: {why}", file.display());
-            let read = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-            for root in read.map_err(|error| wrong(error.to_string()))? {
-                roots.add(root).map_err(|error| wrong(error.to_string()))?;
-            }
-            if roots.is_empty() {
-                return Err(wrong("there is no certificate in it".to_owned()));
-            }
-        }
-        None => {
-            roots = regrow_sys::tls::system_roots();
-            if roots.is_empty() {
-                return Err(
-                    "the system trusts no certificate authority: install ca-certificates, or name a file by `ca`"
-                        .to_owned(),
-                );
-            }
-        }
+/// The settings of a client that trusts the authorities in `ca`, or else the system's. Blocks.
+pub fn read(ca: Option<&Path>, identity: Option<(&Path, &Path)>) -> Result<ClientConfig, String> {
+    let roots = ca.map(tls::roots_in).transpose().map_err(|error| error.to_string())?.unwrap_or_else(tls::system_roots);
+    if roots.is_empty() {
+        return Err(
+            "the system trusts no certificate authority: install ca-certificates, or name a file by `ca`".into()
+        );
     }
-    Ok(regrow_sys::tls::client().with_root_certificates(roots).with_no_client_auth())
+    tls::with_identity(tls::client().with_root_certificates(roots), identity).map_err(|error| error.to_string())
+}
+
+/// The settings of a client that trusts no server.
+pub fn none() -> ClientConfig {
+    tls::client().with_root_certificates(RootCertStore::empty()).with_no_client_auth()
 }

@@ -3,7 +3,7 @@
 use crate::process::{LogKeep, ProcessId};
 use crate::secret::SecretVariable;
 use crate::spec::{ExtraPort, Limits};
-use serde::{Deserialize, Serialize, de};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -120,13 +120,7 @@ impl ContainerId {
     /// Reads the 64 hex digits.
     pub fn parse(text: &str) -> Option<ContainerId> {
         let mut id = [0; 32];
-        if text.len() != 64 || !text.is_ascii() {
-            return None;
-        }
-        for (index, byte) in id.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(&text[index * 2..index * 2 + 2], 16).ok()?;
-        }
-        Some(ContainerId(id))
+        hex::decode_to_slice(text, &mut id).ok().map(|()| ContainerId(id))
     }
 
     /// Its first 12 digits, as `docker ps` shows them.
@@ -147,18 +141,7 @@ impl fmt::Debug for ContainerId {
     }
 }
 
-impl Serialize for ContainerId {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-impl<'de> Deserialize<'de> for ContainerId {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<ContainerId, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        ContainerId::parse(&text).ok_or_else(|| de::Error::custom("a container's id has 64 hex digits"))
-    }
-}
+serde_as_text!(ContainerId, |text| ContainerId::parse(text).ok_or("a container's id has 64 hex digits"));
 
 #[cfg(test)]
 mod tests {

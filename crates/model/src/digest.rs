@@ -1,6 +1,6 @@
 //! Content hashes.
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde::Serialize;
 use std::fmt;
 
 /// The first 16 bytes of a BLAKE3 hash, as 32 hex digits in text.
@@ -58,15 +58,4 @@ impl fmt::Debug for Digest {
     }
 }
 
-impl Serialize for Digest {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-impl<'de> Deserialize<'de> for Digest {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Digest, D::Error> {
-        Digest::parse(&String::deserialize(deserializer)?)
-            .ok_or_else(|| de::Error::custom("a digest has 32 hex digits"))
-    }
-}
+serde_as_text!(Digest, |text| Digest::parse(text).ok_or("a digest has 32 hex digits"));

@@ -1,8 +1,5 @@
 //! Durations as people write them: `500ms`, `1s`, `2m 30s`.
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
 
@@ -30,31 +27,13 @@ impl fmt::Display for Span {
     }
 }
 
-impl Serialize for Span {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
+serde_as_text!(Span, |text| {
+    let hint = "write it with a unit, as 500ms, 10s or 2m";
+    humantime::parse_duration(text).map(Span).map_err(|_| format!("`{text}` is not a duration: {hint}"))
+});
 
-impl<'de> Deserialize<'de> for Span {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Span, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        humantime::parse_duration(&text).map(Span).map_err(|_| {
-            de::Error::custom(format!("`{text}` is not a duration: write it with a unit, as 500ms, 10s or 2m"))
-        })
-    }
-}
-
-impl JsonSchema for Span {
-    fn schema_name() -> Cow<'static, str> {
-        "Span".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "string",
-            "description": "A duration with its unit: 500ms, 10s, 2m, 1h 30m.",
-            "pattern": "^[0-9]+ ?(ns|us|ms|s|sec|m|min|h|hr|d|day|days)( ?[0-9]+ ?(ns|us|ms|s|sec|m|min|h|hr|d))*$"
-        })
-    }
-}
+json_schema_of!(Span, {
+    "type": "string",
+    "description": "A duration with its unit: 500ms, 10s, 2m, 1h 30m.",
+    "pattern": "^[0-9]+ ?(ns|us|ms|s|sec|m|min|h|hr|d|day|days)( ?[0-9]+ ?(ns|us|ms|s|sec|m|min|h|hr|d))*$"
+});

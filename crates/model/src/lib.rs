@@ -6,6 +6,9 @@
 //! - What should happen next: [`Plan`], a list of [`Action`]s; what came of one: [`Outcome`].
 //! - What happened, and why: [`Event`], tied into chains by [`CauseId`].
 
+#[macro_use]
+mod as_text;
+
 pub mod access;
 pub mod action;
 pub mod cause;

@@ -125,3 +125,8 @@ pub const TREE_BYTES_MAX: usize = 64 << 20;
 pub const SECRET_BYTES_MAX: usize = 64 << 10;
 /// Newest versions of a secret that are kept, beside those that instances use.
 pub const SECRET_VERSIONS_KEPT: usize = 10;
+
+/// The first [`OUTPUT_BYTES_MAX`] bytes of a program's output, where compilers and checks say what is wrong.
+pub fn truncated_output(text: &str) -> String {
+    regrow_text::truncated(text, OUTPUT_BYTES_MAX)
+}

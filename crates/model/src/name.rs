@@ -1,8 +1,5 @@
 //! Names of things.
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -50,31 +47,13 @@ impl FromStr for Name {
     }
 }
 
-impl Serialize for Name {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&self.0)
-    }
-}
+serde_as_text!(Name);
 
-impl<'de> Deserialize<'de> for Name {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Name, D::Error> {
-        Name::new(&String::deserialize(deserializer)?).map_err(de::Error::custom)
-    }
-}
-
-impl JsonSchema for Name {
-    fn schema_name() -> Cow<'static, str> {
-        "Name".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "string",
-            "description": "A name: 1 to 63 of a-z, 0-9, - and _, beginning with a letter or digit.",
-            "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$"
-        })
-    }
-}
+json_schema_of!(Name, {
+    "type": "string",
+    "description": "A name: 1 to 63 of a-z, 0-9, - and _, beginning with a letter or digit.",
+    "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$"
+});
 
 /// One place in a group: the group's name and a slot, written `web-0`.
 ///
@@ -105,14 +84,4 @@ impl FromStr for InstanceId {
     }
 }
 
-impl Serialize for InstanceId {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-impl<'de> Deserialize<'de> for InstanceId {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<InstanceId, D::Error> {
-        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
-    }
-}
+serde_as_text!(InstanceId);

@@ -1,7 +1,6 @@
 //! What events, actions and explanations are about.
 
 use crate::{Digest, InstanceId, Kind, Name, NameError};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::fmt;
 use std::str::FromStr;
 
@@ -80,17 +79,7 @@ impl FromStr for Ref {
     }
 }
 
-impl Serialize for Ref {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-impl<'de> Deserialize<'de> for Ref {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Ref, D::Error> {
-        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
-    }
-}
+serde_as_text!(Ref);
 
 impl schemars::JsonSchema for Ref {
     fn schema_name() -> std::borrow::Cow<'static, str> {

@@ -4,9 +4,8 @@ use crate::duration::Span;
 use crate::spec::survey::Answers;
 use crate::spec::{Checkout, Down, OnLoss, Retry, Secret, When};
 use crate::{Name, Time};
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
@@ -56,31 +55,13 @@ impl fmt::Display for RunId {
     }
 }
 
-impl Serialize for RunId {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&self.0)
-    }
-}
+serde_as_text!(RunId);
 
-impl<'de> Deserialize<'de> for RunId {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<RunId, D::Error> {
-        String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
-    }
-}
-
-impl JsonSchema for RunId {
-    fn schema_name() -> Cow<'static, str> {
-        "RunId".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "string",
-            "description": "The id of a run: 16 letters and digits of Crockford's base 32, time first.",
-            "pattern": "^[0-9a-hjkmnp-tv-z]{16}$"
-        })
-    }
-}
+json_schema_of!(RunId, {
+    "type": "string",
+    "description": "The id of a run: 16 letters and digits of Crockford's base 32, time first.",
+    "pattern": "^[0-9a-hjkmnp-tv-z]{16}$"
+});
 
 /// A worker, in one life of its process: `<node>-<16 letters and digits>`. Text, so that it is a part of a key.
 pub type WorkerId = Arc<str>;

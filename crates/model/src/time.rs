@@ -1,8 +1,6 @@
 //! Points in time, always handed in.
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::time::Duration;
 
 /// A point in time: milliseconds since the Unix epoch, as the node's clock says.
@@ -34,16 +32,8 @@ impl Time {
     }
 }
 
-impl JsonSchema for Time {
-    fn schema_name() -> Cow<'static, str> {
-        "Time".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "integer",
-            "description": "A point in time: milliseconds since the Unix epoch.",
-            "minimum": 0
-        })
-    }
-}
+json_schema_of!(Time, {
+    "type": "integer",
+    "description": "A point in time: milliseconds since the Unix epoch.",
+    "minimum": 0
+});

@@ -2,12 +2,10 @@
 
 use regrow_model::Time;
 use rustix::time::{ClockId, clock_gettime};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Now.
 pub fn now() -> Time {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    Time(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
+    Time(regrow_sys::clock::now_ms())
 }
 
 /// Less than this is no setting of the clock but the time between two looks.

@@ -1,6 +1,7 @@
 //! Small files of our own, written so that a crash leaves either the old or the new one.
 
 use regrow_sys::file;
+use regrow_sys::file::if_exists;
 pub use regrow_sys::file::sync_folder_of;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -56,11 +57,8 @@ pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
 /// As [`read_json`], for who must know a file that is not there from one that cannot be read now.
 pub(crate) fn try_read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
     let mut bytes = Vec::new();
-    match File::open(path) {
-        Ok(file) => file.take(RECORD_BYTES_MAX).read_to_end(&mut bytes)?,
-        Err(source) if source.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(source) => return Err(source),
-    };
+    let Some(file) = if_exists(File::open(path))? else { return Ok(None) };
+    file.take(RECORD_BYTES_MAX).read_to_end(&mut bytes)?;
     Ok(serde_json::from_slice(&bytes).ok())
 }
 
@@ -79,8 +77,5 @@ pub fn create_private(path: &Path) -> io::Result<File> {
 
 /// Removes a file; that it is not there is no error.
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+    if_exists(fs::remove_file(path)).map(drop)
 }

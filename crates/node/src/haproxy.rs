@@ -61,7 +61,7 @@ pub(crate) async fn tell(socket: &str, commands: &[String]) -> Result<(), WorldE
     for command in commands {
         let answer = ask(socket, command).await?;
         if !accepts(&answer) {
-            let answer = crate::output::cut(answer, QUOTED_BYTES_MAX);
+            let answer = regrow_text::truncated(&answer, QUOTED_BYTES_MAX);
             let text = format!("HAProxy at {socket} refused `{command}`: {answer}");
             return Err(error(WorldErrorKind::Refused, text));
         }
@@ -80,7 +80,7 @@ fn accepts(answer: &str) -> bool {
 pub(crate) async fn worker(socket: &str) -> Result<u32, WorldError> {
     let info = ask(socket, "show info").await?;
     info.lines().find_map(|line| line.strip_prefix("Pid: ")?.trim().parse().ok()).ok_or_else(|| {
-        let info = crate::output::cut(info.clone(), QUOTED_BYTES_MAX);
+        let info = regrow_text::truncated(&info, QUOTED_BYTES_MAX);
         error(WorldErrorKind::Refused, format!("HAProxy at {socket} does not say its Pid in `show info`: {info}"))
     })
 }

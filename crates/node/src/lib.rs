@@ -14,6 +14,7 @@
 
 pub mod allocator;
 mod checks;
+pub mod child;
 pub mod clock;
 pub mod doctor;
 pub mod durable;

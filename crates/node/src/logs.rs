@@ -6,6 +6,7 @@
 //! than 16 KiB comes in pieces; all but the last have `"more":true`.
 
 use crate::shim::line;
+use regrow_sys::file::if_exists;
 use std::collections::VecDeque;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -175,11 +176,7 @@ impl Reader {
 /// The files of a folder, the oldest first, as they were at one moment; `None` when they are rotated all the time.
 fn open_all(folder: &Path) -> io::Result<Option<Vec<(File, Id)>>> {
     for _ in 0..LOOKS_MAX {
-        let current = match fs::metadata(folder.join(CURRENT)) {
-            Ok(data) => Some(id(&data)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(error) => return Err(error),
-        };
+        let current = if_exists(fs::metadata(folder.join(CURRENT)))?.map(|data| id(&data));
         let mut all = Vec::new();
         for path in files(folder) {
             match File::open(path) {

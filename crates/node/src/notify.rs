@@ -26,8 +26,7 @@ pub(crate) async fn tell(providers: &Providers, tell: &Tell, directory: &str) ->
 
 /// For people: that HAProxy has taken these commands.
 pub(crate) fn by_socket(socket: &str, commands: &[String]) -> String {
-    let s = if commands.len() == 1 { "" } else { "s" };
-    format!("{} command{s} sent to HAProxy's socket {socket}", commands.len())
+    format!("{} sent to HAProxy's socket {socket}", regrow_text::counted(commands.len(), "command"))
 }
 
 async fn by_signal(

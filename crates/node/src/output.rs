@@ -42,7 +42,7 @@ impl Output {
     pub fn text(&self) -> String {
         let bound = 2 * self.half + GAP.len();
         // A replacement character is longer than the byte that it stands for.
-        cut(self.whole().trim().to_owned(), bound)
+        regrow_text::truncated(self.whole().trim(), bound)
     }
 
     /// The text just as it came; bytes that are no UTF-8 are replaced.
@@ -64,14 +64,6 @@ pub(crate) fn condense(text: String, bytes_max: usize) -> String {
     let mut output = Output::new(bytes_max);
     output.add(text.as_bytes());
     output.text()
-}
-
-/// Cuts a text at `bytes_max` bytes, on a character's border.
-pub fn cut(mut text: String, bytes_max: usize) -> String {
-    if text.len() > bytes_max {
-        text.truncate(text.floor_char_boundary(bytes_max));
-    }
-    text
 }
 
 #[cfg(test)]

@@ -1,15 +1,13 @@
 //! Runs a program for its output.
 
-use crate::exec::{Group, base_environment};
+use crate::child::{Leftovers, Running, Stream};
+use crate::exec::base_environment;
 use regrow_model::limits::{OUTPUT_BYTES_MAX, TREE_BYTES_MAX};
 use regrow_sys::error::reason;
 use std::io;
-use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::unix::pipe;
 
 /// Longest time of a program that does not use the network.
 pub const LOCAL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -31,46 +29,29 @@ pub fn command(program: &str) -> Command {
 ///
 /// Errors: its standard error on one line.
 pub async fn output(command: &mut Command, input: &[u8], timeout: Duration) -> Result<Vec<u8>, String> {
-    let ran = tokio::time::timeout(timeout, run(command, input)).await;
-    let program = command.get_program().display();
-    match ran {
-        Ok(Ok(result)) => result,
-        Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => {
+    let (program, mut stdout, mut stderr) = (command.get_program().to_owned(), Vec::new(), Vec::new());
+    let keep = |stream, bytes: &[u8]| {
+        match stream {
+            Stream::Out if stdout.len() + bytes.len() > STDOUT_BYTES_MAX => {
+                return Err(io::Error::other("it prints too much"));
+            }
+            Stream::Out => stdout.extend(bytes),
+            Stream::Err => stderr.extend(bytes.iter().take(OUTPUT_BYTES_MAX - stderr.len())),
+        }
+        Ok(())
+    };
+    let status = async {
+        Running::start(command.process_group(0), Stream::Err)?.finish(input, timeout, Leftovers::Kill, keep).await
+    };
+    match (status.await, program.display()) {
+        (Ok(Some(status)), _) if status.success() => Ok(stdout),
+        (Ok(Some(status)), _) => Err(one_line(&stderr).unwrap_or_else(|| status.to_string())),
+        (Ok(None), program) => Err(format!("`{program}` has not ended within {} s", timeout.as_secs())),
+        (Err(error), program) if error.kind() == io::ErrorKind::NotFound => {
             Err(format!("the program `{program}` is not installed"))
         }
-        Ok(Err(error)) => Err(format!("cannot run `{program}`: {}", reason(&error))),
-        Err(_) => Err(format!("`{program}` has not ended within {} s", timeout.as_secs())),
+        (Err(error), program) => Err(format!("cannot run `{program}`: {}", reason(&error))),
     }
-}
-
-async fn run(command: &mut Command, input: &[u8]) -> io::Result<Result<Vec<u8>, String>> {
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0).spawn()?;
-    let (Some(stdin), Some(stdout), Some(stderr)) = (child.stdin.take(), child.stdout.take(), child.stderr.take())
-    else {
-        unreachable!("all three are piped")
-    };
-    let mut group = Group::of(child);
-    let mut stdin = pipe::Sender::from_owned_fd(stdin.into())?;
-    // A program that fails need not read its input.
-    let write = async move { _ = stdin.write_all(input).await };
-    let ((), stdout, stderr) =
-        tokio::join!(write, read(stdout.into(), STDOUT_BYTES_MAX + 1), read(stderr.into(), OUTPUT_BYTES_MAX));
-    group.ended()?.ended().await;
-    group.kill();
-    let (status, stdout) = (group.status()?, stdout?);
-    if stdout.len() > STDOUT_BYTES_MAX {
-        return Err(io::Error::other("it prints too much"));
-    }
-    Ok(if status.success() { Ok(stdout) } else { Err(one_line(&stderr?).unwrap_or_else(|| status.to_string())) })
-}
-
-/// The first `limit` bytes. The rest is read too, so that the program does not block.
-async fn read(pipe: OwnedFd, limit: usize) -> io::Result<Vec<u8>> {
-    let (mut pipe, mut bytes) = (pipe::Receiver::from_owned_fd(pipe)?, Vec::new());
-    (&mut pipe).take(limit as u64).read_to_end(&mut bytes).await?;
-    tokio::io::copy(&mut pipe, &mut tokio::io::sink()).await?;
-    Ok(bytes)
 }
 
 fn one_line(stderr: &[u8]) -> Option<String> {

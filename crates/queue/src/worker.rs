@@ -8,6 +8,7 @@ use crate::runner::{Runner, Stop, output};
 use regrow_control::features::job::policy::{self, End, Halt};
 use regrow_model::run::{Line, Run, RunEvent, RunResult, State, Task, Worker};
 use regrow_model::{Name, RunId};
+use regrow_sys::random::random;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -99,14 +100,7 @@ fn id(node: &Name) -> Arc<str> {
 
 /// An id that nobody else makes: the time, and a number from the system's randomness.
 pub fn fresh_id() -> RunId {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    RunId::new(regrow_model::Time(u64::try_from(now.as_millis()).unwrap_or(0)), salt())
-}
-
-/// The standard library seeds its hash maps from the system's randomness; each state differs from the last.
-fn salt() -> u64 {
-    use std::hash::{BuildHasher, Hasher, RandomState};
-    RandomState::new().build_hasher().finish()
+    RunId::new(regrow_model::Time(regrow_sys::clock::now_ms()), random())
 }
 
 /// One lease of a worker.

@@ -4,26 +4,16 @@ use regrow_model::{RunId, Time};
 use regrow_queue::suite::{self, ManualClock};
 use regrow_queue::{Queue, RedisQueue, StoreQueue, Submission};
 use regrow_store::{Engine, Options, Remote, Store};
-use regrow_testing::needs;
+use regrow_testing::{Process, needs};
 use serde_json::json;
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long a server may take to come up. Far beyond what it takes.
 const LONG: Duration = Duration::from_secs(60);
-
-/// A server that ends with the test.
-struct Server(Child);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 /// Addresses that were free a moment ago.
 fn addresses<const N: usize>() -> [String; N] {
@@ -32,13 +22,13 @@ fn addresses<const N: usize>() -> [String; N] {
 }
 
 /// Starts a server on addresses of its own, again when another took one of them.
-fn start<const N: usize>(program: &str, arguments: impl Fn(&[String; N]) -> Vec<String>) -> (Server, String) {
+fn start<const N: usize>(program: &str, arguments: impl Fn(&[String; N]) -> Vec<String>) -> (Process, String) {
     for _ in 0..5 {
         let addresses = addresses::<N>();
         let mut command = Command::new(program);
         command.args(arguments(&addresses)).stdout(Stdio::null()).stderr(Stdio::null());
         let child = command.spawn().expect("the server runs");
-        let mut server = Server(child);
+        let mut server = Process(child);
         let end = Instant::now() + LONG;
         while Instant::now() < end && server.0.try_wait().expect("a child").is_none() {
             if TcpStream::connect(&addresses[0]).is_ok() {
@@ -50,7 +40,7 @@ fn start<const N: usize>(program: &str, arguments: impl Fn(&[String; N]) -> Vec<
     panic!("{program} does not start");
 }
 
-fn redis(folder: &Path) -> (Server, String) {
+fn redis(folder: &Path) -> (Process, String) {
     start::<1>("redis-server", |[address]| {
         let port = address.rsplit(':').next().expect("a port");
         let folder = folder.to_str().expect("UTF-8");

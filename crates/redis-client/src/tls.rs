@@ -1,16 +1,13 @@
 //! Connections with or without TLS.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
 use std::net::IpAddr;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll};
+use std::{fmt, io};
+use tokio_util::either::Either;
 
 use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ClientConfig};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -78,14 +75,14 @@ impl Tls {
 pub(crate) async fn dial(address: &Address, tls: Option<&Tls>) -> io::Result<(Stream, IpAddr)> {
     let Some(tls) = tls else {
         let (stream, peer) = tcp(address).await?;
-        return Ok((Stream::Plain(stream), peer));
+        return Ok((Stream::Left(stream), peer));
     };
     let mut names = tls.names(address)?.into_iter().peekable();
     loop {
         let Some(name) = names.next() else { return Err(io::ErrorKind::InvalidInput.into()) };
         let (stream, peer) = tcp(address).await?;
         match TlsConnector::from(Arc::clone(&tls.config)).connect(name, stream).await {
-            Ok(stream) => return Ok((Stream::Tls(Box::new(stream)), peer)),
+            Ok(stream) => return Ok((Stream::Right(Box::new(stream)), peer)),
             Err(error) if names.peek().is_some() && for_another(&error) => {}
             Err(error) => {
                 return Err(match hint(&error) {
@@ -131,43 +128,5 @@ fn hint(error: &io::Error) -> Option<&'static str> {
     }
 }
 
-/// The bytes of a connection.
-#[derive(Debug)]
-pub enum Stream {
-    /// Without TLS.
-    Plain(TcpStream),
-    /// With TLS.
-    Tls(Box<TlsStream<TcpStream>>),
-}
-
-impl AsyncRead for Stream {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_read(context, into),
-            Self::Tls(stream) => Pin::new(stream).poll_read(context, into),
-        }
-    }
-}
-
-impl AsyncWrite for Stream {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_write(context, bytes),
-            Self::Tls(stream) => Pin::new(stream).poll_write(context, bytes),
-        }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_flush(context),
-            Self::Tls(stream) => Pin::new(stream).poll_flush(context),
-        }
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_shutdown(context),
-            Self::Tls(stream) => Pin::new(stream).poll_shutdown(context),
-        }
-    }
-}
+/// A connection without TLS, or with it.
+pub type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;

@@ -196,21 +196,7 @@ fn database(path: &str) -> Result<u32, BadUrl> {
 }
 
 fn unescape(text: &str) -> Result<String, BadUrl> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [byte, tail @ ..] = rest {
-        rest = tail;
-        if *byte != b'%' {
-            bytes.push(*byte);
-            continue;
-        }
-        let digit = |at: usize| rest.get(at).and_then(|byte| char::from(*byte).to_digit(16));
-        let (Some(high), Some(low)) = (digit(0), digit(1)) else {
-            return Err(BadUrl::Escape);
-        };
-        bytes.push((high * 16 + low) as u8);
-        rest = &rest[2..];
-    }
+    let bytes = regrow_text::url::unescaped(text.as_bytes()).map_err(|_| BadUrl::Escape)?;
     String::from_utf8(bytes).map_err(|_| BadUrl::Escape)
 }
 

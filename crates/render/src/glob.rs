@@ -1,6 +1,8 @@
 //! Go's `path` functions that confd's templates use: `Match`, `Clean`, `Base`, `Dir`, `Join`.
 //! Source: Go's documentation of package `path`.
 
+use regrow_text::path::clean;
+
 /// A pattern that `path.Match` calls malformed.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct BadPattern;
@@ -108,25 +110,6 @@ fn check(pattern: &[char]) -> Result<(), BadPattern> {
 /// Whether a key holds characters that mean something to [`matches`].
 pub(super) fn is_pattern(text: &str) -> bool {
     text.contains(['*', '?', '[', '\\'])
-}
-
-/// The shortest form of a path: no doubled slashes, no `.`, `..` taken back; `.` for nothing.
-pub(super) fn clean(path: &str) -> String {
-    let rooted = path.starts_with('/');
-    let mut parts: Vec<&str> = Vec::new();
-    for part in path.split('/') {
-        match part {
-            "" | "." => {}
-            ".." if parts.last().is_some_and(|last| *last != "..") => drop(parts.pop()),
-            ".." if rooted => {}
-            other => parts.push(other),
-        }
-    }
-    match (rooted, parts.is_empty()) {
-        (true, _) => format!("/{}", parts.join("/")),
-        (false, true) => ".".to_owned(),
-        (false, false) => parts.join("/"),
-    }
 }
 
 /// The last element of a path: `.` of nothing, `/` of slashes only.

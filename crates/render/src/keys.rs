@@ -129,10 +129,10 @@ impl Keys {
         let folder = &start[..start.rfind('/').map_or(0, |slash| slash + 1)];
         let folder = if folder.len() > 1 { folder.trim_end_matches('/') } else { folder };
         if self.declared.iter().any(|prefix| within(folder, prefix)) {
-            return vec![glob::clean(&self.stored(folder))];
+            return vec![regrow_text::path::clean(&self.stored(folder))];
         }
         let reached = self.declared.iter().filter(|prefix| prefix.starts_with(start) || within(start, prefix));
-        reached.map(|prefix| glob::clean(&self.stored(prefix))).collect()
+        reached.map(|prefix| regrow_text::path::clean(&self.stored(prefix))).collect()
     }
 
     /// The declared keys whose names begin with `start`, in order. Each that is looked at is a step.
@@ -214,7 +214,7 @@ fn within(key: &str, prefix: &str) -> bool {
 }
 
 fn terms(path: &str) -> Vec<String> {
-    glob::clean(path).split('/').filter(|term| !term.is_empty()).map(str::to_owned).collect()
+    regrow_text::path::clean(path).split('/').filter(|term| !term.is_empty()).map(str::to_owned).collect()
 }
 
 fn starts_with(path: &[String], start: &[String]) -> bool {

@@ -1,107 +1,23 @@
 //! The remote store passes the suite on real etcd.
 
-use std::{
-    net::TcpListener,
-    process::{Child, Command, Stdio},
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use regrow_testing::EtcdCluster;
+use std::{sync::Arc, time::Duration};
 
 use regrow_store::{
     BoxFuture, EventKind, PutRequest, RangeRequest, Remote, Store, Watch, WatchItem, WatchRequest,
     suite::{self, Harness},
 };
 use regrow_testing::needs;
-use tempfile::TempDir;
 
-/// How long a cluster may take to come up, or back. Far beyond what it takes.
-const LONG: Duration = Duration::from_secs(60);
-
-/// Attempts to start on ports that were free a moment ago.
-const STARTS_MAX: usize = 5;
-
-/// A cluster of etcd members, each with its ports.
-struct Cluster {
-    members: Vec<Member>,
-    _folder: TempDir,
+fn remote(urls: &[String]) -> Remote {
+    Remote::new(urls).expect("endpoints")
 }
 
-struct Member {
-    process: Child,
-    url: String,
-    alive: bool,
-}
-
-impl Cluster {
-    async fn start(size: usize) -> Self {
-        for _ in 0..STARTS_MAX {
-            let mut cluster = Self::launch(size);
-            if cluster.is_up().await {
-                return cluster;
-            }
-        }
-        panic!("etcd does not start");
-    }
-
-    fn launch(size: usize) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
-        let held: Vec<TcpListener> = (0..2 * size).map(|_| TcpListener::bind("127.0.0.1:0").expect("a port")).collect();
-        let urls: Vec<String> =
-            held.iter().map(|port| format!("http://{}", port.local_addr().expect("an address"))).collect();
-        drop(held);
-        let (clients, peers) = urls.split_at(size);
-        let initial: Vec<String> = peers.iter().enumerate().map(|(n, url)| format!("m{n}={url}")).collect();
-        let start = |n: usize| {
-            let mut command = Command::new("etcd");
-            command.args(["--name", &format!("m{n}"), "--log-level", "error"]);
-            command.arg("--data-dir").arg(folder.path().join(n.to_string()));
-            command.args(["--listen-client-urls", &clients[n], "--advertise-client-urls", &clients[n]]);
-            command.args(["--listen-peer-urls", &peers[n], "--initial-advertise-peer-urls", &peers[n]]);
-            command.args(["--initial-cluster", &initial.join(",")]);
-            let process = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("etcd starts");
-            Member { process, url: clients[n].clone(), alive: true }
-        };
-        Self { members: (0..size).map(start).collect(), _folder: folder }
-    }
-
-    async fn is_up(&mut self) -> bool {
-        let remote = self.remote();
-        let end = Instant::now() + LONG;
-        while Instant::now() < end {
-            if remote.status().await.is_ok() {
-                return true;
-            }
-            if self.members.iter_mut().any(|member| member.process.try_wait().expect("a child").is_some()) {
-                return false;
-            }
-        }
-        false
-    }
-
-    fn remote(&self) -> Remote {
-        Remote::new(self.members.iter().map(|member| &member.url)).expect("endpoints")
-    }
-
-    fn kill(&mut self, n: usize) {
-        self.members[n].process.kill().expect("it runs");
-        self.members[n].process.wait().expect("it ends");
-        self.members[n].alive = false;
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for member in self.members.iter_mut().filter(|member| member.alive) {
-            // It may have ended by itself.
-            let _ = member.process.kill();
-            let _ = member.process.wait();
-        }
-    }
-}
+struct Cluster(EtcdCluster);
 
 impl Harness for Cluster {
     fn open(&self) -> Arc<dyn Store> {
-        Arc::new(self.remote())
+        Arc::new(remote(&self.0.urls))
     }
 
     /// A real etcd has real time. It ends leases up to half a second late, which the suite waits out by itself.
@@ -114,7 +30,7 @@ impl Harness for Cluster {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_passes() {
     needs!("etcd");
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster(EtcdCluster::start(1));
     suite::run(&cluster).await;
 }
 
@@ -122,14 +38,14 @@ async fn etcd_passes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_passes_with_one_member_of_three_killed() {
     needs!("etcd");
-    let mut cluster = Cluster::start(3).await;
+    let mut cluster = Cluster(EtcdCluster::start(3));
     let cases = suite::cases();
     for (n, case) in cases.iter().enumerate() {
         if n == cases.len() / 3 {
-            cluster.kill(0);
+            cluster.0.kill(0);
             // If it led, what is written before the others have elected may be lost on its way: a linearizable read
             // is answered when they have.
-            cluster.remote().status().await.expect("the other two go on");
+            remote(&cluster.0.urls).status().await.expect("the other two go on");
         }
         case.run(&cluster).await;
     }
@@ -152,16 +68,16 @@ async fn events(watch: &mut Watch, from: i64, count: usize) -> Vec<i64> {
 async fn a_watch_outlives_its_member() {
     needs!("etcd");
     const PUTS: usize = 300;
-    let mut cluster = Cluster::start(3).await;
-    let watcher = cluster.remote();
-    let writer = Remote::new(cluster.members[1..].iter().map(|member| &member.url)).expect("endpoints");
+    let mut cluster = Cluster(EtcdCluster::start(3));
+    let watcher = remote(&cluster.0.urls);
+    let writer = remote(&cluster.0.urls[1..]);
     let mut watch = watcher.watch(WatchRequest::key("k")).await.expect("watches");
     let start = watch.revision().0;
     let mut seen = Vec::new();
     for put in 0..PUTS {
         if put == PUTS / 3 {
             seen.extend(events(&mut watch, start, 10).await);
-            cluster.kill(0);
+            cluster.0.kill(0);
         }
         // Puts one revision each: whether one that failed was done is seen by the key's version.
         loop {

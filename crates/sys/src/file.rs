@@ -25,9 +25,31 @@ pub fn replace(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     sync_folder_of(path)
 }
 
+/// Replaces a file that other processes may write too, with what `fill` writes into a new, private file beside it.
+pub fn replace_with(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
+    let mut staged = tempfile::NamedTempFile::with_prefix_in(".regrow-", folder_of(path))?;
+    fill(staged.as_file_mut())?;
+    staged.as_file().sync_all()?;
+    staged.persist(path)?;
+    sync_folder_of(path)
+}
+
+/// `None` in place of the error for a file that does not exist.
+pub fn if_exists<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// The folder that holds `path`.
+pub fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
 /// Makes the names in the folder that holds `path` durable.
 pub fn sync_folder_of(path: &Path) -> io::Result<()> {
-    File::open(path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new(".")))?.sync_all()
+    File::open(folder_of(path))?.sync_all()
 }
 
 #[cfg(test)]

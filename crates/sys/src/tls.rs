@@ -1,7 +1,11 @@
 //! The TLS settings that all clients start from.
 
+use regrow_text::pem::{self, PemError};
+use rustls::client::WantsClientCert;
 use rustls::crypto::CryptoProvider;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
+use std::fmt::Display;
+use std::path::Path;
 use std::sync::Arc;
 
 /// The cryptography: ring's.
@@ -21,4 +25,25 @@ pub fn system_roots() -> RootCertStore {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     roots
+}
+
+/// The authorities in a PEM file.
+pub fn roots_in(file: &Path) -> Result<RootCertStore, PemError> {
+    let mut roots = RootCertStore::empty();
+    pem::certificates(file)?.into_iter().try_for_each(|root| roots.add(root)).map_err(rejected(file))?;
+    Ok(roots)
+}
+
+/// Completes the settings. `identity`: the PEM files of the client's certificate and of its key.
+pub fn with_identity(
+    client: ConfigBuilder<ClientConfig, WantsClientCert>,
+    identity: Option<(&Path, &Path)>,
+) -> Result<ClientConfig, PemError> {
+    let Some((certificate, key)) = identity else { return Ok(client.with_no_client_auth()) };
+    client.with_client_auth_cert(pem::certificates(certificate)?, pem::private_key(key)?).map_err(rejected(certificate))
+}
+
+/// For `map_err`: rustls does not accept the content of this file.
+pub fn rejected<E: Display>(file: &Path) -> impl FnOnce(E) -> PemError {
+    move |why| PemError::Rejected { path: file.to_owned(), why: why.to_string() }
 }

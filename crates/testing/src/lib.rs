@@ -1,11 +1,15 @@
-//! How a test declares its needs and chooses its size. Only tests depend on this crate.
+//! How a test declares its needs, chooses its size and runs other programs. Only tests depend on this crate.
 
+mod etcd;
 mod need;
+mod process;
 mod skip;
 
 use std::path::{Path, PathBuf};
 
+pub use etcd::EtcdCluster;
 pub use need::Need;
+pub use process::{Process, free_ports};
 #[doc(hidden)]
 pub use skip::{Skipped, is_skipped};
 

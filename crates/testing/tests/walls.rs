@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 /// The core, from the bottom up. A crate may depend on those of earlier rows only.
 const CORE: [&[&str]; 8] = [
-    &["backoff", "text", "sys", "testing"],
-    &["http", "model", "redis-client"],
-    &["gossip", "render", "spec", "store"],
+    &["backoff", "text", "testing"],
+    &["model", "sys"],
+    &["gossip", "http", "redis-client", "render", "spec", "store"],
     &["control", "encryption"],
     &["api", "node", "queue"],
     &["client"],

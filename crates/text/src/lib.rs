@@ -7,18 +7,24 @@
 //! - [`read_exact`], [`decode_exact`]: the same with the line ends of the file, for what is copied into other files.
 //! - [`pem`]: certificates and keys.
 //! - [`Secret`]: a password, token or key, which no message can show.
+//!
+//! The rest is text that every part writes the same way: sizes, counts, tables, paths, URLs and words for a shell.
 
 mod decode;
 mod file;
+mod message;
+pub mod path;
 pub mod pem;
 mod secret;
 pub mod shell;
 mod size;
+pub mod url;
 
 pub use decode::{EncodingError, decode, decode_exact};
 pub use file::{FileError, read, read_exact};
+pub use message::{columns, counted, truncated};
 pub use secret::Secret;
-pub use size::size;
+pub use size::{parse_size, size};
 
 /// Bytes of the largest file that [`read`] takes: 64 MiB.
 pub const FILE_BYTES_MAX: u64 = 64 << 20;

@@ -46,6 +46,14 @@ pub enum PemError {
         /// The file.
         path: PathBuf,
     },
+    /// The TLS library does not accept what is in it.
+    #[error("{}: {why}", path.display())]
+    Rejected {
+        /// The file.
+        path: PathBuf,
+        /// The library's reason.
+        why: String,
+    },
     /// Cut off, or changed.
     #[error("{}: the {label} in it is damaged: copy the file again", path.display())]
     Damaged {

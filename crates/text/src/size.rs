@@ -1,8 +1,9 @@
 //! Sizes for people.
 
+const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
+
 /// Bytes for people: three figures and a binary unit.
 pub fn size(bytes: u64) -> String {
-    const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut value = bytes as f64;
     let mut unit = 0;
     while value >= 1000.0 && unit + 1 < UNITS.len() {
@@ -11,6 +12,13 @@ pub fn size(bytes: u64) -> String {
     }
     let digits = if unit == 0 || value >= 100.0 { 0 } else { 1 };
     format!("{value:.digits$} {}", UNITS[unit])
+}
+
+/// Parses bytes, or a number with KiB, MiB, GiB or TiB.
+pub fn parse_size(text: &str) -> Option<u64> {
+    let unit = (1..UNITS.len()).find_map(|power| Some((text.strip_suffix(UNITS[power])?, 1 << (10 * power))));
+    let (number, unit) = unit.unwrap_or((text, 1));
+    number.trim().parse::<u64>().ok()?.checked_mul(unit)
 }
 
 #[cfg(test)]

@@ -14,8 +14,8 @@ pub mod app;
 pub mod build;
 pub mod cache;
 pub mod cli;
-mod curl;
 mod docker;
+mod download;
 mod error;
 pub mod image;
 pub mod package;
@@ -26,7 +26,6 @@ mod scratch;
 pub mod tool;
 mod tree;
 
-pub use curl::Credentials;
 pub use error::Error;
 pub use scratch::{Scratch, clean, clean_after};
 

@@ -6,7 +6,7 @@
 use crate::cache::{Cache, Sha256};
 use crate::error::{Cannot, Error, Result};
 use crate::image::Archive;
-use crate::{Scratch, curl, docker, program, tree};
+use crate::{Scratch, docker, download::download, program, tree};
 use regrow_model::Name;
 use regrow_model::spec::{Tool, ToolSource};
 use std::ffi::OsString;
@@ -48,7 +48,7 @@ fn find(cache: &Cache, program: String, tool: &Tool) -> Result<Installed> {
         let new = scratch.folder("tool")?;
         match source {
             ToolSource::Download { url, sha256 } => {
-                unpack(&scratch, &curl::download(&scratch, url, sha256)?, &program, &new.join("files"))?;
+                unpack(&scratch, &download(&scratch, url, sha256)?, &program, &new.join("files"))?;
             }
             ToolSource::Image(image) => flatten(&scratch, image, &new)?,
         }

@@ -1,11 +1,11 @@
 //! A store moves to another place while it is written to and watched, and back: engines behind etcd APIs, in one process.
 
+use regrow_store::suite::load::{Load, Watcher};
 use std::{
-    collections::BTreeMap,
     io,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicBool, AtomicI64, Ordering},
+        atomic::{AtomicI64, Ordering},
     },
     time::Duration,
 };
@@ -23,7 +23,7 @@ use tempfile::TempDir;
 use tokio::{
     net::TcpListener,
     sync::Notify,
-    task::{JoinHandle, JoinSet},
+    task::JoinSet,
     time::{sleep, timeout},
 };
 
@@ -109,150 +109,6 @@ impl Host {
     }
 }
 
-/// Writers, each of one key whose value counts up, and one that counts by comparing; each says what was acknowledged.
-struct Load {
-    stop: Arc<AtomicBool>,
-    acknowledged: Arc<Vec<AtomicI64>>,
-    counted: Arc<AtomicI64>,
-    doubtful: Arc<AtomicI64>,
-    tasks: JoinSet<()>,
-}
-
-const WRITERS: usize = 4;
-
-impl Load {
-    fn start(store: &Remote) -> Load {
-        let stop = Arc::new(AtomicBool::new(false));
-        let acknowledged: Arc<Vec<AtomicI64>> = Arc::new((0..WRITERS).map(|_| AtomicI64::new(0)).collect());
-        let (counted, doubtful) = (Arc::new(AtomicI64::new(0)), Arc::new(AtomicI64::new(0)));
-        let mut tasks = JoinSet::new();
-        for writer in 0..WRITERS {
-            let (store, stop, acknowledged) = (store.clone(), stop.clone(), acknowledged.clone());
-            tasks.spawn(async move {
-                let mut value = 1;
-                while !stop.load(Ordering::Relaxed) {
-                    let put = PutRequest::new(format!("w/{writer}"), value.to_string());
-                    match store.put(put).await {
-                        Ok(_) => {
-                            acknowledged[writer].store(value, Ordering::Relaxed);
-                            value += 1;
-                        }
-                        Err(error) => assert!(error.is_retryable(), "{error}"),
-                    }
-                }
-            });
-        }
-        let (store, stopped, count, doubt) = (store.clone(), stop.clone(), counted.clone(), doubtful.clone());
-        tasks.spawn(async move {
-            while !stopped.load(Ordering::Relaxed) {
-                match increment(&store).await {
-                    Ok(true) => drop(count.fetch_add(1, Ordering::Relaxed)),
-                    Ok(false) => {}
-                    Err(error) => {
-                        assert!(error.is_retryable(), "{error}");
-                        doubt.fetch_add(1, Ordering::Relaxed);
-                    }
-                }
-            }
-        });
-        Load { stop, acknowledged, counted, doubtful, tasks }
-    }
-
-    fn done(&self) -> i64 {
-        self.acknowledged.iter().map(|value| value.load(Ordering::Relaxed)).sum()
-    }
-
-    /// Waits until so many more writes were acknowledged, some by every writer.
-    async fn more(&self, writes: i64) {
-        let before: Vec<i64> = self.acknowledged.iter().map(|value| value.load(Ordering::Relaxed)).collect();
-        let total: i64 = before.iter().sum();
-        let go_on = async {
-            let rose = |(value, before): (&AtomicI64, &i64)| value.load(Ordering::Relaxed) > *before;
-            while self.done() < total + writes || !self.acknowledged.iter().zip(&before).all(rose) {
-                sleep(Duration::from_millis(5)).await;
-            }
-        };
-        timeout(LONG, go_on).await.expect("writes go on");
-    }
-
-    async fn end(mut self, store: &dyn Store) {
-        self.stop.store(true, Ordering::Relaxed);
-        while let Some(ended) = self.tasks.join_next().await {
-            ended.expect("no writer panics");
-        }
-        for (writer, acknowledged) in self.acknowledged.iter().enumerate() {
-            let last = acknowledged.load(Ordering::Relaxed);
-            let found = number(store, &format!("w/{writer}")).await;
-            assert!(found == last || found == last + 1, "writer {writer}: {last} was acknowledged, {found} is there");
-        }
-        let (count, doubt) = (self.counted.load(Ordering::Relaxed), self.doubtful.load(Ordering::Relaxed));
-        let found = number(store, "count").await;
-        assert!((count..=count + doubt).contains(&found), "{count} increments and {doubt} doubtful, {found} is there");
-    }
-}
-
-async fn number(store: &dyn Store, key: &str) -> i64 {
-    let found = store.range(RangeRequest::key(key.to_owned())).await.expect("a range");
-    found.kvs.first().map_or(0, |kv| std::str::from_utf8(&kv.value).expect("text").parse().expect("a number"))
-}
-
-/// Adds one, if nobody else did meanwhile.
-async fn increment(store: &Remote) -> regrow_store::Result<bool> {
-    let found = store.range(RangeRequest::key("count")).await?.kvs.into_iter().next();
-    let (value, revision) = found.map_or((0, Revision(0)), |kv| {
-        (std::str::from_utf8(&kv.value).expect("text").parse::<i64>().expect("a number"), kv.mod_revision)
-    });
-    let compare = vec![Compare::new("count", CompareOp::Equal, CompareTarget::ModRevision(revision))];
-    let success = vec![Op::Put(PutRequest::new("count", (value + 1).to_string()))];
-    Ok(store.txn(TxnRequest { compare, success, failure: Vec::new() }).await?.succeeded)
-}
-
-/// Watches the writers' keys, and checks that none of their values is left out or repeated, and that revisions rise.
-struct Watcher {
-    seen: Arc<Mutex<BTreeMap<String, i64>>>,
-    task: JoinHandle<()>,
-}
-
-impl Watcher {
-    async fn start(store: &dyn Store) -> Watcher {
-        let mut watch = store.watch(WatchRequest::prefix("w/").from(Revision(1))).await.expect("a watch");
-        let seen: Arc<Mutex<BTreeMap<String, i64>>> = Arc::default();
-        let told = seen.clone();
-        let task = tokio::spawn(async move {
-            let mut last = Revision(0);
-            while let Some(item) = watch.next().await {
-                let WatchItem::Events { events, .. } = item.expect("it goes on") else { continue };
-                for event in events {
-                    assert!(event.kv.mod_revision >= last, "{} after {last}", event.kv.mod_revision);
-                    last = event.kv.mod_revision;
-                    let key = String::from_utf8(event.kv.key.to_vec()).expect("text");
-                    let value: i64 = std::str::from_utf8(&event.kv.value).expect("text").parse().expect("a number");
-                    let before = told.lock().expect("whole").insert(key.clone(), value).unwrap_or(0);
-                    // A put that was answered with an error and was done is done again.
-                    assert!(value == before + 1 || value == before, "{key} goes from {before} to {value}");
-                }
-            }
-        });
-        Watcher { seen, task }
-    }
-
-    /// Waits until it has seen what is there.
-    async fn catches_up(self, store: &dyn Store) {
-        let all = async {
-            for writer in 0..WRITERS {
-                let key = format!("w/{writer}");
-                let there = number(store, &key).await;
-                while self.seen.lock().expect("whole").get(&key).copied().unwrap_or(0) < there {
-                    assert!(!self.task.is_finished(), "the watch ended");
-                    sleep(Duration::from_millis(5)).await;
-                }
-            }
-        };
-        timeout(LONG, all).await.expect("the watch sees everything");
-        self.task.abort();
-    }
-}
-
 async fn moved(mover: Mover) -> Done {
     timeout(2 * LONG, mover.run(&mut |_| {})).await.expect("it ends").expect("it is moved")
 }
@@ -284,7 +140,7 @@ async fn there_and_back_under_load() {
     }
     let lease = a.engine.lease_grant(LeaseGrantRequest { id: LeaseId(77), ttl: 60 }).await.expect("a lease").id;
     a.engine.put(PutRequest { lease, ..PutRequest::new("leased", "1") }).await.expect("put");
-    let load = Load::start(&a.client());
+    let mut load = Load::start(&a.client(), 4, Duration::from_micros(1));
     let (remote, own) = (Watcher::start(&a.client()).await, Watcher::start(&a.switch).await);
     load.more(200).await;
 
@@ -329,7 +185,7 @@ async fn a_mover_may_die_anywhere() {
     for key in 0..300 {
         a.engine.put(PutRequest::new(format!("k/{key:03}"), "value")).await.expect("put");
     }
-    let load = Load::start(&a.client());
+    let mut load = Load::start(&a.client(), 4, Duration::from_micros(1));
     for phase in ["raising", "copying", "following", "verifying", "deciding"] {
         let reached = Arc::new(Notify::new());
         let tell = reached.clone();

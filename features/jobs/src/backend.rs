@@ -4,7 +4,8 @@ use crate::api::Jobs;
 use crate::api::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use crate::tasks::cluster;
 use regrow_agent::Agent;
-use regrow_agent::queue::with_causes;
+use regrow_sys::error::with_causes;
+
 use regrow_api::{AgentError, BoxFuture};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
 use regrow_control::features::job::schedule::next_after;

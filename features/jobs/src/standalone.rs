@@ -3,7 +3,9 @@
 use super::{JobRunner, Worker};
 use crate::client::Runs;
 use regrow_agent::config::jobs::{JobSettings, QueueLocation};
-use regrow_agent::queue::{open, with_causes};
+use regrow_agent::queue::open;
+use regrow_sys::error::with_causes;
+
 use regrow_agent::secrets::{Keychain, Secrets};
 use regrow_agent::{OWN_PROGRAM, folder, logging, store_location};
 use regrow_client::credentials::{Access, Endpoints};

@@ -1,6 +1,9 @@
 //! All logs of a node, within the limits of each group and job.
 
-use crate::{Log, Source, file, lock};
+use crate::{Log, Source, file};
+use regrow_sys::file::if_exists;
+use regrow_sys::lock;
+
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -48,7 +51,7 @@ pub struct Usage {
 impl Archive {
     /// Opens the logs in a folder, which need not exist yet.
     pub fn open(folder: PathBuf) -> io::Result<Archive> {
-        let entries = file::if_exists(fs::read_dir(&folder))?.into_iter().flatten().flatten();
+        let entries = if_exists(fs::read_dir(&folder))?.into_iter().flatten().flatten();
         let archive = Archive { folder, cursors: Mutex::default(), logs: Mutex::default() };
         for source in entries.filter_map(|entry| Source::try_from(entry.file_name().into_string().ok()?).ok()) {
             // One log that cannot be opened must not hide the others. Its writer tries again, and gets the error.

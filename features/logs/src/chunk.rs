@@ -6,6 +6,7 @@
 use crate::index::Index;
 use crate::line::Span;
 use crate::{Query, file};
+use regrow_sys::file::if_exists;
 use std::fs::{DirEntry, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -41,7 +42,7 @@ impl Chunk {
 
     /// Decompresses into `lines`. Returns `false` instead if the file was dropped, or its index rules out the query.
     pub(crate) fn read(&self, folder: &Path, query: &Query, lines: &mut Vec<u8>) -> io::Result<bool> {
-        let Some(mut file) = file::if_exists(File::open(self.path(folder)))? else { return Ok(false) };
+        let Some(mut file) = if_exists(File::open(self.path(folder)))? else { return Ok(false) };
         if !query.may_match(&Index::decode(&mut file)?) {
             return Ok(false);
         }

@@ -1,5 +1,6 @@
 //! Files that survive a crash: atomic replacement, and frames with checksums.
 
+use regrow_sys::file::if_exists;
 use serde::de::DeserializeOwned;
 use std::fs::{self};
 use std::io::{self, ErrorKind, Read};
@@ -16,14 +17,6 @@ pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
 /// Creates a folder and its parents, closed to other users.
 pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
     fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
-}
-
-/// `None` in place of the error for a file that does not exist.
-pub(crate) fn if_exists<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        result => result.map(Some),
-    }
 }
 
 /// `None` if the file does not exist or is damaged.

@@ -5,6 +5,7 @@
 
 use crate::file;
 use crate::line::{Lines, Span};
+use regrow_sys::file::if_exists;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fs::{self, File};
@@ -31,7 +32,7 @@ struct Header {
 impl Head {
     /// Cuts off what a crash has left of the last append. `first`: where numbers start if the file has no frame.
     pub(crate) fn open(path: PathBuf, first: u64) -> io::Result<Head> {
-        let content = file::if_exists(fs::read(&path))?.unwrap_or_default();
+        let content = if_exists(fs::read(&path))?.unwrap_or_default();
         let mut head = Head { path, span: Span::at(first), bytes: 0, checkpoint: Value::Null, frames: Vec::new() };
         let mut rest = content.as_slice();
         while let Ok(payload) = file::read_frame(&mut rest)
@@ -77,7 +78,7 @@ impl Head {
 
     /// Whether another program has removed or shortened the file.
     pub(crate) fn is_cut(&self) -> io::Result<bool> {
-        Ok(file::if_exists(fs::metadata(&self.path))?.is_none_or(|file| file.len() < self.bytes))
+        Ok(if_exists(fs::metadata(&self.path))?.is_none_or(|file| file.len() < self.bytes))
     }
 
     /// Not held open, because a node may have thousands of logs.

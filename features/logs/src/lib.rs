@@ -39,8 +39,3 @@ pub use query::{Query, QueryError};
 pub use search::Search;
 pub use source::Source;
 pub use tail::Collector;
-
-/// A panic of another thread does not make the logs unreadable.
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-}

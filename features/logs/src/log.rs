@@ -3,7 +3,10 @@
 use crate::chunk::Chunk;
 use crate::head::Head;
 use crate::line::Span;
-use crate::{Lines, Query, file, lock};
+use crate::{Lines, Query, file};
+use regrow_sys::file::if_exists;
+use regrow_sys::lock;
+
 use serde_json::Value;
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -125,7 +128,7 @@ impl Log {
     pub(crate) fn drop_first_chunk(&self) -> io::Result<()> {
         let chunks = &mut lock(&self.files).chunks;
         if let Some(chunk) = chunks.front() {
-            file::if_exists(fs::remove_file(chunk.path(&self.folder)))?;
+            if_exists(fs::remove_file(chunk.path(&self.folder)))?;
             chunks.pop_front();
         }
         Ok(())

@@ -1,7 +1,9 @@
 //! Scans logs on several threads, the newest chunks first.
 
 use crate::line::Span;
-use crate::{Found, Hit, Line, Log, Positions, Query, Source, lock};
+use crate::{Found, Hit, Line, Log, Positions, Query, Source};
+use regrow_sys::lock;
+
 use std::cmp::Reverse;
 use std::num::NonZeroU64;
 use std::ops::Range;

@@ -1,5 +1,6 @@
 //! Files that are their owner's alone, and that a power cut leaves old or new, never half.
 
+use regrow_sys::file::if_exists;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
@@ -57,11 +58,7 @@ pub(crate) fn sync_folder(folder: &Path) -> Result<(), DiskError> {
 
 /// Reads a file of JSON; `None` where none is.
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, DiskError> {
-    let bytes = match fs::read(path) {
-        Ok(bytes) => bytes,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(source) => return Err(DiskError { path: path.to_owned(), source }),
-    };
+    let Some(bytes) = if_exists(fs::read(path)).map_err(DiskError::at(path))? else { return Ok(None) };
     serde_json::from_slice(&bytes).map(Some).map_err(|error| DiskError {
         path: path.to_owned(),
         source: io::Error::new(io::ErrorKind::InvalidData, error.to_string()),

@@ -1,9 +1,10 @@
 //! Migrations between real servers under live writes, with things killed and cut in the middle. Whether both sides are equal is
 //! judged by reading all keys with the commands of their types, not by our own comparison.
 
+use regrow_testing::Process;
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::{Child, Command as Program, Stdio};
+use std::process::{Command as Program, Stdio};
 use std::time::Duration;
 
 use crate::world::client::Client;
@@ -572,7 +573,7 @@ async fn found_by_a_sentinel() -> Result<()> {
         ),
     )?;
     let child = Program::new("redis-server").arg(&path).arg("--sentinel").stdout(Stdio::null()).spawn()?;
-    let _sentinel = Ends(child);
+    let _sentinel = Process(child);
     let patience = Patience::new("the sentinel");
     let sentinel = Address::new("127.0.0.1", port);
     while Dialer::default().connect(&sentinel).await.is_err_and(|error| error.unreachable()) {
@@ -591,14 +592,4 @@ async fn found_by_a_sentinel() -> Result<()> {
     let left = open(&target).await?.call(&Command::new("KEYS").arg("regrow:*")).await?;
     assert_eq!(left, Value::Array(Vec::new()));
     Ok(())
-}
-
-/// A process that ends with the test.
-struct Ends(Child);
-
-impl Drop for Ends {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }

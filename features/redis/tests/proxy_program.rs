@@ -1,8 +1,9 @@
 //! The proxy, the switch and the monitor as people start them: TLS on both sides, passwords by environment and file, and
 //! what each prints.
 
+use regrow_testing::Process;
 use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use crate::world::{PROGRAM, REDIS, Server, certificates, regrow, regrow_ok};
 use anyhow::{Context, Result, ensure};
@@ -10,15 +11,8 @@ use regrow_testing::needs;
 
 /// A proxy that ends with the test.
 struct Running {
-    child: Child,
+    _child: Process,
     port: String,
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 fn start(words: &[&str], passwords: &[(&str, &str)]) -> Result<Running> {
@@ -34,7 +28,7 @@ fn start(words: &[&str], passwords: &[(&str, &str)]) -> Result<Running> {
     BufReader::new(child.stdout.take().context("its output")?).read_line(&mut line)?;
     let listening: serde_json::Value = serde_json::from_str(&line).with_context(|| format!("not JSON: {line:?}"))?;
     let port = listening["listen"].as_str().and_then(|listen| listen.rsplit(':').next()).context("a port")?;
-    Ok(Running { child, port: port.to_owned() })
+    Ok(Running { _child: Process(child), port: port.to_owned() })
 }
 
 fn cli(port: &str, words: &[&str]) -> Result<String> {

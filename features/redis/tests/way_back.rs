@@ -1,8 +1,9 @@
 //! The cut-over through the proxy under load, and the way back: no command of a client fails, nothing acknowledged is lost or
 //! done twice, whichever side is in charge.
 
+use regrow_testing::Process;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command as Program, Stdio};
+use std::process::{Command as Program, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -21,7 +22,7 @@ use tokio::task::JoinSet;
 
 /// A proxy as a process of its own.
 struct Proxy {
-    child: Child,
+    _child: Process,
     address: Address,
     admin: PathBuf,
     _folder: TempDir,
@@ -40,7 +41,7 @@ impl Proxy {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .spawn()?;
-        let proxy = Self { child, address, admin, _folder: folder };
+        let proxy = Self { _child: Process(child), address, admin, _folder: folder };
         let patience = Patience::new("the proxy listens");
         while Dialer::default().connect(&proxy.address).await.is_err() {
             patience.or_fail()?;
@@ -55,13 +56,6 @@ impl Proxy {
 
     async fn goes_to(&self) -> Result<String> {
         Ok(AdminClient::new(&self.admin).status().await?.to)
-    }
-}
-
-impl Drop for Proxy {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -27,17 +27,17 @@ pub(super) fn keep(expired: &Path, kept: &Path) -> io::Result<()> {
     let mut left: BTreeMap<String, usize> = BTreeMap::new();
     lines().for_each(|(who, line)| *left.entry(who).or_default() += line.len());
     let share = BYTES_MAX / left.len().max(1);
-    let mut new = BufWriter::new(tempfile::NamedTempFile::new_in(kept.parent().unwrap_or(kept))?);
-    for (who, line) in lines() {
-        let left = left.entry(who).or_default();
-        if *left <= share {
-            new.write_all(&line).and_then(|()| new.write_all(b"\n"))?;
+    regrow_sys::file::replace_with(kept, |file| {
+        let mut new = BufWriter::new(file);
+        for (who, line) in lines() {
+            let left = left.entry(who).or_default();
+            if *left <= share {
+                new.write_all(&line).and_then(|()| new.write_all(b"\n"))?;
+            }
+            *left = left.saturating_sub(line.len());
         }
-        *left = left.saturating_sub(line.len());
-    }
-    let new = new.into_inner()?;
-    new.as_file().sync_all()?;
-    Ok(new.persist(kept).map(drop)?)
+        new.flush()
+    })
 }
 
 #[cfg(test)]

@@ -17,12 +17,14 @@ use crate::task::spawn;
 use regrow_api::access::audit::{self, Queue};
 use regrow_api::wire::AuditQuery;
 use regrow_api::{AgentError, Lines};
+use regrow_sys::file::if_exists;
+use regrow_sys::lock;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{broadcast, mpsc};
 
@@ -137,10 +139,6 @@ impl Journal {
     }
 }
 
-fn lock(files: &Mutex<Files>) -> std::sync::MutexGuard<'_, Files> {
-    files.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Files {
     fn write(&mut self, entries: &[audit::Entry], lost: u64) {
         self.lost += lost;
@@ -183,10 +181,7 @@ impl Files {
             }
             for number in (1..FILES_MAX).rev() {
                 let from = numbered(&self.path, number - 1);
-                match std::fs::rename(&from, numbered(&self.path, number)) {
-                    Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(error),
-                    _ => {}
-                }
+                if_exists(std::fs::rename(&from, numbered(&self.path, number)))?;
             }
         }
         if self.file.is_none() {

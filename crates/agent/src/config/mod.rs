@@ -28,8 +28,7 @@ use serde::Deserialize;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
-use value::secret;
-use value::{comma_list, masked, one_or_many};
+use value::{comma_list, masked, one_or_many, secret};
 
 /// Default of `--http`.
 const HTTP_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8500);
@@ -381,7 +380,7 @@ mod tests {
     fn urls_without_passwords() {
         let store: Endpoints = "http://root:hunter2@10.0.0.1:2379/, https://10.0.0.2:2379".parse().expect("two URLs");
         assert_eq!(store.0, ["http://10.0.0.1:2379/", "https://10.0.0.2:2379"]);
-        assert_eq!(regrow_client::credentials::without_password("unix:/run/a@b.sock"), "unix:/run/a@b.sock");
+        assert_eq!(regrow_text::url::without_password("unix:/run/a@b.sock"), "unix:/run/a@b.sock");
     }
 
     /// A file from Notepad is read; and errors do not repeat secrets from the file.

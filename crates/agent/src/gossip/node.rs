@@ -12,7 +12,7 @@ use regrow_gossip::{
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio::time::Instant;
@@ -138,19 +138,13 @@ pub(super) fn run(parts: Parts, ready: std::sync::mpsc::SyncSender<Result<(), St
 
 /// The machine's first incarnation beats what others remember of an earlier life, whether that was written down or not.
 fn incarnation(snapshot: Option<&Snapshot>) -> u32 {
-    let seconds = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let seconds = regrow_sys::clock::since_epoch().as_secs();
     let persisted = snapshot.map_or(0, |snapshot| snapshot.incarnation.saturating_add(1));
     persisted.max(u32::try_from(seconds).unwrap_or(1))
 }
 
-pub(super) fn seeded() -> Result<Rng, String> {
-    let mut seed = [0; 32];
-    let read = rustix::rand::getrandom(&mut seed, rustix::rand::GetRandomFlags::empty());
-    match read {
-        Ok(32) => Ok(Rng::new(seed)),
-        Ok(_) => Err("the system gave too little entropy".to_owned()),
-        Err(error) => Err(format!("the system gave no entropy: {error}")),
-    }
+pub(super) fn seeded() -> Rng {
+    Rng::new(regrow_sys::random::random_bytes())
 }
 
 impl Node {
@@ -162,7 +156,7 @@ impl Node {
         let udp = UdpSocket::from_std(bound.udp).map_err(text)?;
         let tcp = TcpListener::from_std(bound.tcp).map_err(text)?;
         config.incarnation = incarnation(snapshot.as_ref());
-        let made = Gossip::new(config.clone(), snapshot, seeded()?, Time::ZERO);
+        let made = Gossip::new(config.clone(), snapshot, seeded(), Time::ZERO);
         let (gossip, outputs) = made.map_err(|error: ConfigError| error.to_string())?;
         let (notes, noted) = mpsc::channel(NOTES);
         let mut node = Node {
@@ -361,7 +355,7 @@ impl Node {
         let snapshot = self.gossip.snapshot();
         self.config.incarnation = incarnation(Some(&snapshot));
         self.config.envelope.keyring = super::disk::keyring(&self.gossip.keys());
-        let Ok(rng) = seeded() else { return };
+        let rng = seeded();
         if let Ok((gossip, outputs)) = Gossip::new(self.config.clone(), Some(snapshot), rng, self.now()) {
             self.gossip = gossip;
             self.carry_out(outputs);

@@ -4,7 +4,6 @@
 //! the next ping, and the ack does not depend on this node's gossip port being open.
 
 use super::{node, stream};
-use regrow_gossip::Rng;
 use regrow_gossip::wire::{Ack, Diagnosis, Envelope, Feed, Ping, StreamBuffer, StreamMessage, swim_type};
 use regrow_node::clock::now;
 use rustix::net::sockopt;
@@ -47,7 +46,7 @@ pub(crate) struct Reply {
 impl Pinger {
     /// `source`: the address that this node's gossip is bound to.
     pub(super) fn new(envelope: Envelope, source: IpAddr, name: &str, target: SocketAddr) -> io::Result<Pinger> {
-        let seq = rng()?.next_u64() as u32;
+        let seq = regrow_sys::random::random() as u32;
         let ping = Ping { seq, node: name.to_owned(), brief: true, diagnostic: true, ..Ping::default() };
         // Compression would remove the padding.
         Ok(Pinger { envelope: Envelope { compress: false, ..envelope }, source, target, ping })
@@ -103,7 +102,7 @@ impl Pinger {
 
     /// Receivers ignore what follows a ping's map, so that is where the padding goes.
     fn datagram(&self, packet_bytes: usize) -> io::Result<Vec<u8>> {
-        let (mut message, mut rng) = (self.ping.encode(), rng()?);
+        let (mut message, mut rng) = (self.ping.encode(), node::seeded());
         let headers = if self.target.is_ipv4() { IPV4_HEADER_BYTES } else { IPV6_HEADER_BYTES };
         let unpadded = headers + self.envelope.seal_packet(message.clone(), false, &mut rng).len();
         message.resize(message.len() + packet_bytes.saturating_sub(unpadded), 0);
@@ -122,7 +121,7 @@ impl Pinger {
     }
 
     async fn exchange_on_stream(&self) -> io::Result<Reply> {
-        let request = self.envelope.seal_stream(&self.ping.encode(), &mut rng()?);
+        let request = self.envelope.seal_stream(&self.ping.encode(), &mut node::seeded());
         let mut stream = self.connect().await?;
         let (sent, mut buffer, mut received) = (Instant::now(), vec![0; READ_BYTES], StreamBuffer::default());
         stream.write_all(&request).await?;
@@ -149,8 +148,4 @@ impl Pinger {
             has_seen_udp: diagnosis.map(|diagnosis| diagnosis.has_seen_udp),
         })
     }
-}
-
-fn rng() -> io::Result<Rng> {
-    node::seeded().map_err(io::Error::other)
 }

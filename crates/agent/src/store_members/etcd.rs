@@ -5,6 +5,7 @@ use regrow_client::exit::Failure;
 use regrow_client::keys::{CA, CRL, Folder, NODE, NODE_KEY};
 use regrow_model::desired::StoreMember;
 use regrow_model::process::{LogKeep, Process};
+use regrow_sys::file::if_exists;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::os::unix::fs::DirBuilderExt;
@@ -38,11 +39,8 @@ pub(super) struct MemberOrder {
 pub(super) fn noted(data: &Path) -> Result<Option<MemberOrder>, Failure> {
     let path = data.join(FOLDER).join(MEMBER);
     let refuse = |why: String| Failure::failed(format!("cannot read {}: {why}", path.display()));
-    match std::fs::read(&path) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(refuse(error.to_string())),
-        Ok(text) => serde_json::from_slice(&text).map(Some).map_err(|error| refuse(error.to_string())),
-    }
+    let text = if_exists(std::fs::read(&path)).map_err(|error| refuse(error.to_string()))?;
+    text.map(|text| serde_json::from_slice(&text)).transpose().map_err(|error| refuse(error.to_string()))
 }
 
 /// Whether `keys/ca.pem` is another one than etcd has read.

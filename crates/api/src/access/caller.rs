@@ -5,7 +5,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::Duration,
 };
 
 use regrow_control::access::{Access, Asked, Identity, Refusal, Visibility, decide};
@@ -218,6 +218,5 @@ impl Caller {
 
 /// The node's clock.
 pub fn now() -> Time {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    Time(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
+    Time(regrow_sys::clock::now_ms())
 }

@@ -63,7 +63,7 @@ impl Material {
         authorities: Vec<CertificateDer<'static>>,
         revoked: Vec<CertificateRevocationListDer<'static>>,
     ) -> Result<Self, String> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = regrow_sys::tls::provider();
         let verifier = verifier(&provider, authorities, revoked)?;
         let mut config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()

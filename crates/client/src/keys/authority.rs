@@ -86,7 +86,7 @@ impl Authority {
     pub fn create() -> Result<(Authority, IssuedCertificate), Failure> {
         let key = KeyPair::generate().map_err(unsigned)?;
         let mut params = CertificateParams::default();
-        let mark: String = hex::encode(super::random::<4>()?);
+        let mark: String = hex::encode(regrow_sys::random::random_bytes::<4>());
         params.distinguished_name = name(&format!("Regrow CA {mark}"), AUTHORITY);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];

@@ -149,18 +149,8 @@ impl Folder {
     }
 }
 
-/// Random bytes from the system.
-pub fn random<const BYTES: usize>() -> Result<[u8; BYTES], Failure> {
-    let mut bytes = [0; BYTES];
-    match rustix::rand::getrandom(&mut bytes, rustix::rand::GetRandomFlags::empty()) {
-        Ok(read) if read == BYTES => Ok(bytes),
-        Ok(_) => Err(Failure::failed("the system returned too few random bytes")),
-        Err(error) => Err(Failure::failed(format!("the system returned no random bytes: {error}"))),
-    }
-}
-
 /// A new token of 256 random bits.
 pub fn token() -> Result<String, Failure> {
     use base64::Engine as _;
-    Ok(format!("rgw_{}", base64::prelude::BASE64_URL_SAFE_NO_PAD.encode(random::<32>()?)))
+    Ok(format!("rgw_{}", base64::prelude::BASE64_URL_SAFE_NO_PAD.encode(regrow_sys::random::random_bytes::<32>())))
 }

@@ -40,15 +40,13 @@ pub use folder::GOSSIP;
 pub use folder::NODE;
 pub use folder::NODE_KEY;
 pub use folder::Stamp;
-pub use folder::random;
 pub use folder::token;
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 /// The current time in seconds since 1970.
 pub fn now() -> i64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(now.as_secs()).unwrap_or(i64::MAX)
+    i64::try_from(regrow_sys::clock::since_epoch().as_secs()).unwrap_or(i64::MAX)
 }
 
 /// A time to the minute, UTC, as `2026-01-31 12:00`.

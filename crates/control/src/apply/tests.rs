@@ -1,6 +1,7 @@
 //! What a request changes, told by its differences and the keys that it writes; and what is refused.
 
 use super::*;
+use crate::world::name;
 use regrow_model::desired::NodeGoal;
 use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
@@ -52,10 +53,6 @@ fn told(view: &View, spec: &str) -> Vec<String> {
         format!("{:?} {} {}", difference.verb, difference.object, difference.fields.join(", ")).trim_end().to_owned()
     };
     applied.differences.iter().map(line).collect()
-}
-
-fn name(text: &str) -> Name {
-    Name::new(text).expect("a name")
 }
 
 /// Everything is new once; the second time nothing is to be done.

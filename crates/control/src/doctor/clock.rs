@@ -1,6 +1,8 @@
 //! Clock skew and time synchronisation.
 
-use super::finding::{Finding, Reading, counted};
+use super::finding::{Finding, Reading};
+use regrow_text::counted;
+
 use std::fmt;
 
 /// A larger offset is a problem. Synchronised clocks are within milliseconds; etcd warns at the same limit.

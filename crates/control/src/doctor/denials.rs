@@ -1,6 +1,8 @@
 //! Denials by SELinux and AppArmor, from the kernel's audit records.
 
-use super::finding::{Finding, Reading, counted};
+use super::finding::{Finding, Reading};
+use regrow_text::counted;
+
 use regrow_model::Time;
 use std::collections::BTreeMap;
 

@@ -54,8 +54,3 @@ impl Finding {
         Finding::note(format!("cannot check {subject}: {why}"))
     }
 }
-
-/// As `1 peer` or `2 peers`.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}

@@ -1,6 +1,8 @@
 //! Ports and MTU, from one node to its peers. The peers report the other direction.
 
-use super::finding::{Finding, counted};
+use super::finding::Finding;
+use regrow_text::counted;
+
 use super::peers::Service;
 use std::net::SocketAddr;
 

@@ -1,6 +1,8 @@
 //! Name resolution.
 
-use super::finding::{Finding, Reading, counted};
+use super::finding::{Finding, Reading};
+use regrow_text::counted;
+
 use std::net::IpAddr;
 
 /// What a node's resolver says about a name.

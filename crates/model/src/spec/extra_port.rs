@@ -1,8 +1,6 @@
 //! `extra_ports:` of a group of containers.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::fmt;
 use std::num::NonZeroU16;
 use std::str::FromStr;
@@ -50,15 +48,7 @@ impl fmt::Display for ExtraPort {
     }
 }
 
-impl JsonSchema for ExtraPort {
-    fn schema_name() -> Cow<'static, str> {
-        "ExtraPort".into()
-    }
-
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({
-            "type": "string",
-            "description": "A port of the node and the port inside that it leads to: HOST:INSIDE, or HOST:INSIDE/udp."
-        })
-    }
-}
+json_schema_of!(ExtraPort, {
+    "type": "string",
+    "description": "A port of the node and the port inside that it leads to: HOST:INSIDE, or HOST:INSIDE/udp."
+});

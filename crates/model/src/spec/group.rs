@@ -6,7 +6,6 @@ use crate::workload::Provider;
 use crate::{Name, Ref, limits};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
@@ -363,21 +362,13 @@ impl<'de> Deserialize<'de> for Ports {
     }
 }
 
-impl JsonSchema for Ports {
-    fn schema_name() -> Cow<'static, str> {
-        "Ports".into()
-    }
-
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({
-            "description": "A fixed port, or a range to draw from as first-last.",
-            "oneOf": [
-                {"type": "integer", "minimum": 1, "maximum": 65535},
-                {"type": "string", "pattern": "^[0-9]+-[0-9]+$"}
-            ]
-        })
-    }
-}
+json_schema_of!(Ports, {
+    "description": "A fixed port, or a range to draw from as first-last.",
+    "oneOf": [
+        {"type": "integer", "minimum": 1, "maximum": 65535},
+        {"type": "string", "pattern": "^[0-9]+-[0-9]+$"}
+    ]
+});
 
 /// How a group is changed: the rolling replacement.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

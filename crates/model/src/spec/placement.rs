@@ -3,7 +3,6 @@
 use crate::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
@@ -104,19 +103,11 @@ impl fmt::Display for NodeSelector {
     }
 }
 
-impl JsonSchema for NodeSelector {
-    fn schema_name() -> Cow<'static, str> {
-        "NodeSelector".into()
-    }
-
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({
-            "type": "string",
-            "description": "A node by its name (db1), or nodes by their tags (disk=ssd,zone=a).",
-            "pattern": "^([a-z0-9][a-z0-9_-]{0,62}|[^=,]+=[^=,]*(,[^=,]+=[^=,]*)*)$"
-        })
-    }
-}
+json_schema_of!(NodeSelector, {
+    "type": "string",
+    "description": "A node by its name (db1), or nodes by their tags (disk=ssd,zone=a).",
+    "pattern": "^([a-z0-9][a-z0-9_-]{0,62}|[^=,]+=[^=,]*(,[^=,]+=[^=,]*)*)$"
+});
 
 #[cfg(test)]
 mod tests {

@@ -1,8 +1,6 @@
 //! `volumes:` of a group of containers.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
@@ -116,19 +114,11 @@ impl fmt::Display for Volume {
     }
 }
 
-impl JsonSchema for Volume {
-    fn schema_name() -> Cow<'static, str> {
-        "Volume".into()
-    }
-
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({
-            "type": "string",
-            "description": "A Docker volume or a folder of the node, and where the container sees it: \
-                            SOURCE:TARGET, or SOURCE:TARGET:ro."
-        })
-    }
-}
+json_schema_of!(Volume, {
+    "type": "string",
+    "description": "A Docker volume or a folder of the node, and where the container sees it: \
+                    SOURCE:TARGET, or SOURCE:TARGET:ro."
+});
 
 #[cfg(test)]
 mod tests {

@@ -3,6 +3,7 @@
 use super::{blocking_in_time, in_time};
 use regrow_control::doctor::Reading;
 use regrow_control::doctor::denials::{AuditLog, SecurityModule};
+use regrow_sys::file::if_exists;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::process::Stdio;
@@ -37,10 +38,7 @@ pub async fn is_clock_synchronised() -> Reading<bool> {
 }
 
 fn auditd_records() -> io::Result<Option<String>> {
-    let mut file = match File::open(AUDIT_LOG) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        file => file?,
-    };
+    let Some(mut file) = if_exists(File::open(AUDIT_LOG))? else { return Ok(None) };
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(AUDIT_BYTES_MAX)))?;
     let mut bytes = Vec::new();
     file.take(AUDIT_BYTES_MAX).read_to_end(&mut bytes)?;

@@ -72,14 +72,11 @@ fn add_file(
 
 fn write(folder: &Path, name: &str, value: &Secret, mode: u32, owner: Option<u32>) -> Result<String, WorldError> {
     let path = folder.join(name);
-    let write = || {
-        let mut file = tempfile::NamedTempFile::new_in(folder)?;
+    regrow_sys::file::replace_with(&path, |file| {
         file.write_all(value.expose().as_bytes())?;
-        file.as_file().set_permissions(Permissions::from_mode(mode))?;
-        fchown(&file, owner, None)?;
-        file.persist(&path).map_err(|failed| failed.error)
-    };
-    write()
-        .map(|_| path.display().to_string())
-        .map_err(|source| io_error(format!("cannot write {}", path.display()), &source))
+        file.set_permissions(Permissions::from_mode(mode))?;
+        fchown(file, owner, None)
+    })
+    .map(|()| path.display().to_string())
+    .map_err(|source| io_error(format!("cannot write {}", path.display()), &source))
 }

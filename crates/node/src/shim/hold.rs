@@ -3,9 +3,11 @@
 use super::cgroup::{self, Group, Limited};
 use super::keep::Keep;
 use super::line::{self, Splitter, Tail};
+use crate::clock::now;
 use crate::durable::Reserved;
 use crate::error::{error, io_error};
-use crate::provider::process::record::{Answer, Ended, Folder, Launch, Order, State, now};
+use crate::provider::process::record::{Answer, Ended, Folder, Launch, Order, State};
+
 use crate::secrets::Mask;
 use regrow_model::limits;
 use regrow_model::observed::{WorldError, WorldErrorKind};

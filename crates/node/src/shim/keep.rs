@@ -1,6 +1,7 @@
 //! Keeping an instance's output: files with rotation that never stop the instance.
 
 use regrow_model::process::LogKeep;
+use regrow_sys::file::if_exists;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -120,10 +121,7 @@ impl Keep {
             return self.open_file();
         }
         for number in (1..self.keep.files).rev() {
-            match fs::rename(numbered(number), numbered(number + 1)) {
-                Err(source) if source.kind() != io::ErrorKind::NotFound => return Err(source),
-                _ => {}
-            }
+            if_exists(fs::rename(numbered(number), numbered(number + 1)))?;
         }
         fs::rename(&current, numbered(1))?;
         self.open_file()

@@ -111,7 +111,7 @@ pub(crate) struct Tail {
 impl Tail {
     /// Takes a line; the oldest go when there are more than `bytes_max` bytes.
     pub(crate) fn add(&mut self, line: &[u8], bytes_max: usize) {
-        let line = crate::output::cut(String::from_utf8_lossy(line).into_owned(), bytes_max.saturating_sub(1));
+        let line = regrow_text::truncated(&String::from_utf8_lossy(line), bytes_max.saturating_sub(1));
         self.bytes += line.len() + 1;
         self.lines.push_back(line);
         while self.bytes > bytes_max {

@@ -24,7 +24,7 @@ struct Proxy {
 impl Proxy {
     async fn new() -> Proxy {
         let bench = Bench::new();
-        let port = free_port();
+        let port = regrow_testing::free_ports(1)[0];
         let config = bench.data().join("haproxy.cfg");
         fs::write(&config, self::config(&bench, port, &[])).unwrap();
         let command = ["haproxy", "-W", "-db", "-f", config.to_str().unwrap()];
@@ -99,11 +99,6 @@ fn config(bench: &Bench, port: u16, servers: &[u16]) -> String {
          web\n  balance roundrobin\n{servers}",
         socket.display()
     )
-}
-
-/// A port that was free a moment ago: HAProxy cannot say which one it took.
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
 /// A backend that answers every request with 200, for as long as the test runs.

@@ -7,6 +7,7 @@ use regrow_client::node;
 use regrow_client::target::Target;
 use regrow_control::status::Status;
 use regrow_model::Name;
+use regrow_text::counted;
 use std::time::{Duration, Instant};
 
 /// Stop the services of this node, then its agent
@@ -57,18 +58,15 @@ impl Down {
             }
             (None, Some(here)) if before.nodes.len() > 1 => {
                 node::order(&client, here, "stop", None).await?;
-                let others = before.nodes.len() - 1;
-                say(format!(
-                    "Moving the instances of node {here} to the {others} other node{}.",
-                    if others == 1 { "" } else { "s" }
-                ));
+                let others = counted(before.nodes.len() - 1, "other node");
+                say(format!("Moving the instances of node {here} to the {others}."));
                 return node::until_gone(&client, here, true, self.wait).await;
             }
             _ => {}
         }
         let _: Applied = client.post("/api/halt", &()).await?;
         let stopping: usize = before.groups.iter().map(|group| group.instances.len()).sum();
-        say(format!("Stopping {stopping} instance{} in order.", if stopping == 1 { "" } else { "s" }));
+        say(format!("Stopping {} in order.", counted(stopping, "instance")));
         for group in before.machine_groups.iter().filter(|group| !group.machines.is_empty()) {
             say(format!("Warning: the machines of group {} keep running in EC2, and cost money.", group.name));
         }
@@ -82,7 +80,7 @@ impl Down {
                         let now = status.groups.iter().flat_map(|group| &group.instances);
                         let now = now.filter(|instance| instance.pid.is_some()).count();
                         if now != left {
-                            say(format!("{now} instance{} still running", if now == 1 { "" } else { "s" }));
+                            say(format!("{} still running", counted(now, "instance")));
                             left = now;
                         }
                     }

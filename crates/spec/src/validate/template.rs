@@ -7,6 +7,7 @@ use super::{Written, field};
 use regrow_model::limits::TEMPLATE_FILES_MAX;
 use regrow_model::spec::quoted::quoted;
 use regrow_model::spec::{Probe, Reload, Spec, Template};
+use regrow_text::path::clean;
 use std::collections::BTreeMap;
 
 pub(super) fn check(template: &Template, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
@@ -228,10 +229,10 @@ pub(super) fn destinations(spec: &Spec, written: &Written<'_>, wrong: &mut Wrong
             .map(|(index, file)| (Some(file.source.as_str()), Some(file.destination.as_str()), list.index(index)));
         for (source, destination, at) in std::iter::once(one).chain(several) {
             if let Some(source) = source {
-                sources.entry(plain(source)).or_insert_with(|| at.get("source").path);
+                sources.entry(clean(source)).or_insert_with(|| at.get("source").path);
             }
             if let Some(destination) = destination {
-                found.push((plain(destination), at.get("destination")));
+                found.push((clean(destination), at.get("destination")));
             }
         }
     }
@@ -245,44 +246,6 @@ pub(super) fn destinations(spec: &Spec, written: &Written<'_>, wrong: &mut Wrong
             wrong.push(Wrong::new(at.place(), message).path(&at.path).help(format!("the other is `{first}`")));
         } else {
             destinations.insert(destination, at.path);
-        }
-    }
-}
-
-/// A path without `.`, `//` and what `..` takes back, so that two ways to write one path compare equal. Symbolic links
-/// are the world's and not known here.
-fn plain(path: &str) -> String {
-    let mut parts: Vec<&str> = Vec::new();
-    for part in path.split('/') {
-        match part {
-            "" | "." => {}
-            ".." if parts.last().is_some_and(|last| *last != "..") => drop(parts.pop()),
-            ".." if path.starts_with('/') => {}
-            part => parts.push(part),
-        }
-    }
-    let root = if path.starts_with('/') { "/" } else { "" };
-    format!("{root}{}", parts.join("/"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::plain;
-
-    /// Shows which ways to write a path are one.
-    #[test]
-    fn paths() {
-        let table = [
-            ("run/a", "run/a"),
-            ("./run//a", "run/a"),
-            ("run/../a", "a"),
-            ("../a", "../a"),
-            ("../../a", "../../a"),
-            ("/../a", "/a"),
-            ("/etc/./a", "/etc/a"),
-        ];
-        for (path, expected) in table {
-            assert_eq!(plain(path), expected, "{path}");
         }
     }
 }

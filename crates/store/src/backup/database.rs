@@ -2,6 +2,7 @@
 //!
 //! Source: the file format of go.etcd.io/bbolt 1.3; see `snapshot/bolt.rs`, which writes it.
 
+use crate::snapshot::bolt::fnv;
 use std::{io, sync::Arc};
 
 use sha2::{Digest, Sha256};
@@ -250,9 +251,4 @@ fn u32_at(bytes: &[u8], at: usize) -> Result<u32> {
 
 fn u64_at(bytes: &[u8], at: usize) -> Result<u64> {
     array(bytes, at).map(u64::from_le_bytes)
-}
-
-/// FNV-1a, 64 bits. Source: draft-eastlake-fnv.
-fn fnv(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
 }

@@ -15,6 +15,7 @@
 mod database;
 mod entry;
 
+use regrow_sys::file::if_exists;
 use std::{
     collections::BTreeMap,
     io,
@@ -217,11 +218,8 @@ fn part_of(folder: &Path) -> PathBuf {
 }
 
 fn is_occupied(folder: &Path) -> Result<bool> {
-    match std::fs::read_dir(folder) {
-        Ok(mut entries) => Ok(entries.next().is_some()),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(BackupError::Write(error)),
-    }
+    let entries = if_exists(std::fs::read_dir(folder)).map_err(BackupError::Write)?;
+    Ok(entries.is_some_and(|mut entries| entries.next().is_some()))
 }
 
 /// A folder, with those above it, for its owner alone.

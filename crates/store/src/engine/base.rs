@@ -3,19 +3,21 @@
 //! It is written only when compaction has made enough of those segments garbage, in small steps beside the writer,
 //! and only then are they removed. A crash in between leaves a file that has no name yet, and the segments.
 
+use regrow_sys::lock;
+use regrow_sys::random::random;
 use std::sync::Arc;
 
-use super::{
-    frame::{self, DataFile, FILE_HEAD, FileHead, FrameReader},
-    index::Key,
-    log::{Segment, random},
-    record::{Put, Record, Records, encode},
-    scan::ScannedKey,
-    shared::Shared,
-    signal::{lock, read, write},
-};
+use super::frame;
+use super::frame::{DataFile, FILE_HEAD, FileHead, FrameReader};
+use super::index::Key;
+use super::log::Segment;
+use super::record::{Put, Record, Records, encode};
+use super::scan::ScannedKey;
+use super::shared::Shared;
+use super::signal::{read, write};
+
 use crate::{
-    Error, KeyValue, Result,
+    Error, Result,
     disk::Disk,
     limits::{SCAN_KEYS, STEP_KEYS, UNSYNCED_BYTES_MAX},
 };
@@ -119,7 +121,7 @@ fn write_base(shared: &Shared, plan: &Plan, pause: &impl Fn() -> bool) -> Result
         }
         for (found, sub) in found {
             let kv = found.load()?;
-            encode(Record::Put(put(&kv, sub)), &mut out.frame);
+            encode(Record::Put(Put::of(&kv, sub)), &mut out.frame);
             puts += 1;
             if out.frame.len() >= FRAME_BYTES {
                 out.flush()?;
@@ -137,18 +139,6 @@ fn write_base(shared: &Shared, plan: &Plan, pause: &impl Fn() -> bool) -> Result
     encode(Record::BaseFoot { puts }, &mut out.frame);
     out.flush()?;
     out.finish(&*shared.disk, plan.upto).map(Some)
-}
-
-fn put(kv: &KeyValue, sub: u32) -> Put<'_> {
-    Put {
-        key: &kv.key,
-        value: &kv.value,
-        sub,
-        rev: kv.mod_revision.0,
-        create: kv.create_revision.0,
-        version: kv.version,
-        lease: kv.lease.0,
-    }
 }
 
 /// The file being written.

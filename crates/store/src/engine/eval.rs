@@ -1,14 +1,14 @@
 //! Evaluating operations: reads of a transaction see its own writes; a failure undoes them all.
 
 use bytes::Bytes;
+use regrow_sys::lock;
 
-use super::{
-    index::{Index, Key, Pushed, Version},
-    scan::{Scan, ScannedKey, get},
-    shared::{Pin, Shared},
-    signal::{lock, read, write},
-    slab::SlabIndex,
-};
+use super::index::{Index, Key, Pushed, Version};
+use super::scan::{Scan, ScannedKey, get};
+use super::shared::{Pin, Shared};
+use super::signal::{read, write};
+use super::slab::SlabIndex;
+
 use crate::{
     Compare, CompareTarget, DeleteRangeRequest, DeleteRangeResponse, Error, Event, EventKind, KeyValue, LeaseId, Op,
     OpResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, Result, Revision, TxnRequest, TxnResponse,

@@ -1,16 +1,15 @@
 //! Reading history from the log.
 
+use regrow_sys::lock;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{
-    frame::FrameReader,
-    log::Segment,
-    record::{Record, Records},
-    shared::Shared,
-    signal::lock,
-};
+use super::frame::FrameReader;
+use super::log::Segment;
+use super::record::{Record, Records};
+use super::shared::Shared;
+
 use crate::{Error, Event, EventKind, KeyValue, LeaseId, Result, Revision, limits::HISTORY_BYTES};
 
 /// A reader of history, a piece at a time.

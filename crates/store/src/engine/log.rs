@@ -3,18 +3,19 @@
 //! A segment ends with an `End` record, durable before the next segment exists under its name. So only the last
 //! segment can have a torn frame, and it only as its last.
 
+use regrow_sys::lock;
+use regrow_sys::random::random;
 use std::{
-    hash::{BuildHasher, Hasher, RandomState},
     io,
     sync::{Arc, Mutex},
 };
 
-use super::{
-    frame::{self, DataFile, FILE_HEAD, FileHead},
-    quota::Claim,
-    record::{Record, encode},
-    signal::{Signal, lock},
-};
+use super::frame;
+use super::frame::{DataFile, FILE_HEAD, FileHead};
+use super::quota::Claim;
+use super::record::{Record, encode};
+use super::signal::Signal;
+
 use crate::{
     Error, Result,
     disk::{Disk, DiskFile},
@@ -33,11 +34,6 @@ const MARK_BYTES: u64 = 64 * 1024;
 
 pub(crate) fn log_name(id: u64) -> String {
     format!("log-{id:016x}")
-}
-
-/// A number nobody can guess.
-pub(crate) fn random() -> u64 {
-    RandomState::new().build_hasher().finish()
 }
 
 /// One segment of the log.

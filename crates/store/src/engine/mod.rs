@@ -22,6 +22,7 @@ mod snapshot;
 mod watcher;
 mod writer;
 
+use regrow_sys::lock;
 use std::{
     any::Any,
     fmt,
@@ -36,15 +37,13 @@ use std::{
 
 use tokio::sync::{Semaphore, oneshot};
 
+use self::eval::Evaluation;
+use self::log::{Log, Spare};
 pub use self::options::{AutoCompaction, Options};
-use self::{
-    eval::Evaluation,
-    log::{Log, Spare},
-    scan::Scan,
-    shared::Shared,
-    signal::lock,
-    writer::{Command, Envelope, Reply, Writer},
-};
+use self::scan::Scan;
+use self::shared::Shared;
+use self::writer::{Command, Envelope, Reply, Writer};
+
 use crate::{
     BoxFuture, CompactRequest, CompactResponse, DeleteRangeRequest, DeleteRangeResponse, Error, HashRequest,
     HashResponse, LeaseGrantRequest, LeaseGrantResponse, LeaseId, LeaseKeepAliveResponse, LeaseRevokeResponse,

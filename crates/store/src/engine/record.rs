@@ -84,6 +84,20 @@ pub(crate) struct Put<'a> {
     pub(crate) lease: i64,
 }
 
+impl<'a> Put<'a> {
+    pub(crate) fn of(kv: &'a crate::KeyValue, sub: u32) -> Self {
+        Put {
+            key: &kv.key,
+            value: &kv.value,
+            sub,
+            rev: kv.mod_revision.0,
+            create: kv.create_revision.0,
+            version: kv.version,
+            lease: kv.lease.0,
+        }
+    }
+}
+
 /// Appends a record; for a put returns where in `out` its value's CRC is.
 pub(crate) fn encode(record: Record<'_>, out: &mut Vec<u8>) -> usize {
     match record {

@@ -36,7 +36,7 @@ impl Restoring {
 
     /// A key that exists at the base's revision. Keys come in order.
     pub(crate) fn key(&mut self, kv: &KeyValue, sub: u32) -> Result<()> {
-        encode(Record::Put(put(kv, sub)), &mut self.out.frame);
+        encode(Record::Put(Put::of(kv, sub)), &mut self.out.frame);
         self.puts += 1;
         if self.out.frame.len() >= FRAME_BYTES { self.out.flush() } else { Ok(()) }
     }
@@ -67,7 +67,7 @@ pub(crate) struct Changes {
 impl Changes {
     pub(crate) fn put(&mut self, kv: &KeyValue, sub: u32) -> Result<()> {
         self.advance(kv.mod_revision)?;
-        encode(Record::Put(put(kv, sub)), &mut self.frame);
+        encode(Record::Put(Put::of(kv, sub)), &mut self.frame);
         Ok(())
     }
 
@@ -99,18 +99,6 @@ impl Changes {
             self.frame = frame::empty();
         }
         Ok(())
-    }
-}
-
-fn put(kv: &KeyValue, sub: u32) -> Put<'_> {
-    Put {
-        key: &kv.key,
-        value: &kv.value,
-        sub,
-        rev: kv.mod_revision.0,
-        create: kv.create_revision.0,
-        version: kv.version,
-        lease: kv.lease.0,
     }
 }
 

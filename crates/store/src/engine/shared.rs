@@ -1,5 +1,6 @@
 //! What the engine's threads and its readers share.
 
+use regrow_sys::lock;
 use std::{
     collections::BTreeMap,
     sync::{
@@ -10,15 +11,14 @@ use std::{
 
 use tokio::sync::{Semaphore, watch};
 
-use super::{
-    index::Index,
-    leases::Leases,
-    log::Segment,
-    options::{AutoCompaction, Options},
-    quota::{Claim, Usage},
-    signal::{Signal, lock, read},
-    watcher::Watchers,
-};
+use super::index::Index;
+use super::leases::Leases;
+use super::log::Segment;
+use super::options::{AutoCompaction, Options};
+use super::quota::{Claim, Usage};
+use super::signal::{Signal, read};
+use super::watcher::Watchers;
+
 use crate::{Error, Result, Revision, Status, disk::Disk, limits::SNAPSHOTS_MAX};
 
 /// What an ordinary small write takes: a store that has so much room is not called full.

@@ -1,5 +1,6 @@
 //! Watchers: those that keep up get events as they happen, those that do not read history.
 
+use regrow_sys::lock;
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
     sync::{Arc, Mutex, atomic::Ordering},
@@ -8,12 +9,11 @@ use std::{
 use bytes::Bytes;
 use tokio::sync::Notify;
 
-use super::{
-    history::History,
-    scan::ScannedKey,
-    shared::Shared,
-    signal::{lock, read},
-};
+use super::history::History;
+use super::scan::ScannedKey;
+use super::shared::Shared;
+use super::signal::read;
+
 use crate::{
     BoxFuture, Error, Event, EventKind, KeyRange, Result, Revision, Watch, WatchItem, WatchRequest, WatchSource,
     limits::{WATCH_QUEUE_BATCHES, WATCH_QUEUE_BYTES, WATCHES_MAX},

@@ -1,6 +1,8 @@
 //! The one writer: takes requests in order, evaluates them, writes all that wait as one frame, syncs once, then shows
 //! and answers them.
 
+use regrow_sys::lock;
+use regrow_sys::random::random;
 use std::{
     collections::VecDeque,
     sync::{
@@ -13,18 +15,18 @@ use std::{
 
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use super::{
-    eval::{Change, Evaluation},
-    frame::{self, HEAD},
-    index::Key,
-    leases::Lease,
-    log::{Log, random},
-    options::AutoCompaction,
-    quota::{self, Claim},
-    record::{Put, Record, encode},
-    shared::Shared,
-    signal::{lock, read, write},
-};
+use super::eval::{Change, Evaluation};
+use super::frame::HEAD;
+use super::index::Key;
+use super::leases::Lease;
+use super::log::Log;
+use super::options::AutoCompaction;
+use super::quota::Claim;
+use super::record::{Put, Record, encode};
+use super::shared::Shared;
+use super::signal::{read, write};
+use super::{frame, quota};
+
 use crate::{
     Error, Event, EventKind, LeaseGrantRequest, LeaseId, Op, OpResponse, Result, Revision, check,
     limits::{

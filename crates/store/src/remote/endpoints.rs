@@ -1,8 +1,8 @@
 //! The endpoints of a store elsewhere, and which one is in use.
 
 use regrow_backoff::Backoff;
+use regrow_sys::error::causes;
 use std::{
-    error::Error as _,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -241,14 +241,7 @@ fn endpoint(url: &str, options: &RemoteOptions) -> Result<(String, Way)> {
 
 /// What lies below a failed connection: the transport's own text does not say.
 fn root(status: &Status) -> String {
-    let mut source = status.source();
-    while let Some(error) = source {
-        match error.source() {
-            Some(below) => source = Some(below),
-            None => return format!(": {error}"),
-        }
-    }
-    String::new()
+    causes(status).skip(1).last().map(|error| format!(": {error}")).unwrap_or_default()
 }
 
 /// Whether another endpoint may answer better: the connection failed, or the member has no leader.
@@ -261,14 +254,7 @@ pub(super) fn may_be_elsewhere(status: &Status) -> bool {
 
 /// Whether the request cannot have arrived: there was no connection.
 fn never_sent(status: &Status) -> bool {
-    let mut source = status.source();
-    while let Some(error) = source {
-        if error.is::<ConnectError>() {
-            return true;
-        }
-        source = error.source();
-    }
-    false
+    causes(status).any(|error| error.is::<ConnectError>())
 }
 
 #[cfg(test)]

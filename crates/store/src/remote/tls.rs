@@ -1,7 +1,8 @@
 //! TLS as a client: whom to believe, and who we are. Shared by all that speak to an agent or a store.
 
+use regrow_sys::tls;
 use std::{
-    fmt, io,
+    io,
     path::{Path, PathBuf},
     pin::Pin,
     sync::Arc,
@@ -11,7 +12,7 @@ use std::{
 use hyper_util::rt::TokioIo;
 use regrow_text::pem::{self, PemError};
 use rustls::{
-    ClientConfig, RootCertStore,
+    ClientConfig,
     client::WebPkiServerVerifier,
     pki_types::{CertificateRevocationListDer, ServerName},
 };
@@ -46,20 +47,6 @@ pub enum TlsError {
     /// A file cannot be read, or is not what it should be.
     #[error(transparent)]
     Pem(#[from] PemError),
-    /// The library does not take what is in a file.
-    #[error("{}: {why}", path.display())]
-    File {
-        /// Which.
-        path: PathBuf,
-        /// What is wrong with it.
-        why: String,
-    },
-}
-
-impl TlsError {
-    fn file(path: &Path, why: impl fmt::Display) -> Self {
-        Self::File { path: path.to_owned(), why: why.to_string() }
-    }
 }
 
 impl Tls {
@@ -69,24 +56,17 @@ impl Tls {
     /// See [`TlsError`].
     pub fn config(&self, alpn: &[&[u8]]) -> Result<ClientConfig, TlsError> {
         let ca = self.ca.as_deref().ok_or(TlsError::NoCa)?;
-        let mut roots = RootCertStore::empty();
-        for root in pem::certificates(ca)? {
-            roots.add(root).map_err(|error| TlsError::file(ca, error))?;
-        }
-        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), regrow_sys::tls::provider())
+        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(tls::roots_in(ca)?), tls::provider())
             .with_crls(revoked(&ca.with_file_name(REVOKED))?)
             .only_check_end_entity_revocation()
             .allow_unknown_revocation_status()
             .build()
-            .map_err(|error| TlsError::file(ca, error))?;
-        let config = regrow_sys::tls::client().with_webpki_verifier(verifier);
-        let mut config = match (&self.cert, &self.key) {
-            (None, None) => config.with_no_client_auth(),
-            (Some(cert), Some(key)) => config
-                .with_client_auth_cert(pem::certificates(cert)?, pem::private_key(key)?)
-                .map_err(|error| TlsError::file(cert, error))?,
-            _ => return Err(TlsError::Half),
-        };
+            .map_err(tls::rejected(ca))?;
+        if self.cert.is_some() != self.key.is_some() {
+            return Err(TlsError::Half);
+        }
+        let identity = self.cert.as_deref().zip(self.key.as_deref());
+        let mut config = tls::with_identity(tls::client().with_webpki_verifier(verifier), identity)?;
         config.alpn_protocols = alpn.iter().map(|protocol| protocol.to_vec()).collect();
         Ok(config)
     }

@@ -232,7 +232,7 @@ fn meta(pages: u64, transaction: u64, out: &mut Vec<u8>) {
 }
 
 /// FNV-1a, 64 bits. Source: draft-eastlake-fnv.
-fn fnv(bytes: &[u8]) -> u64 {
+pub(crate) fn fnv(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
 }
 

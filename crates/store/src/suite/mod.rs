@@ -12,6 +12,7 @@ macro_rules! cases {
 
 mod compact;
 mod lease;
+pub mod load;
 mod put;
 mod range;
 mod txn;

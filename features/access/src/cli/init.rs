@@ -45,7 +45,7 @@ impl Init {
             authority.sign(&CertificateRequest { subject: node.to_string(), role: None, names, days: self.days })?;
         folder.create()?;
         if !folder.path(keys::GOSSIP).exists() {
-            let key = base64::prelude::BASE64_STANDARD.encode(keys::random::<32>()?);
+            let key = base64::prelude::BASE64_STANDARD.encode(regrow_sys::random::random_bytes::<32>());
             folder.write(keys::GOSSIP, &format!("{key}\n"))?;
         }
         folder.write(keys::CA_KEY, &own.key)?;

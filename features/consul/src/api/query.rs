@@ -35,7 +35,7 @@ pub(super) async fn list(call: Call) -> Result {
 /// Creates a query, or replaces the one in the path.
 pub(super) async fn save(call: Call, body: Bytes) -> Result {
     let (query, is_new) = (read(Fields::parse(&body)?)?, call.subject.is_empty());
-    let id = if is_new { Id::derived(wire::random_id()?) } else { call.id()? };
+    let id = if is_new { Id::derived(wire::random_id()) } else { call.id()? };
     let record = Record::Query(id.clone(), Box::new(query.clone()));
     let name =
         |it: &PreparedQuery| (!it.name.is_empty() || it.template.is_some()).then(|| it.name.to_ascii_lowercase());

@@ -1,11 +1,9 @@
 //! Nodes, services and checks in the shapes of Consul's API.
 
 use super::call::Call;
-use super::error::{Error, Result};
 use regrow_control::features::registry::{Endpoint, Node};
 use regrow_control::status::HIDDEN;
 use regrow_model::registry::{Check, Id};
-use ring::rand::SystemRandom;
 use serde_json::{Value, json};
 
 /// 16 bytes, written as a UUID.
@@ -14,9 +12,8 @@ pub(super) fn uuid(bytes: [u8; 16]) -> String {
     [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
 }
 
-pub(super) fn random_id() -> Result<String> {
-    let bytes = ring::rand::generate(&SystemRandom::new()).map_err(|_| Error::failed("the system gave no entropy"))?;
-    Ok(uuid(bytes.expose()))
+pub(super) fn random_id() -> String {
+    uuid(regrow_sys::random::random_bytes())
 }
 
 /// An id that every agent derives alike from the same content.

@@ -133,13 +133,9 @@ fn own_address(data: &Path) -> Result<SocketAddr, Failure> {
 }
 
 fn save(path: &Path, text: &str) -> io::Result<()> {
-    let path = std::path::absolute(path)?;
-    let folder = path.parent().unwrap_or(&path);
-    fs::create_dir_all(folder)?;
-    let mut file = tempfile::NamedTempFile::new_in(folder)?;
-    file.write_all(text.as_bytes())?;
-    file.as_file().set_permissions(Permissions::from_mode(0o644))?;
-    file.as_file().sync_all()?;
-    file.persist(&path)?;
-    Ok(())
+    fs::create_dir_all(regrow_sys::file::folder_of(path))?;
+    regrow_sys::file::replace_with(path, |file| {
+        file.write_all(text.as_bytes())?;
+        file.set_permissions(Permissions::from_mode(0o644))
+    })
 }

@@ -2,7 +2,6 @@
 
 use super::responder::{Response, Transport};
 use hickory_proto::op::{Message, MessageType, ResponseCode};
-use ring::rand::SystemRandom;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -39,8 +38,7 @@ pub(super) async fn complete(
 
 /// Each query has a random id and its own port, so that a forged answer is unlikely to fit (RFC 5452).
 async fn ask(request: &mut Message, forwarder: SocketAddr, transport: Transport) -> io::Result<Message> {
-    let random = ring::rand::generate::<[u8; 4]>(&SystemRandom::new()).map_err(|_| io::Error::other("no entropy"))?;
-    request.metadata.id = u32::from_be_bytes(random.expose()) as u16;
+    request.metadata.id = u16::from_be_bytes(regrow_sys::random::random_bytes());
     let bytes = request.to_vec().map_err(io::Error::other)?;
     let read = |bytes: &[u8]| {
         let answer = Message::from_vec(bytes).ok().filter(|it| it.message_type == MessageType::Response);

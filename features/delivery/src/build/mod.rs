@@ -16,7 +16,7 @@ pub use remote::RemoteCache;
 
 use crate::cache::{ActionResult, Sha256};
 use crate::error::{Cannot, Error, Result};
-use crate::{Scratch, curl, docker, say, tree};
+use crate::{Scratch, docker, download, say, tree};
 use inputs::Inputs;
 use regrow_model::Name;
 use regrow_model::spec::{Build, Sandbox, Spec, build_order, inner_path};
@@ -168,7 +168,7 @@ impl Builder<'_> {
         let vacant =
             |path: &str| tree::place(&folder, Path::new(path)).and_then(|path| tree::remove(&path).map(|()| path));
         for (path, download) in &build.downloads {
-            let (file, target) = (curl::download(self.scratch, &download.url, &download.sha256)?, vacant(path)?);
+            let (file, target) = (download::download(self.scratch, &download.url, &download.sha256)?, vacant(path)?);
             std::fs::copy(&file, &target).cannot("copy", &file)?;
             tree::set_mode(&target, &tree::Entry::File { is_executable: false })?;
         }

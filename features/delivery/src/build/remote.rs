@@ -2,7 +2,9 @@
 
 use super::OUTPUTS;
 use crate::cache::{ActionResult, CacheError, Sha256};
-use crate::curl::{self, Credentials, Transfer, without_password};
+use regrow_http::transfer::{Credentials, Transfer};
+use regrow_text::url::without_password;
+
 use crate::error::{Cannot, Error, Result};
 use crate::{Scratch, say};
 use std::cell::Cell;
@@ -39,13 +41,13 @@ impl RemoteCache {
     pub(super) fn fetch(&self, scratch: &Scratch, key: &Sha256) -> Option<Sha256> {
         let file = scratch.root().join("fetched");
         self.attempt(|| {
-            if !self.request(scratch, &format!("ac/{key}"), Transfer::Get(&file))? {
+            if !self.request(&format!("ac/{key}"), Transfer::Get(&file))? {
                 return Ok(None);
             }
             let result = fs::read(&file).cannot("read", &file)?;
             let archive = ActionResult::read(&result).and_then(|result| result.file(OUTPUTS));
             let archive = archive.ok_or_else(|| Error::Failed("its answer is not a result".to_owned()))?;
-            if !self.request(scratch, &format!("cas/{archive}"), Transfer::Get(&file))? {
+            if !self.request(&format!("cas/{archive}"), Transfer::Get(&file))? {
                 return Ok(None);
             }
             let inserted = scratch.cache().insert(&file, Some(&archive));
@@ -64,24 +66,27 @@ impl RemoteCache {
     pub(super) fn share(&self, scratch: &Scratch, key: &Sha256, is_new: bool) {
         let (file, entry) = (scratch.root().join("shared"), format!("ac/{key}"));
         self.attempt(|| {
-            if !self.uploads || !is_new && self.request(scratch, &entry, Transfer::Get(&file))? {
+            if !self.uploads || !is_new && self.request(&entry, Transfer::Get(&file))? {
                 return Ok(None);
             }
             let result = scratch.cache().result(key).unwrap_or_default();
             let Some(archive) = ActionResult::read(&result).and_then(|it| it.file(OUTPUTS)) else { return Ok(None) };
             let Some(blob) = scratch.cache().blob(&archive) else { return Ok(None) };
             // The blob first, so that no result is there without it.
-            self.request(scratch, &format!("cas/{archive}"), Transfer::Put(&blob))?;
+            self.request(&format!("cas/{archive}"), Transfer::Put(&blob))?;
             fs::write(&file, result).cannot("write", &file)?;
-            self.request(scratch, &entry, Transfer::Put(&file)).map(Some)
+            self.request(&entry, Transfer::Put(&file)).map(Some)
         });
     }
 
     /// `false`: the entry is not there.
-    fn request(&self, scratch: &Scratch, entry: &str, transfer: Transfer<'_>) -> Result<bool> {
+    fn request(&self, entry: &str, transfer: Transfer<'_>) -> Result<bool> {
         let is_get = matches!(transfer, Transfer::Get(_));
         let verb = if is_get { "read" } else { "write" };
-        match curl::request(scratch, &format!("{}/{entry}", self.url), &self.credentials, transfer)? {
+        match transfer
+            .run(&format!("{}/{entry}", self.url), &self.credentials)
+            .map_err(|error| Error::Failed(error.why))?
+        {
             200..300 => Ok(true),
             404 if is_get => Ok(false),
             401 | 403 => Err(Error::Failed(format!("you may not {verb} there: check --token-file"))),

@@ -1,10 +1,10 @@
 use super::{CacheFolder, SpecFile};
-use crate::Credentials;
 use crate::build::{Builder, Mode, RemoteCache, Report, State};
 use clap::Args;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Failure, print, print_json};
 use regrow_client::target::Target;
+use regrow_http::transfer::Credentials;
 use regrow_model::Name;
 
 /// Run the builds of a spec, or take their results from the cache

@@ -1,7 +1,7 @@
 use super::CacheFolder;
 use clap::{Args, Subcommand};
 use regrow_client::exit::{Failure, print, print_json, say};
-use regrow_text::size;
+use regrow_text::{counted, size};
 use std::path::PathBuf;
 
 /// Show, limit or clean the cache of builds
@@ -71,7 +71,7 @@ impl Cache {
             Verb::Clean { all, after: None } => {
                 let cache = self.cache.open()?;
                 let count = crate::clean(&cache)?;
-                say(format!("Cleaned up after {count} command{}.", if count == 1 { "" } else { "s" }));
+                say(format!("Cleaned up after {}.", counted(count, "command")));
                 if all {
                     crate::tool::remove_all(&self.cache.scratch()?)?;
                     say(format!("Removed all tools, and {} of results and downloads.", size(cache.trim(0).bytes)));

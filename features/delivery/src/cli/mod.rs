@@ -109,9 +109,7 @@ fn described(app: &App) -> String {
 
 /// Parses bytes, or a number with KiB, MiB, GiB or TiB.
 pub fn size(text: &str) -> Result<u64, String> {
-    let units = [("KiB", 10), ("MiB", 20), ("GiB", 30), ("TiB", 40)];
-    let unit = units.iter().find_map(|(unit, bits)| Some((text.strip_suffix(unit)?, 1_u64 << bits)));
-    let (number, unit) = unit.unwrap_or((text, 1));
-    let bytes = number.trim().parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
-    bytes.filter(|bytes| *bytes >= 1 << 20).ok_or_else(|| "write 1MiB or more, with MiB, GiB or TiB".to_owned())
+    regrow_text::parse_size(text)
+        .filter(|bytes| *bytes >= 1 << 20)
+        .ok_or_else(|| "write 1MiB or more, with MiB, GiB or TiB".to_owned())
 }

@@ -56,7 +56,7 @@ impl Statuses<'_> {
         let (target, body) = (&Target::url(&url)?, body.to_string());
         let request = Request { target, method: "POST", headers, body: body.as_bytes(), tls };
         let answer = tokio::time::timeout(TIMEOUT, regrow_http::send(request, ANSWER_BYTES_MAX)).await;
-        let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}")));
+        let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}").into()));
         let answer = answer.map_err(|why| format!("cannot reach {}: {why}", target.authority))?;
         // GitLab refuses the state that a status has already. A skipped commit may be gone, after a forced push.
         let is_repeated = answer.code == 400 && String::from_utf8_lossy(&answer.body).contains("Cannot transition");

@@ -19,7 +19,7 @@ pub(crate) async fn query(server: &str, query: &str, token: Option<Secret>) -> R
         bearer.map_err(|_| "the token has more than one line")?.map(|it| (AUTHORIZATION, it)).into_iter().collect();
     let request = Request { target, method: "GET", headers, body: &[], tls: Tls::default() };
     let response = tokio::time::timeout(TIMEOUT, regrow_http::send(request, RESPONSE_BYTES_MAX)).await;
-    let response = response.unwrap_or_else(|_| Err(format!("no answer within {} s", TIMEOUT.as_secs())));
+    let response = response.unwrap_or_else(|_| Err(format!("no answer within {} s", TIMEOUT.as_secs()).into()));
     let response = response.map_err(|why| format!("cannot reach {}: {why}", target.authority))?;
     let answer = serde_json::from_slice(&response.body);
     number(&answer.map_err(|_| format!("{} answered {}, without JSON", target.authority, response.status))?)

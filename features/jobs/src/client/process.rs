@@ -140,7 +140,7 @@ pub(super) async fn run(
         Ended::Exited { code, .. } => {
             let said = sink.masked(said.join("\n"));
             let last = said.rsplit('\n').next().unwrap_or_default();
-            Ended::Exited { code, said: regrow_node::output::cut(last.to_owned(), WHY_BYTES_MAX) }
+            Ended::Exited { code, said: regrow_text::truncated(last, WHY_BYTES_MAX) }
         }
         other => other,
     }

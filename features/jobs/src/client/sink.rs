@@ -2,7 +2,8 @@
 
 use super::limits::{HELD_MAX, LINES_HELD_MAX};
 use regrow_model::run::{Line, RunEvent, Stream};
-use regrow_node::provider::process::record::now;
+use regrow_node::clock::now;
+
 use regrow_node::secrets::Mask;
 use regrow_text::Secret;
 use std::collections::BTreeMap;

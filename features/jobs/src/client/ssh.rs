@@ -6,7 +6,7 @@ use super::sink::Sink;
 use super::{TaskResult, Try, failed_hosts, folder};
 use regrow_hosts::decide::report::{Ending, HostResult};
 use regrow_model::run::{HostOutcome, Line, Recap, RunEvent, SshTask, Stream};
-use regrow_node::output::cut;
+use regrow_text::truncated;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -77,7 +77,7 @@ fn told(line: &str, sink: &Sink, recap: &mut BTreeMap<String, Recap>) -> Line {
         Err(_) => sink.as_written(Stream::Stdout, line),
         Ok(OutputLine::Line { host, stream, line }) => Line { host: Some(host), ..sink.as_written(stream, &line) },
         Ok(OutputLine::Ended(result)) => {
-            let host = cut(result.host, NAME_BYTES_MAX);
+            let host = truncated(&result.host, NAME_BYTES_MAX);
             let (outcome, counts) = match &result.ending {
                 Ending::Exited { exit: 0 } => (HostOutcome::Ok, Recap { ok: 1, ..Recap::default() }),
                 Ending::Unreachable { .. } => (HostOutcome::Unreachable, Recap { unreachable: 1, ..Recap::default() }),
@@ -87,7 +87,7 @@ fn told(line: &str, sink: &Sink, recap: &mut BTreeMap<String, Recap>) -> Line {
                 recap.insert(host.clone(), counts);
             }
             let message = if outcome == HostOutcome::Ok { String::new() } else { result.ending.shown() };
-            let message = cut(message, MESSAGE_BYTES_MAX);
+            let message = truncated(&message, MESSAGE_BYTES_MAX);
             sink.event(RunEvent::Host { host, task: String::new(), outcome, message, diff: String::new() })
         }
     }

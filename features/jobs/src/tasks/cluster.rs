@@ -6,6 +6,7 @@ use regrow_model::run::Order;
 use regrow_model::{Entry, Name, Standing, View, desired};
 use regrow_queue::BoxFuture;
 use regrow_queue::tend::Cluster;
+use regrow_text::url::host_of;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -34,12 +35,6 @@ pub(crate) fn dead(view: &View) -> BTreeSet<String> {
     }
     let addresses = dead.values().map(|address| host_of(address)).filter(|host| !alive.contains(host));
     dead.keys().map(|name| name.as_str()).chain(addresses).map(str::to_owned).collect()
-}
-
-/// `IP:PORT` without the port.
-fn host_of(address: &str) -> &str {
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    host.trim_start_matches('[').trim_end_matches(']')
 }
 
 /// Expires, sweeps and schedules the runs of the queue.

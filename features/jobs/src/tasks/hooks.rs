@@ -3,7 +3,8 @@
 //! A run is submitted under a word of the life's own, so that an agent which starts anew finds the one that is there.
 
 use super::cluster;
-use regrow_agent::queue::with_causes;
+use regrow_sys::error::with_causes;
+
 use regrow_agent::{Agent, Ticker};
 use regrow_control::features::instance::{Wanted, wanted};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};

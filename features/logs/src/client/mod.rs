@@ -9,7 +9,7 @@ use crate::ship::{Document, Protocol, Reply, Verdict};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use http::{HeaderValue, header};
 use regrow_http::tls::Tls;
-use regrow_http::{Request, Response, Target};
+use regrow_http::{Error, Request, Response, Target};
 use regrow_model::spec::{LogProtocol, LogTarget};
 use regrow_node::secrets::Mask;
 use regrow_text::Secret;
@@ -75,7 +75,7 @@ impl LogServer {
         let url = format!("{}{path}", self.url);
         let response = match self.request("POST", &url, content_type, &body).await {
             // A server may answer 413 and close before it has read the body. Its answer is then lost, so the request is halved.
-            Err(why) if documents.len() > 1 && body.len() > SMALL_BYTES && regrow_http::is_cut_off(&why) => {
+            Err(Error { why, is_cut_off: true }) if documents.len() > 1 && body.len() > SMALL_BYTES => {
                 return Ok(Reply::All(Verdict::Refused(why)));
             }
             response => response?,
@@ -96,11 +96,12 @@ impl LogServer {
         url: &str,
         content_type: &'static str,
         body: &str,
-    ) -> Result<Response, String> {
+    ) -> Result<Response, Error> {
         let mut headers = vec![(header::CONTENT_TYPE, HeaderValue::from_static(content_type))];
         if let Some((scheme, credentials)) = &self.authorization {
             let value = HeaderValue::from_str(&format!("{scheme} {}", credentials.expose()));
-            headers.push((header::AUTHORIZATION, value.map_err(|_| "the token contains a control character")?));
+            headers
+                .push((header::AUTHORIZATION, value.map_err(|_| "the token contains a control character".to_owned())?));
         }
         let (target, tls) = (&Target::url(url)?, self.tls.clone());
         let request = Request { target, method, headers, body: body.as_bytes(), tls };
@@ -112,10 +113,13 @@ impl LogServer {
         Ok(response)
     }
 
-    async fn in_time<T>(&self, exchange: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-        let late = |_| Err(format!("no response within {} s", TIMEOUT.as_secs()));
-        let result = tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(late);
-        result.map_err(|why| format!("{}: {}", self.url, self.mask.masked(why)))
+    async fn in_time<T>(&self, exchange: impl Future<Output = Result<T, impl Into<Error>>>) -> Result<T, Error> {
+        let error: Error = match tokio::time::timeout(TIMEOUT, exchange).await {
+            Ok(Ok(value)) => return Ok(value),
+            Ok(Err(error)) => error.into(),
+            Err(_) => format!("no response within {} s", TIMEOUT.as_secs()).into(),
+        };
+        Err(Error { why: format!("{}: {}", self.url, self.mask.masked(error.why)), ..error })
     }
 }
 

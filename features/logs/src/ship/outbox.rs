@@ -1,7 +1,9 @@
 //! What a target has not got yet. Its files are `target.NAME/cursor.json` and `refused.jsonl` in the archive.
 
 use super::{Delivery, Encoder, Refused};
-use crate::{Archive, Log, Positions, Query, Source, file, lock};
+use crate::{Archive, Log, Positions, Query, Source, file};
+use regrow_sys::lock;
+
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, File};

@@ -6,8 +6,9 @@
 mod pieces;
 mod rotation;
 
-use crate::{Archive, Lines, Log, Source, file};
+use crate::{Archive, Lines, Log, Source};
 use pieces::Pieces;
+use regrow_sys::file::if_exists;
 use rotation::{FileId, Place};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -57,7 +58,7 @@ impl Collector {
     ///
     /// Errors: the last of any instance, after all had their turn. The next call retries those lines.
     pub fn collect(&mut self, now: u64) -> io::Result<bool> {
-        let entries = file::if_exists(fs::read_dir(&self.instances))?.into_iter().flatten();
+        let entries = if_exists(fs::read_dir(&self.instances))?.into_iter().flatten();
         let entries = entries.collect::<io::Result<Vec<_>>>()?;
         let (mut gone, mut has_more, mut result) = (std::mem::take(&mut self.tails), false, Ok(()));
         for id in entries.iter().filter_map(|entry| entry.file_name().into_string().ok()) {

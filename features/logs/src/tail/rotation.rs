@@ -1,6 +1,6 @@
 //! Finds a file again among `output`, `output.1` (the last that was closed), `output.2` and so on.
 
-use crate::file;
+use regrow_sys::file::if_exists;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io;
@@ -65,7 +65,7 @@ fn newest_first(folder: &Path, last: Option<&FileId>) -> io::Result<Vec<(FileId,
     while missing < 2 && files.last().is_none_or(|(id, _)| Some(id) != last) {
         let name = if number == 0 { CURRENT.to_owned() } else { format!("{CURRENT}.{number}") };
         (number, missing) = (number + 1, missing + 1);
-        let Some(file) = file::if_exists(File::open(folder.join(name)))? else { continue };
+        let Some(file) = if_exists(File::open(folder.join(name)))? else { continue };
         missing = 0;
         files.extend(FileId::of(&file)?.map(|id| (id, file)));
     }

@@ -93,9 +93,7 @@ impl Viewer {
 
 /// 256 random bits as text.
 pub(super) fn random() -> Secret {
-    let bytes: [u8; 32] =
-        ring::rand::generate(&ring::rand::SystemRandom::new()).expect("the kernel has randomness").expose();
-    Secret::new(BASE64_URL_SAFE_NO_PAD.encode(bytes))
+    Secret::new(BASE64_URL_SAFE_NO_PAD.encode(regrow_sys::random::random_bytes::<32>()))
 }
 
 /// A value that only the holder of a secret can compute, and that does not reveal it.

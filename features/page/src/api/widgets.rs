@@ -108,11 +108,6 @@ pub(super) fn sentence(text: &str) -> Markup {
     }
 }
 
-/// `1 node`, `2 nodes`.
-pub(super) fn count(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
-
 /// The value of a job's parameter, as people type it.
 pub(super) fn parameter(value: &serde_json::Value) -> String {
     match value {

@@ -3,22 +3,17 @@
 use regrow_model::limits;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::ScriptFolder;
+use regrow_node::child::{Leftovers, Running, Stream};
 use regrow_node::error::{error, io_error};
 use regrow_node::output::Output;
-use regrow_node::pidfd::Pidfd;
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::Stdio;
-use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::process::{Child, Command};
+use std::process::Command;
 
 /// Endings of the copies that editors and package managers leave behind.
 const COPIES: [&str; 6] = ["~", ".bak", ".orig", ".dpkg-old", ".dpkg-dist", ".rpmsave"];
-/// How long pipes are read after a script's end. A daemon that it has started can keep them open.
-const PIPES_WAIT_MAX: Duration = Duration::from_secs(1);
-
 /// What a script has printed.
 #[derive(Debug)]
 pub(super) struct Printed {
@@ -62,15 +57,26 @@ pub(super) async fn run(
         command.uid(user.uid.as_raw()).gid(user.gid.as_raw()).envs(regrow_node::exec::user_environment(&user));
     }
     command.envs(variables.iter().cloned()).envs(&settings.environment);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     let cannot = |source| WorldError { kind: WorldErrorKind::Other, ..io_error(format!("cannot run {name}"), &source) };
-    let mut script = Script(command.spawn().map_err(cannot)?);
+    let (mut output, mut errors, output_mib) = (Vec::new(), Output::new(limits::OUTPUT_BYTES_MAX), settings.output_mib);
+    let keep = |stream, bytes: &[u8]| {
+        match stream {
+            Stream::Out if output.len() + bytes.len() > (output_mib as usize) << 20 => {
+                return Err(io::Error::other(format!("it has printed more than {output_mib} MiB (output_mib)")));
+            }
+            Stream::Out => output.extend(bytes),
+            Stream::Err => errors.add(bytes),
+        }
+        Ok(())
+    };
+    // The launcher makes the process group. It is killed when this thread ends, so this must not be a blocking task's.
+    let script = Running::start(&mut command, Stream::Err).map_err(cannot)?;
+    let status = script.finish(body, settings.timeout.0, Leftovers::Kill, keep).await.map_err(cannot)?;
     let late =
-        |_| error(WorldErrorKind::Timeout, format!("{name} was killed after its timeout of {}", settings.timeout));
-    let printed = tokio::time::timeout(settings.timeout.0, script.talk(body, settings.output_mib)).await;
-    let printed = printed.map_err(late)?.map_err(cannot)?;
+        || error(WorldErrorKind::Timeout, format!("{name} was killed after its timeout of {}", settings.timeout));
+    let printed = Printed { output, errors: errors.text() };
     // Web servers ignore the exit code: that of a shell script is only that of its last command.
-    match script.0.wait().await.map_err(cannot)? {
+    match status.ok_or_else(late)? {
         status if status.code().is_none() => Err(error(WorldErrorKind::Other, format!("{name} ended by {status}"))),
         status if status.code() == Some(regrow_node::supervisor::NOT_RUN.into()) && printed.output.is_empty() => {
             tracing::warn!("cannot run {name}: {:?}", printed.errors.trim());
@@ -112,70 +118,4 @@ fn check(folder: &Path, name: &str) -> Result<(), WorldError> {
 fn is_open_to_all(script: &Path) -> bool {
     let mut modes = script.ancestors().map(|path| path.metadata().map_or(0, |it| it.mode())).enumerate();
     modes.any(|(level, mode)| mode & 0o002 != 0 && (level < 2 || mode & 0o1000 == 0))
-}
-
-/// A script and its process group, which ends with it.
-struct Script(Child);
-
-impl Script {
-    /// Writes the body and reads the output, until the script has ended.
-    async fn talk(&mut self, body: &[u8], output_mib: u32) -> io::Result<Printed> {
-        let (Some(mut input), Some(stdout), Some(mut stderr), Some(pid)) =
-            (self.0.stdin.take(), self.0.stdout.take(), self.0.stderr.take(), self.0.id())
-        else {
-            unreachable!("it has just been started with pipes");
-        };
-        let write = async move {
-            // It need not read its input.
-            let _ = input.write_all(body).await;
-            Ok(())
-        };
-        let (mut output, mut errors) = (Vec::new(), Output::new(limits::OUTPUT_BYTES_MAX));
-        let read_output = async {
-            let most = u64::from(output_mib) << 20;
-            let mut stdout = stdout.take(most + 1);
-            while stdout.read_buf(&mut output).await? > 0 {}
-            match output.len() as u64 > most {
-                true => Err(io::Error::other(format!("it has printed more than {output_mib} MiB (output_mib)"))),
-                false => Ok(()),
-            }
-        };
-        let read_errors = async {
-            let mut chunk = [0; 4096];
-            while let count @ 1.. = stderr.read(&mut chunk).await? {
-                errors.add(&chunk[..count]);
-            }
-            Ok(())
-        };
-        let process = Pidfd::of_child(pid)?;
-        let end = async {
-            process.ended().await;
-            // What it has left in the background would keep the pipes open.
-            self.kill();
-            Ok(())
-        };
-        let detached = async {
-            process.ended().await;
-            tokio::time::sleep(PIPES_WAIT_MAX).await;
-        };
-        tokio::select! {
-            biased;
-            closed = async { tokio::try_join!(write, read_output, read_errors, end) } => closed.map(drop)?,
-            () = detached => {}
-        }
-        Ok(Printed { output, errors: errors.text() })
-    }
-
-    /// Only until it is waited for: afterwards its id can be another process's.
-    fn kill(&self) {
-        if let Some(pid) = self.0.id() {
-            let _ = rustix::process::kill_process_group(regrow_node::signal::pid(pid), rustix::process::Signal::KILL);
-        }
-    }
-}
-
-impl Drop for Script {
-    fn drop(&mut self) {
-        self.kill();
-    }
 }

@@ -1,5 +1,6 @@
 //! A cluster with a connection to each of its nodes.
 
+use regrow_sys::error::with_causes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::topology::{Node, NodeId, Picture, Unheard, View};
 
-use super::error::{AdminError, Unfit, chain};
+use super::error::{AdminError, Unfit};
 
 /// How long between two looks at a cluster that should settle.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -89,7 +90,7 @@ impl Cluster {
                         views.entry(id).or_insert(view);
                     }
                     Err(error) => {
-                        silent.insert(address, chain(&error));
+                        silent.insert(address, with_causes(&error));
                     }
                 }
             }

@@ -1,5 +1,6 @@
 //! Makes a cluster of empty servers.
 
+use regrow_sys::error::with_causes;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::slot::Slot;
 use crate::topology::NodeId;
 
 use super::cluster::{Cluster, NodeEndpoint, view};
-use super::error::{AdminError, Unfit, chain};
+use super::error::{AdminError, Unfit};
 
 /// Looks whether each server can take part: it answers, has its cluster mode on, holds no keys and knows no other node.
 /// All that cannot are named at once.
@@ -23,7 +24,7 @@ pub async fn examine(dialer: &Dialer, servers: &[Address]) -> Result<(), AdminEr
         match objection(dialer, address).await {
             Ok(None) => {}
             Ok(Some(why)) => unfit.push(Unfit { address: address.clone(), why }),
-            Err(error) => silent.push(Unfit { address: address.clone(), why: chain(&error) }),
+            Err(error) => silent.push(Unfit { address: address.clone(), why: with_causes(&error) }),
         }
     }
     if !silent.is_empty() {

@@ -112,14 +112,3 @@ fn some(list: &[Address]) -> String {
 fn join(list: &[Unfit]) -> String {
     list.iter().map(|one| format!("{} ({})", one.address, one.why)).collect::<Vec<_>>().join(", ")
 }
-
-/// An error with its sources on one line.
-pub(crate) fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(inner) = source {
-        text = format!("{text}: {inner}");
-        source = inner.source();
-    }
-    text
-}

@@ -18,7 +18,7 @@ mod status;
 
 pub use cluster::Cluster;
 pub use create::{create, examine};
-pub(crate) use error::chain;
+
 pub use error::{AdminError, Unfit};
 pub use membership::Role;
 pub use promote::Force;

@@ -58,7 +58,7 @@ pub struct ShardFile {
 impl Manifest {
     /// A new one.
     pub(super) fn new(began_ms: u64, from: String, cluster: bool, shards: Vec<ShardFile>) -> Self {
-        let ended_ms = crate::migrate::options::now_ms();
+        let ended_ms = regrow_sys::clock::now_ms();
         Self { format: FORMAT, began: utc(began_ms), began_ms, ended_ms, from, cluster, shards }
     }
 

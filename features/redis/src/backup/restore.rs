@@ -232,7 +232,7 @@ impl Restore {
                 "use a target of Redis 7.4, Valkey 9 or newer",
             ));
         }
-        let run = format!("restore-{:x}-{:x}", crate::migrate::options::now_ms(), std::process::id());
+        let run = format!("restore-{:x}-{:x}", regrow_sys::clock::now_ms(), std::process::id());
         Ok(Self {
             partitions: Arc::new(Partitions::new(deployment.cluster(), &run)),
             who: Arc::new(ClientName::new(&run, &std::process::id().to_string())),

@@ -1,5 +1,6 @@
 //! A file's keys, handed to the tasks that work on them.
 
+use regrow_sys::clock::now_ms;
 use std::fs::File;
 use std::io::BufReader;
 use std::path::Path;
@@ -10,7 +11,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use crate::disk::DiskError;
-use crate::migrate::options::now_ms;
+
 use crate::rdb::{Fault, Key, Kind, Piece, RdbError, Reader, Record, RestoreSupport, Value};
 
 use super::error::BackupError;

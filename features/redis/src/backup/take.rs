@@ -1,5 +1,6 @@
 //! Takes a backup.
 
+use regrow_sys::clock::now_ms;
 use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -14,7 +15,7 @@ use tokio::task::JoinSet;
 use crate::admin::Cluster;
 use crate::disk::{DiskError, sync_folder};
 use crate::migrate::deployment::{Deployment, Shard};
-use crate::migrate::options::now_ms;
+
 use crate::migrate::progress::Progress;
 use crate::migrate::{MigrateError, snapshot};
 use crate::replication::{Begin, attach_for_snapshot};

@@ -1,5 +1,6 @@
 //! `regrow redis backup`.
 
+use regrow_text::{columns, size};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,7 +11,6 @@ use crate::migrate::run::Speed;
 use super::access::{Access, ServerOrCluster};
 use super::failure::{Exit, Failure};
 use super::io::Io;
-use super::table::{bytes, columns};
 
 /// Arguments of `backup`.
 #[derive(Debug, clap::Args)]
@@ -67,7 +67,7 @@ pub(super) async fn run(args: Args, io: &mut Io) -> Result<Exit, Failure> {
                 taken = &mut taking => break taken,
                 () = tokio::time::sleep(SHOW_EVERY) => {
                     let come: u64 = progress.status().feeds.iter().map(|feed| feed.snapshot_bytes).sum();
-                    io.over(&format!("{} received, {}/s", bytes(come), bytes(speed.of(come) as u64)));
+                    io.over(&format!("{} received, {}/s", size(come), size(speed.of(come) as u64)));
                 }
             }
         }
@@ -79,11 +79,11 @@ pub(super) async fn run(args: Args, io: &mut Io) -> Result<Exit, Failure> {
         rows.extend(manifest.shards.iter().map(|shard| {
             let keys: u64 = shard.found.keys.values().sum();
             let expiring = shard.found.expiring.to_string();
-            vec![shard.file.clone(), shard.address.clone(), keys.to_string(), expiring, bytes(shard.found.bytes)]
+            vec![shard.file.clone(), shard.address.clone(), keys.to_string(), expiring, size(shard.found.bytes)]
         }));
         let seconds = manifest.ended_ms.saturating_sub(manifest.began_ms) as f64 / 1000.0;
         let keys: u64 = manifest.keys().values().sum();
-        let size = bytes(manifest.bytes());
+        let size = size(manifest.bytes());
         let mut text = columns(&rows)
             + &format!("{} has {keys} keys, {size}, verified, in {seconds:.1} s", args.to.display());
         if let Some((count, key)) = manifest.module_keys() {
@@ -101,7 +101,7 @@ fn shown(survey: &Survey) -> String {
     let mut rows = vec![["MASTER", "VERSION", "SLOTS", "KEYS", "MEMORY"].map(str::to_owned).to_vec()];
     for ((shard, version), (keys, memory)) in survey.shards.iter().zip(&survey.versions).zip(&survey.sizes) {
         let slots = shard.slots.to_string();
-        rows.push(vec![shard.address.to_string(), version.clone(), slots, keys.to_string(), bytes(*memory)]);
+        rows.push(vec![shard.address.to_string(), version.clone(), slots, keys.to_string(), size(*memory)]);
     }
     columns(&rows)
 }

@@ -1,5 +1,6 @@
 //! `regrow redis create`.
 
+use regrow_text::columns;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -12,7 +13,6 @@ use crate::plan::{self, CreatePlan};
 use super::access::{Access, Confirmation};
 use super::failure::{Exit, Failure};
 use super::io::Io;
-use super::table::columns;
 
 /// Arguments of `create`.
 #[derive(Debug, clap::Args)]

@@ -1,7 +1,8 @@
 //! `regrow redis drill`.
 
+use crate::cli::migrate::unique_id;
+use regrow_text::columns;
 use std::path::PathBuf;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::admin::Cluster;
 use crate::drill::{Drill, DrillReport, Fault, FaultCommands, Limits, LoadPlan, html};
@@ -11,7 +12,6 @@ use crate::topology::{Node, NodeId};
 use super::access::{Access, ClusterNodes, find, name, require_healthy};
 use super::failure::{Exit, Failure};
 use super::io::Io;
-use super::table::columns;
 
 /// Arguments of `drill`.
 #[derive(Debug, clap::Args)]
@@ -155,10 +155,4 @@ fn targets(args: &Args, cluster: &Cluster) -> Result<Vec<Target>, Failure> {
     slots.sort_unstable();
     slots.truncate(if args.each_master { usize::MAX } else { 1 });
     Ok(slots.into_iter().map(Target::MasterOf).collect())
-}
-
-/// A unique ID for this drill, from the time and the process ID.
-fn unique_id() -> String {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    format!("{:x}-{:x}", now.as_nanos(), std::process::id())
 }

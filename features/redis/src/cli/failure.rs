@@ -226,6 +226,6 @@ impl Failure {
 
     /// The error and its causes on one line.
     pub fn message(&self) -> String {
-        crate::admin::chain(self)
+        regrow_sys::error::with_causes(self)
     }
 }

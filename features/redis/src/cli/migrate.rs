@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use crate::compare::Extent;
 use crate::migrate::MigrateError;
@@ -213,7 +213,7 @@ async fn patiently<T>(
         match attempt().await {
             Err(MigrateError::Server(error)) if error.retryable() && since.elapsed() < patience => {
                 if !told {
-                    io.say(&format!("waiting: {}", crate::admin::chain(&error)));
+                    io.say(&format!("waiting: {}", regrow_sys::error::with_causes(&error)));
                     told = true;
                 }
                 tokio::time::sleep(PAUSE).await;
@@ -373,7 +373,7 @@ async fn work(args: &Args, hand: MigrationHandle, crossing: ReverseSetup, io: &m
             .map(|report| Done { verdict, cut_over: Some(report), crossing }),
     };
     if !args.once && !args.cut_over {
-        let said = done.as_ref().map_err(|error| crate::admin::chain(error));
+        let said = done.as_ref().map_err(|error| regrow_sys::error::with_causes(error));
         let said = said.map(|done| (done.cut_over.as_ref(), done.verdict.as_ref()));
         request::answer(&args.state, &Answer::of("cut over", said))?;
     }
@@ -485,6 +485,6 @@ async fn counted(
 
 /// A unique ID for this migration, from the time and the process ID.
 pub(super) fn unique_id() -> String {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let now = regrow_sys::clock::since_epoch();
     format!("{:x}{:x}", now.as_nanos(), std::process::id())
 }

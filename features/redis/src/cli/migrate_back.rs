@@ -1,11 +1,10 @@
 //! `regrow redis migrate` after a cut-over with `--way-back`.
 
-use crate::migrate::MigrateError;
 use crate::migrate::cut_over::{CutOver, CutOverReport};
 use crate::migrate::options::Options;
-use crate::migrate::reverse;
 use crate::migrate::run::{Migration, MigrationHandle, SourceAndTarget};
 use crate::migrate::verify::Comparison;
+use crate::migrate::{MigrateError, reverse};
 use crate::replication::Feed;
 
 use super::failure::{Exit, Failure};
@@ -106,7 +105,7 @@ async fn work(args: &Args, hand: MigrationHandle, io: &mut Io) -> Result<(Outcom
             Request::Back(plan) => match go_back(args, &hand, &plan, io).await {
                 Ok(outcome) => return Ok((outcome, true)),
                 Err(error) => {
-                    let said = Err(crate::admin::chain(&error));
+                    let said = Err(regrow_sys::error::with_causes(&error));
                     request::answer(&args.state, &Answer::of("back", said))?;
                     return Err(error);
                 }

@@ -1,5 +1,6 @@
 //! The output of `regrow redis migrate`.
 
+use regrow_text::{columns, size};
 use std::time::{Duration, Instant};
 
 use crate::migrate::audit::{Audit, Master, Weight};
@@ -8,7 +9,6 @@ use crate::migrate::run::Speed;
 use crate::migrate::verify::Comparison;
 
 use super::io::Io;
-use super::table::{bytes, columns};
 
 /// Width of the bar.
 const BAR: usize = 24;
@@ -60,11 +60,11 @@ fn line(status: &Status, keys_per_second: f64, writes_per_second: f64) -> String
     let (lag, wait) = if status.by_scan {
         (format!("{lag} keys"), "found or changed wait")
     } else {
-        (bytes(lag), "of live writes wait")
+        (size(lag), "of live writes wait")
     };
     let stage = feeds.iter().map(|feed| feed.stage).min().unwrap_or(Stage::Taking);
     let mut text = match stage {
-        Stage::Taking => format!("taking the snapshot: {}", bytes(sum(|feed| feed.snapshot_bytes))),
+        Stage::Taking => format!("taking the snapshot: {}", size(sum(|feed| feed.snapshot_bytes))),
         Stage::Loading => {
             let (done, all) = (sum(|feed| feed.loaded_keys), sum(|feed| feed.snapshot_keys));
             let left = all.saturating_sub(done) as f64 / keys_per_second.max(1.0);
@@ -123,9 +123,9 @@ fn row(side: &str, master: &Master) -> Vec<String> {
         master.version.clone(),
         master.keys.values().sum::<u64>().to_string(),
         if databases.is_empty() { "-".to_owned() } else { databases.join(",") },
-        bytes(master.memory),
-        if master.memory_max == 0 { "none".to_owned() } else { bytes(master.memory_max) },
-        bytes(master.backlog),
+        size(master.memory),
+        if master.memory_max == 0 { "none".to_owned() } else { size(master.memory_max) },
+        size(master.backlog),
         master.functions.to_string(),
     ]
 }

@@ -26,7 +26,6 @@ mod restore;
 mod slot_moves;
 mod status;
 mod switch;
-mod table;
 mod tls;
 mod upgrade;
 

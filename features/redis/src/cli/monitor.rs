@@ -1,5 +1,6 @@
 //! `regrow redis monitor`.
 
+use regrow_sys::error::with_causes;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
-use crate::admin::chain;
 use crate::monitor::{Report, look, metrics};
 use crate::proxy::http::{Answer, read, write};
 
@@ -98,7 +98,7 @@ impl Watch {
         {
             return Arc::clone(look);
         }
-        let fresh = Arc::new(look(&self.dialer, &self.seeds).await.map_err(|error| chain(&error)));
+        let fresh = Arc::new(look(&self.dialer, &self.seeds).await.map_err(|error| with_causes(&error)));
         *last = Some((Instant::now(), Arc::clone(&fresh)));
         fresh
     }
@@ -135,7 +135,7 @@ fn shown(report: &Report) -> String {
     for node in &report.nodes {
         let lag = match (node.linked, node.lag_bytes) {
             (Some(false), _) => "disconnected".to_owned(),
-            (_, Some(lag)) => super::table::bytes(lag),
+            (_, Some(lag)) => regrow_text::size(lag),
             _ => String::new(),
         };
         rows.push(vec![
@@ -143,13 +143,13 @@ fn shown(report: &Report) -> String {
             node.role.to_owned(),
             if node.role == "master" { node.slots.to_string() } else { String::new() },
             node.keys.to_string(),
-            super::table::bytes(node.memory_bytes),
+            regrow_text::size(node.memory_bytes),
             node.clients.to_string(),
             lag,
             node.version.clone(),
         ]);
     }
-    let mut text = super::table::columns(&rows);
+    let mut text = regrow_text::columns(&rows);
     report.problems.iter().for_each(|problem| text += &format!("problem: {problem}\n"));
     text += if report.healthy { "healthy\n" } else { "not healthy\n" };
     text

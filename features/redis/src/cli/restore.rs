@@ -1,5 +1,6 @@
 //! `regrow redis restore`.
 
+use regrow_text::size;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,7 +11,6 @@ use super::access::{Access, Compare, Confirmation, ServerOrCluster};
 use super::failure::{Exit, Failure};
 use super::io::Io;
 use super::migrate::database;
-use super::table::bytes;
 
 /// Arguments of `restore`.
 #[derive(Debug, clap::Args)]
@@ -80,7 +80,7 @@ pub(super) async fn run(args: Args, io: &mut Io) -> Result<Exit, Failure> {
         "backup of {}, started {}: {keys} keys, {} in {} file(s), verified\nto {}: {} master(s), {} keys",
         manifest.from,
         manifest.began,
-        bytes(total),
+        size(total),
         manifest.shards.len(),
         to,
         restore.masters,
@@ -201,7 +201,7 @@ impl Line {
         format!(
             "{percent} %, {} keys {what}, {keys:.0} keys/s, {}/s, {left:.0} s left",
             progress.keys,
-            bytes(speed as u64)
+            size(speed as u64)
         )
     }
 }

@@ -1,5 +1,6 @@
 //! Moves slots, for all commands that do so.
 
+use regrow_text::columns;
 use std::time::{Duration, Instant};
 
 use crate::admin::{Cluster, MoveLimits, MovedSlots, Progress};
@@ -9,7 +10,6 @@ use crate::topology::NodeId;
 use super::access::{Access, Confirmation, name};
 use super::failure::Failure;
 use super::io::Io;
-use super::table::columns;
 
 /// Size of the batches in which keys are moved.
 #[derive(Debug, Clone, Copy, clap::Args)]

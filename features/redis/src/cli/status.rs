@@ -1,11 +1,11 @@
 //! `regrow redis status`.
 
 use crate::admin::{NodeStatus, Status};
+use regrow_text::{columns, size};
 
 use super::access::{Access, ClusterNodes};
 use super::failure::{Exit, Failure};
 use super::io::Io;
-use super::table::{bytes, columns};
 
 /// Arguments of `status`.
 #[derive(Debug, clap::Args)]
@@ -45,7 +45,7 @@ fn shown(status: &Status) -> String {
 fn row(node: &NodeStatus, role: &str, indent: &str, slots: String, ranges: String) -> Vec<String> {
     let lag = match (node.linked, node.lag_bytes) {
         (Some(false), _) => "disconnected".to_owned(),
-        (Some(true), Some(lag)) => bytes(lag),
+        (Some(true), Some(lag)) => size(lag),
         _ => String::new(),
     };
     vec![
@@ -54,7 +54,7 @@ fn row(node: &NodeStatus, role: &str, indent: &str, slots: String, ranges: Strin
         role.to_owned(),
         slots,
         node.keys.to_string(),
-        bytes(node.memory_bytes),
+        size(node.memory_bytes),
         node.clients.to_string(),
         node.epoch.to_string(),
         lag,

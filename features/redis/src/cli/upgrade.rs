@@ -134,7 +134,7 @@ pub(super) async fn run(args: Args, io: &mut Io) -> Result<Exit, Failure> {
                 io.say(&line);
             }
             if json {
-                io.data(json, &outcome(false, &reports, Some(crate::admin::chain(&error))), String::new)?;
+                io.data(json, &outcome(false, &reports, Some(regrow_sys::error::with_causes(&error))), String::new)?;
             }
             Err(error.into())
         }
@@ -164,7 +164,7 @@ fn shown(cluster: &Cluster, plan: &UpgradePlan, journal: Option<&Journal>) -> St
 }
 
 fn ago(began_s: u64) -> String {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs();
+    let now = regrow_sys::clock::since_epoch().as_secs();
     let seconds = now.saturating_sub(began_s);
     match seconds {
         0..120 => format!("started {seconds} s ago"),
@@ -206,7 +206,7 @@ async fn situation(cluster: &mut Cluster, state: &State) -> Vec<String> {
         }
     }
     match looked {
-        Err(error) => lines.push(format!("now: {}", crate::admin::chain(&error))),
+        Err(error) => lines.push(format!("now: {}", regrow_sys::error::with_causes(&error))),
         Ok(()) => match picture.problems().as_slice() {
             [] => lines.push("now: the cluster is healthy".to_owned()),
             problems => lines.extend(problems.iter().map(|problem| format!("now: {problem}"))),

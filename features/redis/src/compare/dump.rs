@@ -47,7 +47,7 @@ pub(crate) fn unequal(one: &Bytes, other: &Bytes) -> Option<Unequal> {
         (Ok(a), Ok(b)) if a.kind != b.kind => Unequal::Type(a.kind, b.kind),
         (Ok(a), Ok(b)) if a.count != b.count => Unequal::Count(a.kind, a.count, b.count),
         (Ok(a), Ok(_)) => Unequal::Elements(a.kind, a.count),
-        (Err(error), _) | (_, Err(error)) => Unequal::Unreadable(crate::admin::chain(&error)),
+        (Err(error), _) | (_, Err(error)) => Unequal::Unreadable(regrow_sys::error::with_causes(&error)),
     })
 }
 

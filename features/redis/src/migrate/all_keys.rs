@@ -1,5 +1,6 @@
 //! Goes through all keys of the target: removes those that are gone from the source, and changes deferred expiries.
 
+use regrow_sys::clock::now_ms;
 use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
@@ -14,7 +15,8 @@ use super::client::{ReliableClient, Request};
 use super::deferred_expiry::{DEFERRAL_MS, FIELD_DEFERRAL_MS, actual_expiry, defer, is_deferred};
 use super::error::MigrateError;
 use super::load::{in_db, value};
-use super::options::{NEAR_MS, Shared, now_ms};
+use super::options::{NEAR_MS, Shared};
+
 use super::progress::shown;
 use super::scan::Scan;
 use super::snapshot;

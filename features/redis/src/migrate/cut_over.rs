@@ -2,6 +2,7 @@
 //!
 //! Everything that takes long is done before the pause. If something fails before the switch, the pause ends and the migration goes on.
 
+use regrow_sys::clock::now_ms;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::{Arc, PoisonError};
@@ -16,7 +17,8 @@ use crate::compare::Extent;
 use crate::proxy::AdminClient;
 
 use super::error::MigrateError;
-use super::options::{Keys, now_ms};
+use super::options::Keys;
+
 use super::reverse::{ReverseSetup, SwitchPoint, Switched, send_away, switch};
 use super::run::MigrationHandle;
 use super::verify::{Comparison, Verifier};
@@ -158,7 +160,7 @@ impl MigrationHandle {
                 reverse.map_or(Ok(()), |reverse| reverse.end(false))?;
                 Err(error.into())
             }
-            Switched::Unknown(error) => Err(MigrateError::SwitchUnknown(crate::admin::chain(&error))),
+            Switched::Unknown(error) => Err(MigrateError::SwitchUnknown(regrow_sys::error::with_causes(&error))),
         }
     }
 

@@ -235,12 +235,12 @@ impl FeedJournal {
 
     /// Keys to be copied again, by database of the source.
     pub fn recopy(&self) -> BTreeSet<(u32, Bytes)> {
-        self.recopy.iter().filter_map(|(db, name)| Some((*db, unhex(name)?))).collect()
+        self.recopy.iter().filter_map(|(db, name)| Some((*db, hex::decode(name).ok().map(Bytes::from)?))).collect()
     }
 
     /// Notes the keys to be copied again in the place of those before. Whether there is one that was not noted.
     pub fn set_recopy<'a>(&mut self, keys: impl Iterator<Item = (u32, &'a Bytes)>) -> bool {
-        let before = std::mem::replace(&mut self.recopy, keys.map(|(db, name)| (db, hex(name))).collect());
+        let before = std::mem::replace(&mut self.recopy, keys.map(|(db, name)| (db, hex::encode(name))).collect());
         !self.recopy.is_subset(&before)
     }
 
@@ -248,14 +248,6 @@ impl FeedJournal {
     pub fn save(&self, folder: &Path) -> Result<(), MigrateError> {
         Ok(replace_json(&folder.join("journal.json"), self)?)
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    hex::encode(bytes)
-}
-
-fn unhex(text: &str) -> Option<Bytes> {
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! write is applied before the snapshot is complete. A piece of a long value must not be repeated, so it is sent with a checkpoint. The
 //! journal stores how much is known to be on the target, and on a replica of it where there are replicas.
 
+use regrow_sys::clock::now_ms;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
@@ -21,7 +22,8 @@ use crate::rebuild::{Dialect, Rebuild};
 use super::client::{Answer, Checkpoint, ReliableClient, Request};
 use super::deferred_expiry::{defer, defer_field};
 use super::error::MigrateError;
-use super::options::{Shared, now_ms};
+use super::options::Shared;
+
 use super::partition::{Partition, own};
 use super::progress::shown;
 use super::snapshot;

@@ -6,6 +6,8 @@
 //! had confirmed.
 
 use regrow_backoff::Backoff;
+use regrow_sys::clock::now_ms;
+use regrow_sys::file::if_exists;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +29,8 @@ use super::error::MigrateError;
 use super::journal::{FeedJournal, FeedStage};
 use super::live::{Applier, checkpoint_name, checkpoint_value, partitions_of};
 use super::load::{Loaded, load};
-use super::options::{Shared, now_ms};
+use super::options::Shared;
+
 use super::progress::{Progress, Stage};
 use super::snapshot::take;
 use super::watermark::Watermarks;
@@ -106,12 +109,12 @@ impl ReplicationFeed {
                             return Err(MigrateError::refused(
                                 format!(
                                     "the source has broken off its snapshot {BROKEN_MAX} times, each time after {come} bytes or less: {}",
-                                    crate::admin::chain(&error)
+                                    regrow_sys::error::with_causes(&error)
                                 ),
                                 "the source's log says why; when that is put right, run the same command again",
                             ));
                         }
-                        self.shared.progress.waiting(Some(crate::admin::chain(&error)));
+                        self.shared.progress.waiting(Some(regrow_sys::error::with_causes(&error)));
                         self.pause(broken.pause(self.shared.options.patience)).await?;
                         continue;
                     }
@@ -172,10 +175,7 @@ impl ReplicationFeed {
     /// Removes the snapshot, a copy of all data.
     fn forget_snapshot(&self) -> Result<(), MigrateError> {
         let path = self.snapshot();
-        match std::fs::remove_file(&path) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(MigrateError::disk(path)(error)),
-            _ => Ok(()),
-        }
+        if_exists(std::fs::remove_file(&path)).map(drop).map_err(MigrateError::disk(path))
     }
 
     /// Takes a snapshot, and forgets what was before it.
@@ -349,7 +349,7 @@ impl Shard {
                 MigrateError::Refused { .. } => since.elapsed() < Duration::from_secs(60),
                 _ => false,
             };
-            let why = crate::admin::chain(&error);
+            let why = regrow_sys::error::with_causes(&error);
             if !passes {
                 return Err(error);
             }
@@ -398,7 +398,7 @@ impl Follower {
             progress.feed(self.index, |feed| feed.linked = false);
             match ended {
                 Err(MigrateError::Replication(error)) if error.retryable() => {
-                    progress.waiting(Some(format!("the source: {}", crate::admin::chain(&error))));
+                    progress.waiting(Some(format!("the source: {}", regrow_sys::error::with_causes(&error))));
                 }
                 Err(error) => return Err(error),
                 Ok(()) => return Ok(None),

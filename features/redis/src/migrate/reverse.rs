@@ -9,6 +9,7 @@
 //! - The old deployment's expiries are deferred like those of any target, before they are due. Keys whose expiry was near when the pause
 //!   began are copied again instead.
 
+use regrow_sys::clock::now_ms;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -29,7 +30,8 @@ use super::deployment::Deployment;
 use super::error::MigrateError;
 use super::journal::{FeedJournal, FeedStage, Journal, State, save};
 use super::live::{KEPT_MAX, checkpoint_name, checkpoint_value, partitions_of};
-use super::options::{Keys, NEAR_MS, Options, Shared, now_ms};
+use super::options::{Keys, NEAR_MS, Options, Shared};
+
 use super::partition::Partition;
 use super::release::Release;
 use super::replication_feed::Task;
@@ -248,7 +250,7 @@ pub(super) async fn crossed(journal: &Journal) -> Result<bool, MigrateError> {
         Ok(status) if same(&status.to, &journal.to) => Ok(true),
         Ok(status) if same(&status.to, &journal.from) => Ok(false),
         Ok(status) => Err(unknown(format!("it goes to {}", status.to))),
-        Err(error) => Err(unknown(crate::admin::chain(&error))),
+        Err(error) => Err(unknown(regrow_sys::error::with_causes(&error))),
     }
 }
 

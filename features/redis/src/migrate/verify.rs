@@ -4,6 +4,7 @@
 //! Live writes go on meanwhile, so a difference counts only if it is stable: the source's value was the same before and after the
 //! target's was read, and the target had applied all that the source had written before the first reading.
 
+use regrow_sys::clock::now_ms;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -23,7 +24,8 @@ use super::error::MigrateError;
 use super::expiry_query::ExpiryQuery;
 use super::live::{Seen, read_at};
 use super::load::{in_db, value};
-use super::options::{Shared, now_ms};
+use super::options::Shared;
+
 use super::progress::shown;
 use super::scan::{Scan, polite_batch, polite_batch_bytes};
 

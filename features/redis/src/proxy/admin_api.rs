@@ -12,6 +12,7 @@
 //!
 //! What changes anything is on the Unix socket only, which its mode keeps for one user.
 
+use regrow_sys::error::with_causes;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -24,8 +25,6 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, UnixListener, UnixStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
-
-use crate::admin::chain;
 
 use super::control::{Control, ControlError, Switched};
 use super::http::{Answer, Request, read, write};
@@ -157,7 +156,7 @@ async fn answer(request: &Request, control: &Arc<Control>, trusted: bool) -> Ans
                         ControlError::Paused | ControlError::NotPaused => 409,
                         ControlError::Gone => 500,
                     };
-                    Answer::error(code, &chain(&error))
+                    Answer::error(code, &with_causes(&error))
                 }
             }
         }

@@ -1,5 +1,6 @@
 //! The backend, for one thread of the proxy: the slot map, the connections, and the commands that are sent again.
 
+use regrow_sys::error::with_causes;
 use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, VecDeque};
 use std::rc::Rc;
@@ -12,7 +13,6 @@ use regrow_redis_client::url::Endpoint;
 use tokio::sync::Notify;
 use tokio::time::{Instant, interval, sleep, sleep_until};
 
-use crate::admin::chain;
 use crate::slot::Slot;
 
 use super::backend_info::{BackendInfo, refresh};
@@ -375,7 +375,7 @@ impl Drop for Dedicated {
 }
 
 fn broken_text(sent: bool, why: &ServerError) -> String {
-    let why = chain(why).replace(['\r', '\n'], " ");
+    let why = with_causes(why).replace(['\r', '\n'], " ");
     if sent {
         format!("-ERR regrow: {why}; whether the command was carried out is unknown\r\n")
     } else {

@@ -1,5 +1,6 @@
 //! Connects to a backend and finds out its masters, its commands and its version.
 
+use regrow_sys::error::with_causes;
 use std::sync::Arc;
 
 use regrow_redis_client::address::Address;
@@ -10,7 +11,6 @@ use regrow_redis_client::sentinel;
 use regrow_redis_client::tls::Tls;
 use regrow_redis_client::url::{Endpoint, Url};
 
-use crate::admin::chain;
 use crate::topology::View;
 
 use super::command_table::CommandTable;
@@ -69,12 +69,12 @@ pub(crate) async fn open(url: &Url, tls: Option<&Tls>, limits: &Arc<Limits>) -> 
     let mut why = Vec::new();
     let candidates = match candidates(url, &connector).await {
         Ok(candidates) => candidates,
-        Err(error) => return Err(OpenError::Unusable { url: url.to_string(), why: chain(&error) }),
+        Err(error) => return Err(OpenError::Unusable { url: url.to_string(), why: with_causes(&error) }),
     };
     for address in candidates {
         match inspect(url, &connector, &address).await {
             Ok(info) => return Ok(info),
-            Err(error) => why.push(chain(&error)),
+            Err(error) => why.push(with_causes(&error)),
         }
     }
     Err(OpenError::Unusable { url: url.to_string(), why: why.join("; ") })

@@ -142,7 +142,7 @@ impl Control {
         let known = info.map.known().to_vec();
         let map = refresh(&info.url, &info.connector, info.cluster, &known, 0)
             .await
-            .map_err(|error| crate::admin::chain(&error))?;
+            .map_err(|error| regrow_sys::error::with_causes(&error))?;
         if let Some(slot) = crate::slot::Slot::all().find(|slot| map.owner(*slot).is_none()) {
             return Err(format!("nobody serves slot {slot}"));
         }
@@ -152,7 +152,7 @@ impl Control {
             info.connector
                 .connect(address, super::server_connection::Proto::Two)
                 .await
-                .map_err(|error| crate::admin::chain(&error))?;
+                .map_err(|error| regrow_sys::error::with_causes(&error))?;
         }
         Ok(())
     }

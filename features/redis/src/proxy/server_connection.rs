@@ -95,11 +95,11 @@ impl Connector {
         };
         let (stream, input) = connected.into_parts();
         let (reader, writer): (Reader, Writer) = match stream {
-            Stream::Plain(stream) => {
+            Stream::Left(stream) => {
                 let (reader, writer) = stream.into_split();
                 (Box::new(reader), Box::new(writer))
             }
-            Stream::Tls(stream) => {
+            Stream::Right(stream) => {
                 let (reader, writer) = tokio::io::split(stream);
                 (Box::new(reader), Box::new(writer))
             }

@@ -1,5 +1,6 @@
 //! Starts a proxy and takes its clients in.
 
+use crate::proxy::admin_api::admin;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -9,7 +10,7 @@ use std::time::Duration;
 
 use regrow_redis_client::tls::Tls;
 use regrow_redis_client::url::Url;
-use tokio::net::{TcpListener, TcpStream, UnixListener};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::LocalSet;
 
@@ -160,10 +161,6 @@ impl Drop for Proxy {
             let _ = std::fs::remove_file(path);
         }
     }
-}
-
-async fn admin(listener: UnixListener, control: Arc<Control>) {
-    admin_api::admin(listener, control).await;
 }
 
 async fn accept(listener: TcpListener, control: Arc<Control>) {

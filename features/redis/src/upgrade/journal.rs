@@ -2,6 +2,7 @@
 //!
 //! Shape: a folder with a `lock` that one process holds, and `journal.json`, which is there while an upgrade is not over.
 
+use regrow_sys::file::if_exists;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -58,7 +59,7 @@ pub struct State {
 impl Journal {
     /// A new upgrade, begun now.
     pub fn new(command: String, masters: BTreeSet<NodeId>) -> Self {
-        let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+        let now = regrow_sys::clock::since_epoch();
         Self { version: VERSION, began_s: now.as_secs(), command, masters, done: BTreeMap::new(), current: None }
     }
 }
@@ -97,12 +98,8 @@ impl State {
 
     /// The upgrade is over.
     pub fn clear(&self) -> Result<(), DiskError> {
-        match fs::remove_file(&self.path) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                Err(DiskError { path: self.path.clone(), source: error })
-            }
-            _ => self.path.parent().map_or(Ok(()), sync_folder),
-        }
+        if_exists(fs::remove_file(&self.path)).map_err(DiskError::at(&self.path))?;
+        self.path.parent().map_or(Ok(()), sync_folder)
     }
 }
 

@@ -497,7 +497,7 @@ impl Run<'_> {
     }
 
     async fn seen(&self, current: &Current) -> Result<Seen, StepError> {
-        let waits = |error: Error| Seen::Waits(crate::admin::chain(&error));
+        let waits = |error: Error| Seen::Waits(regrow_sys::error::with_causes(&error));
         let mut link = match self.dialer.connect(&current.address).await {
             Ok(link) => link,
             Err(error) => return Ok(waits(error)),

@@ -9,6 +9,7 @@ pub(crate) mod migrator;
 pub(crate) mod relay;
 pub(crate) mod writers;
 
+use regrow_testing::Process;
 use std::io::{BufRead, BufReader};
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -33,9 +34,9 @@ pub(crate) fn redis_six() -> PathBuf {
 
 /// A running server.
 pub(crate) struct Server {
+    child: Process,
     pub(crate) address: Address,
     program: PathBuf,
-    child: Child,
     folder: TempDir,
     settings: Vec<String>,
 }
@@ -74,7 +75,7 @@ impl Server {
             match spawn(program, &folder, &all) {
                 Ok(child) => {
                     let (address, program) = (Address::new(host, port), program.to_owned());
-                    return Ok(Self { address, program, child, folder, settings: all });
+                    return Ok(Self { address, program, child: Process(child), folder, settings: all });
                 }
                 Err(error) => last = error.to_string(),
             }
@@ -109,7 +110,7 @@ impl Server {
     /// Starts it again with its folder and ports.
     pub(crate) fn restart(&mut self) -> Result<()> {
         self.kill().ok();
-        self.child = spawn(&self.program, &self.folder, &self.settings)?;
+        self.child = Process(spawn(&self.program, &self.folder, &self.settings)?);
         Ok(())
     }
 
@@ -136,13 +137,6 @@ impl Server {
             .args(words)
             .output()?;
         Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -8,6 +8,7 @@ use regrow_model::process::Process;
 use regrow_model::secret::{SecretVariable, SecretVersion};
 use regrow_model::spec::{Provider, Volume};
 use regrow_model::{InstanceId, Workload, desired};
+use regrow_render::absolute;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -122,18 +123,4 @@ fn given(id: &InstanceId, port: u16, address: &str) -> BTreeMap<&'static str, St
         ("GROUP", id.group.to_string()),
         ("SLOT", id.slot.to_string()),
     ])
-}
-
-/// `./a/../b` in `/srv` is `/srv/b`: Docker takes no path with dots in it.
-fn absolute(root: &str, path: &str) -> String {
-    let mut parts: Vec<&str> = Vec::new();
-    let whole = if path.starts_with('/') { path.to_owned() } else { format!("{root}/{path}") };
-    for part in whole.split('/') {
-        match part {
-            "" | "." => {}
-            ".." => drop(parts.pop()),
-            part => parts.push(part),
-        }
-    }
-    format!("/{}", parts.join("/"))
 }

@@ -77,13 +77,7 @@ impl<'a> Texts<'a> {
 
 /// A value as a part of a URL (RFC 3986 §2.1).
 pub(super) fn percent(value: &str) -> String {
-    let mut out = String::with_capacity(value.len());
-    for byte in value.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => out.push(char::from(byte)),
-            _ => out.push_str(&format!("%{byte:02X}")),
-        }
-    }
+    let out = regrow_text::url::escaped(value);
     // A whole segment of dots would be a way up.
     if out.bytes().all(|b| b == b'.') { out.replace('.', "%2E") } else { out }
 }

@@ -2,6 +2,7 @@
 
 use regrow_model::run::{AnsibleTask, Inventory};
 use regrow_model::{Standing, View};
+use regrow_text::url::host_of;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The name that stands for every host.
@@ -23,12 +24,6 @@ pub fn catalog(view: &View) -> Inventory {
         groups.insert(service.as_str().replace('-', "_"), members.into_iter().collect());
     }
     Inventory::Catalog { hosts, groups }
-}
-
-/// `IP:PORT` without the port.
-fn host_of(address: &str) -> &str {
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    host.trim_start_matches('[').trim_end_matches(']')
 }
 
 /// The hosts that a limit leaves of an inventory, as far as they are known; no limit leaves all.

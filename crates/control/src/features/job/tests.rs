@@ -6,9 +6,10 @@ use super::queue::{Queue, Share, slot_key};
 use super::schedule::{self, Fired};
 use super::why::{Around, waits};
 use super::{OrderError, RunRequest};
+use crate::world::name;
 use regrow_model::run::{Inventory, ModuleArgs, Order, Play, Run, RunResult, Slot, State, Task, Worker};
 use regrow_model::spec::{Down, OnLoss, Retry};
-use regrow_model::{CauseId, Name, Revision, RunId, Time, View, desired, key::Record};
+use regrow_model::{CauseId, Revision, RunId, Time, View, desired, key::Record};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,10 +17,6 @@ use std::time::Duration;
 
 const NOW: Time = Time(1_000_000);
 const ALONE: Share = Share { index: 0, of: 1, others: false };
-
-fn name(text: &str) -> Name {
-    Name::new(text).expect("a name")
-}
 
 fn view(spec: Value) -> View {
     let mut view = View::default();

@@ -8,6 +8,7 @@ use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::Member;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::{Entry, InstanceId, Name, Plan, Standing, Time, View};
+use regrow_text::counted;
 
 /// What the leader should record of nodes that are gone.
 pub fn confirm(view: &View, now: Time) -> Plan {
@@ -38,7 +39,7 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
     let mut hold = |what: String, rule, why| {
         plan.held.push(Held { object: object(name), what, rule, why, until: None });
     };
-    let replace = || format!("replace {} of {name}", counted(instances));
+    let replace = || format!("replace {} of {name}", counted(instances, "instance"));
     let gone = failed || !leased && member.confirmed.is_some();
     if gone && !seen && !view.is_restarting(name) && serving(view, name).next().is_some() {
         match doubt.why() {
@@ -86,7 +87,7 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
         let next = Member { confirmed: Some(now), ..Member::clone(member) };
         let changes = vec![Change::Put(Record::Member(name.clone(), Box::new(next)))];
         let gossip = if failed { "gossip reports it as failed" } else { "it has left gossip" };
-        let follows = if moving > 0 { format!("; replacing {}", counted(moving)) } else { String::new() };
+        let follows = if moving > 0 { format!("; replacing {}", counted(moving, "instance")) } else { String::new() };
         let message = format!("failed: {gossip}, and its lease in the store has expired{follows}");
         let mut planned = record(object(name), changes, format!("{name} is {message}"), &member.cause);
         // A node that has left with nothing to replace is no failure: retired machines do that all the time.
@@ -97,8 +98,4 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
         planned.given.push(Key::Node(name.clone()));
         plan.actions.push(planned);
     }
-}
-
-fn counted(instances: usize) -> String {
-    format!("{instances} instance{}", if instances == 1 { "" } else { "s" })
 }

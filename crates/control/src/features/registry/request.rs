@@ -4,8 +4,9 @@ use super::edit::{Edit, check_not_instance, check_size};
 use super::error::RegistryError;
 use super::node::{AGENT_CHECK, Node, has_agent};
 use super::{CheckRef, Streak};
+use regrow_model::limits::truncated_output;
 use regrow_model::registry::{Check, Checks, Definition, ENTRIES_MAX, Health, Host, Id, Probe, Registration};
-use regrow_model::{CauseId, Recorded, View, limits};
+use regrow_model::{CauseId, Recorded, View};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The ids of the checks that stand for maintenance. Consul's clients know them by these names.
@@ -121,7 +122,7 @@ impl Request {
                 let is_ttl = |check: &&mut Check| check.definition.as_ref().is_some_and(|it| it.probe == Probe::Ttl);
                 let check = edit.checks(edit.owner(id)?.as_ref())?.get_mut(id).filter(is_ttl);
                 let check = check.ok_or_else(|| RegistryError::Refused(format!("check {id} is not a TTL check")))?;
-                (check.status, check.output) = (*status, cut(output));
+                (check.status, check.output) = (*status, truncated_output(output));
             }
             Operation::Checked { check, definition, streak, output } => {
                 let check = edit.checks(check.endpoint.as_ref()).ok().and_then(|checks| checks.get_mut(&check.id));
@@ -193,7 +194,7 @@ fn register(edit: &mut Edit<'_>, definitions: &Definitions, replace_checks: bool
         };
         let Check { status, output, .. } = checks.get(id).filter(still_holds).unwrap_or(wanted);
         let file = wanted.file.clone().or_else(|| checks.get(id)?.file.clone());
-        checks.insert(id.clone(), Check { status: *status, output: cut(output), file, ..wanted.clone() });
+        checks.insert(id.clone(), Check { status: *status, output: truncated_output(output), file, ..wanted.clone() });
     }
     Ok(())
 }
@@ -221,7 +222,9 @@ fn maintenance(edit: &mut Edit<'_>, endpoint: Option<&Id>, reason: Option<&str>)
     };
     let checks = edit.checks(endpoint)?;
     match reason {
-        Some(reason) => checks.insert(id, Check { notes: cut(reason), ..Check::fixed(name, Health::Critical, "") }),
+        Some(reason) => {
+            checks.insert(id, Check { notes: truncated_output(reason), ..Check::fixed(name, Health::Critical, "") })
+        }
         None => checks.remove(&id),
     };
     Ok(())
@@ -232,10 +235,6 @@ fn checked(check: &mut Check, definition: &Definition, streak: Streak, output: &
     let status = streak.status(definition, check.status);
     let explains = status == streak.result && (status != Health::Passing || check.output.is_empty());
     if status != check.status || explains && streak.length.is_power_of_two() {
-        (check.status, check.output) = (status, cut(output));
+        (check.status, check.output) = (status, truncated_output(output));
     }
-}
-
-fn cut(text: &str) -> String {
-    text[..text.floor_char_boundary(limits::OUTPUT_BYTES_MAX)].to_owned()
 }

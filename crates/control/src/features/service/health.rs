@@ -3,9 +3,10 @@
 use super::endpoint;
 use super::target::checkable;
 use regrow_model::event::{Draft, EventKind};
+use regrow_model::limits::truncated_output;
 use regrow_model::observed::{CheckStatus, Endpoint, EndpointState};
 use regrow_model::spec::Check;
-use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View, limits};
+use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View};
 use std::collections::BTreeMap;
 
 /// Counters that may be gone are looked for when there are this many, and then at each doubling.
@@ -79,13 +80,16 @@ impl Health {
         let turned = enough && known != Some(result.passing);
         let mut next = Endpoint::clone(current);
         if turned {
-            let status = CheckStatus { passing: result.passing, output: cut(result.output), since: now };
+            let status = CheckStatus { passing: result.passing, output: truncated_output(result.output), since: now };
             next.checks.insert(result.check.to_owned(), status);
         }
         // The first reason is often only that the program was still starting. Later ones are recorded ever more rarely.
         let is_due = enough && !result.passing && streak.length.is_power_of_two();
-        let outdated = next.checks.get_mut(result.check).filter(|status| is_due && status.output != cut(result.output));
-        let has_new_reason = outdated.map(|status| status.output = cut(result.output)).is_some();
+        let outdated = next
+            .checks
+            .get_mut(result.check)
+            .filter(|status| is_due && status.output != truncated_output(result.output));
+        let has_new_reason = outdated.map(|status| status.output = truncated_output(result.output)).is_some();
         next.checks.retain(|label, _| checks.iter().any(|check| check.label() == *label));
         next.state = state(current.state, &next.checks, checks);
         let life = view.instances.get(result.instance).filter(|life| life.incarnation == result.incarnation);
@@ -107,7 +111,7 @@ impl Health {
             }
             let mut event = Draft::new(kind, Ref::instance(result.instance), message, &next.cause);
             let more = next.state == EndpointState::Failing && result.output.trim().lines().count() > 1;
-            event.detail = more.then(|| cut(result.output));
+            event.detail = more.then(|| truncated_output(result.output));
             recorded.events.push(event);
         }
         endpoint::put(&mut recorded.changes, result.service, result.instance, next, now);
@@ -162,11 +166,6 @@ fn failed(result: &Checked<'_>, times: u32) -> String {
     let reason = result.output.lines().next().unwrap_or_default().trim();
     let times = if times == 1 { "failed".to_owned() } else { format!("failed {times} times in a row") };
     if reason.is_empty() { format!("{} {times}", result.check) } else { format!("{} {times}: {reason}", result.check) }
-}
-
-/// At most [`limits::OUTPUT_BYTES_MAX`] bytes of a text, cut between characters.
-fn cut(text: &str) -> String {
-    text[..text.floor_char_boundary(limits::OUTPUT_BYTES_MAX)].to_owned()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use regrow_backoff::Backoff;
 use regrow_model::action::Tell;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
+use regrow_model::limits::truncated_output;
 use regrow_model::observed::{self, Bad, Inputs, Phase, Problem, Rendered, Stage, WorldError, WorldErrorKind};
 use regrow_model::view::{Local, SetContents};
 use regrow_model::{Action, CauseId, Digest, Name, Outcome, Planned, Recorded, Ref, Time, View, limits};
@@ -175,11 +176,6 @@ fn load_again_at(now: Time, problem: &Problem, by_command: bool) -> Time {
     now.after(wait.min(REFUSED_MAX))
 }
 
-/// At most [`limits::OUTPUT_BYTES_MAX`] bytes: the beginning, where compilers and checks say what is wrong.
-pub(super) fn shortened(text: &str) -> String {
-    text[..text.floor_char_boundary(limits::OUTPUT_BYTES_MAX)].to_owned()
-}
-
 /// A problem as its event tells it: the reason's first line in the message, what a command said beyond it as detail.
 pub(super) fn told(problem: &Problem, object: &Ref, cause: &CauseId) -> Draft {
     let stage = match problem.stage {
@@ -348,7 +344,7 @@ impl After<'_> {
         };
         problem.failures = problem.failures.saturating_add(1);
         problem.retry_at = retry_at(now, problem.failures);
-        let reason = format!("cannot restore the last good files: {}", shortened(reason));
+        let reason = format!("cannot restore the last good files: {}", truncated_output(reason));
         self.tell(EventKind::Refused, reason);
         true
     }
@@ -362,7 +358,7 @@ impl After<'_> {
         };
         self.status.problem = Some(Problem {
             stage,
-            reason: shortened(reason),
+            reason: truncated_output(reason),
             input,
             since: same.map_or(self.now, |before| before.since),
             failures,

@@ -31,7 +31,7 @@ pub async fn look(protocol: &Protocol, host: &str, port: u16, directory: &str, t
         Ok(Err(why)) => (false, format!("{address}: {why}")),
         Err(_) => (false, format!("{address}: no answer within {timeout:?}")),
     };
-    (passing, crate::output::cut(text.trim().replace(char::is_control, " "), TEXT_BYTES_MAX))
+    (passing, regrow_text::truncated(&text.trim().replace(char::is_control, " "), TEXT_BYTES_MAX))
 }
 
 #[derive(Clone, Copy)]

@@ -57,7 +57,7 @@ impl Containers {
             Err(source) => return refusal("cannot inspect its container", &source),
         };
         let last = health.log.and_then(|mut log| log.pop()?.output).unwrap_or_default();
-        let last = crate::output::cut(last.trim().to_owned(), limits::OUTPUT_BYTES_MAX);
+        let last = regrow_text::truncated(last.trim(), limits::OUTPUT_BYTES_MAX);
         let said = |state: &str| if last.is_empty() { state.to_owned() } else { format!("{state}: {last}") };
         match health.status {
             Some(HealthStatusEnum::HEALTHY) => Some((true, said("healthy"))),

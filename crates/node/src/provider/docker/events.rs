@@ -6,7 +6,8 @@
 
 use super::engine::{Engine, RECONNECT_EVERY, status};
 use super::record::State;
-use crate::provider::process::record::now;
+use crate::clock::now;
+
 use bollard::query_parameters::EventsOptionsBuilder;
 use futures_util::StreamExt;
 use regrow_model::Time;

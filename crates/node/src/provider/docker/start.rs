@@ -3,8 +3,9 @@
 use super::engine::{refused, status};
 use super::record::{self, State};
 use super::{Containers, create, image, leftovers, output};
+use crate::clock::now;
 use crate::error::{error, failed, io_error};
-use crate::provider::process::record::now;
+
 use crate::provider::process::unseen;
 use crate::release::Release;
 use bollard::Docker;

@@ -10,9 +10,12 @@ mod start;
 mod stop;
 mod watch;
 
+use crate::clock::now;
 use crate::error::io_error;
 use crate::proc;
-use record::{Folder, State, now};
+use record::{Folder, State};
+use regrow_sys::file::if_exists;
+
 use regrow_model::observed::WorldError;
 use regrow_model::process::{Exit, ProcessId};
 use regrow_model::{Found, Handle, InstanceId, Observation};
@@ -109,11 +112,7 @@ impl Instances {
 
 /// The instances that have a folder, in order.
 pub(crate) fn ids(folder: &Path) -> io::Result<Vec<InstanceId>> {
-    let entries = match std::fs::read_dir(folder) {
-        Ok(entries) => entries,
-        Err(source) if source.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(source) => return Err(source),
-    };
+    let Some(entries) = if_exists(std::fs::read_dir(folder))? else { return Ok(Vec::new()) };
     let mut ids = Vec::new();
     for entry in entries {
         ids.extend(entry?.file_name().to_str().and_then(|name| name.parse().ok()));

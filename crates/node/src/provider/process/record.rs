@@ -10,6 +10,7 @@
 //! | `shim.log` | shim | nothing, unless the shim itself fails |
 //! | `logs/` | shim | the instance's output: [`crate::logs`] |
 
+use crate::clock::now;
 use crate::durable;
 use regrow_model::process::{Exit, Process, ProcessId};
 use regrow_model::{InstanceId, Time};
@@ -182,10 +183,4 @@ pub(crate) struct Launch {
     pub(crate) shim: u32,
     /// What to run.
     pub(crate) process: Process,
-}
-
-/// The clock.
-pub fn now() -> Time {
-    let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    Time(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }

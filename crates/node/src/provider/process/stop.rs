@@ -1,6 +1,8 @@
 //! Stopping an instance: a signal to its group, a grace, SIGKILL.
 
-use super::record::{State, Stopping, now};
+use super::record::{State, Stopping};
+use crate::clock::now;
+
 use super::{Instances, Watched, unseen, watch};
 use crate::error::{error, failed, io_error};
 use nix::sys::signal::Signal;

@@ -1,13 +1,13 @@
 //! The `grpc` check against etcd.
 
-use super::server::{Server, free_port};
+use super::server::Server;
 use regrow_testing::needs;
 use rustix::process::Signal;
 use serde_json::json;
 
 fn etcd(scheme: &str) -> Server {
     let mut etcd = Server::new(Signal::KILL);
-    let peer = format!("http://127.0.0.1:{}", free_port());
+    let peer = format!("http://127.0.0.1:{}", regrow_testing::free_ports(1)[0]);
     etcd.start(etcd.command(&format!(
         "etcd --listen-client-urls {scheme}://127.0.0.1:$PORT --advertise-client-urls {scheme}://127.0.0.1:$PORT
          --listen-peer-urls {peer} --initial-advertise-peer-urls {peer} --initial-cluster default={peer}

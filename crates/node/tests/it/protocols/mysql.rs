@@ -1,6 +1,6 @@
 //! The `mysql` and `galera` checks against MariaDB and MySQL.
 
-use super::server::{PASSWORD, Server, free_port, run};
+use super::server::{PASSWORD, Server, run};
 use crate::bench::until;
 use regrow_testing::needs;
 use rustix::process::Signal;
@@ -41,7 +41,7 @@ async fn galera() {
         "--wsrep-on --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-cluster-address=gcomm:// --binlog-format=row
          --wsrep-node-address=127.0.0.1 --wsrep-provider-options=gcache.size=4M;gmcast.listen_addr=tcp://127.0.0.1:{}
          --ssl-cert=$FOLDER/server.crt --ssl-key=$FOLDER/server.key",
-        free_port()
+        regrow_testing::free_ports(1)[0]
     ))
     .await;
     let encrypted = json!({"galera": {"user": "monitor", "password": {"file": "right"}, "encrypt": true}});

@@ -5,7 +5,6 @@ use regrow_node::look_protocol;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::fs::{self, File};
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
@@ -23,7 +22,12 @@ pub(super) struct Server {
 
 impl Server {
     pub(super) fn new(stop_signal: Signal) -> Server {
-        let server = Server { port: free_port(), folder: TempDir::new().unwrap(), stop_signal, process: None };
+        let server = Server {
+            port: regrow_testing::free_ports(1)[0],
+            folder: TempDir::new().unwrap(),
+            stop_signal,
+            process: None,
+        };
         let certified = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         server.write("server.crt", &certified.cert.pem());
         server.write("server.key", &certified.signing_key.serialize_pem());
@@ -101,10 +105,6 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.stop();
     }
-}
-
-pub(super) fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
 /// Runs a command that must succeed, and returns its output.

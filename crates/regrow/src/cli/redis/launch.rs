@@ -2,6 +2,7 @@
 
 use regrow_api::wire::Applied;
 use regrow_client::bundle;
+use regrow_client::confirm::confirm;
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::plan::differences;
 use regrow_client::target::Target;
@@ -12,7 +13,7 @@ use regrow_model::observed::EndpointState;
 use regrow_redis::address::Address;
 use regrow_redis::cli::Launch;
 use regrow_sys::file;
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -140,16 +141,6 @@ fn addresses(serving: &[&str]) -> Result<Vec<Address>, Failure> {
         })
     };
     serving.iter().map(parse).collect()
-}
-
-fn confirm(question: &str) -> Result<(), Failure> {
-    let mut answer = String::new();
-    let asked =
-        write!(std::io::stderr(), "{question} (yes/no) ").and_then(|()| std::io::stdin().read_line(&mut answer));
-    match asked {
-        Ok(_) if answer.trim() == "yes" => Ok(()),
-        _ => Err(Failure::new(Code::Refused, "not confirmed; nothing was changed")),
-    }
 }
 
 /// The spec file of the group. Each server has its own working folder on its node.

@@ -78,15 +78,12 @@ impl Rotate {
 
 /// Writes a file whole or not at all. A new one is private; an existing one keeps its owner and mode.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    std::fs::create_dir_all(folder)?;
-    let mut file = tempfile::NamedTempFile::new_in(folder)?;
-    if let Some(old) = path.metadata().ok().filter(|old| old.len() > 0) {
-        fchown(&file, Some(old.uid()), Some(old.gid()))?;
-        file.as_file().set_permissions(old.permissions())?;
-    }
-    file.write_all(text.as_bytes())?;
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    std::fs::File::open(folder)?.sync_all()
+    std::fs::create_dir_all(regrow_sys::file::folder_of(path))?;
+    regrow_sys::file::replace_with(path, |file| {
+        if let Some(old) = path.metadata().ok().filter(|old| old.len() > 0) {
+            fchown(&file, Some(old.uid()), Some(old.gid()))?;
+            file.set_permissions(old.permissions())?;
+        }
+        file.write_all(text.as_bytes())
+    })
 }

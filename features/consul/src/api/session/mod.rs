@@ -75,7 +75,7 @@ fn read(call: &Call, mut fields: Fields) -> Result<Session> {
         delay => delay,
     };
     Ok(Session {
-        id: wire::random_id()?,
+        id: wire::random_id(),
         name: fields.text("Name")?.unwrap_or_default(),
         node: fields.id("Node")?.unwrap_or_else(|| call.consul.registry.node()),
         checks,

@@ -199,7 +199,7 @@ async fn send(method: &str, url: &str, headers: &Headers, body: &str, limit: Dur
     let (headers, tls) = (headers.collect::<Result<_, String>>()?, variable("AWS_CA_BUNDLE").map(Into::into));
     let request = Request { target, method, headers, body: body.as_bytes(), tls: Tls::with_ca(tls) };
     let response = tokio::time::timeout(limit, regrow_http::send(request, RESPONSE_BYTES_MAX)).await;
-    let response = response.unwrap_or_else(|_| Err(format!("no answer within {} s", limit.as_secs())));
+    let response = response.unwrap_or_else(|_| Err(format!("no answer within {} s", limit.as_secs()).into()));
     response.map_err(|why| format!("cannot reach {}: {why}", target.authority))
 }
 

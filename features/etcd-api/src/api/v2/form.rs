@@ -54,25 +54,8 @@ pub(super) struct NotOne;
 
 /// Decodes percent escapes; `plus`: a `+` is a space. Errors: a percent sign without two hexadecimal digits.
 pub(super) fn unescape(text: &[u8], plus: bool) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut at = 0;
-    while let Some(byte) = text.get(at) {
-        match byte {
-            b'%' => {
-                let digit = |at: usize| text.get(at).and_then(|byte| char::from(*byte).to_digit(16));
-                let (Some(high), Some(low)) = (digit(at + 1), digit(at + 2)) else {
-                    let some = &text[at..text.len().min(at + 3)];
-                    return Err(format!("invalid URL escape \"{}\"", some.escape_ascii()));
-                };
-                bytes.push((high * 16 + low) as u8);
-                at += 2;
-            }
-            b'+' if plus => bytes.push(b' '),
-            byte => bytes.push(*byte),
-        }
-        at += 1;
-    }
-    Ok(bytes)
+    let text: Vec<u8> = text.iter().map(|byte| if plus && *byte == b'+' { b' ' } else { *byte }).collect();
+    regrow_text::url::unescaped(&text).map_err(|escape| format!("invalid URL escape \"{}\"", escape.escape_ascii()))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use regrow_model::key::STORE_MEMBERS;
 use regrow_model::{Name, observed};
 use regrow_store::relocate::Standing;
 use regrow_store::{Error, RangeRequest, Remote, Store};
+use regrow_text::counted;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -113,7 +114,7 @@ impl Replicate {
             tokio::time::sleep(LOOK).await;
         }
         let losses = (members.len() - 1) / 2;
-        say(format!("It survives the loss of {losses} node{}", if losses == 1 { "" } else { "s" }));
+        say(format!("It survives the loss of {}", counted(losses, "node")));
         Ok(())
     }
 }

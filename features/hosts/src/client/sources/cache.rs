@@ -26,10 +26,7 @@ impl Cache {
         if fs::read(&path).is_ok_and(|known| known == json) {
             return File::open(path)?.set_modified(SystemTime::now());
         }
-        let mut file = tempfile::NamedTempFile::new_in(folder)?;
-        file.write_all(&json)?;
-        file.as_file().sync_all()?;
-        Ok(file.persist(path).map(drop)?)
+        regrow_sys::file::replace_with(&path, |file| file.write_all(&json))
     }
 }
 

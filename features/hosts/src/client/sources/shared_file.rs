@@ -45,15 +45,16 @@ impl SharedFile {
     fn replace(&self, bytes: &[u8], mode: u32) -> io::Result<()> {
         let folder = self.path.parent().ok_or(ErrorKind::IsADirectory)?;
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-        let mut file = tempfile::NamedTempFile::with_prefix_in(".regrow-", folder)?;
-        file.write_all(bytes)?;
-        regrow_node::files::resemble(file.as_file(), &self.path, false, mode, true)?;
-        file.as_file().sync_all()?;
-        if content(&self.path)? != self.content {
-            return Err(io::Error::other("another program has just changed it; try again"));
-        }
-        file.persist(&self.path)?;
-        regrow_sys::file::sync_folder_of(&self.path)
+        regrow_sys::file::replace_with(&self.path, |file| {
+            file.write_all(bytes)?;
+            regrow_node::files::resemble(file, &self.path, false, mode, true)?;
+            // The slow part comes first, so that hardly any time passes between the comparison and the rename.
+            file.sync_all()?;
+            if content(&self.path)? != self.content {
+                return Err(io::Error::other("another program has just changed it; try again"));
+            }
+            Ok(())
+        })
     }
 
     fn overwrite(&self, bytes: &[u8]) -> io::Result<()> {

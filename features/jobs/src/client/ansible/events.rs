@@ -4,7 +4,7 @@ use super::super::limits::{DIFF_BYTES_MAX, MESSAGE_BYTES_MAX, NAME_BYTES_MAX, RE
 use super::super::sink::Sink;
 use super::Recaps;
 use regrow_model::run::{HostOutcome, Line, Recap, RunEvent, Stream};
-use regrow_node::output::cut;
+use regrow_text::truncated;
 use serde::Deserialize;
 
 /// Reads the output.
@@ -82,14 +82,14 @@ impl<'a> Events<'a> {
 /// An event with texts of a bounded length: what a module says is nobody's promise.
 fn bounded(event: RunEvent) -> RunEvent {
     match event {
-        RunEvent::Play { play } => RunEvent::Play { play: cut(play, NAME_BYTES_MAX) },
-        RunEvent::Task { task } => RunEvent::Task { task: cut(task, NAME_BYTES_MAX) },
+        RunEvent::Play { play } => RunEvent::Play { play: truncated(&play, NAME_BYTES_MAX) },
+        RunEvent::Task { task } => RunEvent::Task { task: truncated(&task, NAME_BYTES_MAX) },
         RunEvent::Host { host, task, outcome, message, diff } => RunEvent::Host {
-            host: cut(host, NAME_BYTES_MAX),
-            task: cut(task, NAME_BYTES_MAX),
+            host: truncated(&host, NAME_BYTES_MAX),
+            task: truncated(&task, NAME_BYTES_MAX),
             outcome,
-            message: cut(message, MESSAGE_BYTES_MAX),
-            diff: cut(diff, DIFF_BYTES_MAX),
+            message: truncated(&message, MESSAGE_BYTES_MAX),
+            diff: truncated(&diff, DIFF_BYTES_MAX),
         },
         other => other,
     }

@@ -18,8 +18,9 @@ use reason::Reason;
 use regrow_model::observed::WorldError;
 use regrow_model::run::{AnsibleTask, Inventory, Play, Stream};
 use regrow_node::error::io_error;
-use regrow_node::output::cut;
+use regrow_sys::random::random;
 use regrow_text::Secret;
+use regrow_text::truncated;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -98,7 +99,7 @@ impl Try<'_> {
         if has_succeeded && recap.is_empty() {
             self.sink.send(self.sink.text(Stream::Regrow, "[no host was worked on]")).await;
         }
-        let reason = || reason.told().map(|why| cut(self.sink.masked(why), WHY_BYTES_MAX));
+        let reason = || reason.told().map(|why| truncated(&self.sink.masked(why), WHY_BYTES_MAX));
         let why = if has_succeeded { None } else { failed_hosts(&recap).or_else(reason) };
         TaskResult { ended, recap, status: None, why }
     }
@@ -175,12 +176,6 @@ impl Try<'_> {
         command.extend(["--".to_owned(), playbook.display().to_string()]);
         Ok(command)
     }
-}
-
-/// The standard library seeds its hash maps from the system's randomness.
-fn random() -> u64 {
-    use std::hash::{BuildHasher, Hasher, RandomState};
-    RandomState::new().build_hasher().finish()
 }
 
 /// Counts by host.

@@ -3,7 +3,10 @@
 use super::Sources;
 use crate::api::layout::{Content, Refresh};
 use crate::api::viewer::Fields;
-use crate::api::widgets::{self, card, clock, count, sentence, url};
+use crate::api::widgets;
+use crate::api::widgets::{card, clock, sentence, url};
+use regrow_text::counted;
+
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
@@ -60,7 +63,7 @@ fn result(fields: &Fields, response: &SearchResponse) -> Markup {
         @if found.hits.is_empty() {
             (widgets::empty("No line matches in this time."))
         } @else {
-            (card(&count(total as usize, "line"), html! { "choose a bar to see its lines" }, histogram(fields, response)))
+            (card(&counted(total as usize, "line"), html! { "choose a bar to see its lines" }, histogram(fields, response)))
             (card("The newest first", html! { @if found.has_more { (found.hits.len()) " of " (total) } }, html! { @for hit in &found.hits { (row(hit)) } }))
         }
     }
@@ -78,7 +81,7 @@ fn histogram(fields: &Fields, SearchResponse { found, step_ms, .. }: &SearchResp
             @for (number, (start, lines)) in steps.iter().enumerate().filter(|(_, (_, lines))| **lines > 0) {
                 @let height = (50 * lines).div_ceil(most);
                 a href=(link(*start)) {
-                    title { (count(*lines as usize, "line")) " from " (rfc3339(*start)) }
+                    title { (counted(*lines as usize, "line")) " from " (rfc3339(*start)) }
                     rect.area x=(10 * number) width="9" height="50" {}
                     rect x=(10 * number) y=(50 - height) width="9" height=(height) {}
                 }
@@ -102,7 +105,7 @@ fn row(hit: &Hit) -> Markup {
         code.soft[hit.stream == Stream::Regrow] {
             @if hit.stream == Stream::Stderr { span.sign.warning title="standard error" { "!" } }
             (without_colours(shown))
-            @if !rest.is_empty() { span.soft { " … " (count(rest.len(), "byte")) " more" } }
+            @if !rest.is_empty() { span.soft { " … " (counted(rest.len(), "byte")) " more" } }
         }
     } }
 }

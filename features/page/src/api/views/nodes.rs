@@ -46,7 +46,7 @@ pub(super) fn table(Snapshot { status, usage, .. }: &Snapshot, title: &str, name
                     th { (link("node", name)) small { @for (tag, value) in node.iter().flat_map(|node| &node.tags) { (tag) "=" (value) " " } } }
                     td { (state(state_of(status, name))) @if let Some(why) = member.and_then(|it| it.reason.as_ref()) { small.why { (why) } } }
                     @if let Some(used) = find(&usage.nodes, name, |it| &it.node) {
-                        td.changing { (used.load) " on " (widgets::count(used.cpus, "CPU")) (chart::line(&used.load_history, used.cpus as f64)) }
+                        td.changing { (used.load) " on " (regrow_text::counted(used.cpus, "CPU")) (chart::line(&used.load_history, used.cpus as f64)) }
                         td { (chart::share(used.memory_bytes.saturating_sub(used.memory_available_bytes), used.memory_bytes)) }
                         td { (chart::share(used.disk_bytes.saturating_sub(used.disk_available_bytes), used.disk_bytes)) }
                     } @else {

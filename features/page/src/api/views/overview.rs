@@ -4,7 +4,9 @@ use super::{Sources, groups, problems, timeline};
 use crate::api::change::{Verb, button};
 use crate::api::chart;
 use crate::api::layout::Content;
-use crate::api::widgets::{age, card, count, empty, link, state};
+use crate::api::widgets::{age, card, empty, link, state};
+use regrow_text::counted;
+
 use maud::{Markup, html};
 use regrow_agent::samples::Sample;
 use regrow_api::wire::Refusal;
@@ -23,7 +25,7 @@ pub(super) async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
     let groups = match status.groups.is_empty() {
         true => empty("There are no groups yet. Describe them in a spec, and run `regrow apply`."),
         false => {
-            let remark = html! { (count(status.nodes.len(), "node")) @if status.paused.is_none() { (button(viewer, Verb::Pause, "")) } };
+            let remark = html! { (counted(status.nodes.len(), "node")) @if status.paused.is_none() { (button(viewer, Verb::Pause, "")) } };
             card("Groups", remark, groups::over_nodes(status))
         }
     };

@@ -2,7 +2,9 @@
 
 use super::{Sources, groups, nodes, object};
 use crate::api::change::{Verb, button};
-use crate::api::widgets::{Tone, clock, count, sentence};
+use crate::api::widgets::{Tone, clock, sentence};
+use regrow_text::counted;
+
 use crate::api::{Snapshot, chart};
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
@@ -167,7 +169,7 @@ fn of_group(status: &Status, group: &GroupStatus) -> [Option<Problem>; 2] {
         title: match failing.count() {
             0 => format!("{} on {} is {}", first.id, first.node, first.state),
             more => {
-                format!("{} on {} is {}, with {} of {name}", first.id, first.node, first.state, count(more, "other"))
+                format!("{} on {} is {}, with {} of {name}", first.id, first.node, first.state, counted(more, "other"))
             }
         },
         why: first.reason.clone().unwrap_or_default(),

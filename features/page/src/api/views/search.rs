@@ -2,7 +2,9 @@
 
 use super::{Sources, nodes};
 use crate::api::layout::{Content, Refresh};
-use crate::api::widgets::{card, count, url};
+use crate::api::widgets::{card, url};
+use regrow_text::counted;
+
 use maud::html;
 use regrow_api::wire::Refusal;
 use regrow_jobs::api::allowed;
@@ -33,6 +35,6 @@ pub(super) async fn view(Sources { pages, viewer, snapshot }: Sources<'_>) -> Re
         }
         @if viewer.reads(Kind::Cluster) { div.row { a href=(url("/ui/events", [("q", query)])) { "Events with “" (query) "”" } } }
     };
-    let found = html! { div.narrow { (card("Search", html! { (count(all.len(), "object")) }, rows)) } };
+    let found = html! { div.narrow { (card("Search", html! { (counted(all.len(), "object")) }, rows)) } };
     Ok(Content { refresh: Refresh::Never, ..Content::new("Search", vec![found]) })
 }

@@ -3,7 +3,9 @@
 use super::Sources;
 use crate::api::Snapshot;
 use crate::api::layout::Content;
-use crate::api::widgets::{self, card, clock, count, sentence, url};
+use crate::api::widgets::{self, card, clock, sentence, url};
+use regrow_text::counted;
+
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
@@ -53,7 +55,7 @@ pub(super) fn chains(snapshot: &Snapshot, most: usize) -> Markup {
         @for (first, rest) in chains {
             (row(first, html! { @if let Some(last) = rest.first() {
                 details id={ "cause-" (first.cause) } {
-                    summary { (count(rest.len(), "step")) ", the last: " (last.object.name) " " (last.message) }
+                    summary { (counted(rest.len(), "step")) ", the last: " (last.object.name) " " (last.message) }
                     @for event in rest.iter().rev().take(STEPS_MAX) { (row(event, html! {})) }
                     a href=(url("/ui/events", [("q", first.cause.as_str())])) { "The whole chain" }
                 }

@@ -1,5 +1,6 @@
 //! Copies keys: each as it is on the source when it is read, in the place of what the target has.
 
+use regrow_sys::clock::now_ms;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -11,7 +12,8 @@ use regrow_redis_client::resp::{Command, Value};
 use super::super::client::{Answer, ClientName, ReliableClient, Request};
 use super::super::error::MigrateError;
 use super::super::load::{in_db, judge, value};
-use super::super::options::{Shared, now_ms};
+use super::super::options::Shared;
+
 use super::super::progress::{Stage, shown};
 use super::super::scan::{polite_batch, polite_batch_bytes};
 use super::super::verify::{BIG_BYTES, size_of_key};

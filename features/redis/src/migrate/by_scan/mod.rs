@@ -47,7 +47,7 @@ enum Interrupted {
 impl From<MigrateError> for Interrupted {
     fn from(error: MigrateError) -> Self {
         match error {
-            MigrateError::Server(error) if error.retryable() => Self::ReadAgain(crate::admin::chain(&error)),
+            MigrateError::Server(error) if error.retryable() => Self::ReadAgain(regrow_sys::error::with_causes(&error)),
             MigrateError::Behind => Self::ReadAgain("another server has taken over".to_owned()),
             error => Self::Failed(error),
         }

@@ -280,7 +280,7 @@ impl ReliableClient {
                 None => match self.connect(&address).await {
                     Ok(link) => link,
                     Err(error) if worth_waiting(&error) => {
-                        why = Some(crate::admin::chain(&error));
+                        why = Some(regrow_sys::error::with_causes(&error));
                         left.extend(attempts.into_iter().map(|attempt| Attempt { ask: None, ..attempt }));
                         continue;
                     }
@@ -312,7 +312,7 @@ impl ReliableClient {
                     if !worth_waiting(&error) {
                         return Err(error.into());
                     }
-                    why = Some(crate::admin::chain(&error));
+                    why = Some(regrow_sys::error::with_causes(&error));
                     left.extend(attempts.into_iter().map(|attempt| Attempt { ask: None, unsure: true, ..attempt }));
                 }
                 Ok(steps) => {
@@ -409,7 +409,7 @@ impl ReliableClient {
                         Some((address, refusal)) => format!("{address} cannot take it now: {refusal}"),
                     }
                 }
-                Err(error) if worth_waiting(&error) => crate::admin::chain(&error),
+                Err(error) if worth_waiting(&error) => regrow_sys::error::with_causes(&error),
                 Err(error) => return Err(error.into()),
             };
             self.wait(since, why).await?;
@@ -434,7 +434,7 @@ impl ReliableClient {
                         return Err(Error::Reply { address: address.clone(), command, message }.into());
                     }
                 },
-                Err(error) if worth_waiting(&error) => crate::admin::chain(&error),
+                Err(error) if worth_waiting(&error) => regrow_sys::error::with_causes(&error),
                 Err(error) => return Err(error.into()),
             };
             if let Ok(shards) = self.deployment.shards().await

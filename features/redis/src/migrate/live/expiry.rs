@@ -6,13 +6,14 @@
 //! copied. So the source is asked about the new key, too, and an expiry that the source does not have is removed.
 
 use regrow_redis_client::resp::{Command, Value};
+use regrow_sys::clock::now_ms;
 
 use super::super::client::{Answer, Request};
 use super::super::deferred_expiry::has_expiry;
 use super::super::disk_queue::QueuedWrite;
 use super::super::error::MigrateError;
 use super::super::load::in_db;
-use super::super::options::now_ms;
+
 use super::Applier;
 
 /// What is left of a key that is there and does not expire.

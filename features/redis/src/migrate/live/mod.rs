@@ -8,6 +8,7 @@
 //! After a kill, or when a fail-over of the target has lost writes, the checkpoints are read, and writes before them are skipped.
 //! Files of the disk queue are removed only when a replica of the target has confirmed their writes.
 
+use regrow_sys::clock::now_ms;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -26,7 +27,8 @@ use super::disk_queue::{DiskQueue, DiskQueueReader, Frame, QueuedWrite};
 use super::error::MigrateError;
 use super::expiry_query::ExpiryQuery;
 use super::journal::FeedJournal;
-use super::options::{Shared, now_ms};
+use super::options::Shared;
+
 use super::partition::Partition;
 use super::watermark::watermark_name;
 use super::write_route::{WriteRoute, route};

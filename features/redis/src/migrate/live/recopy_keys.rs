@@ -7,6 +7,7 @@
 //! copied again, too. So that this ends while clients go on writing, all waiting keys are read at about one position, and only
 //! keys that a write changes are added.
 
+use regrow_sys::clock::now_ms;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use super::super::error::MigrateError;
 use super::super::expiry_query::ExpiryQuery;
 use super::super::journal::FeedJournal;
 use super::super::load::in_db;
-use super::super::options::now_ms;
+
 use super::super::partition::{Partition, own};
 use super::super::progress::shown;
 use super::super::write_route::{across, touched};

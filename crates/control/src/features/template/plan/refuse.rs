@@ -21,7 +21,7 @@ impl Step<'_> {
 
     /// Records a refusal: with an event when it is a new one, without when only the inputs have moved on.
     pub(super) fn refuse(&self, stage: Stage, reason: &str, inputs: Inputs, digest: Option<Digest>, plan: &mut Plan) {
-        let reason = outcome::shortened(reason);
+        let reason = regrow_model::limits::truncated_output(reason);
         let change = self.change(&inputs);
         let cause = self.cause(&change);
         let before = self.status.problem.as_ref();

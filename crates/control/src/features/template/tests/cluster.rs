@@ -1,18 +1,15 @@
 //! A small cluster that tests change by hand, standing in for the store and for whoever carries plans out.
 
 use crate::features::template;
+use crate::world::name;
 use regrow_model::desired::{self, Assignment, Goal, Source};
 use regrow_model::key::Record;
 use regrow_model::observed::{self, Endpoint, EndpointState, Phase, Stage, WorldError, WorldErrorKind};
 use regrow_model::process::{LogKeep, Process};
 use regrow_model::{
-    Action, CauseId, Digest, InstanceId, Key, Name, Outcome, Plan, Planned, Revision, Time, View, Workload, key, spec,
+    Action, CauseId, Digest, InstanceId, Key, Outcome, Plan, Planned, Revision, Time, View, Workload, key, spec,
 };
 use std::collections::BTreeMap;
-
-pub(super) fn name(text: &str) -> Name {
-    Name::new(text).unwrap()
-}
 
 fn id(text: &str) -> InstanceId {
     text.parse().unwrap()

@@ -1,6 +1,8 @@
 //! Go sources with confd's functions, each as confd documents it.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
+use crate::world::name;
+
 use crate::features::template;
 
 /// Renders an expression with some keys, variables and endpoints there.

@@ -1,6 +1,8 @@
 //! Sources that do not end, or end in more than fits: each is an error, soon, and never a panic.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
+use crate::world::name;
+
 use crate::features::template;
 use proptest::prelude::*;
 

@@ -1,11 +1,12 @@
 //! Jinja sources: what they find in their names, and that a slip is an error with its place.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
+use crate::world::name;
+
 use crate::features::template;
-use regrow_model::desired;
 use regrow_model::key::Record;
 use regrow_model::observed::Node;
-use regrow_model::{Revision, spec};
+use regrow_model::{Revision, desired, spec};
 use serde_json::json;
 
 fn cluster() -> Cluster {

@@ -1,6 +1,8 @@
 //! Each line of the planner's contract, as a script.
 
-use super::cluster::{Cluster, content, failed, name, told};
+use super::cluster::{Cluster, content, failed, told};
+use crate::world::name;
+
 use crate::features::template;
 use regrow_model::action::Tell;
 use regrow_model::key::Record;

@@ -1,6 +1,8 @@
 //! Waves over many nodes, which take their steps in a random order.
 
-use super::cluster::{Cluster, failed, name, told};
+use super::cluster::{Cluster, failed, told};
+use crate::world::name;
+
 use crate::features::template;
 use regrow_model::key::Record;
 use regrow_model::observed::{self, Stage, Turn};
