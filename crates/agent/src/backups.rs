@@ -55,7 +55,7 @@ async fn write(store: &dyn Store, order: &Order, at: Time) -> Result<BackupFile,
     let created = builder.recursive(true).mode(0o700).create(folder).await;
     created.map_err(|error| format!("cannot create the folder {}: {error}", folder.display()))?;
     let (name, part) = (order.file_name(at), folder.join(order.part_name()));
-    // What a crash has left. If it cannot be removed, it cannot be created either, and that error says why.
+    // Remove a partial file left by a crash. If that fails, creating it fails too, and that error says why.
     let _ = tokio::fs::remove_file(&part).await;
     let file = folder.join(&name);
     let saved = snapshot_file::save(store, &file, &part, 0o600, |_, _| {}).await;

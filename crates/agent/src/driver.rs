@@ -135,7 +135,7 @@ impl Driver {
             for output in self.reconciler.poll(now) {
                 self.carry_out(output);
             }
-            // Whoever asked for the halt hears of it, also when there was nothing to stop.
+            // The caller that requested the halt is notified, even when there was nothing to stop.
             if self.reconciler.is_halted() && self.asked.is_empty() {
                 return Ending::Halted;
             }

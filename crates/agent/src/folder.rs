@@ -1,4 +1,4 @@
-//! The data folder: whose it is.
+//! The data folder and its ownership.
 
 use regrow_client::exit::Failure;
 use std::fs::{File, TryLockError};
@@ -27,7 +27,7 @@ impl Folder {
     }
 }
 
-/// What in it has secrets in it: the values of keys, and rendered files. Who may look into the folder may not look into these.
+/// Subfolders with secrets (values of keys, rendered files), closed even to users who may read the data folder.
 const CLOSED: [&str; 2] = ["store", "templates"];
 
 /// Files that a running agent locks.

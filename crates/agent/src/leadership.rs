@@ -1,4 +1,4 @@
-//! The agent's place in the cluster: its lease, its name, and whether it leads.
+//! The agent's membership in the cluster: its lease, its name, and whether it leads.
 //!
 //! Flow: [`Leadership::begin`] takes a lease, claims the node's name and runs for leader; [`Leadership::keep`] keeps the lease
 //! alive and runs again whenever there is no leader. What is put under the lease (the name, the node's record, the
@@ -37,7 +37,7 @@ const BEAT: Duration = Duration::from_millis(LEASE_SECONDS as u64 * 1000 / 3);
 /// How long an agent that ends waits for the store to take its lease back.
 const FAREWELL: Duration = Duration::from_secs(2);
 
-/// Who holds a record under a lease.
+/// The holder of a record under a lease.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Holder {
     /// The node.

@@ -52,7 +52,7 @@ pub fn check_addressee(node: Option<&Name>, own: &Name) -> Result<(), AgentError
     }
 }
 
-/// What another agent refused, or why it did not answer. Leaves out hints for the command line.
+/// The error for another agent's refusal or failure to answer. Leaves out hints for the command line.
 pub fn refused(failure: Failure) -> AgentError {
     let text = failure.message.lines().next().unwrap_or_default().to_owned();
     match failure.code {

@@ -47,7 +47,7 @@ async fn follow((gossip_handle, under, inbox): (GossipHandle, Option<String>, mp
     }
 }
 
-/// What this node has seen of the members so far.
+/// The members' states as this node has seen them so far.
 #[derive(Default)]
 struct KnownMembers {
     under: Option<String>,
@@ -118,7 +118,7 @@ impl KnownMembers {
                     None => "it announced that it was leaving".to_owned(),
                 };
             }
-            // What was seen of the living is of no interest, and changes all the time.
+            // Leave out the history of live members: it is of no interest, and changes all the time.
             let history = if standing == Standing::Failed { self.history.of(name.as_str()) } else { Vec::new() };
             let newest = history.len().saturating_sub(limits::PEER_TRAIL_LINES_MAX);
             let peer = Peer {

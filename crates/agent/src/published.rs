@@ -22,7 +22,7 @@ pub(crate) struct Publisher {
     revision: watch::Sender<Revision>,
     pub(crate) role: watch::Sender<Role>,
     pub(crate) changes: watch::Sender<()>,
-    /// What the catalog lacks; `None`: there is none yet.
+    /// The outdated parts of the catalog; `None`: there is no catalog yet.
     stale: Option<Stale>,
     was_fed: bool,
 }

@@ -19,10 +19,10 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// What the keys of desired records begin with.
+/// The key prefix of desired records.
 const DESIRED: &str = "/regrow/desired/";
 
-/// What the keys of nodes' records begin with.
+/// The key prefix of node records.
 pub(super) const NODES: &str = "/regrow/observed/node/";
 
 /// Prefixes with much data that no planner needs, in the order of keys.
@@ -57,12 +57,12 @@ impl Lease {
 pub struct RecordStore {
     store: Arc<dyn Store>,
     lease: Lease,
-    /// What the ids of this agent's staged changes begin with.
+    /// The prefix of the ids of this agent's staged changes.
     author: String,
     /// Knows how many operations a transaction of ours may have where the store is now.
     switch: Switch,
     staged: Arc<AtomicI64>,
-    /// What was recorded, for monitoring.
+    /// Counts of the recorded events, for monitoring.
     tally: Arc<Mutex<Tally>>,
 }
 
@@ -146,7 +146,7 @@ impl RecordStore {
         self.store.watch(WatchRequest::prefix(prefix)).await
     }
 
-    /// What this agent has recorded since it started.
+    /// Counts of the events that this agent has recorded since it started.
     pub fn tally(&self) -> Tally {
         self.tally.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -247,8 +247,8 @@ fn family(key: &str) -> String {
     if matches!(parent, "/regrow/desired/" | "/regrow/observed/") { key.to_owned() } else { parent.to_owned() }
 }
 
-/// What a watch said, for the reconciler. Keys that are neither Regrow's own nor under one of `prefixes`, and those of the
-/// queue of runs, only move the revision.
+/// Converts a watch item to changes for the reconciler. Keys that are neither Regrow's own nor under one of `prefixes`,
+/// and those of the queue of runs, only advance the revision.
 pub(super) fn changes(item: WatchItem, prefixes: &[String]) -> (Vec<StoreChange>, Revision) {
     match item {
         WatchItem::Progress { revision } => (Vec::new(), Revision(revision.0)),

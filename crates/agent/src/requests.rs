@@ -38,12 +38,12 @@ impl Agent {
         Box::pin(self.report(|it| status::hosts::hosts(&it.view)))
     }
 
-    /// What nodes and their instances use.
+    /// The resource usage of nodes and their instances.
     pub fn usage(&self, query: UsageQuery) -> BoxFuture<'_, Result<Usage, AgentError>> {
         Box::pin(crate::usage::gather(self, query))
     }
 
-    /// What applying a spec would change, and the first actions of the agent.
+    /// The changes that applying a spec would make, and the agent's first actions.
     pub fn preview(&self, resolved: Resolved) -> BoxFuture<'_, Result<(Vec<Difference>, Plan), AgentError>> {
         Box::pin(async { self.dry_run(move |it| it.of_spec(&resolved, now())).await?.map_err(|error| order(&error)) })
     }
@@ -56,7 +56,7 @@ impl Agent {
         })
     }
 
-    /// What the agent would do now, without a change of the spec.
+    /// The actions that the agent would take now, without a change of the spec.
     pub fn plan(&self) -> BoxFuture<'_, Result<Plan, AgentError>> {
         Box::pin(self.dry_run(|it| it.plan(now())))
     }
@@ -64,7 +64,7 @@ impl Agent {
     /// Changes something.
     pub fn command(&self, mut command: Command) -> BoxFuture<'_, Result<Answer, AgentError>> {
         Box::pin(async move {
-            // What the agent knows may be old: even `nothing to do` could be wrong.
+            // The agent's view may be stale: even `nothing to do` could be wrong.
             self.check_store()?;
             match &mut command {
                 Command::Apply(resolved) => {
@@ -92,7 +92,7 @@ impl Agent {
         )
     }
 
-    /// What draining a node would do to each instance there.
+    /// The effect that draining a node would have on each instance there.
     pub fn drained(&self, node: Name) -> BoxFuture<'_, Result<Vec<Drained>, AgentError>> {
         Box::pin(async move {
             let wanted = node.clone();
@@ -133,7 +133,7 @@ impl Agent {
         })
     }
 
-    /// What a template renders to now, beside what is on disk.
+    /// A template's files as they render now, and as they are on disk.
     pub fn template(&self, name: Name) -> BoxFuture<'_, Result<RenderedTemplate, AgentError>> {
         Box::pin(async move {
             let wanted = name.clone();

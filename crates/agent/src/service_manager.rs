@@ -1,4 +1,4 @@
-//! Tells systemd what the agent does, for units with `Type=notify`. Protocol: sd_notify(3).
+//! Notifies systemd of the agent's state, for units with `Type=notify`. Protocol: sd_notify(3).
 
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
@@ -8,10 +8,10 @@ use std::time::Duration;
 /// The variable with systemd's socket. It is for the agent alone: nothing that the agent starts gets it.
 pub(crate) const NOTIFY_SOCKET: &str = "NOTIFY_SOCKET";
 
-/// What an agent needs to end, beside the time for its runs of jobs.
+/// The time that an agent needs to stop, in addition to the time for its runs of jobs.
 const END_MAX: Duration = Duration::from_secs(60);
 
-/// What the agent does.
+/// The agent's state.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum State<'a> {
     /// Its listeners answer, and it looks after its instances.

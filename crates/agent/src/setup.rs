@@ -25,7 +25,7 @@ pub struct Setup {
     pub settings: Settings,
     /// Its listeners. A feature takes those that it serves.
     pub listeners: Listeners,
-    /// Who may do what.
+    /// The access control for requests.
     pub guard: Guard,
     /// The store, wherever it is moved to.
     pub switch: Switch,

@@ -72,7 +72,7 @@ impl StagedCommits {
     }
 }
 
-/// What a staged commit comes to.
+/// The result of a staged commit.
 pub(super) enum Staged {
     /// It is in force since this revision.
     Decided(Revision),

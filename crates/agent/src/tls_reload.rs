@@ -22,7 +22,7 @@ pub(super) struct TlsReloader {
     folder: Folder,
     keys: Keys,
     seen: Stamp,
-    /// What was wrong with the files, as it was said.
+    /// The last error about the files, as it was logged.
     wrong: Option<String>,
     warned: i64,
 }

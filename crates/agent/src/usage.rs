@@ -1,4 +1,4 @@
-//! What nodes and instances use: each agent measures its own node, and the one that is asked gathers the answers.
+//! Resource usage of nodes and instances: each agent measures its own node, and the queried agent gathers the results.
 
 use super::Agent;
 use super::other_agents::{self, OtherAgents};
@@ -38,7 +38,7 @@ async fn sample(agent: Agent, mut ticker: Ticker) {
     }
 }
 
-/// What the nodes use that a query asks for. Those that do not answer in time are named.
+/// The resource usage of the nodes that a query selects. Nodes that do not answer in time are named.
 pub(super) async fn gather(agent: &Agent, query: UsageQuery) -> Result<Usage, AgentError> {
     let UsageQuery { node: only, forwarded } = query;
     let look = agent.inspect(move |reconciler| {

@@ -1,5 +1,5 @@
-//! What it costs a put to be let in: the same puts at an open API and, with a token and the audit log, at one that
-//! asks for credentials. Rounds alternate; the median of each is told.
+//! Measures the cost of access control for a put: the same puts at an open API and, with a token and the audit log, at
+//! one that requires credentials. Rounds alternate; the median of each is printed.
 //!
 //!     cargo run --release -p regrow-api --example admit
 

@@ -17,5 +17,5 @@ pub mod wire;
 pub use answer::{AgentError, BoxFuture, Lines, OutputOf};
 pub use listener::{DnsListener, Listener};
 
-/// What the backend of an API answers.
+/// The response of an API's backend.
 pub type Answer<'a, T> = BoxFuture<'a, Result<T, AgentError>>;

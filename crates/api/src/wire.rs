@@ -70,9 +70,9 @@ pub struct Applied {
 /// One action of a plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PlannedAction {
-    /// What it is about, as `kind/name`.
+    /// The affected object, as `kind/name`.
     pub object: String,
-    /// What would be done: `start`, `install`, `record` …
+    /// The action's verb: `start`, `install`, `record` …
     pub verb: String,
     /// Why.
     pub why: String,
@@ -81,9 +81,9 @@ pub struct PlannedAction {
 /// An action that a rule holds back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HeldBack {
-    /// What it is about, as `kind/name`.
+    /// The affected object, as `kind/name`.
     pub object: String,
-    /// What would be done.
+    /// The action that would be taken.
     pub what: String,
     /// Why not now.
     pub why: String,
@@ -123,7 +123,7 @@ pub struct Scale {
     pub size: u32,
 }
 
-/// What goes with an order for a node.
+/// The options of a command for a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct NodeOrder {
@@ -223,15 +223,15 @@ impl LogsQuery {
     }
 }
 
-/// What goes with the order to replace a group's instances.
+/// The options of the command to replace a group's instances.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Replace {
-    /// Look up again what the tag of its image means.
+    /// Resolve the tag of its image again.
     pub pull: bool,
 }
 
-/// Selects what nodes use.
+/// Selects the nodes whose resource usage is reported.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct UsageQuery {
@@ -241,7 +241,7 @@ pub struct UsageQuery {
     pub forwarded: bool,
 }
 
-/// What a template renders to now, beside what is on disk.
+/// A template's files as they render now, and as they are on disk.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RenderedTemplate {
     /// Its files.
@@ -253,9 +253,9 @@ pub struct RenderedTemplate {
 pub struct RenderedFile {
     /// Where it goes.
     pub destination: String,
-    /// What it would be.
+    /// The content as it renders now.
     pub content: String,
-    /// What is there; `None` when nothing is.
+    /// The content on disk; `None` when there is no file.
     pub current: Option<String>,
 }
 
@@ -265,10 +265,10 @@ pub struct RenderedFile {
 pub struct TokenRequest {
     /// Its name.
     pub id: Name,
-    /// What the token allows.
+    /// The token's permissions.
     #[serde(flatten)]
     pub grant: Grant,
-    /// What it is for.
+    /// A note on its purpose.
     #[serde(default)]
     pub note: String,
     /// Its lifetime in seconds. Default: it does not expire.
@@ -308,10 +308,10 @@ pub struct TokenLine {
     pub id: Name,
     /// Whether it is valid.
     pub state: TokenState,
-    /// What the token allows.
+    /// The token's permissions.
     #[serde(flatten)]
     pub grant: Grant,
-    /// What it is for.
+    /// A note on its purpose.
     #[serde(default)]
     pub note: String,
     /// When it was created.
@@ -391,7 +391,7 @@ impl RefusalKind {
         }
     }
 
-    /// What it means, for people.
+    /// Its description, for people.
     pub fn what(self) -> &'static str {
         match self {
             RefusalKind::Usage => "The request is wrong.",

@@ -31,7 +31,7 @@ impl Nodes {
         Ok(names)
     }
 
-    /// What each answers to a GET of `/api/docker/nodes/NAME/ROUTE`, in the order of their names.
+    /// Each node's response to a GET of `/api/docker/nodes/NAME/ROUTE`, in the order of their names.
     pub async fn ask<T: DeserializeOwned>(
         &self,
         client: &Client,

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 pub struct Failure {
     /// The exit code.
     pub code: Code,
-    /// What failed, for which object, why, and what to do.
+    /// The error message: what failed, for which object, why, and what to do.
     pub message: String,
 }
 

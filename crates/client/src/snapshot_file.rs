@@ -22,7 +22,7 @@ pub enum SnapshotError {
     /// The store did not send everything. Try again.
     #[error("the connection to the store was lost")]
     Interrupted,
-    /// What the store sent does not pass the verification.
+    /// The data that the store sent fails verification.
     #[error("the store sent an incomplete snapshot: {0}")]
     Incomplete(BackupError),
 }
@@ -35,11 +35,11 @@ pub struct Saved {
     pub bytes: u64,
     /// Its checksum, in hex.
     pub sha256: String,
-    /// What it holds.
+    /// Its content.
     pub content: Content,
 }
 
-/// What is known of a snapshot without a key.
+/// The facts about a snapshot that can be read without a key.
 pub enum Content {
     /// It is not encrypted.
     Plain(Summary),

@@ -10,7 +10,7 @@ use http::{HeaderName, HeaderValue, Method};
 use regrow_sys::error::{causes, reason};
 use std::io::{self, ErrorKind};
 
-/// What is sent.
+/// An HTTP request.
 #[derive(Debug)]
 pub struct Request<'a> {
     /// Where to.

@@ -1,6 +1,6 @@
 //! The response to a request.
 
-/// What a server answered.
+/// A server's response.
 #[derive(Debug)]
 pub struct Response {
     /// Its code.

@@ -9,7 +9,7 @@ pub struct Target {
     pub authority: String,
     /// Where to connect: `host:port`.
     pub address: String,
-    /// What to ask for, with its query.
+    /// The path to request, with its query.
     pub path: String,
 }
 

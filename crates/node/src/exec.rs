@@ -27,7 +27,7 @@ pub struct Exec<'a> {
     pub environment: &'a [(&'a str, String)],
     /// Longest that it may take.
     pub timeout: Duration,
-    /// What becomes of its process group when it ends in time: a check must leave nothing behind, a reload may start
+    /// The policy for its process group when it ends in time: a check must leave nothing behind, a reload may start
     /// something.
     pub leftovers: Leftovers,
 }

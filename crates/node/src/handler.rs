@@ -13,7 +13,7 @@ use std::time::Duration;
 /// A handler to be run.
 #[derive(Clone, Copy, Debug)]
 pub struct Script<'a> {
-    /// What the shell is given: `/bin/sh -c LINE`.
+    /// The command line for the shell: `/bin/sh -c LINE`.
     pub line: &'a str,
     /// Environment beside the agent's own.
     pub environment: &'a [(String, String)],

@@ -24,7 +24,7 @@ const RELOAD_LOOK_EVERY: Duration = Duration::from_millis(10);
 /// Most of an answer that is quoted.
 const QUOTED_BYTES_MAX: usize = 512;
 
-/// What HAProxy answers when it has done what it was told. Silence is the usual one; all else is a refusal.
+/// HAProxy's responses to a successful command. The usual one is empty; anything else is a refusal.
 const ACCEPTED: [&str; 5] = [
     "New server registered.",
     "Server deleted.",

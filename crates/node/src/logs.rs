@@ -25,7 +25,7 @@ const AHEAD_MAX: usize = 16;
 const LOOKS_MAX: usize = 10;
 /// A file that went so shortly after the last look was the only one: an instance of which no closed files are kept.
 const SHORTLY: Duration = Duration::from_secs(1);
-/// What ends a piece of a line that goes on in the next one.
+/// The suffix of a line fragment that continues in the next one.
 const MORE: &[u8] = b",\"more\":true}";
 
 /// The files of an instance, the oldest first.
@@ -49,7 +49,7 @@ pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
 #[derive(Debug)]
 pub struct Reader {
     folder: PathBuf,
-    /// What is read, and what was begun after it.
+    /// The file that is being read, and the files started after it.
     files: VecDeque<Part>,
     /// The newest of the files that were ever opened.
     newest: Option<Id>,

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-/// What is put where the middle was left out.
+/// The marker for the omitted middle.
 const GAP: &str = "\n[…]\n";
 
 /// Collects output of any length in a bounded space.

@@ -1,11 +1,11 @@
-//! What this process uses.
+//! The resource usage of this process.
 
 use crate::proc::{self, TICKS_PER_SECOND};
 use rustix::process::{Resource, getrlimit};
 use std::fs;
 use std::io;
 
-/// What the calling process uses.
+/// The resource usage of the calling process.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct OwnUsage {
     /// Time on processors since it started, in seconds.

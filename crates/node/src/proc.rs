@@ -1,7 +1,7 @@
-//! What `/proc` says of processes (proc(5)).
+//! Process information from `/proc` (proc(5)).
 //!
-//! What cannot be read is an error and never a process that is gone: when open files have run out, everything that runs
-//! would count as ended.
+//! A failed read is an error and never means that the process is gone: otherwise, when open files have run out, every
+//! running process would count as ended.
 
 use regrow_model::process::ProcessId;
 use std::fs;

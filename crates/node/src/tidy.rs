@@ -1,8 +1,8 @@
-//! What is left of instances and templates that nobody wants any more.
+//! Cleans up the folders of instances and templates that are no longer wanted.
 //!
-//! Their folders stay for a while, for whoever asks why a version that is gone has failed: no longer than [`KEPT_FOR`], and no
-//! more than [`KEPT_MAX`] of each sort with [`KEPT_BYTES_MAX`] together. The oldest go first. Nothing of an instance that
-//! has a process, or a shim, is touched.
+//! The folders stay for a while, so that users can find out why a removed version failed: no longer than [`KEPT_FOR`],
+//! and no more than [`KEPT_MAX`] of each kind with [`KEPT_BYTES_MAX`] together. The oldest are removed first. Nothing
+//! of an instance that has a process, or a shim, is touched.
 
 use crate::provider::process::record::Folder;
 use regrow_model::{InstanceId, Name};
@@ -28,7 +28,7 @@ pub(crate) fn tidy(data: &Path, instances: &BTreeSet<InstanceId>, templates: &BT
     }
     let is_template = |name: &str| Name::new(name).is_ok_and(|name| !templates.contains(&name));
     for path in old(&data.join("templates"), is_template) {
-        // What cannot be removed now is tried again the next time.
+        // A removal that fails is retried the next time.
         let _ = fs::remove_dir_all(path);
     }
 }

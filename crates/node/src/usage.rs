@@ -1,4 +1,4 @@
-//! What instances and the machine use.
+//! The resource usage of instances and the machine.
 
 use crate::proc::{self, Stat, TICKS_PER_SECOND};
 use regrow_control::status::usage::{InstanceUsage, NodeUsage};
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 /// Time between the two looks at how long processes were on processors: the kernel counts hundredths of a second.
 const MEASURED: Duration = Duration::from_secs(1);
 
-/// What instances use: all processes that descend from their shims. Takes [`MEASURED`].
+/// The resource usage of instances: all processes that descend from their shims. Takes [`MEASURED`].
 pub(crate) async fn instances(shims: BTreeMap<ProcessId, InstanceId>) -> io::Result<Vec<InstanceUsage>> {
     let began = Instant::now();
     let before = members(&proc::all()?, &shims);
@@ -53,7 +53,7 @@ fn members(all: &[Stat], shims: &BTreeMap<ProcessId, InstanceId>) -> BTreeMap<In
     members
 }
 
-/// What the machine uses, with its instances. `data`: a folder on the disk that counts.
+/// The resource usage of the machine, with its instances. `data`: a folder on the disk to measure.
 pub(crate) fn node(node: &Name, data: &Path, instances: Vec<InstanceUsage>) -> io::Result<NodeUsage> {
     let (memory_bytes, memory_available_bytes) = proc::memory()?;
     let disk = rustix::fs::statvfs(data)?;

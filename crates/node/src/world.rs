@@ -201,7 +201,7 @@ impl World {
         self.inner.files.kept_set(template, digest)
     }
 
-    /// What this node and its instances use. Takes a second, in which it measures time on processors.
+    /// The resource usage of this node and its instances. Takes a second, in which it measures CPU time.
     pub async fn usage(&self, node: &Name) -> io::Result<NodeUsage> {
         let instances = self.inner.providers.usage().await?;
         crate::usage::node(node, &self.inner.data, instances)

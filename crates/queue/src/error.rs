@@ -1,4 +1,4 @@
-//! What can go wrong with a queue.
+//! The errors of a queue.
 
 use regrow_model::RunId;
 
@@ -18,9 +18,9 @@ pub enum Error {
     /// A record that is none.
     #[error("the record of run {run} cannot be read")]
     Record {
-        /// Whose.
+        /// The run that it belongs to.
         run: String,
-        /// What is wrong with it.
+        /// The JSON error.
         source: serde_json::Error,
     },
     /// Redis answered with something else than its commands say.
@@ -32,9 +32,9 @@ pub enum Error {
     /// Not a place where a queue can be.
     #[error("`{url}` is not the place of a queue: {why}")]
     Endpoint {
-        /// What was given.
+        /// The given URL.
         url: String,
-        /// What is wrong with it.
+        /// The reason why it is invalid.
         why: String,
     },
 }

@@ -1,11 +1,11 @@
-//! What is kept of a run's output, and how it lies in the queue.
+//! A run's log: which output is kept, and how it is stored in the queue.
 //!
 //! **Form.** A piece of a log is lines of JSON. Most are a [`Line`] each, as readers get them. Lines of one stream that came
 //! together are one [`LineBatch`], so that a short line takes its text and two bytes, not fifty; [`read`] takes them apart.
 //!
-//! **Bound.** Of each try's text the job's `output_mib` is kept: three quarters from the beginning, written as they come, and
-//! the end, which waits until it is known to be the end. What counts is the text, not the JSON around it. Events are
-//! written as they come.
+//! **Bound.** Of each try's text the job's `output_mib` is kept: three quarters from the beginning, written as they
+//! come, and the end, which is buffered until the output is complete. The limit counts the text, not the JSON around
+//! it. Events are written as they come.
 
 use crate::limits::{CHUNK_BYTES_MAX, LINE_BATCH_BYTES_MAX, LINE_BATCH_TIME_MAX, LINE_BYTES_MAX, READ_BYTES_MAX};
 use crate::queue::Chunk;
@@ -83,7 +83,7 @@ impl Writer {
         self.bytes.len() + self.open.as_ref().map_or(0, |open| open.lines.len())
     }
 
-    /// What was written, and nothing is left.
+    /// Takes the written bytes and leaves the writer empty.
     fn take(&mut self) -> Bytes {
         self.close();
         std::mem::take(&mut self.bytes).into()
@@ -130,7 +130,7 @@ pub(crate) fn chunks(pieces: impl Iterator<Item = (String, Bytes)>) -> Vec<Chunk
     chunks
 }
 
-/// What is kept of one try's output.
+/// The retained output of one try.
 #[derive(Debug)]
 pub(crate) struct Log {
     /// Most text, bytes.
@@ -139,7 +139,7 @@ pub(crate) struct Log {
     text: usize,
     /// Of events.
     events: usize,
-    /// What is to be written now.
+    /// The output to write now.
     now: Writer,
     /// The end, as far as it is known, once there is more than is written as it comes.
     end: Option<End>,
@@ -206,12 +206,12 @@ impl Log {
         self.now.len()
     }
 
-    /// What is to be written now.
+    /// Takes the output to write now.
     pub(crate) fn take(&mut self) -> Bytes {
         self.now.take()
     }
 
-    /// What is to be written when nothing more comes.
+    /// The remaining output to write when no more comes.
     pub(crate) fn end(mut self, now: Time) -> Vec<Bytes> {
         let Some(mut end) = self.end.take() else { return vec![self.now.take()] };
         end.keep(self.bound / 4);
@@ -242,8 +242,8 @@ impl End {
     }
 }
 
-/// What a line counts: its text and its end, and no less than half of what JSON makes of it, so that a text of nothing but
-/// control characters is bounded as well.
+/// The size that a line counts for: its text and its line end, and at least half of its size in JSON, so that a text of
+/// only control characters is bounded as well.
 fn size(text: &str) -> usize {
     let escaped: usize = text
         .bytes()

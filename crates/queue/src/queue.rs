@@ -1,4 +1,4 @@
-//! What every queue does.
+//! The interface of every queue.
 
 use crate::Error;
 use bytes::Bytes;
@@ -75,15 +75,15 @@ pub trait Queue: Send + Sync + 'static {
     /// Pieces of a run's log behind a cursor.
     fn log(&self, id: RunId, after: Option<String>) -> BoxFuture<'_, Result<Vec<Chunk>, Error>>;
 
-    /// What is remembered of a schedule.
+    /// The stored state of a schedule.
     fn fired(&self, schedule: Name) -> BoxFuture<'_, Result<Option<Fired>, Error>>;
 
-    /// Remembers something else of a schedule and accepts its runs, if it still is what it was. `false`: it is not.
+    /// Replaces a schedule's state and accepts its runs, if the state is still `was`. `false`: it has changed.
     fn fire(&self, schedule: Name, was: Option<Fired>, is: Fired, runs: Vec<Run>)
     -> BoxFuture<'_, Result<bool, Error>>;
 
-    /// Does what nobody asks for: losses, deadlines, hosts that are back. `dead`: hosts that gossip says are dead;
-    /// `None`: not known, and parked runs stay so.
+    /// Does background maintenance: losses, deadlines, hosts that are back. `dead`: hosts that gossip reports as
+    /// failed; `None`: not known, and parked runs stay parked.
     fn tend(&self, dead: Option<BTreeSet<String>>) -> BoxFuture<'_, Result<(), Error>>;
 
     /// Forgets what is old.

@@ -1,4 +1,4 @@
-//! What carries runs out, as the worker sees it.
+//! The worker's interface to the executor of runs.
 
 use crate::BoxFuture;
 use crate::limits::LINES_WAITING;

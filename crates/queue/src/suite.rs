@@ -320,7 +320,7 @@ async fn parked(trial: Trial) {
     assert_eq!(run.state, State::Parked);
     trial.submit(&run).await;
     trial.queue.tend(Some(dead)).await.expect("tended");
-    // Who does not know which hosts are dead lets nothing go.
+    // Without the list of failed hosts, tending releases no parked run.
     trial.queue.tend(None).await.expect("tended");
     nothing(&session).await;
     assert_eq!(trial.get(&run.id).await.why, "waits for db-1");

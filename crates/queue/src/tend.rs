@@ -1,4 +1,4 @@
-//! What nobody asks for: losses, deadlines, schedules, and what is old.
+//! Background maintenance of a queue: losses, deadlines, schedules, and old entries.
 
 use crate::limits::{SWEEP, TEND};
 use crate::queue::{BoxFuture, Clock, Queue};
@@ -13,13 +13,13 @@ use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::watch;
 
-/// What a tender knows of the cluster beside the queue.
+/// A tender's information about the cluster, apart from the queue.
 pub trait Cluster: Send + Sync + 'static {
     /// The schedules of the spec; none where it is not known.
     fn schedules(&self) -> BoxFuture<'_, BTreeMap<Name, Entry<desired::Schedule>>>;
     /// The order of a run, as the cluster is now; `None` where that is not known now.
     fn order(&self, job: Name, request: RunRequest, by: String) -> BoxFuture<'_, Option<Result<Order, OrderError>>>;
-    /// Hosts that gossip says are dead; `None` where that is not known, and then what is parked stays so.
+    /// Hosts that gossip reports as failed; `None` if that is not known, and then parked runs stay parked.
     fn dead(&self) -> BoxFuture<'_, Option<BTreeSet<String>>>;
 }
 

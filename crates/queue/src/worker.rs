@@ -15,12 +15,12 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-/// What a worker is.
+/// A worker's settings.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The node, or machine.
     pub node: Name,
-    /// What it has, for jobs that ask for it.
+    /// Its labels, for jobs that require them.
     pub labels: Vec<Name>,
     /// Runs at a time, 1 to [`ROOM_MAX`].
     pub room: u32,
@@ -28,7 +28,7 @@ pub struct Settings {
     pub drain: Duration,
 }
 
-/// What a worker is told to do.
+/// A command to a worker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Call {
     /// To take runs.
@@ -192,7 +192,7 @@ impl WorkerLease {
                 }
             }
         }
-        // Whatever is left is killed before the lease is given back, so that nobody begins it while it runs.
+        // Kill the remaining runs before releasing the lease, so that no other worker starts one while it still runs.
         for halt in halts.values() {
             halt.send_replace(Halt::Lost);
         }
@@ -305,7 +305,7 @@ impl WorkerLease {
         tokio::join!(run, self.write(claim, lines))
     }
 
-    /// What earlier tries told of their steps.
+    /// The step events that earlier tries logged.
     async fn history(&self, run: &Run) -> Vec<Line> {
         let (mut lines, mut after) = (Vec::new(), None);
         while let Ok(chunks) = self.queue.log(run.id.clone(), after.clone()).await {

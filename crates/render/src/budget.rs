@@ -1,4 +1,4 @@
-//! What one rendering may use: neither language counts the memory that its functions build.
+//! The resource limits of one rendering: neither language counts the memory that its functions build.
 
 use super::error::RenderError;
 use regrow_model::limits;
@@ -38,7 +38,7 @@ impl Limits {
     }
 }
 
-/// What is left.
+/// The remaining budget.
 #[derive(Debug)]
 pub(super) struct Budget {
     pub(super) limits: Limits,

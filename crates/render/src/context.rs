@@ -1,4 +1,4 @@
-//! What a source may read, and the record of what it did read.
+//! The data that a source may read, and the record of what it did read.
 
 use super::budget::{Budget, Limits};
 use super::error::hint;
@@ -68,8 +68,8 @@ impl Member {
     }
 }
 
-/// What all templates of a node read: the healthy endpoints of the whole view, without the view's lifetime. Records
-/// are shared, not copied. It is made once for each plan that renders anything.
+/// The data that all templates of a node read: the healthy endpoints of the whole view, without the view's lifetime.
+/// Records are shared, not copied. It is made once for each plan that renders anything.
 #[derive(Debug)]
 pub struct World {
     services: BTreeMap<Name, Arc<[Member]>>,
@@ -131,7 +131,7 @@ impl World {
     }
 }
 
-/// What one template's sources read.
+/// The data that one template's sources read.
 #[derive(Debug)]
 pub(super) struct Context {
     world: Arc<World>,
@@ -315,7 +315,7 @@ impl Context {
         Ok(())
     }
 
-    /// What has been read so far.
+    /// The reads recorded so far.
     pub(super) fn reads(&self) -> Reads {
         let mut taken = Reads::default();
         self.note(|reads| taken = reads.clone());

@@ -52,7 +52,7 @@ pub enum RenderError {
     /// There is no such template in the view.
     #[error("no template is called `{name}`{hint}")]
     Unknown {
-        /// What was asked for.
+        /// The requested name.
         name: Name,
         /// `; did you mean …?`, or nothing.
         hint: String,
@@ -62,7 +62,7 @@ pub enum RenderError {
     Syntax {
         /// Where.
         place: Position,
-        /// What is wrong, and where it can be told what to write instead.
+        /// The error and, if known, what to write instead.
         message: String,
     },
     /// The source asks for something that is not there or cannot be done.
@@ -70,7 +70,7 @@ pub enum RenderError {
     Evaluation {
         /// Where.
         place: Position,
-        /// What is wrong, and where it can be told what to do about it.
+        /// The error and, if known, how to fix it.
         message: String,
     },
     /// The result is larger than a file may be.
@@ -84,7 +84,7 @@ pub enum RenderError {
     /// The record itself does not hold together: a mode that is not octal, fewer sources than files.
     #[error("{what}")]
     Record {
-        /// What is wrong with it.
+        /// The description of the error.
         what: String,
     },
 }

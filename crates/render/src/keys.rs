@@ -28,7 +28,7 @@ pub fn below<'a>(view: &'a View, prefix: &'a str) -> impl Iterator<Item = (&'a S
 pub(super) struct Keys {
     /// All keys that any template reads, as they are in the store.
     store: Arc<BTreeMap<String, UserKey>>,
-    /// What is put before a name to get its key; nothing for `/`.
+    /// The prefix that turns a name into its key; empty for `/`.
     prefix: String,
     declared: Vec<String>,
     words: Words,
@@ -123,8 +123,8 @@ impl Keys {
         format!("{}{key}", self.prefix)
     }
 
-    /// What a search for names that begin with `start` depends on, as [`Reads`](super::reads::Reads) names it:
-    /// a folder of the store, or the declared prefixes within reach.
+    /// The dependencies of a search for names that begin with `start`, as [`Reads`](super::reads::Reads) names them: a
+    /// folder of the store, or the declared prefixes within reach.
     pub(super) fn searched(&self, start: &str) -> Vec<String> {
         let folder = &start[..start.rfind('/').map_or(0, |slash| slash + 1)];
         let folder = if folder.len() > 1 { folder.trim_end_matches('/') } else { folder };

@@ -16,7 +16,7 @@ pub const LOOKUP: &str = "lookup:";
 /// Begins the entry for the registered endpoints of a service in [`Inputs::keys`].
 pub const REGISTERED: &str = "registered:";
 
-/// What a rendering looked at.
+/// The inputs that a rendering has read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reads {
     /// Services, also those that are not there.
@@ -28,7 +28,7 @@ pub struct Reads {
 }
 
 impl Reads {
-    /// What a recorded set had looked at.
+    /// The inputs that a recorded set had read.
     pub fn of(inputs: &Inputs) -> Reads {
         let others = inputs.keys.keys().filter(|key| !key.starts_with(REGISTERED)).cloned().collect();
         Reads { services: inputs.services.keys().cloned().collect(), others, ..Reads::default() }

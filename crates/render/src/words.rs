@@ -1,4 +1,4 @@
-//! What an error may repeat of what a source gave to a function.
+//! Decides which of a function's arguments in a source an error may quote.
 //!
 //! Errors are read in logs and events by people who may not read the keys. So a word is shown only where it stands in a
 //! source: any other may be the value of a key, or made of one.

@@ -21,9 +21,9 @@ pub struct Diagnostic {
     pub column: u32,
     /// Where in the spec, `groups.web.size` or `services.web.checks[0]`; empty for the spec as a whole.
     pub path: String,
-    /// What is wrong and why: a lower-case fragment.
+    /// The error and its reason: a lower-case fragment.
     pub message: String,
-    /// What to do.
+    /// The suggested fix.
     pub help: Option<String>,
     /// The offending text in the file: offset and length in bytes.
     pub span: (usize, usize),

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 /// One file of a spec.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceFile {
-    /// What errors call it: its path as the user gave it.
+    /// Its name in errors: its path as the user gave it.
     pub name: String,
     /// Its text.
     pub text: String,
@@ -67,7 +67,7 @@ pub fn load_within(files: &[SourceFile], values: usize) -> Result<Spec, Vec<Diag
     Err(told(files, wrong))
 }
 
-/// What is refused before it is read.
+/// The error for files that are refused before they are parsed.
 fn refused(files: &[SourceFile]) -> Option<Diagnostic> {
     if files.is_empty() {
         let help = "name a file, or a folder that holds files that end in .yaml, .yml or .json".to_owned();

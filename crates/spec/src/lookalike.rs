@@ -6,7 +6,7 @@ use super::tree::{Node, Scalar, Value};
 use super::{SourceFile, yaml};
 use regrow_model::limits::SPEC_NODES_MAX;
 
-/// What an invisible or a misleading character is called.
+/// The name of an invisible or a misleading character.
 fn name(character: char) -> Option<&'static str> {
     Some(match character {
         '\u{a0}' | '\u{202f}' | '\u{2007}' => "a no-break space",
@@ -18,8 +18,8 @@ fn name(character: char) -> Option<&'static str> {
     })
 }
 
-/// What to do about the first such character in the line of an error, or in the lines beside it: a parser is often past
-/// the cause when it notices. `at`: where the error is, in bytes. `is_syntax`: the text is no YAML; then lines further up
+/// A hint about the first such character in the line of an error, or in the lines beside it: a parser is often past the
+/// cause when it notices. `at`: where the error is, in bytes. `is_syntax`: the text is not YAML; then lines further up
 /// count too, where such a character stands instead of a space that YAML reads.
 pub(super) fn help(text: &str, at: usize, is_syntax: bool) -> Option<String> {
     let at = text.floor_char_boundary(at.min(text.len()));
@@ -41,7 +41,7 @@ pub(super) fn help(text: &str, at: usize, is_syntax: bool) -> Option<String> {
     )
 }
 
-/// What a spec without errors says, and probably does not mean: curly quotes, dashes instead of hyphens and odd spaces
+/// Warnings about probable mistakes in a spec without errors: curly quotes, dashes instead of hyphens and odd spaces
 /// around values. They are taken as part of the text.
 pub fn doubts(files: &[SourceFile]) -> Vec<Diagnostic> {
     let (mut wrong, mut budget) = (Wrongs::default(), yaml::Budget::new(SPEC_NODES_MAX));

@@ -17,7 +17,7 @@ pub(super) struct Node {
     pub(super) value: Value,
 }
 
-/// What was written.
+/// A value as it was written.
 #[derive(Clone, Debug)]
 pub(super) enum Value {
     /// A single value: its text, and what YAML's core schema takes it for.
@@ -36,7 +36,7 @@ pub(super) struct Member {
     pub(super) node: Node,
 }
 
-/// What a single value is. Source: YAML 1.2.2 §10.3.2, the core schema.
+/// The type of a single value. Source: YAML 1.2.2 §10.3.2, the core schema.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Scalar {
     Nothing,
@@ -47,7 +47,7 @@ pub(super) enum Scalar {
 }
 
 impl Scalar {
-    /// What a value without quotes and tag is.
+    /// The type of a value without quotes and tag.
     pub(super) fn plain(text: &str) -> Scalar {
         match text {
             "" | "~" | "null" | "Null" | "NULL" => Scalar::Nothing,

@@ -35,7 +35,7 @@ const PLACE_BYTES_MAX: usize = 2_048;
 pub struct JobSettings {
     /// Runs at a time; 0: no worker.
     pub room: u32,
-    /// What the worker has.
+    /// The worker's labels.
     pub labels: Vec<Name>,
     /// Where the queue is.
     pub place: QueueLocation,

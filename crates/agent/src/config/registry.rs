@@ -44,14 +44,14 @@ pub struct RegistryFlags {
     dns_trust: Vec<String>,
 }
 
-/// What the flags come to.
+/// The settings that result from the flags.
 #[derive(Clone, Debug)]
 pub struct RegistrySettings {
     /// The folder of service files.
     pub folder: Option<PathBuf>,
     /// `None`: [`DNS_DEFAULT`] if it is free.
     pub dns_address: Option<ListenAddress>,
-    /// Those of DNS.
+    /// The DNS settings.
     pub dns: DnsConfig,
 }
 

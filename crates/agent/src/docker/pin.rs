@@ -1,4 +1,4 @@
-//! What the tag of an image means when a spec is applied, so that a tag that moves later changes nothing.
+//! Resolves an image's tag when a spec is applied, so that a tag that moves later changes nothing.
 //!
 //! An image that a node has comes first, as for `docker run`, and this node's before the others'. Otherwise one node asks
 //! the registry, once.
@@ -37,7 +37,7 @@ impl DockerApi {
         Ok(())
     }
 
-    /// What the image of a group means now. `None`: there is no such group, which the order itself says better.
+    /// Resolves a group's image again. `None`: there is no such group; the command itself reports that better.
     pub async fn newest(&self, name: &Name) -> Result<Option<String>, AgentError> {
         let asked = name.clone();
         let Some(group) = self.agent.inspect(move |it| it.view().groups.get(&asked).cloned()).await? else {

@@ -1,12 +1,12 @@
-//! What gossip keeps on disk, written by a thread of its own, in the order in which it happened.
+//! Gossip's state on disk. A dedicated thread writes the changes in the order in which they happened.
 //!
 //! - `DATA/gossip.json`: incarnation, Lamport times, living members, seeds; written whole, then renamed.
 //! - the file of keys, when the cluster has changed them.
-//! - happenings that handlers have still to see: the `sink` writes them to the handlers' journal.
+//! - events that handlers have not seen yet: the `sink` writes them to the handlers' journal.
 //!
-//! Guarantee: a happening reaches the sink before a snapshot is written that says that it was taken, so that one is
-//! handled at least once however the process ends. Who fires a user event is answered when the sink has it. A queue
-//! that is full (a disk that hangs) loses what comes, counted.
+//! Guarantee: an event reaches the sink before a snapshot records it as received, so it is handled at least once
+//! however the process ends. The sender of a user event gets its response when the sink has the event. A full queue (a
+//! disk that hangs) drops new entries and counts them.
 
 use super::keys;
 use crate::api::membership::TimedEvent;
@@ -133,7 +133,7 @@ fn write(path: &Path, snapshot: &Snapshot) -> std::io::Result<()> {
     file::replace(path, &bytes, file::PRIVATE)
 }
 
-/// What an earlier life has written; `None` if there was none, or it is not to be understood.
+/// Reads the snapshot of an earlier run; `None` if there is none, or it cannot be parsed.
 pub(super) fn read(path: &Path) -> Option<Snapshot> {
     use std::io::Read;
     let mut bytes = Vec::new();

@@ -1,4 +1,4 @@
-//! The way to the node for everybody else.
+//! The handle through which the rest of the agent reaches the gossip node.
 
 use super::address;
 use super::history::MemberHistory;
@@ -52,7 +52,7 @@ impl GossipHandle {
         Pinger::new(envelope, self.source, name, address).ok()
     }
 
-    /// What became of each member, and why.
+    /// The history of each member's state changes, with their reasons.
     pub fn history(&self) -> MemberHistory {
         self.history.clone()
     }

@@ -1,4 +1,4 @@
-//! What became of each member and why, for `explain node/NAME`: the newest happenings about it.
+//! The history of each member, for `explain node/NAME`: its newest events, with their reasons.
 
 use crate::api::membership::TimedEvent;
 use regrow_gossip::{Event, Evidence};
@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::UNIX_EPOCH;
 use tokio::sync::broadcast;
 
-/// Happenings kept about one member.
+/// Events kept per member.
 const KEPT_PER_MEMBER: usize = 64;
 /// Members that something is kept about; the one that was silent for longest goes first.
 const MEMBERS_MAX: usize = 4_096;
@@ -50,7 +50,7 @@ impl MemberHistory {
         lines.push_back((at(event), text));
     }
 
-    /// What is kept about a member, oldest first.
+    /// The history of a member, oldest first.
     pub fn of(&self, name: &str) -> Vec<Line> {
         let kept = self.kept.lock();
         kept.ok().and_then(|kept| kept.get(name).map(|lines| lines.iter().cloned().collect())).unwrap_or_default()

@@ -34,11 +34,11 @@ const PERSIST_INTERVAL: Duration = Duration::from_millis(500);
 /// Tries to find one port that is free for both.
 const PORT_TRIES: usize = 32;
 
-/// What others ask of the node.
+/// A request to the node.
 pub(crate) enum Ask {
     /// Feed the machine.
     Do(Input, oneshot::Sender<Result<(), CommandError>>),
-    /// Meet these; answered when each has said yes or no. Begins anew after a leave.
+    /// Join these addresses; answered when each has accepted or refused. Starts again after a leave.
     Join(Vec<SocketAddr>, bool, oneshot::Sender<JoinResult>),
     /// Ask the cluster.
     Query(QueryRequest, oneshot::Sender<Result<mpsc::Receiver<QueryAnswer>, CommandError>>),
@@ -86,7 +86,7 @@ impl Bound {
     }
 }
 
-/// What a node is made of.
+/// The parts that a node is built from.
 pub(super) struct Parts {
     pub(super) bound: Bound,
     pub(super) config: Config,
@@ -271,7 +271,7 @@ impl Node {
     }
 
     fn on_data(&mut self, stream: StreamId, bytes: Vec<u8>) {
-        // What came before the machine closed it is of no interest any more.
+        // Ignore data that arrived before the state machine closed the stream.
         if self.streams.contains_key(&stream) {
             self.feed(Input::StreamData { stream, bytes });
         }

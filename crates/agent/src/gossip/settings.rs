@@ -33,7 +33,7 @@ pub struct MessageLimits {
 }
 
 impl MessageLimits {
-    /// What is not said here is taken from there.
+    /// Fills unset limits from `other`.
     pub(crate) fn or(self, other: MessageLimits) -> MessageLimits {
         MessageLimits {
             user_event_size_limit: self.user_event_size_limit.or(other.user_event_size_limit),
@@ -42,7 +42,7 @@ impl MessageLimits {
         }
     }
 
-    /// Puts what is said into the machine's settings.
+    /// Writes the limits that are set into the state machine's settings.
     pub(crate) fn set(self, config: &mut Config) {
         for (limit, said) in [
             (&mut config.user_event_bytes_max, self.user_event_size_limit),
@@ -54,7 +54,7 @@ impl MessageLimits {
     }
 }
 
-/// What flags, variables and the file say of gossip.
+/// The gossip options from flags, variables and the file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GossipFlags {
     pub(crate) join: Vec<String>,

@@ -16,14 +16,14 @@ const WRITES_WAITING: usize = 16;
 /// Longest that a peer may take nothing of what it is sent.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a connection tells the node.
+/// A message from a connection to the node.
 #[derive(Debug)]
 pub(super) enum Note {
     Data(StreamId, Vec<u8>),
     Ended(StreamId, StreamEnd),
 }
 
-/// The way to a connection; dropped, the connection is closed when all is sent.
+/// The sender for a connection. Dropping it closes the connection once everything is sent.
 pub(super) type Writes = mpsc::Sender<Vec<u8>>;
 
 /// Takes care of a connection that was accepted.
@@ -85,7 +85,7 @@ async fn carry(stream: StreamId, tcp: TcpStream, mut waiting: mpsc::Receiver<Vec
             }
         };
         let _ = notes.send(Note::Ended(stream, end)).await;
-        // What is still to be written is written: the peer may have closed only its half.
+        // Keep writing pending data: the peer may have closed only its half.
         std::future::pending().await
     };
     let writing = async {

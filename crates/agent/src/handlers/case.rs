@@ -1,10 +1,10 @@
-//! A happening as handlers are told of it.
+//! An event in the form that handlers receive.
 
 use regrow_gossip::Event;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What a handler is run for.
+/// The event that a handler is run for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Case {
@@ -68,7 +68,7 @@ impl Case {
         }
     }
 
-    /// What is put into the environment beside who we are. Source: Serf `invokeEventScript`.
+    /// The handler's environment variables, including this node's identity. Source: Serf `invokeEventScript`.
     pub(super) fn environment(&self, own: &str, tags: &BTreeMap<String, String>) -> Vec<(String, String)> {
         let role = tags.get("role").cloned().unwrap_or_default();
         let (kind, _) = self.kind();
@@ -98,7 +98,7 @@ impl Case {
         all
     }
 
-    /// What it reads. Source: Serf `memberEventStdin`, `streamPayload`.
+    /// The handler's standard input. Source: Serf `memberEventStdin`, `streamPayload`.
     pub(super) fn input(&self) -> Vec<u8> {
         match self {
             Case::Member { name, address, tags, .. } => {

@@ -1,7 +1,7 @@
-//! What handlers have still to see, on disk.
+//! The on-disk journal of events that handlers have not seen yet.
 //!
-//! Shape: JSON lines, `{"add": [ID, CASE]}` and `{"done": ID}`; a torn last line is passed over. Rewritten with what is
-//! pending when it is opened and after every [`DONE_MAX`] ends, so that it stays small.
+//! Format: JSON lines, `{"add": [ID, CASE]}` and `{"done": ID}`; a torn last line is skipped. It is rewritten with the
+//! pending events when it is opened and after every [`DONE_MAX`] completed events, so that it stays small.
 
 use super::case::Case;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
-/// Ends after which the file is written anew.
+/// Completed events after which the file is rewritten.
 const DONE_MAX: usize = 1_024;
 
 #[derive(Serialize, Deserialize)]

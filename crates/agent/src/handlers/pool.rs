@@ -168,10 +168,10 @@ async fn handle_one(shared: &Shared, gossip_handle: &GossipHandle, case: &Case) 
     }
 }
 
-/// Happenings waiting for their handlers.
+/// Events waiting for their handlers.
 pub(crate) const WAITING_MAX: usize = 4_096;
 
-/// What the handlers share.
+/// The state that the handlers share.
 pub(crate) struct Shared {
     pub(crate) handlers: Vec<Handler>,
     pub(crate) journal: Mutex<Journal>,

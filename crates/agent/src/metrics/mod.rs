@@ -1,7 +1,7 @@
-//! What `GET /metrics` tells: the view by [`regrow_control::metrics`], and what only the running agent knows.
+//! The metrics of `GET /metrics`: those of the view, from [`regrow_control::metrics`], and the running agent's own.
 //!
-//! The store and the queue are asked by the leader alone, and not waited for: where one does not answer, its numbers are
-//! missing and all others are there.
+//! Only the leader queries the store and the queue, and it does not wait for them: if one does not answer, its metrics
+//! are missing and all others are present.
 
 mod exporter;
 mod timed_store;

@@ -155,7 +155,7 @@ mod tests {
         assert_eq!(passed(None, Some("x"), &long).len(), 2);
     }
 
-    /// What cannot be searched for in bounded time and memory is refused.
+    /// A pattern that cannot be searched for in bounded time and memory is refused.
     #[test]
     fn refuses_patterns() {
         for grep in ["(", "(a{1000}){1000}", "\\w{5000}"] {

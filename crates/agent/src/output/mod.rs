@@ -44,7 +44,7 @@ const LOOK: Duration = Duration::from_secs(1);
 /// Time until a follower asks a node again that did not answer.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// What output is read from.
+/// The sources that output is read from.
 #[derive(Clone)]
 pub(super) struct Logs {
     pub(super) agent: Agent,
@@ -126,13 +126,13 @@ struct Stream {
     known: usize,
 }
 
-/// What was passed on of a node's output.
+/// The progress in forwarding a node's output.
 struct Past {
     /// The time of the last line, and how many lines have it.
     last: Option<(String, usize)>,
     /// Its output is missing, and the reader knows.
     is_missing: bool,
-    /// It is not asked again before.
+    /// The earliest time to ask the node again.
     retry_at: Instant,
 }
 

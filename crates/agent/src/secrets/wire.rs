@@ -17,7 +17,7 @@ pub struct SetSecrets {
     pub dry_run: bool,
 }
 
-/// What became of one secret.
+/// The result of setting one secret.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SetSecret {
     /// Its name.

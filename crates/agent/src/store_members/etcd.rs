@@ -1,4 +1,4 @@
-//! What etcd is started with, and the files that it needs.
+//! The command line of etcd, and the files that it needs.
 
 use crate::quota::Quota;
 use regrow_client::exit::Failure;
@@ -27,7 +27,7 @@ const NAME_OF_NODES: &str = "localhost";
 /// history has filled its quota.
 const HISTORY: u32 = 10_000;
 
-/// What is known without the store.
+/// The member's settings, which are known without the store.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct MemberOrder {
     pub(super) member: StoreMember,
@@ -50,7 +50,7 @@ pub(super) fn has_old_authorities(data: &Path) -> bool {
     now.is_some() && read(data.join(FOLDER).join(AUTHORITIES)) != now
 }
 
-/// What runs. Only nodes of the cluster get in: at both ports they show their certificates.
+/// The etcd process. Only nodes of the cluster can connect: both ports require their certificates.
 pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Result<Process, String> {
     let keys = Folder::found(data)
         .ok_or("this node has no keys, and the members of a store need them: `regrow init --help`")?;
@@ -113,7 +113,7 @@ pub(super) fn data_folder(folder: &Path, ordered: &MemberOrder) -> PathBuf {
     folder.join(format!("data-{}-{}", ordered.member.name, ordered.token))
 }
 
-/// What etcd has logged last as an error.
+/// The last error that etcd has logged.
 pub(super) fn last_error(tail: &str) -> Option<String> {
     let lines = tail.lines().rev().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
     let mut errors = lines.filter(|line| matches!(line["level"].as_str(), Some("error" | "fatal" | "panic")));

@@ -264,7 +264,7 @@ impl Inner {
         if let (Some(before), Some(wanted)) = (&self.ordered, &wanted)
             && same(before, wanted)
         {
-            // What it needs for its first start may have changed, or it has been part of the store since.
+            // The member's settings for its first start may have changed, or it has joined the store since.
             if let Err(error) = etcd::note(&self.data.join(FOLDER), wanted) {
                 return self.failed(format!("cannot note the member: {error}"));
             }

@@ -51,7 +51,7 @@ impl Source {
     }
 }
 
-/// What a request changed, or would have changed.
+/// The target that a request changed, or would have changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
     /// Keys and ranges of keys: first and end, as etcd writes them.

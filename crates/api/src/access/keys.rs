@@ -56,7 +56,7 @@ impl Material {
     /// lists of revoked ones.
     ///
     /// # Errors
-    /// What is wrong, in rustls' words.
+    /// The error message of rustls.
     pub fn new(
         chain: Vec<CertificateDer<'static>>,
         key: PrivateKeyDer<'static>,

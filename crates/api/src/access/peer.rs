@@ -46,13 +46,13 @@ impl Peer {
 pub struct Certificate {
     /// Its common name.
     pub subject: String,
-    /// What it is for.
+    /// Its purpose.
     pub kind: CertificateKind,
     /// Its serial number, as lower-case hexadecimal digits without separators.
     pub serial: String,
 }
 
-/// What a certificate is for.
+/// The purpose of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CertificateKind {
     /// An agent.

@@ -31,7 +31,7 @@ pub struct RateLimit {
     requests: AtomicUsize,
 }
 
-/// Who is counted.
+/// The client or account whose requests are counted.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Key {
     /// An address, and on this machine the user.

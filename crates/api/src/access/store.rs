@@ -142,7 +142,7 @@ impl GuardedStore {
         inner.into_iter().try_for_each(|txn| self.may_txn(txn, spans))
     }
 
-    /// What a transaction takes of the caller's share, if it can read much.
+    /// The claim that a transaction makes on the caller's share, if it can read much.
     fn claim_for(&self, request: &TxnRequest) -> Result<Option<Claim>> {
         let mut reads = Vec::new();
         reads_of(request, &mut reads);

@@ -41,7 +41,7 @@ use authority::RepairAuthority;
 use limits::{CONNECTIONS_MAX, HANDSHAKE_TIMEOUT, HEADERS_BYTES_MAX};
 use rewind::Rewind;
 
-/// What answers the requests of one connection.
+/// The handler for the requests of one connection.
 pub trait ConnectionApi: Send + Sync {
     /// The routes for a request with these headers.
     fn routes(&self, headers: &HeaderMap) -> Router;

@@ -15,7 +15,7 @@ pub struct Api<S = ()> {
     routes: Router<S>,
 }
 
-/// What a browser is shown when its request for an address is refused.
+/// Builds the page that a browser is shown when its request for an address is refused.
 pub type RefusalPage = fn(&axum::http::Uri, crate::wire::Refusal) -> axum::response::Response;
 
 /// How the clients of another product's API send a token, and expect a refusal.
@@ -86,7 +86,7 @@ impl<S: Clone + Send + Sync + 'static> Api<S> {
 }
 
 impl Api {
-    /// What the paths of its routes begin with.
+    /// The path prefix of its routes.
     pub fn prefix(&self) -> &'static str {
         self.prefix
     }

@@ -25,7 +25,7 @@ pub struct FailureReason(pub String);
 /// Longest path in the audit log, characters.
 const PATH_LENGTH_MAX: usize = 256;
 
-/// What a request asks for that no entry of the table covers: only administrators may.
+/// The permission for a request that no entry of the table covers: only administrators have it.
 const UNKNOWN: Asked<'static> = Asked::Maintenance("request a path that is not known here");
 
 /// The APIs for browsers, by their prefixes.

@@ -39,7 +39,7 @@ impl Permissions {
         Permissions(apis.iter().flat_map(|api| api.permissions()).copied().collect())
     }
 
-    /// What a request asks for; `None`: no entry covers it.
+    /// The permission that a request needs; `None`: no entry covers it.
     pub fn asked(&self, request: RequestLine<'_>) -> Option<Asked<'static>> {
         let covering = self.0.iter().filter(|(path, _)| covers(path, request.path));
         covering.max_by_key(|(path, _)| path.len()).map(|(_, asked)| asked(request))

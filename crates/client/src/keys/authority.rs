@@ -27,7 +27,7 @@ const DAY: u64 = 86_400;
 /// The organizational unit of an authority's own certificate.
 pub const AUTHORITY: &str = "authority";
 
-/// What a client is allowed to do.
+/// A client's role, which sets its permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Role {
     /// All operations

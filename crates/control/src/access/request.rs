@@ -1,4 +1,4 @@
-//! Who calls, and what the caller asks for.
+//! The caller's identity, and the access that it requests.
 
 use super::span::Span;
 use regrow_model::Kind;
@@ -15,7 +15,7 @@ pub enum Identity {
     LocalUser {
         /// The user's number; `None`: the kernel does not know it, as for a process in a container.
         uid: Option<u32>,
-        /// What such users may do.
+        /// The permissions of such users.
         may: LocalUsers,
     },
     /// The user who runs the agent, or root, on this machine.
@@ -36,7 +36,7 @@ pub enum Identity {
     Token {
         /// The token's id.
         id: String,
-        /// What the token allows.
+        /// The token's permissions.
         grant: Grant,
     },
     /// Somebody who has logged in with a company account.
@@ -83,16 +83,16 @@ impl Access {
     }
 }
 
-/// What a request asks for.
+/// The access that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asked<'a> {
     /// The health of the API in a word, without any data.
     Health,
-    /// What needs no credentials, such as the form of the login.
+    /// A resource that needs no credentials, such as the login form.
     Public,
     /// A script that needs this role.
     Script(Role),
-    /// What the signature of the request allows. The API that answers the request checks the signature.
+    /// Access that the request's signature grants. The API that answers the request checks the signature.
     Signed,
     /// Keys of the store.
     Keys(Access, Span<'a>),

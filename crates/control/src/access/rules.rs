@@ -1,4 +1,4 @@
-//! What a grant or a user of the machine may do and see.
+//! The rules for what a grant or a local user may do and see.
 
 use super::request::{Access, Asked, REGISTER};
 use super::span::Span;

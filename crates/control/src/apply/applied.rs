@@ -5,7 +5,7 @@ use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Key, Recorded, Ref};
 
-/// What applying a spec changes, for people and as writes.
+/// The changes that applying a spec makes, as differences for people and as writes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Applied {
     /// Object by object; empty when everything is so already.

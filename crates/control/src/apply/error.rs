@@ -40,9 +40,9 @@ pub enum OrderError {
     /// There is no such group; the caller's fault.
     #[error("there is no group `{name}`{}", known(.groups))]
     NoGroup {
-        /// What was asked for.
+        /// The requested name.
         name: String,
-        /// Those that are there.
+        /// The existing groups.
         groups: Vec<String>,
     },
     /// There is no such instance; the caller's fault.
@@ -51,9 +51,9 @@ pub enum OrderError {
     /// There is no such node; the caller's fault.
     #[error("there is no node `{name}`: there are {}", .nodes.join(", "))]
     NoNode {
-        /// What was asked for.
+        /// The requested name.
         name: Name,
-        /// Those that are there.
+        /// The existing nodes.
         nodes: Vec<String>,
     },
     /// The node cannot stop: the others need it.
@@ -96,7 +96,7 @@ pub enum OrderError {
     /// Too many, or fewer than planned changes may leave.
     #[error("a group has 0 to {max} instances, not {size}", max = limits::GROUP_SIZE_MAX)]
     Size {
-        /// What was asked for.
+        /// The requested size.
         size: u32,
     },
     /// `min_healthy` is above the new size.
@@ -108,7 +108,7 @@ pub enum OrderError {
         group: Name,
         /// Its `min_healthy`.
         floor: u32,
-        /// What was asked for.
+        /// The requested size.
         size: u32,
     },
     /// A fixed port serves one instance only.
@@ -121,7 +121,7 @@ pub enum OrderError {
         group: Name,
         /// Its port.
         port: u16,
-        /// What was asked for.
+        /// The requested size.
         size: u32,
     },
     /// The spec is another cluster's: it would stop all that this one runs. The caller's fault, if it was not meant.

@@ -21,7 +21,7 @@ pub struct Resolved {
     pub replace_cluster: Option<Name>,
     /// Each template's sources, in the order of its files.
     pub sources: BTreeMap<Name, Vec<desired::Source>>,
-    /// What images of the spec mean now, by their names in it: see [`desired::Group::pinned`].
+    /// The images that the spec's image names resolve to now, by name: see [`desired::Group::pinned`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub images: BTreeMap<String, String>,
 }

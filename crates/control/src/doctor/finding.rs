@@ -10,9 +10,9 @@ pub type Reading<T> = Result<T, String>;
 pub struct Finding {
     /// How bad it is.
     pub severity: Severity,
-    /// What was found.
+    /// The description of the finding.
     pub text: String,
-    /// What to do about it.
+    /// The suggested fix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fix: Option<String>,
 }

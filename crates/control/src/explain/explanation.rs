@@ -7,15 +7,15 @@ use serde::{Deserialize, Serialize};
 /// Why an object is as it is. [`std::fmt::Display`] writes it for people.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Explanation {
-    /// What it is about.
+    /// The object that is explained.
     pub object: Ref,
     /// The answer in one sentence without a full stop.
     pub summary: String,
-    /// What is known of it now, a fact a line.
+    /// Its current state, one fact a line.
     pub now: Vec<String>,
     /// Events that led to this, oldest first.
     pub chain: Vec<Step>,
-    /// What would happen next were it not for a rule, and which.
+    /// The next actions that are held back, each with the rule that holds it.
     pub waiting: Vec<String>,
 }
 
@@ -31,11 +31,11 @@ impl Explanation {
 pub struct Step {
     /// When.
     pub at: Time,
-    /// What it happened to.
+    /// The affected object.
     pub object: Ref,
-    /// What sort.
+    /// The kind of event.
     pub kind: EventKind,
-    /// What.
+    /// The event's message.
     pub message: String,
     /// Output or text that shows more.
     #[serde(default, skip_serializing_if = "Option::is_none")]

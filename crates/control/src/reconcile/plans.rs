@@ -4,7 +4,7 @@ use crate::features::{deploy, group, image, instance, machines, member, pool, te
 use crate::governor;
 use regrow_model::{Name, Plan, Time, View};
 
-/// What all planners want, by who may have it done.
+/// The plans of all planners, split by which agent may carry them out.
 pub(super) struct Plans {
     /// This node's own objects.
     pub(super) node: Plan,

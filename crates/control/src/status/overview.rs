@@ -62,10 +62,10 @@ pub struct Status {
     /// Members of the store, if several nodes keep it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub store_members: Vec<StoreMemberStatus>,
-    /// What is wrong with the master key or the encryption of the store.
+    /// Problems with the master key or the encryption of the store.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub encryption: Vec<KeyProblem>,
-    /// What rules hold back now.
+    /// Actions that rules hold back now.
     pub waiting: Vec<Waiting>,
     /// Records that this agent does not understand.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -120,7 +120,7 @@ pub struct NodeStatus {
     /// Its tags.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tags: BTreeMap<String, String>,
-    /// What an operator has asked of it; `None`: it runs instances as usual.
+    /// The goal that an operator has set for it; `None`: it runs instances as usual.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub goal: Option<desired::NodeGoal>,
     /// Instances that must still move or stop, because of `goal`.
@@ -201,12 +201,12 @@ pub struct TemplateStatus {
     pub problem: Option<String>,
 }
 
-/// Something held back.
+/// An action that is held back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Waiting {
-    /// What it is about, as `kind/name`.
+    /// The affected object, as `kind/name`.
     pub object: String,
-    /// What would be done.
+    /// The action that would be taken.
     pub what: String,
     /// Why not now.
     pub why: String,
@@ -281,7 +281,7 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
     if view.groups.iter().any(is_refused) || Deploy::all(view).any(Deploy::has_never_worked) {
         return Overall::Degraded;
     }
-    // What a node had that is gone is of no account: nobody updates it.
+    // Ignore the template records of a node that is gone: nothing updates them.
     let is_lost = |template: &TemplateStatus| template.node.as_ref().is_some_and(|node| !view.nodes.contains_key(node));
     let templates: Vec<&TemplateStatus> = templates.iter().filter(|template| !is_lost(template)).collect();
     if groups.iter().any(broken) || templates.iter().any(|template| template.state == "refused") {

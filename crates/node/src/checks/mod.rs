@@ -76,7 +76,7 @@ struct Pace {
     changed: Notify,
 }
 
-/// What all checks use.
+/// The resources that all checks share.
 #[derive(Debug)]
 struct Shared {
     seen: mpsc::Sender<Observation>,

@@ -1,4 +1,4 @@
-//! What the system's own services report: audit records and time synchronisation.
+//! Reports from the system's own services: audit records and time synchronisation.
 
 use super::{blocking_in_time, in_time};
 use regrow_control::doctor::Reading;

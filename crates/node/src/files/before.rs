@@ -1,4 +1,4 @@
-//! What was there before Regrow put its files in their places: kept for as long as the template's folder is there.
+//! Backups of the files that were there before Regrow installed its own. Kept as long as the template's folder exists.
 
 use super::cannot;
 use super::kept::{self, Member, SavedSet, Shape};
@@ -53,7 +53,7 @@ pub(super) fn keep(template: &Path, files: &[File]) -> Result<Option<SavedSet>, 
     Ok(Some(kept))
 }
 
-/// What is at a path now, as a member of a set.
+/// Reads the current state of a path as a member of a set.
 fn look(path: &Path) -> Result<(Member, Vec<u8>), WorldError> {
     let nothing = |shape| Member {
         destination: path.to_owned(),

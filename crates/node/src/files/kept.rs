@@ -1,4 +1,4 @@
-//! Saved sets: what can be put in place without rendering anything.
+//! Saved sets: files that can be installed without rendering anything.
 
 use super::cannot;
 use crate::durable;
@@ -38,15 +38,15 @@ pub(super) struct Member {
     pub(super) owner: Option<String>,
     /// Of its content: a kept file that was changed by hand is not put in place.
     pub(super) content: Digest,
-    /// What stands for secrets in it.
+    /// The placeholders for secrets in it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) secrets: Vec<regrow_model::secret::Placeholder>,
-    /// What else it may be; only of what was there before Regrow.
+    /// Its file type. Only a backup from before Regrow can be anything but a file.
     #[serde(default, skip_serializing_if = "Shape::is_file")]
     pub(super) shape: Shape,
 }
 
-/// What is at a destination.
+/// The type of the entry at a destination.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Shape {
@@ -192,12 +192,12 @@ pub(super) fn mark(template: &Path, change: impl FnOnce(&mut Marks)) -> Result<(
     durable::write_json(&path, &marks).map_err(cannot("write", &path))
 }
 
-/// What is noted of a template's sets.
+/// The marks of a template: which of its sets are in use.
 pub(super) fn marks(template: &Path) -> Marks {
     durable::read_json(&template.join("marks.json")).unwrap_or_default()
 }
 
-/// Lets the oldest sets go, but for those in use and `last_good`. What cannot be removed now is tried again the next time.
+/// Removes the oldest sets, except those in use and `last_good`. A removal that fails is retried the next time.
 pub(super) fn prune(template: &Path, last_good: Option<Digest>) {
     let marks = marks(template);
     let used = [marks.placed, marks.loaded, last_good].into_iter().flatten().chain(marks.before);

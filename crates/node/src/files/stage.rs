@@ -23,7 +23,7 @@ impl Staged {
         let all = template.join("staged");
         let folder = all.join(digest.to_string());
         let staged = Staged { paths: names(files).into_iter().map(|name| folder.join(name)).collect(), folder };
-        // What a crash left there before; one set of a template is staged at a time.
+        // Remove files left by a crash; only one set of a template is staged at a time.
         let _ = fs::remove_dir_all(all);
         fs::create_dir_all(&staged.folder).map_err(cannot("create", &staged.folder))?;
         for (file, path) in files.iter().zip(&staged.paths) {

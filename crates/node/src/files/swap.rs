@@ -30,7 +30,7 @@ struct Waiting {
     destination: PathBuf,
 }
 
-/// What was at a destination before.
+/// The previous state of a destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Replaced {
     /// Nothing.
@@ -295,7 +295,7 @@ fn keep_owner(file: &File, there: &fs::Metadata) -> io::Result<bool> {
 fn own(file: &File, member: &Member) -> Result<(), WorldError> {
     let Some(owner) = &member.owner else { return Ok(()) };
     let (user, group): (Uid, Gid) = crate::owner::ids(owner)?;
-    // What is so already needs no right to make it so.
+    // Skip the change if the owner is already right, so that it needs no privilege.
     if file.metadata().is_ok_and(|now| (now.uid(), now.gid()) == (user.as_raw(), group.as_raw())) {
         return Ok(());
     }

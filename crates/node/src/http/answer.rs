@@ -38,7 +38,7 @@ pub(super) struct Answer<'a> {
     pub(super) head: Cow<'a, str>,
     /// Its code; 0 for what is no code.
     pub(super) code: u16,
-    /// What has come of its body, without what only frames it.
+    /// The body received so far, without its framing.
     pub(super) body: Cow<'a, [u8]>,
     end: End,
 }
@@ -114,7 +114,7 @@ pub(super) fn code(head: &str) -> u16 {
     status.get(..3).and_then(|code| code.parse().ok()).unwrap_or_default()
 }
 
-/// What has come of a body in chunks (RFC 9112, section 7.1), and whether its end is there.
+/// Decodes a chunked body (RFC 9112, section 7.1) as far as it has arrived, and says whether it is complete.
 fn unchunked(mut rest: &[u8]) -> (Vec<u8>, bool) {
     let mut body = Vec::new();
     loop {

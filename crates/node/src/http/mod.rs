@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 
 /// Most of a check's answer that is read; enough for any reason, and the rest is not asked for.
 pub(crate) const CHECK_BYTES_MAX: usize = 16 << 10;
-/// What is sent, beside the headers that every request has.
+/// An HTTP request, without the headers that every request has.
 #[derive(Debug)]
 pub struct Request<'a> {
     /// Where to.

@@ -18,9 +18,9 @@ pub struct Resolver {
     /// The file with the secret OpenPGP key for [`Lookup::Decrypt`].
     keyring: Option<PathBuf>,
     answers: Arc<Answers>,
-    /// What was asked since [`Resolver::expire`].
+    /// The lookups made since [`Resolver::expire`].
     fresh: BTreeSet<Lookup>,
-    /// What was logged as failing.
+    /// The lookups that were logged as failing.
     failing: BTreeSet<Lookup>,
 }
 

@@ -1,4 +1,4 @@
-//! What runs instances: a folder for each provider, and the one place that chooses between them.
+//! The providers that run instances: a folder for each, and the one place that chooses between them.
 
 pub(crate) mod docker;
 pub mod process;
@@ -95,7 +95,7 @@ impl Providers {
         outcome
     }
 
-    /// What identifies an incarnation, when it runs.
+    /// The handle that identifies an incarnation, if it runs.
     fn running(&self, instance: &InstanceId, incarnation: u64) -> io::Result<Option<Handle>> {
         let Providers { processes, containers, secrets: _, memory: _ } = self;
         match processes.process(instance, incarnation)? {
@@ -104,7 +104,7 @@ impl Providers {
         }
     }
 
-    /// What the running instances use; see [`usage::instances`].
+    /// The resource usage of the running instances; see [`usage::instances`].
     pub(crate) async fn usage(&self) -> io::Result<Vec<InstanceUsage>> {
         let mut above = self.processes.shims();
         above.extend(self.containers.shims());

@@ -38,7 +38,7 @@ pub(super) fn masked(line: &str, ranges: &[Range<usize>], mask: &str) -> Option<
     Some(out)
 }
 
-/// What is masked whole or not at all.
+/// A piece of JSON that is masked whole or not at all.
 #[derive(Clone, Copy)]
 enum Piece {
     Quote,

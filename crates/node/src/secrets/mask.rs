@@ -12,7 +12,7 @@ use regrow_text::Secret;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// What is put where a secret was.
+/// The replacement for a secret.
 const MASK: &str = "***";
 
 /// Shortest secret that is masked in output: a shorter one would mask everything.
@@ -44,7 +44,7 @@ struct Pattern {
     is_short: bool,
 }
 
-/// What was found in a text.
+/// The secrets found in a text.
 pub struct SecretRanges {
     /// Where secrets are; sorted, and apart from each other.
     ranges: Vec<Range<usize>>,
@@ -198,7 +198,7 @@ fn is_blank(c: char) -> bool {
     matches!(c, ' ' | '\t' | '+')
 }
 
-/// What stands for characters beyond ASCII, however many stand together: programs write each of them as a character, as
+/// The placeholder for a run of non-ASCII characters of any length: programs write each of them as a character, as
 /// several bytes, or as a sign that it cannot be shown.
 const WIDE: u8 = 0x80;
 
@@ -298,7 +298,7 @@ fn escaped(text: &str) -> [String; 2] {
 /// Longest entity of HTML that is read: `&#x1F600;`.
 const ENTITY_BYTES_MAX: usize = 10;
 
-/// What base64 makes of a text inside another: it may begin at any byte of three.
+/// The base64 forms of a text inside another text: it may begin at any of the three bytes of a group.
 fn encoded(text: &str) -> impl Iterator<Item = Vec<u8>> {
     (0..3_usize).flat_map(move |before| {
         let bytes = [&[0; 2][..before], text.as_bytes()].concat();

@@ -61,7 +61,7 @@ impl SecretReader {
         Ok(files)
     }
 
-    /// What hides these secrets, and the decrypted files of this release; `None` if there are none.
+    /// The mask for these secrets and the decrypted files of this release; `None` if there are none.
     pub async fn mask(
         &self,
         secrets: Vec<SecretVersion>,

@@ -397,14 +397,14 @@ fn end_children() -> bool {
     true
 }
 
-/// What asking for ended children brought.
+/// The result of reaping child processes.
 #[derive(Debug, Default)]
 struct Reaped {
     leader: Option<WaitStatus>,
     none_left: bool,
 }
 
-/// Asks for all children that have ended.
+/// Reaps all children that have ended.
 fn reap(leader: Option<ProcessId>) -> Reaped {
     let leader: Option<Pid> = leader.map(|leader| crate::signal::pid(leader.pid));
     let mut reaped = Reaped::default();

@@ -10,7 +10,7 @@ pub(crate) const LINE_BYTES_MAX: usize = 16 << 10;
 /// Cuts a stream into lines.
 #[derive(Debug, Default)]
 pub(crate) struct Splitter {
-    /// What has come of a line that has no end yet, less than [`LINE_BYTES_MAX`] bytes.
+    /// The start of a line that has no end yet, less than [`LINE_BYTES_MAX`] bytes.
     begun: Vec<u8>,
     mask: Option<Arc<Mask>>,
 }

@@ -11,12 +11,12 @@ const LOOK: Duration = Duration::from_millis(2);
 /// Looks of [`end_marked`]: somebody who forks faster than that is told of.
 const LOOKS_MAX: usize = 1_000;
 
-/// Who lives on.
+/// The processes that are not killed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Spare {
     /// Connections that `ssh` keeps open.
     Connections,
-    /// Nobody.
+    /// None.
     Nothing,
 }
 

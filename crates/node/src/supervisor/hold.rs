@@ -97,7 +97,7 @@ fn reap(pid: Pid) -> End {
     }
 }
 
-/// What the worker says.
+/// The reader of the worker's messages.
 struct Signals {
     heard: Vec<u8>,
     /// When the worker's last good beat began, of the monotonic clock.

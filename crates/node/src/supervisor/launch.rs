@@ -29,7 +29,7 @@ fn become_program(words: Vec<OsString>) -> String {
     if let Err(source) = rustix::process::setrlimit(Resource::Data, limit) {
         return format!("cannot bound its memory: {source}");
     }
-    // What its group and its terminal are is no business of the worker's.
+    // A new session separates the program's process group and terminal from the worker's.
     if let Err(source) = rustix::process::setsid() {
         return format!("cannot begin a session: {source}");
     }

@@ -8,7 +8,7 @@
 //! - **launch** is started by the holder, in a session of its own: it sets limits, asks the kernel for SIGKILL should
 //!   the holder die, and becomes the program.
 //!
-//! What the worker says, a line each: `beat MILLIS`, the monotonic clock when the worker's last good beat began;
+//! The worker's messages, one a line: `beat MILLIS`, the monotonic clock when the worker's last good beat began;
 //! `term`, SIGTERM for the program's group; `kill`, SIGKILL for everything. The end of the input is `kill`.
 //!
 //! Connections that `ssh` keeps open for the next run live on when the program ends by itself.
@@ -30,10 +30,10 @@ pub const LAUNCH: &str = "launch";
 /// two more than a worker waits before it gives up by itself (`regrow_queue::limits`).
 pub const LIFE: Duration = Duration::from_secs(7);
 
-/// What a program that was killed by the supervisor is told to have ended with, as shells have it: 128 and SIGKILL.
+/// The exit code reported for a program that the supervisor killed, as in shells: 128 plus SIGKILL.
 pub const KILLED: u8 = 137;
 
-/// What a program that cannot be run is told to have ended with, as shells have it.
+/// The exit code reported for a program that cannot be run, as in shells.
 pub const NOT_RUN: u8 = 127;
 
 pub use family::end_marked;

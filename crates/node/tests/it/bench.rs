@@ -1,4 +1,4 @@
-//! What every test stands on: a world in a folder of its own, and everything in it gone at the end.
+//! The fixture of every test: a world in its own folder, with everything in it removed at the end.
 
 use regrow_model::process::{Exit, LogKeep, Process, ProcessId};
 use regrow_model::spec::Limits;

@@ -214,7 +214,7 @@ async fn a_protected_file_stays_protected() {
     let (user, group, _) = looks(&there);
     let plain = |path: &Path, text: &str| File { mode: 0o644, keeps_mode: true, ..file(path, text) };
     let set = |text: &str| vec![plain(&there, text), plain(&new, text), plain(&linked, text)];
-    // What a check sees is as protected as the file will be.
+    // The staged file that a check sees is as protected as the installed file will be.
     let check = ["sh", "-c", "test $(stat -c %a $0) = 640 && test $(stat -c %a $1) = 644", "{staged}", "{staged:1}"];
     let Outcome::Replaced { before, folder } = bench.world().act(&install("1", set("1"), &check)).await else {
         panic!("something was replaced")

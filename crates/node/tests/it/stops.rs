@@ -134,7 +134,7 @@ async fn stop_again_finds_it_gone() {
     assert_eq!(bench.stop("web-0", 1, LONG).await, first);
     let Outcome::Stopped { exit } = bench.stop("web-9", 7, LONG).await else { panic!("not stopped") };
     assert_eq!((exit.code, exit.signal), (None, None));
-    // Whatever was told came before this.
+    // Any observation from the stops would arrive before this instance's exit.
     bench.started("web-1", 1, sh("exit 0")).await;
     assert!(matches!(bench.sees.recv().await, Some(Observation::Exited { instance, .. }) if instance == id("web-1")));
 }

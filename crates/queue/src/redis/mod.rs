@@ -42,7 +42,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What every key begins with.
+/// The prefix of every key.
 const PREFIX: &str = "regrow:{jobs}:";
 
 const READ: &str = include_str!("read.lua");
@@ -70,7 +70,7 @@ struct Inner {
     ended: EndedRuns,
 }
 
-/// What became of a change.
+/// The result of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Done {
     /// It was done; the run's new fence.

@@ -1,4 +1,4 @@
-//! A worker's place at a queue on a store.
+//! A worker's session with a queue on a store.
 
 use super::change::{Change, Condition};
 use super::{Inner, state};
@@ -59,7 +59,7 @@ impl StoreSession {
         Condition::Enlisted(self.record(), self.lease)
     }
 
-    /// What the worker tells of itself now.
+    /// The worker's current record.
     fn record(&self) -> Worker {
         Worker { draining: self.draining.load(Ordering::Acquire), ..self.worker.clone() }
     }
@@ -267,7 +267,7 @@ impl WorkerSession for StoreSession {
     fn beat(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let kept = self.inner.store.lease_keep_alive(self.lease);
-            // Who runs nothing has nothing to lose, and an agent at rest makes no revisions.
+            // An idle worker has no runs to lose, so it writes no beat: an idle agent makes no revisions.
             let told =
                 async { if self.is_at_work() { self.inner.put_beat(self.record(), self.lease).await } else { Ok(()) } };
             let (kept, told) = tokio::join!(kept, told);

@@ -1,4 +1,4 @@
-//! What a process knows of the queue: the keys that it watches, as they are.
+//! A process's view of the queue: the current state of the keys that it watches.
 
 use super::change::Change;
 use regrow_control::features::job::queue::Queue;
@@ -65,7 +65,7 @@ pub(super) struct LeasedWorker {
     pub(super) since: Instant,
 }
 
-/// What is known.
+/// The view of the queue.
 #[derive(Default)]
 pub(super) struct QueueView {
     pub(super) queue: Queue,
@@ -169,7 +169,7 @@ impl QueueView {
         true
     }
 
-    /// What was known of workers before everything was read anew: when they were last heard of.
+    /// Carries over the times when workers were last heard from, after everything was read again.
     pub(super) fn remember(&mut self, before: &QueueView) {
         for (id, here) in &mut self.workers {
             if let Some(was) = before.workers.get(id).filter(|was| was.revision == here.revision) {

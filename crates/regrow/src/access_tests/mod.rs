@@ -191,7 +191,7 @@ async fn etcd_3() {
     );
 }
 
-/// Whoever attached a key of their own to others' lease would take it from them: they could keep it alive no longer.
+/// A client that attached its own key to another's lease would take it over: the owner could no longer keep it alive.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn others_attach_nothing_to_a_lease() {
     let server = Server::start().await;
@@ -235,8 +235,8 @@ async fn keys(kv: &mut KvClient<Channel>, caller: &str, request: pb::RangeReques
     (keys.join(" "), answer.count, answer.more)
 }
 
-/// What a reader who may read everything is shown: all but credentials, whichever way it asks; and what is open ends
-/// with the token.
+/// A reader who may read everything sees all but credentials, whichever way it asks; and open streams and connections
+/// end with the token.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn credentials_are_left_out_and_the_open_ends() {
     let server = Server::start().await;
@@ -424,7 +424,7 @@ async fn serf_rpc() {
     assert!(ended.is_err(), "a connection ends with its token");
 }
 
-/// What is done and what is refused is written down, with who and to what, and never with a value or a token.
+/// Completed and refused requests are logged with their caller and target, and never with a value or a token.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_audit_log_tells() {
     let server = Server::start().await;

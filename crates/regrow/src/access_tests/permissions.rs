@@ -52,7 +52,7 @@ async fn a_route_without_an_entry_is_shut() {
     }
 }
 
-/// What requests ask for, and that unknown paths have no entry.
+/// Checks the permission that each request needs, and that unknown paths have no entry.
 #[tokio::test]
 async fn requests_ask() {
     let permissions = Permissions::of(&StoppedAgent::new().await.apis);

@@ -1,4 +1,4 @@
-//! What is done to a parsed source before it runs.
+//! The processing of a parsed source before it runs.
 
 use super::functions;
 use gotmpl::parse::{ActionNode, CommandNode, Expr, ListNode, Node, Parser, PipeNode, Pos, SmolStr};
@@ -6,9 +6,9 @@ use gotmpl::{FuncMap, Value};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// What is wrong with a source, and where.
+/// An error in a source, with its position.
 pub(super) struct Fault {
-    /// The byte; `None` when it is too dear to find.
+    /// The byte offset; `None` when it is too expensive to find.
     pub(super) offset: Option<usize>,
     pub(super) message: String,
 }
@@ -34,7 +34,7 @@ pub(super) fn not_cut_short(source: &str) -> Result<(), Fault> {
             words.iter().any(|start| word.starts_with(start))
         })
     };
-    // What comes before the faulty action is a whole source. What comes before an action inside a block is not.
+    // The text before the faulty action is a complete source. The text before an action inside a block is not.
     let stray = starts(&["end", "else"]).map(|at| (at, "an {{end}} or {{else}} that belongs to nothing"));
     let open = starts(&["if", "range", "with", "define", "block"]).map(|at| (at, "this block has no {{end}}"));
     let mut searched = 0;

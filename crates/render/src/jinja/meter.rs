@@ -1,4 +1,4 @@
-//! What one rendering of a Jinja source may build: asked before anything large is made, paid for when it is there.
+//! The memory budget of one Jinja rendering: checked before a large value is built, charged once it exists.
 //!
 //! The engine counts steps; one step of it can take all memory. Every text or list that a source builds is at most as large
 //! as a file may be, all of them together as [`BUILT_FILES_MAX`] files, results thrown away included.
@@ -49,7 +49,7 @@ const LIMITS: &str = "\0limits";
 
 impl Object for Limits {}
 
-/// What has been used so far. It lives in the engine's state, as long as one rendering.
+/// The budget used so far. It is kept in the engine's state for one rendering.
 #[derive(Debug)]
 struct Meter {
     limits: Limits,

@@ -110,7 +110,7 @@ fn arguments<'a>(args: &[CallArg<'a>]) -> Vec<CallArg<'a>> {
     args.iter().map(argument).collect()
 }
 
-/// What is assigned to: a name, an attribute, or several.
+/// The target of an assignment: a name, an attribute, or several.
 fn target<'a>(expression_: &Expr<'a>) -> Expr<'a> {
     match expression_ {
         Expr::List(node) => Expr::List(same(node, List { items: node.items.iter().map(target).collect() })),

@@ -1,4 +1,4 @@
-//! What users are told about a value that does not fit.
+//! Error messages for a value that does not fit.
 
 use super::super::diagnostic::Wrong;
 use super::super::tree::{Position, Scalar, Value};
@@ -8,7 +8,7 @@ use regrow_model::duration::Span;
 use regrow_model::spec::quoted::{clipped, quoted};
 use serde_json::Value as Json;
 
-/// What is wanted, for messages.
+/// The description of the expected type, for messages.
 pub(super) fn wording(wanted: &Wanted<'_>) -> &'static str {
     match wanted {
         Wanted::Name => "a name",

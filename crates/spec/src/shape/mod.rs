@@ -1,7 +1,7 @@
 //! The tree against the JSON Schema: unknown keys, missing keys, values of the wrong type, all of them at once.
 //!
-//! What fits comes out as JSON that the types of this module take without a further error: numbers written where text
-//! is wanted as their text, keys without a value left out.
+//! A valid tree comes out as JSON that the types of this module accept without a further error: numbers written where
+//! text is expected become text, and keys without a value are left out.
 
 mod message;
 
@@ -21,7 +21,7 @@ pub(super) struct Shapes {
     root: Json,
 }
 
-/// What a schema wants in a place.
+/// The type that a schema expects at a position.
 enum Wanted<'s> {
     Name,
     Span,
@@ -66,7 +66,7 @@ impl Shapes {
         &self.root
     }
 
-    /// What the entries of a section of named objects are; `None` for any other section.
+    /// The schema of the entries in a section of named objects; `None` for any other section.
     pub(super) fn entries<'s>(&'s self, schema: &'s Json) -> Option<&'s Json> {
         match self.wanted(schema).0 {
             Wanted::Named(values) => Some(values),

@@ -78,8 +78,8 @@ pub(super) fn user(at: &At<'_>, user: &str, wrong: &mut Wrongs) {
     }
 }
 
-/// What user and group names may hold on Linux: anything but what `/etc/passwd` and paths are cut at. Source:
-/// useradd(8), passwd(5).
+/// Whether this is a valid user or group name on Linux: any characters but the separators of `/etc/passwd` and paths.
+/// Source: useradd(8), passwd(5).
 fn is_user(name: &str) -> bool {
     let wrong = |c: char| c.is_whitespace() || c.is_control() || matches!(c, ':' | '/');
     (1..=32).contains(&name.len()) && !name.starts_with('-') && !name.contains(wrong)

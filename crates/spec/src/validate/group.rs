@@ -76,7 +76,7 @@ fn after(group: &Group, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) 
     }
 }
 
-/// What a hook's parameters may name.
+/// The variables that a hook's parameters may use.
 const HOOK_GIVEN: [&str; 6] = ["INSTANCE", "GROUP", "SLOT", "NODE", "ADDRESS", "PORT"];
 
 fn hooks(group: &Group, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
@@ -165,7 +165,7 @@ pub(super) fn placeholders(
     wrong.value(at, error.to_string(), help);
 }
 
-/// What [`is_variable`] takes, as help.
+/// The help text for the names that [`is_variable`] accepts.
 pub(super) const VARIABLES: &str = "names have letters, digits, _, . and -, and do not begin with a digit";
 
 /// Source: POSIX.1-2017 §3.235, with small letters, and with the dots and dashes that programs such as Elasticsearch read

@@ -48,14 +48,14 @@ pub(super) fn check(job: &Job, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-/// What a step may be, as the schema has it.
+/// The keys for the kinds of step, from the schema.
 fn step_keys() -> Vec<String> {
     let schema = schema();
     let keys = schema["$defs"]["Step"]["properties"].as_object().into_iter().flat_map(|keys| keys.keys());
     keys.filter(|key| !matches!(key.as_str(), "name" | "when" | "only")).cloned().collect()
 }
 
-/// What a job may be.
+/// The keys for the kinds of job.
 fn job_keys() -> Vec<String> {
     let mut keys = step_keys();
     keys.retain(|key| key != "checkout");
@@ -162,7 +162,7 @@ fn no_secret(job: &Job, at: &At<'_>, name: &str, wrong: &mut Wrongs) {
     wrong.value(at, format!("there is no secret {} in the job", quoted(name)), help);
 }
 
-/// What a variable of the environment may be called, as in groups.
+/// Checks the name of an environment variable, as in groups.
 fn of_environment(name: &str, at: &At<'_>, wrong: &mut Wrongs) {
     if !super::group::is_variable(name) {
         let message = format!("{} is not the name of an environment variable", quoted(name));
@@ -170,7 +170,7 @@ fn of_environment(name: &str, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-/// What a parameter and a variable of Ansible may be called.
+/// Checks the name of a parameter or of an Ansible variable.
 fn variable(name: &str, at: &At<'_>, what: &str, wrong: &mut Wrongs) {
     let fits = |b: u8| b.is_ascii_alphanumeric() || b == b'_';
     let named = (1..=63).contains(&name.len()) && name.bytes().all(fits) && !name.as_bytes()[0].is_ascii_digit();

@@ -37,7 +37,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
         pools: root.get("pools").entries(),
     };
     for name in spec.machine_groups.keys() {
-        // What other objects name as a group has instances.
+        // Other objects may refer only to groups that have instances, so remove machine groups from the list.
         if let Some(at) = written.groups.remove(name.as_str()) {
             machines::check(spec, name, &at, &written, wrong);
         }

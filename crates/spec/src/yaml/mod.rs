@@ -69,7 +69,7 @@ struct Builder<'a> {
     text: &'a str,
     budget: &'a mut Budget,
     frames: Vec<Frame>,
-    /// What was anchored, with its number of values and its depth.
+    /// The anchored nodes, each with its number of values and its depth.
     anchors: BTreeMap<usize, (Node, usize, usize)>,
     root: Option<Node>,
     wrong: &'a mut Wrongs,

@@ -7,7 +7,7 @@ use granit_parser::{ErrorKind, Marker};
 use regrow_model::limits::SPEC_DEPTH_MAX;
 
 impl Builder<'_> {
-    /// What is wrong, where, and what to do about it.
+    /// Describes a syntax error: the problem, its position and how to fix it.
     pub(super) fn syntax(&self, kind: &ErrorKind, marker: &Marker) -> Wrong {
         let mut start = marker.byte_offset().unwrap_or(self.text.len()).min(self.text.len());
         if matches!(kind, ErrorKind::TabInPlainScalar) {

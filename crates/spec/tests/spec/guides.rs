@@ -50,7 +50,7 @@ fn complete_examples_load() {
     assert!(examples >= 4, "{examples}");
 }
 
-/// What a guide shows as rendered, it shows as it is. `REGROW_UPDATE=1` writes it.
+/// The rendered errors in a guide match the real output. `REGROW_UPDATE=1` writes them.
 #[test]
 fn errors_are_shown_as_they_are() {
     let path = docs().join("guide/spec.md");

@@ -82,7 +82,7 @@ fn merges() {
     assert_eq!((group.size, group.command[0].as_str(), group.user.as_deref()), (1, "c", Some("b")));
 }
 
-/// What a spec says comes out of its JSON form unchanged: records and files are the same.
+/// A spec comes out of its JSON form unchanged: records and files are the same.
 #[test]
 fn a_spec_survives_its_own_json() {
     let text = include_str!("scripts/good.txt");

@@ -48,7 +48,7 @@ pub enum FindImage {
     },
 }
 
-/// What the name of an image means.
+/// The image that a name resolves to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundImage {
     /// `nginx@sha256:…`, or `sha256:…` for an image that is from no registry.
@@ -62,7 +62,7 @@ pub struct FoundImage {
 pub struct PushedImage {
     /// Its name, with a tag.
     pub name: String,
-    /// What groups can pin it by: `sha256:…`, with commas between.
+    /// The digests by which groups can pin it: `sha256:…`, separated by commas.
     #[serde(default)]
     pub digests: String,
 }

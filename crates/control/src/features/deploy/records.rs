@@ -5,7 +5,7 @@ use regrow_model::deploy::{Checkout, DeployState, Phase, Release, Rollout};
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, Time, View, Workload, desired};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a deploy has before its first commit.
+/// The empty release of a deploy before its first commit.
 static NO_RELEASE: Release = Release { objects: BTreeMap::new() };
 
 /// The records of one deploy.
@@ -95,7 +95,7 @@ impl<'a> Deploy<'a> {
         trees.chain(self.needed_trees()).collect()
     }
 
-    /// What a node has of them.
+    /// The state of the deploy's trees on a node.
     pub fn checkout(self, node: &Name) -> Option<&'a Checkout> {
         self.view.checkouts.get(self.name)?.get(node).map(|checkout| &**checkout)
     }

@@ -6,7 +6,7 @@ use super::ready::Ready;
 use crate::features::Roster;
 use regrow_model::{Plan, Planned, Time, View};
 
-/// What the parts of this planner share during one plan.
+/// The state that the parts of this planner share during one plan.
 pub(super) struct Cluster<'a> {
     pub(super) view: &'a View,
     pub(super) now: Time,
@@ -15,7 +15,7 @@ pub(super) struct Cluster<'a> {
     pub(super) pools: Pools<'a>,
     pub(super) ready: Ready<'a>,
     pub(super) paused: bool,
-    /// Replacements of the dead: they come first.
+    /// Replacements of failed instances: they come first.
     pub(super) urgent: Vec<Planned>,
     pub(super) plan: Plan,
 }

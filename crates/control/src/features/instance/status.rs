@@ -15,9 +15,9 @@ pub struct InstanceStatus {
     pub incarnation: u64,
     /// The node that runs it.
     pub node: Name,
-    /// What it should be doing.
+    /// Its desired state.
     pub goal: desired::Goal,
-    /// Where it is in its life.
+    /// Its lifecycle phase.
     pub phase: Option<Phase>,
     /// Whether it serves.
     pub healthy: bool,
@@ -74,7 +74,7 @@ pub(crate) fn instance_state(
     (healthy, state)
 }
 
-/// What is known of the incarnation that is assigned.
+/// The observed record of the assigned incarnation.
 fn seen<'a>(
     view: &'a View,
     id: &InstanceId,

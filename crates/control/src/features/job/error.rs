@@ -23,9 +23,9 @@ pub enum OrderError {
     Place {
         /// Where.
         place: &'static str,
-        /// What came, cut and in quotes.
+        /// The given value, truncated and in quotes.
         found: String,
-        /// What fits.
+        /// A description of the valid values.
         wanted: &'static str,
     },
     /// A text of the job cannot be made.

@@ -15,7 +15,7 @@ pub struct RenderedSet {
     pub files: Vec<File>,
     /// Digest of destinations, modes, owners and contents.
     pub digest: Digest,
-    /// What they were rendered from.
+    /// The inputs that they were rendered from.
     pub inputs: Inputs,
 }
 
@@ -51,7 +51,7 @@ pub(super) fn render_with(
     }
 }
 
-/// What all templates of a node read.
+/// The data that all templates of a node read.
 pub(super) fn world(view: &View, node: &Name) -> World {
     World::new(view, node, |name| {
         registry::registered(view, name.as_str()).filter(Endpoint::is_in_rotation).map(member)

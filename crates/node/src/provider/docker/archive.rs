@@ -29,7 +29,7 @@ const BLOCK_BYTES: u64 = 512;
 pub struct SavedImage {
     /// Its name with a tag, as Docker lists it.
     pub name: String,
-    /// What groups can pin it by, each as `sha256:…`.
+    /// The digests by which groups can pin it, each as `sha256:…`.
     pub digests: Vec<String>,
     /// The digests of its layers, the lowest first.
     pub layers: Vec<String>,

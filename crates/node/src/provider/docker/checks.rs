@@ -49,7 +49,7 @@ impl Containers {
         run(&client, &id, command, timeout).await.map_or_else(|source| refusal("cannot run it", &source), Some)
     }
 
-    /// What Docker says of the `HEALTHCHECK` of the image.
+    /// The result of the image's `HEALTHCHECK`, as Docker reports it.
     pub async fn health(&self, instance: &InstanceId, incarnation: u64) -> CheckResult {
         let id = self.container(instance, incarnation)?.id.to_string();
         let health = match self.engine.client().await.ok()?.inspect_container(&id, None).await {

@@ -44,7 +44,7 @@ pub(super) fn name(data: &Path, instance: &InstanceId, incarnation: u64) -> Stri
     format!("regrow-{instance}-{incarnation}-{}", &agent[..6])
 }
 
-/// What the API is told.
+/// The body of the API request that creates the container.
 pub(super) fn body(data: &Path, instance: &InstanceId, incarnation: u64, container: &Container) -> ContainerCreateBody {
     let given = |words: &[String]| (!words.is_empty()).then(|| words.to_vec());
     let mut labels: HashMap<String, String> =

@@ -32,7 +32,7 @@ struct OwnImage {
 }
 
 impl Containers {
-    /// What `regrow doctor` and `regrow prune` judge.
+    /// The facts that `regrow doctor` and `regrow prune` evaluate.
     pub async fn facts(&self) -> Result<DockerFacts, WorldError> {
         let client = self.engine.client().await?;
         let info = client.info().await.map_err(|source| refused("cannot ask Docker about itself", &source))?;

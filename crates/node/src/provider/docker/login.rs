@@ -47,7 +47,7 @@ struct Auth {
     identitytoken: Option<String>,
 }
 
-/// What a credential helper answers.
+/// The response of a credential helper.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Answer {

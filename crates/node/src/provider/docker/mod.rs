@@ -123,7 +123,7 @@ impl Containers {
         Found { instance, incarnation, handle, exit }
     }
 
-    /// What the instances' processes descend from: containerd runs a shim for each container.
+    /// The ancestors of the instances' processes: containerd runs a shim for each container.
     pub(crate) fn shims(&self) -> BTreeMap<ProcessId, InstanceId> {
         let watched = self.watched.lock().unwrap_or_else(PoisonError::into_inner);
         let shim = |watched: &Watched| {

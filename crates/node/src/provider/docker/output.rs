@@ -76,7 +76,7 @@ pub(super) fn note(folder: &Folder, state: &State, text: &str) {
 /// Turns Docker's frames into the lines of our files.
 #[derive(Default)]
 struct Lines {
-    /// What is not written yet.
+    /// The JSON lines that are not written yet.
     json: Vec<u8>,
     /// The time of the last frame that was copied.
     last: Option<Timestamp>,

@@ -1,4 +1,4 @@
-//! What a container needs before it is created: networks, volumes, an address, and what its image declares.
+//! The prerequisites for creating a container: networks, volumes, an address, and its image's declarations.
 
 use super::engine::{found, refused};
 use super::record::State;

@@ -1,5 +1,5 @@
-//! What is on disk of a container: `DATA/instances/<id>/container.json`. Docker knows the rest, and its containers are found
-//! there by their labels; this file says what to look for, and how a container ended that Docker has forgotten.
+//! A container's record on disk: `DATA/instances/<id>/container.json`. Docker has the rest, and finds containers by
+//! their labels; this file says what to look for, and how a container ended that Docker no longer lists.
 
 use crate::durable;
 use crate::provider::process::record::Folder;
@@ -20,9 +20,9 @@ pub struct State {
     pub(super) container: Option<RunningContainer>,
     /// `/proc/sys/kernel/random/boot_id`: process ids say nothing about another boot.
     pub(super) boot: String,
-    /// What is kept of its output.
+    /// The retention settings for its output.
     pub logs: LogKeep,
-    /// What is masked in its output.
+    /// The secrets that are masked in its output.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<regrow_model::secret::SecretVersion>,
     /// A mounted path of a deployed commit, whose decrypted files are masked too.
@@ -58,7 +58,7 @@ fn file(folder: &Folder) -> PathBuf {
     folder.path().join("container.json")
 }
 
-/// What is known of a slot; `None`: it never had a container. An error says nothing about what runs there.
+/// Reads a slot's state; `None`: it never had a container. An error says nothing about what runs there.
 pub(super) fn read(folder: &Folder) -> io::Result<Option<State>> {
     durable::try_read_json(&file(folder))
 }

@@ -112,7 +112,7 @@ impl Containers {
     }
 }
 
-/// What a task returns, if it ends in time.
+/// The result of a task, if it ends in time.
 async fn result<T>(mut task: JoinHandle<T>, longest: Duration) -> Option<T> {
     if let Ok(ended) = tokio::time::timeout(longest, &mut task).await {
         return ended.ok();

@@ -130,7 +130,7 @@ async fn wait_for_a_beginning(folder: &Folder) {
     while begun_at.elapsed() < WAIT_MAX && is_locked(folder) {
         match folder.state() {
             Ok(Some(state)) if state.is_of_this_boot() && proc::is_alive(state.shim) => return,
-            // Whoever asks finds that out too, and says so.
+            // The caller gets the same error, and reports it.
             Err(_) => return,
             Ok(_) => {}
         }

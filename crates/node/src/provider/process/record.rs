@@ -1,12 +1,12 @@
-//! What is on disk of an instance: `DATA/instances/<id>/`.
+//! An instance's files on disk: `DATA/instances/<id>/`.
 //!
 //! | file | written by | what |
 //! |---|---|---|
 //! | `lock` | shim | locked (flock) for the shim's life, so that there are never two for one slot |
-//! | `state.json` | shim | [`State`]: which life and which processes, since the process is there |
-//! | `exit.json` | shim | [`Ended`]: how that life ended |
-//! | `stop.json` | agent | [`Stopping`]: a stop is under way, and until when it is polite |
-//! | `swept` | shim | the number of the life that has ended and left no process behind |
+//! | `state.json` | shim | [`State`]: the incarnation and its processes, once the process exists |
+//! | `exit.json` | shim | [`Ended`]: how that incarnation ended |
+//! | `stop.json` | agent | [`Stopping`]: a stop is under way, and until when it is graceful |
+//! | `swept` | shim | the number of the incarnation that has ended and left no process behind |
 //! | `shim.log` | shim | nothing, unless the shim itself fails |
 //! | `logs/` | shim | the instance's output: [`crate::logs`] |
 
@@ -148,24 +148,24 @@ pub(crate) struct Stopping {
     pub(crate) polite_until_monotonic: Option<u64>,
 }
 
-/// What the agent tells a shim, on its standard input.
+/// The agent's request to a shim, on its standard input.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Order {
     /// The slot.
     pub(crate) instance: InstanceId,
-    /// The life.
+    /// The incarnation.
     pub(crate) incarnation: u64,
     /// [`Folder::path`].
     pub(crate) folder: PathBuf,
     /// Arguments that lead to the shim's own subcommand.
     pub(crate) leading: Vec<String>,
-    /// What to run.
+    /// The process to run.
     pub(crate) process: Process,
     /// The values to mask in its output.
     pub(crate) secrets: Vec<String>,
 }
 
-/// What a shim answers, as one line of JSON. No answer means that the shim itself failed.
+/// A shim's response, as one line of JSON. No response means that the shim itself failed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
     /// The program runs.
@@ -174,13 +174,13 @@ pub(crate) enum Answer {
     Failed(regrow_model::observed::WorldError),
 }
 
-/// What a shim tells its launcher, on its standard input. An answer comes only when the program could not be run.
+/// A shim's request to its launcher, on its standard input. A response comes only when the program could not be run.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Launch {
     /// The slot.
     pub(crate) instance: InstanceId,
     /// The shim's pid: when the launcher's parent is another, the shim is dead.
     pub(crate) shim: u32,
-    /// What to run.
+    /// The process to run.
     pub(crate) process: Process,
 }

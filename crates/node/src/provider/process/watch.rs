@@ -60,7 +60,7 @@ impl Watched {
         let shim_ended = async {
             crate::pidfd::ended(self.state.shim).await;
             sweep(&self.folder, &self.state).await;
-            // What could not be swept has not ended.
+            // A process that could not be swept has not ended.
             while proc::is_alive(self.state.process) {
                 tokio::time::sleep(UNREADABLE_PAUSE).await;
                 sweep(&self.folder, &self.state).await;

@@ -1,4 +1,4 @@
-//! How the reading program is told, and when it needs no telling.
+//! How the reading program is notified, and when it needs no notification.
 
 use super::Step;
 use crate::features::template::haproxy;
@@ -18,9 +18,9 @@ const FRESH: Duration = Duration::from_secs(1);
 /// HAProxy needs some tenths of a second, and more than a second on a busy machine.
 const RELOAD_PAUSE: Duration = Duration::from_millis(1_500);
 
-/// Who reads the files here, and what they need.
+/// The instances on this node that read the files, and whether they need a notification.
 pub(super) enum Readers {
-    /// These have to be told; others have read the new files when they started.
+    /// These must be notified; others have read the new files when they started.
     Tell(Vec<(InstanceId, u64)>),
     /// Every one has read them when it started.
     HaveRead,
@@ -92,13 +92,13 @@ impl Step<'_> {
         let Some(reload) = &self.template.spec.reload else { return Some(Tell::Nobody) };
         match self.readers(reload, None, plan) {
             Readers::Tell(instances) => Some(self.by_reload(reload, instances)),
-            // Whoever starts reads what is in place: that comes first, the telling after it.
+            // A starting reader reads the files in place: restore them first, and notify afterwards.
             Readers::HaveRead | Readers::None | Readers::Wait => Some(Tell::Nobody),
             Readers::Unknown => None,
         }
     }
 
-    /// Who has to be told that the files were swapped at `swapped`; everyone when that is `None`.
+    /// The readers to notify that the files were swapped at `swapped`; all readers when that is `None`.
     pub(super) fn readers(&self, reload: &Reload, swapped: Option<Time>, plan: &mut Plan) -> Readers {
         let Some(group) = &reload.group else { return Readers::Tell(Vec::new()) };
         let (mut running, mut there) = (Vec::new(), false);

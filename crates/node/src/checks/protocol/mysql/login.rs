@@ -22,7 +22,7 @@ const OK: u8 = 0x00;
 const MORE_DATA: u8 = 0x01;
 const SWITCH_PLUGIN: u8 = 0xfe;
 
-// What follows `MORE_DATA` for `caching_sha2_password`.
+// The status bytes that follow `MORE_DATA` for `caching_sha2_password`.
 const CACHE_HIT: u8 = 3;
 const CACHE_MISS: u8 = 4;
 
@@ -135,7 +135,7 @@ fn terminated(text: &[u8]) -> Vec<u8> {
     [text, &[0]].concat()
 }
 
-/// What comes before and after the first zero byte.
+/// The bytes before and after the first zero byte.
 fn split_terminated(bytes: &[u8]) -> (&[u8], &[u8]) {
     let mut parts = bytes.splitn(2, |byte| *byte == 0);
     (parts.next().unwrap_or_default(), parts.next().unwrap_or_default())
