@@ -58,7 +58,7 @@ pub struct Input<'a> {
 pub struct Translation {
     /// The spec as YAML, with the notes as comments at the top.
     pub spec: String,
-    /// What is not carried over, then what behaves differently.
+    /// The notes: first on settings that are not carried over, then on those that behave differently.
     pub notes: Vec<Note>,
 }
 
@@ -70,7 +70,7 @@ pub enum Error {
     Invalid {
         /// A key, a line or a file.
         at: String,
-        /// What is wrong there.
+        /// The problem at that place.
         why: String,
     },
     /// [`Input::read`] failed with this message.

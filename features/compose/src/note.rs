@@ -1,4 +1,4 @@
-//! What the user must know about a translation.
+//! Notes for the user about a translation.
 
 /// One difference between the Compose file and the spec.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -7,7 +7,7 @@ pub struct Note {
     pub severity: Severity,
     /// The keys or files that it applies to, such as `services.web.cap_add`.
     pub places: Vec<String>,
-    /// What is different and what to do, in sentences.
+    /// The difference and the action to take, in sentences.
     pub advice: String,
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn add(notes: &mut Vec<Note>, severity: Severity, place: &str, advice
     }
 }
 
-/// What to do about a key that is not translated.
+/// The advice for a key that is not translated.
 pub(crate) fn advice(key: &str) -> &'static str {
     match key {
         "extends" | "include" => OTHER_FILE,

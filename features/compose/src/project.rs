@@ -3,7 +3,7 @@
 use crate::node::Node;
 use crate::{Input, Variables};
 
-/// What the translation of a service needs to know of the rest.
+/// The project-wide context for the translation of a service.
 pub(crate) struct Project<'a> {
     pub(crate) input: &'a Input<'a>,
     pub(crate) name: String,

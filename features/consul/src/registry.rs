@@ -91,7 +91,7 @@ impl RegistryApi {
         self.commit(request).await
     }
 
-    /// What a change would do, as the messages of its events.
+    /// Previews a change: returns the messages of the events that it would cause.
     pub(crate) async fn preview(&self, request: Request) -> Result<Vec<String>, AgentError> {
         self.catch_up().await?;
         let recorded = self.agent.inspect(move |it| request.work_out(it.view(), &CauseId::new(now(), 0))).await?;

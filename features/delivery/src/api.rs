@@ -22,11 +22,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// An upload of which nothing arrives for so long has failed.
+/// An upload fails if no data arrives for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// Bytes of a blob that are read at a time.
 const CHUNK_BYTES: u64 = 256 << 10;
-/// What the smallest entry takes on a disk.
+/// The disk space that the smallest entry takes.
 const BLOCK_BYTES: u64 = 4096;
 /// The cache is trimmed each time that this part of its limit has been uploaded.
 const TRIMS_PER_LIMIT: u64 = 20;

@@ -17,10 +17,10 @@ pub(crate) fn run(command: &mut Command) -> Result<()> {
     }
 }
 
-/// What a program prints for `input`, which must fit into a pipe. Its standard error is shown only if it fails.
+/// Returns a program's output for `input`, which must fit into a pipe. Its standard error is shown only if it fails.
 pub(crate) fn output(command: &mut Command, input: &str) -> Result<String> {
     let mut child = spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()))?;
-    // A program that does not read it says why when it ends.
+    // A program that does not read its input reports the reason when it exits.
     let _ = child.stdin.take().map(|mut stdin| stdin.write_all(input.as_bytes()));
     let output = child.wait_with_output().map_err(|source| not_started(command, &source))?;
     if output.status.success() {

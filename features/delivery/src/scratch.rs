@@ -36,7 +36,7 @@ pub(crate) enum Leftover {
     Path(PathBuf),
     /// The control groups with this name.
     Cgroup(String),
-    /// What a builder of a machine image creates.
+    /// The EC2 resources that the builder of a machine image creates.
     Ec2(crate::packer::Resources),
 }
 

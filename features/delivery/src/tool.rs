@@ -76,11 +76,11 @@ fn find(cache: &Cache, program: String, tool: &Tool) -> Result<Installed> {
 
 /// Removes all tools from the cache.
 pub fn remove_all(scratch: &Scratch) -> Result<()> {
-    // At once, so that no half of a tool can stay.
+    // Done in one step, so that no partial tool can remain.
     tree::rename(&scratch.cache().folder("tools")?, &scratch.root().join("tools"))
 }
 
-/// What identifies the files of a tool.
+/// The hash that identifies the files of a tool.
 pub(crate) fn pin(source: ToolSource<'_>, program: &str) -> Sha256 {
     let digest = match source {
         ToolSource::Download { sha256, .. } => sha256,

@@ -1,4 +1,4 @@
-//! What the tasks of deploys work with.
+//! The shared context of the deploy tasks.
 
 use super::file_store::FileStore;
 use crate::client::{Mirror, Remote};

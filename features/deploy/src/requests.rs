@@ -17,7 +17,7 @@ impl Context {
         self.agent.report(|it| Deploy::all(&it.view).map(|deploy| deploy.details(now())).collect()).await
     }
 
-    /// What deploying a revision would change. Default: the head of the branch. `Unavailable`: it cannot be fetched.
+    /// Previews the deploy of a revision. Default: the head of the branch. `Unavailable`: it cannot be fetched.
     pub(crate) async fn diff(&self, name: Name, Revision { revision }: Revision) -> Result<Diff, AgentError> {
         if revision.as_deref().is_some_and(|revision| !is_ref_name(revision)) {
             return Err(AgentError::Usage("the revision must be a commit's id, a branch or a tag".to_owned()));
@@ -38,7 +38,7 @@ impl Context {
         Ok(Diff::new(commit, result))
     }
 
-    /// What going back would change.
+    /// Previews the changes of a rollback.
     pub(crate) async fn plan_back(&self, name: Name, Revision { revision }: Revision) -> Result<Diff, AgentError> {
         self.inspect(name, move |deploy| {
             let target = deploy.back_to(revision.as_deref())?;

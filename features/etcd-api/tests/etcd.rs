@@ -114,7 +114,7 @@ impl Harness for Member {
     }
 }
 
-/// What holds for the embedded store holds through the API and the remote store too.
+/// The embedded store's test suite also passes through the API and the remote store.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_suite_passes_through_the_door() {
     suite::run(&Member::start().await).await;

@@ -177,7 +177,7 @@ impl Jobs for JobsApi {
     fn runs(&self, query: RunsQuery) -> BoxFuture<'_, Result<Vec<Run>, AgentError>> {
         Box::pin(async move {
             let limit = query.limit.clamp(1, LISTED_MAX);
-            // What is chosen among is more than what is given.
+            // With a filter, read more runs than are returned.
             let looked_at = if query.job.is_some() || query.state.is_some() { LISTED_MAX } else { limit };
             let mut runs = self.queue.list(query.ended, looked_at).await.map_err(unavailable)?;
             runs.retain(|run| {

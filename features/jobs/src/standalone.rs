@@ -25,7 +25,7 @@ use tokio::sync::watch;
 /// Time between two tries to open the queue.
 const QUEUE_PAUSE: Duration = Duration::from_secs(1);
 
-/// What the folder of a worker is called in its data folder: an agent may have the same one.
+/// The name of a worker's subfolder in its data folder, which an agent may also use.
 const FOLDER: &str = "worker";
 
 /// The settings of a worker without an agent.
@@ -36,7 +36,7 @@ pub struct Standalone {
     pub data: PathBuf,
     /// A store: where the queue is, unless that is in a Redis, and where secrets that are keys are.
     pub store: Option<Endpoints>,
-    /// What the store is shown.
+    /// The credentials for the store.
     pub access: Access,
     /// Where the master key is.
     pub master_key: MasterKeySource,

@@ -102,7 +102,7 @@ async fn results_in_each_state() {
     }
 }
 
-/// What is refused, and what it says.
+/// Invalid requests are refused, each with its error message.
 #[tokio::test]
 async fn refusals() {
     let queue = MemoryQueue::new();

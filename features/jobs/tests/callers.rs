@@ -1,4 +1,4 @@
-//! Who may come: pages of other sites, tokens, names of hosts.
+//! Tests of access control: pages of other sites, tokens, host names.
 
 use super::memory_queue::{MemoryQueue, SECRET};
 use super::{request, router, send, sign};
@@ -62,7 +62,7 @@ fn with_token(line: &str, headers: &[(&str, &str)], body: &'static str, caller: 
 /// A request with its headers and body, and the status for each caller.
 type Case<'a> = (&'a str, &'a [(&'a str, &'a str)], &'static str, [u16; 5]);
 
-/// What takes which role, where tokens are asked for; a webhook takes none but its signature.
+/// The role that each request needs when tokens are required; a webhook needs only its signature.
 #[tokio::test]
 async fn roles() {
     let queue = MemoryQueue::new();

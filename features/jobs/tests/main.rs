@@ -136,7 +136,7 @@ async fn a_rerun_on_failed_hosts() {
     assert_eq!(queue.one(&id_of(&again)).order.hosts, ["db1"]);
 }
 
-/// What does not fit is refused with the status of its kind and a sentence, and nothing is accepted.
+/// An invalid request is refused with the status for its kind of error and a message, and nothing is accepted.
 #[tokio::test]
 async fn refusals() {
     let queue = MemoryQueue::new();
@@ -378,7 +378,7 @@ async fn webhooks_in_forms() {
     assert_eq!(queue.all().len(), 1);
 }
 
-/// What is not signed rightly is refused, with the same answer whether or not there is such a job; nothing starts.
+/// A webhook without a valid signature is refused, with the same answer whether or not the job exists; nothing starts.
 #[tokio::test]
 async fn webhooks_that_are_not_signed() {
     let queue = MemoryQueue::new();

@@ -59,7 +59,7 @@ fn spec() -> BTreeMap<Name, Job> {
     serde_json::from_value(jobs).expect("jobs")
 }
 
-/// What is kept.
+/// The state of the queue.
 #[derive(Default)]
 pub(crate) struct Kept {
     pub(crate) view: View,
@@ -67,7 +67,7 @@ pub(crate) struct Kept {
     words: BTreeMap<String, RunId>,
     logs: BTreeMap<RunId, Vec<LogPiece>>,
     salt: u64,
-    /// What everything is answered with.
+    /// If set, the error that every call returns.
     pub(crate) down: Option<AgentError>,
 }
 

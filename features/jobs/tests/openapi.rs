@@ -31,7 +31,7 @@ async fn document_is_committed() {
     }
 }
 
-/// What there is to read has words, none of them for readers of Rust.
+/// Every key has a description, and none contains rustdoc links.
 #[tokio::test]
 async fn every_key_is_documented() {
     let text = document(&router(&MemoryQueue::new())).await;
@@ -198,7 +198,7 @@ impl Reader {
         self.received(schema, &kind, &answer, &line)
     }
 
-    /// What is sent is what the document would have one send.
+    /// Checks that a request conforms to the document.
     fn sent(&self, told: &Value, line: &str, query: &str, parameter: &str, body: &Value) {
         let parameters: Vec<&Value> = told["parameters"].as_array().into_iter().flatten().collect();
         let of = |place: &str| -> BTreeSet<&str> {

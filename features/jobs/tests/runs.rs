@@ -352,7 +352,7 @@ async fn output_is_held_up() {
         pieces += line.len();
     }
     assert_eq!(pieces, 1_000_000);
-    // Who is held up sleeps in its write, and has said as little as it had before.
+    // A blocked process sleeps in its write, and its count of written bytes does not grow.
     until("it is held up", || {
         let before = written("seq\x00200000\x00")?;
         std::thread::yield_now();

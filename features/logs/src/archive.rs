@@ -35,7 +35,7 @@ pub struct Retention {
     pub age: Duration,
 }
 
-/// What a node has of a group or a job.
+/// The archive usage of a group or a job on one node.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Usage {
     /// Lines that are kept.
@@ -75,7 +75,7 @@ impl Archive {
         logs.iter().filter(|(source, _)| is_wanted(source)).map(|(source, log)| (source.clone(), log.clone())).collect()
     }
 
-    /// What is kept, by `group/NAME` and `job/NAME`.
+    /// The archive usage, by `group/NAME` and `job/NAME`.
     pub fn usage(&self) -> BTreeMap<String, Usage> {
         self.by_owner().into_iter().map(|(owner, logs)| (owner, Usage::of(&logs))).collect()
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 /// Most text in a result, whatever its limit of lines.
 const TEXT_BYTES_MAX: usize = 32 << 20;
 
-/// What a search found.
+/// The result of a search.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Found {
     /// The newest first.
@@ -25,7 +25,7 @@ pub struct Hit {
     pub time: u64,
     /// The node that has it.
     pub node: String,
-    /// What wrote it.
+    /// The instance or job that wrote it.
     pub source: Source,
     /// Its number in the source's log.
     pub number: u64,

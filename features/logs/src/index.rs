@@ -1,4 +1,4 @@
-//! What a chunk may contain, so that a search can skip it: the range of each numeric field, and a Bloom filter of words.
+//! The index of a chunk, which lets a search skip it: the range of each numeric field, and a Bloom filter of words.
 
 use crate::{file, json};
 use std::collections::BTreeMap;

@@ -38,7 +38,7 @@ struct Task<'a> {
     newest: u64,
 }
 
-/// What the threads share.
+/// The state that the threads share.
 #[derive(Default)]
 struct Progress<'a> {
     /// The newest last.

@@ -1,9 +1,9 @@
-//! What writes lines.
+//! The sources of log lines.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What writes lines. As text, and as the name of its folder: `instance.web-0`, `job.backup`.
+/// A source of log lines. As text, and as the name of its folder: `instance.web-0`, `job.backup`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Source {

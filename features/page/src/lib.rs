@@ -1,4 +1,4 @@
-//! What the web page shows. All open pages share one snapshot, and none waits long for the store or for other nodes.
+//! The web page and its data. All open pages share one snapshot, and none waits long for the store or for other nodes.
 
 pub mod api;
 mod events;
@@ -132,7 +132,7 @@ impl DashboardApi {
         self.agent.report(move |it| explain(&it.view, &events, &it.held, &object, now())).await
     }
 
-    /// What would be done first after a command.
+    /// The plan of the first steps that would follow a command.
     pub(crate) async fn preview(&self, command: Command) -> Result<Plan, AgentError> {
         self.agent.check_store()?;
         self.agent

@@ -8,7 +8,7 @@ use serde_json::Value;
 /// How far the provider's clock may differ from ours.
 const SKEW_SECONDS: i64 = 120;
 
-/// What a token must say.
+/// The values that a token's claims are checked against.
 pub(super) struct Expected<'a> {
     pub(super) issuer: &'a str,
     pub(super) client: &'a str,

@@ -43,7 +43,7 @@ struct FailedUpdate {
     wait: Duration,
 }
 
-/// What a round has found. It is printed if the round before has not found it too.
+/// A finding of one round. It is printed unless the previous round had it too.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Finding {
     Warning(String),

@@ -22,13 +22,13 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A rendered file, and how it is installed.
 pub(crate) struct Destination<'a> {
-    /// What should be there.
+    /// The desired file.
     pub file: File,
     /// The resource with the commands; `None`: none are run.
     pub commands: Option<&'a Resource>,
     /// The commands' environment.
     pub environment: &'a BTreeMap<String, String>,
-    /// What is masked in their output.
+    /// The secrets to mask in the commands' output.
     pub secrets: Vec<Secret>,
 }
 

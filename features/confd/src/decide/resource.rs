@@ -62,7 +62,7 @@ impl Resource {
         Resource { keys: self.keys.iter().map(|key| key.to_lowercase().replace('_', "/")).collect(), ..self }
     }
 
-    /// What the keys that it reads begin with in the backend.
+    /// The backend prefixes of the keys that the resource reads.
     pub fn prefixes(&self) -> impl Iterator<Item = String> {
         self.keys.iter().map(|key| join(&self.prefix, key.trim_end_matches("/*")))
     }

@@ -31,7 +31,7 @@ impl Error {
     }
 }
 
-/// What is wrong with a body.
+/// Converts a message about an invalid body.
 impl From<String> for Error {
     fn from(text: String) -> Error {
         Error::bad(text)

@@ -23,7 +23,7 @@ pub(super) enum Filter {
     Match { selector: Vec<String>, test: Test, is_negated: bool },
 }
 
-/// What a selected value is tested for.
+/// The test applied to a selected value.
 pub(super) enum Test {
     Equals(String),
     Contains(String),

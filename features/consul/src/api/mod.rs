@@ -37,7 +37,7 @@ use regrow_store::Store;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// What only this API works with.
+/// The dependencies that only this API uses.
 pub struct ConsulBackend {
     /// The name that clients know the cluster by.
     pub datacenter: String,

@@ -147,7 +147,7 @@ fn token(uri: &Uri, headers: &HeaderMap) -> Option<String> {
     header.into_iter().chain(parameters.map(|(_, value)| value)).find(|token| !token.is_empty()).map(Into::into)
 }
 
-/// What clients expect of a Consul without ACLs.
+/// The error that clients expect from a Consul without ACLs.
 async fn no_acl() -> Error {
     Error(StatusCode::UNAUTHORIZED, "ACL support disabled: use `regrow token`".to_owned())
 }

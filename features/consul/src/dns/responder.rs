@@ -27,7 +27,7 @@ pub(super) enum Transport {
     Tcp,
 }
 
-/// What to do with a query.
+/// The action to take for a query.
 pub(super) enum Reply {
     /// Send this.
     Ready(Response),

@@ -113,7 +113,7 @@ fn large_answers_are_cut() {
     assert_ne!(all(), all());
 }
 
-/// Whatever an untrusted address sends, it gets nothing, or a well-formed answer of bounded size. Nothing is forwarded.
+/// Any packet from an untrusted address gets no answer, or a well-formed one of bounded size. Nothing is forwarded.
 #[test]
 fn damaged_queries_are_not_amplified() {
     let (responder, mut random) = (responder(40, &["127.0.0.1:1"]), fastrand::Rng::with_seed(1));

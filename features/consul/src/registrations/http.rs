@@ -24,14 +24,14 @@ const PERMISSIONS: &[Permission] = &[("/api/registry", |_| REGISTER_SOME)];
 pub struct RegistryRequest {
     /// The node. Default: that of the agent.
     pub node: Option<String>,
-    /// What to do there.
+    /// The change to make on that node.
     pub change: RegistryChange,
     /// Only say what would change.
     #[serde(default)]
     pub dry_run: bool,
 }
 
-/// What a [`RegistryRequest`] does.
+/// The operation of a [`RegistryRequest`].
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum RegistryChange {

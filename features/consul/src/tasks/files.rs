@@ -86,7 +86,7 @@ pub(crate) async fn wrong_files(folder: Option<PathBuf>) -> Vec<String> {
     read(folder).await.map_or_else(|error| vec![error.to_string()], |files| parse(&files).1)
 }
 
-/// What the good files define, and a line for each of the others.
+/// Returns the definitions in the valid files, and an error line for each of the others.
 fn parse(files: &Files) -> (Operation, Vec<String>) {
     let (mut definitions, mut unreadable, mut problems) = (Definitions::default(), BTreeSet::new(), Vec::new());
     for (name, text) in files {

@@ -16,13 +16,13 @@ use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
-/// What is never packed: version control, local secrets, and what is installed anew.
+/// Patterns of files that are never packed: version control, local secrets, and files that are installed anew.
 const NEVER: [&str; 8] = [".git", ".hg", ".regrow", ".regrow-*", ".env", ".env*.local", "__pycache__", ".DS_Store"];
 
 /// Where the tree has the files of `--runtime`.
 const RUNTIME: &str = ".runtime";
 
-/// What the user says about an app.
+/// The user's options for an app.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
     /// Default: the name of its folder.
@@ -38,9 +38,9 @@ pub struct Options {
 /// An app that was read and checked.
 #[derive(Clone, Debug, Serialize)]
 pub struct App {
-    /// Of its package, its command and its user.
+    /// The name of its package, its command and its user.
     pub name: String,
-    /// What its files show.
+    /// The languages detected from its files.
     pub languages: Vec<Language>,
     /// The entries of its Procfile.
     pub processes: Vec<Process>,

@@ -53,12 +53,12 @@ pub enum Mode {
     DryRun,
 }
 
-/// What became of a build.
+/// The result of a build.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     /// Its name.
     pub name: Name,
-    /// What was done.
+    /// The action taken.
     pub state: State,
     /// The hash of its inputs; `None` in a dry run, if they depend on a build that would run.
     pub key: Option<String>,
@@ -66,7 +66,7 @@ pub struct Report {
     pub seconds: f64,
 }
 
-/// What was done for a build.
+/// The action taken for a build.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum State {

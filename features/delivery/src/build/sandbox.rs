@@ -20,10 +20,10 @@ const BASIC: &str = "[ awk basename bash cat chmod cmp comm cp cut date diff dir
     head id install ln ls mkdir mktemp mv od printf pwd readlink realpath rm rmdir sed seq sh sha256sum sleep sort stat tail \
     tar tee test touch tr true uname uniq wc xargs";
 
-/// What programs need of `/etc` to start.
+/// The entries of `/etc` that programs need to start.
 const SETTINGS: [&str; 5] = ["alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "os-release"];
 
-/// What they need to reach servers.
+/// The entries of `/etc` that programs need to reach servers.
 const NETWORK_SETTINGS: [&str; 5] = ["resolv.conf", "hosts", "ssl/certs", "pki/tls/certs", "pki/ca-trust/extracted"];
 
 /// The same user on every machine.

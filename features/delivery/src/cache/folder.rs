@@ -29,7 +29,7 @@ pub enum CacheError {
     Disk {
         /// The cache's folder.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
     /// Another user could put results there.
@@ -38,9 +38,9 @@ pub enum CacheError {
     /// The content does not have the hash that its sender named.
     #[error("its SHA-256 is {found}, not {expected}")]
     Mismatch {
-        /// What the sender named.
+        /// The hash that the sender named.
         expected: Sha256,
-        /// What the content has.
+        /// The actual hash of the content.
         found: Sha256,
     },
     /// The sender's bytes are not a result.

@@ -11,7 +11,7 @@ const BYTES_MAX_DEFAULT: u64 = 10 << 30;
 
 const LIMIT_FILE: &str = "max-size";
 
-/// What a cache holds.
+/// The number and size of a cache's entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
     /// Results and blobs.
@@ -32,7 +32,7 @@ impl Cache {
         self.write(&self.root().join(LIMIT_FILE), format!("{bytes}\n").as_bytes())
     }
 
-    /// What it holds.
+    /// The number and size of the cache's entries.
     pub fn usage(&self) -> Usage {
         let entries = self.entries();
         Usage { entries: entries.len(), bytes: entries.iter().map(|(_, bytes, _)| bytes).sum() }

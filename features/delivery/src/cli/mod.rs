@@ -99,7 +99,7 @@ impl AppFlags {
     }
 }
 
-/// What `--dry-run` says about an app.
+/// The description of an app that `--dry-run` prints.
 fn described(app: &App) -> String {
     let languages: Vec<String> = app.languages.iter().map(|it| format!("{it:?}")).collect();
     let languages = if languages.is_empty() { "plain files".to_owned() } else { languages.join(", ") };

@@ -13,7 +13,7 @@ impl Archive {
         fs::create_dir(root).cannot("create", root)?;
         for layer in &self.layers {
             let layer = decompressed(scratch, layer)?;
-            // What a layer removes is of the layers below it, wherever its entry stands.
+            // A whiteout applies only to the layers below, regardless of its position in the layer.
             each_entry(&layer, |_, path| remove_whiteout(root, path))?;
             each_entry(&layer, |entry, path| unpack(root, entry, path))?;
         }

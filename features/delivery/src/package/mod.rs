@@ -20,10 +20,10 @@ pub enum Format {
     Rpm,
 }
 
-/// What a package says about itself.
+/// The metadata of a package.
 #[derive(Clone, Debug, Serialize)]
 pub struct Package {
-    /// What is packed.
+    /// The app that is packed.
     #[serde(flatten)]
     pub app: App,
     /// In a form that both formats take.

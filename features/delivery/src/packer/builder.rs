@@ -44,7 +44,7 @@ pub(super) struct Network {
     pub(super) has_public_address: Option<bool>,
     /// Without any, a temporary one is created.
     pub(super) security_groups: Vec<String>,
-    /// Who may connect through the temporary one.
+    /// The source CIDRs that the temporary security group admits.
     pub(super) sources: Vec<String>,
 }
 

@@ -14,7 +14,7 @@ pub(super) const PATH: &str = "\0path";
 /// Longest text that `{{…}}` may make. Variables that repeat each other would else grow past any memory.
 const TEXT_BYTES_MAX: usize = 1 << 20;
 
-/// What the functions give.
+/// The values that template functions return.
 #[derive(Clone)]
 pub(super) struct Context {
     pub(super) variables: BTreeMap<String, String>,
@@ -36,7 +36,7 @@ impl Context {
         })
     }
 
-    /// What a function gives is not looked at again.
+    /// Expands a text. The result of a function is not expanded again.
     pub(super) fn text(&self, text: &str) -> Result<String> {
         let (mut out, mut rest) = (String::new(), text);
         while let Some((before, action)) = rest.split_once("{{") {

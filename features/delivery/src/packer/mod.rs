@@ -26,7 +26,7 @@ use regrow_ec2::client::aws::Client;
 use serde::Serialize;
 use tokio::runtime::Handle;
 
-/// What came of a builder.
+/// The result of a builder.
 #[derive(Clone, Debug, Serialize)]
 pub struct Artifact {
     /// The builder's name.

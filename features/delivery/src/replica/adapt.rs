@@ -1,4 +1,4 @@
-//! What is different in a replica's spec.
+//! Adapts a spec for a replica.
 
 use regrow_model::spec::{Group, Provider, Spec, command::expand};
 use regrow_model::{Kind, Name};

@@ -70,7 +70,7 @@ impl Layers {
             return std::os::unix::fs::symlink(link, &target).cannot("copy", path);
         }
         if !metadata.is_dir() {
-            // What the user cannot read is missing in the copy.
+            // Files that the user cannot read are missing from the copy.
             let _ = (metadata.is_file() && metadata.len() <= COPIED_BYTES_MAX).then(|| fs::copy(path, &target));
             return Ok(());
         }

@@ -31,7 +31,7 @@ pub struct Pause {
     pub why: String,
 }
 
-/// What a commit would change.
+/// The changes that a commit would make.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Diff {
     /// The commit.

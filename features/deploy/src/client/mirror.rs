@@ -28,7 +28,7 @@ const TEXT_MAX: usize = 100;
 const SETTINGS: [&str; 4] =
     ["core.hooksPath=/dev/null", "core.fsync=all", "gc.autoDetach=false", "maintenance.autoDetach=false"];
 
-/// What git says of a damaged repository, or of the locks that a killed git has left.
+/// Parts of git's error messages for a damaged repository, or for locks that a killed git has left.
 const DAMAGE: [&str; 7] =
     [".lock", "not a git repository", "corrupt", "is empty", "bad object", "did not send all", "unresolved delta"];
 

@@ -1,4 +1,4 @@
-//! What deploys need of the world: a [`Mirror`] of the repository, its files in a [`DeployFolder`], and the [`forge`].
+//! The I/O of deploys: a [`Mirror`] of the repository, its files in a [`DeployFolder`], and the [`forge`].
 //!
 //! `git`, `ssh`, `gpg`, `age` and `sops` do the work. Errors are sentences for people, without secrets.
 

@@ -8,7 +8,7 @@ use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
-/// What git gets of the agent's environment for HTTP.
+/// The variables of the agent's environment that are passed to git for HTTP.
 const PROXY_VARIABLES: [&str; 5] = ["http_proxy", "https_proxy", "HTTPS_PROXY", "no_proxy", "NO_PROXY"];
 
 /// Git runs this with a shell, in which `printf` is built in.

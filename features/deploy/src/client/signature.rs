@@ -7,7 +7,7 @@ use regrow_model::spec::Signers;
 use regrow_node::program::{self, LOCAL_TIMEOUT};
 use std::path::Path;
 
-/// What the types of ssh keys begin with.
+/// The prefixes of ssh key types.
 const KEY_TYPES: [&str; 4] = ["ssh-", "ecdsa-", "sk-ssh-", "sk-ecdsa-"];
 
 impl Mirror {

@@ -101,7 +101,7 @@ impl Build {
     }
 }
 
-/// What moves an object to the newest files when it changes. For a group that is only what replaces its instances anyway.
+/// A digest whose change moves an object to the newest files. For a group, only settings that replace instances count.
 fn version(deploy: Deploy<'_>, definition: &Definition) -> Digest {
     match definition.clone().moved_to(String::new()) {
         Definition::Group { spec, folder, pinned } => {

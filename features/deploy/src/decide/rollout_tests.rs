@@ -88,7 +88,7 @@ impl Shop {
         self.world.commit(apply::scale(&self.world.view, &name(group), size, &cause).expect("scaled"));
     }
 
-    /// What the tasks of the agents do.
+    /// Simulates the agents' tasks.
     fn work(&mut self) {
         let deploy = self.deploy();
         if let Some(commit) = next_to_build(deploy.state).cloned() {

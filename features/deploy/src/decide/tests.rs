@@ -1,4 +1,4 @@
-//! What a changed file touches, where written paths go, and which commits are refused.
+//! Tests of which objects a changed file affects, where written paths go, and which commits are refused.
 
 use super::rollout_tests::{Shop, files};
 use regrow_control::world::name;

@@ -7,7 +7,7 @@ use regrow_model::spec::{self, CheckKind, Provider};
 use regrow_model::{Definition, Digest, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the names of files in the top folder begin with that no program reads. They count only if the spec names them.
+/// Name prefixes of files in the top folder that no program reads. These files count only if the spec names them.
 const UNREAD: [&str; 7] = ["README", "LICENSE", "CHANGELOG", ".git", ".forgejo", ".sops.yaml", ".editorconfig"];
 
 /// For each object that needs a folder, the files and folders that it watches. The empty path is the whole tree.

@@ -1,4 +1,4 @@
-//! What EC2 announces to the spot instance that this runs on.
+//! EC2's notices to the spot instance that this process runs on.
 
 use super::aws::Metadata;
 use regrow_model::Time;

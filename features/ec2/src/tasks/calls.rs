@@ -12,7 +12,7 @@ use regrow_model::run::State;
 use regrow_node::clock::now;
 use std::sync::Arc;
 
-/// What the calls for one committed state need.
+/// The context of the calls for one committed state.
 #[derive(Clone)]
 pub(super) struct Caller {
     pub(super) agent: Agent,

@@ -62,7 +62,7 @@ pub use identity::{Identity, Member};
 use regrow_api::access::{Guard, GuardedStore, RequestContext, Target};
 use regrow_api::{Listener, http};
 
-/// What the services of etcd's API work with, on every listener.
+/// The state that the services of etcd's API use, on every listener.
 #[derive(Clone)]
 pub struct EtcdApi {
     /// The store as the caller may use it.

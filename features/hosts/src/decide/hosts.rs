@@ -51,7 +51,7 @@ pub(super) fn unfold(term: &str) -> Result<Vec<String>, HostsError> {
     Ok(hosts)
 }
 
-/// What a bracket stands for: numbers, with the leading zeros of their range, or letters.
+/// Expands a bracket into numbers, with the leading zeros of their range, or into letters.
 fn steps(list: &str, term: &str) -> Result<Vec<String>, HostsError> {
     let wrong = || HostsError::Range(term.to_owned());
     let mut all = Vec::new();
@@ -156,7 +156,7 @@ pub fn fold<'a>(hosts: impl IntoIterator<Item = &'a str>) -> String {
     single.join(",")
 }
 
-/// What is before the number, its digits, what is behind, and the number.
+/// A host name split at its number: the prefix, the digits, the suffix, and the number's value.
 type Split<'a> = (&'a str, &'a str, &'a str, u64);
 
 fn split(host: &str) -> Option<Split<'_>> {

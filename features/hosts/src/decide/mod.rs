@@ -13,12 +13,12 @@ pub mod sources;
 
 use std::collections::BTreeMap;
 
-/// A host to reach. What is not given is left to the user's ssh configuration.
+/// A host to reach. Unset fields are left to the user's ssh configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Target {
-    /// What people call it.
+    /// The name that users know it by.
     pub name: String,
-    /// Where it is, when that is not its name.
+    /// Its address, if that differs from its name.
     pub address: Option<String>,
     /// User to log in as.
     pub user: Option<String>,
@@ -56,8 +56,8 @@ impl Target {
     }
 }
 
-/// What each host is called among the others, so that two at one address are told apart: its name, where another host
-/// has that too with its port, and if need be with its user.
+/// A label for each host that distinguishes two at one address: its name, with its port if another host has the same
+/// name, and also with its user if necessary.
 pub fn labels(targets: &[Target]) -> Vec<String> {
     let mut labels: Vec<String> = targets.iter().map(|target| target.name.clone()).collect();
     for with_user in [false, true] {

@@ -1,4 +1,4 @@
-//! What came of each host, and equal results together.
+//! The result of each host, and groups of equal results.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -14,12 +14,12 @@ pub enum Ending {
     },
     /// The host could not be reached or logged in to.
     Unreachable {
-        /// What `ssh` said.
+        /// The error message of `ssh`.
         reason: String,
     },
     /// It took too long and the connection was ended; what it started there may still run.
     TimedOut,
-    /// It was never begun, because too many had failed or the user had enough.
+    /// It was never started, because too many hosts had failed or the user stopped the run.
     NotBegun,
 }
 
@@ -41,7 +41,7 @@ impl Ending {
     }
 }
 
-/// What came of one host.
+/// The result of one host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostResult {
     /// Its name; with port and user where several hosts have that name.

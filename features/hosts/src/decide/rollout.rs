@@ -1,4 +1,4 @@
-//! Who is next: a window of hosts at a time, batches one after the other, and an end when too many have failed.
+//! Schedules hosts: a window of hosts at a time, batches one after the other, and a stop when too many have failed.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::str::FromStr;
@@ -48,7 +48,7 @@ pub struct Pace {
     pub max_failures: Option<Share>,
 }
 
-/// What to do now.
+/// The next action of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
     /// Begin with this host, by its number.
@@ -89,7 +89,7 @@ impl Rollout {
         }
     }
 
-    /// What to do now; call again after each [`Next::Start`].
+    /// Returns the next action; call again after each [`Next::Start`].
     pub fn step(&mut self) -> Next {
         if self.waiting.is_empty() || self.is_stopped() {
             return if self.running.is_empty() { Next::Done } else { Next::Wait };

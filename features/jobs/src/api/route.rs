@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 pub(super) struct Route {
     pub(super) method: Method,
     pub(super) path: &'static str,
-    /// What it does, for people.
+    /// A description of the route, for people.
     pub(super) summary: &'static str,
     pub(super) operation: Operation,
     pub(super) handler: MethodRouter<JobsApi>,

@@ -33,7 +33,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 use tokio::sync::{mpsc, watch};
 
-/// What marks the processes of a try, with its folder: a variable of their environment.
+/// The environment variable that marks the processes of a try. Its value is the try's folder.
 const MARK: &str = "REGROW_TRY";
 
 /// Carries runs out.
@@ -53,7 +53,7 @@ struct Try<'a> {
     reins: StopConditions,
 }
 
-/// What came of a task.
+/// The result of a task.
 struct TaskResult {
     ended: Ended,
     recap: BTreeMap<String, Recap>,

@@ -28,7 +28,7 @@ pub(super) struct Program<'a> {
     pub(super) grace: Duration,
 }
 
-/// What ends a run early.
+/// The conditions that stop a run early.
 #[derive(Clone)]
 pub(super) struct StopConditions {
     /// Why it is to end.
@@ -61,11 +61,11 @@ pub(super) enum Ended {
     SupervisorKilled,
 }
 
-/// Who hears what a program says.
+/// The callbacks for a program's output.
 pub(super) struct OutputHandlers<'a> {
-    /// Gives what is told of a line of its standard output, with the secrets still in it.
+    /// Converts a line of its standard output into the line to report, with secrets not yet masked.
     pub(super) out: &'a mut (dyn FnMut(&str) -> Option<Line> + Send),
-    /// Hears its standard error, which is told in any case.
+    /// Receives the lines of its standard error, which are reported in any case.
     pub(super) err: &'a mut (dyn FnMut(&str) + Send),
 }
 
@@ -194,11 +194,11 @@ async fn control(child: &mut Child, rein: &mut Rein, reins: &mut StopConditions,
 }
 
 impl StopConditions {
-    /// The next change of why it is to end; for ever without one.
+    /// Waits for the next change of the stop reason, forever if there is none.
     async fn changed(&mut self) -> Halt {
         match self.halt.changed().await {
             Ok(()) => self.halt.borrow_and_update().clone(),
-            // Whoever could ask is gone, and with it the right to the run.
+            // The sender is gone, so the worker has lost its right to the run.
             Err(_) if *self.halt.borrow() == Halt::No => Halt::Lost,
             Err(_) => std::future::pending().await,
         }

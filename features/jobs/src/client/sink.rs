@@ -27,7 +27,7 @@ impl Sink {
         self.mask.masked(text)
     }
 
-    /// What is masked.
+    /// The mask that hides secrets.
     pub(super) fn mask(&self) -> Arc<Mask> {
         self.mask.clone()
     }
@@ -62,8 +62,8 @@ impl Sink {
     }
 }
 
-/// What a program writes to one output, on its way to the sink. A secret may go over several lines, so one that ends in the
-/// middle of what may be a secret waits for the next.
+/// A buffer for the lines of one output of a program, before the sink. A secret may span several lines, so a line that
+/// ends in the middle of a possible secret waits for the next.
 #[derive(Default)]
 pub(super) struct Lines {
     /// By host and stream, as their lines come in turns.

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Hosts that gossip says are dead: members by their names, and by their addresses where nobody alive has the same one.
-/// What the cluster has on record holds until this node's own gossip sees the member alive.
+/// Hosts that gossip reports as failed: members by name, and by address unless a live member has the same one.
+/// The state in the cluster's records applies until this node's own gossip sees the member alive.
 pub(crate) fn dead(view: &View) -> BTreeSet<String> {
     let mut dead: BTreeMap<&Name, &str> = BTreeMap::new();
     let mut alive: BTreeSet<&str> = BTreeSet::new();

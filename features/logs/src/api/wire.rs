@@ -44,7 +44,7 @@ impl SearchRequest {
     pub const LIMIT_MAX: usize = 100_000;
 }
 
-/// What the nodes found.
+/// The search results of the nodes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct SearchResponse {
     /// When the search began.
@@ -69,7 +69,7 @@ pub struct StatusQuery {
     pub forwarded: bool,
 }
 
-/// What the nodes keep and have shipped.
+/// The archive and shipping status of the nodes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct LogsStatus {
     /// Those that answered.
@@ -89,7 +89,7 @@ pub struct NodeLogs {
     pub targets: BTreeMap<Name, Shipping>,
 }
 
-/// What one node has shipped to one target.
+/// The shipping status of one node for one target.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Shipping {
     /// Of lines.
@@ -107,7 +107,7 @@ pub struct LoadRequest {
     pub id: String,
     /// A target of the spec with the protocol `elasticsearch`.
     pub target: Name,
-    /// What to do.
+    /// The step to perform.
     pub step: LoadStep,
 }
 

@@ -55,7 +55,7 @@ struct Shown {
 
 impl Shown {
     fn line(&mut self, line: &str) -> Result<(), Failure> {
-        // What the agents say about the output is no output.
+        // The agents' notices about the output are not part of the output.
         if let Ok(Notice { line: text, missing, older }) = serde_json::from_str(line)
             && (missing || older.is_some())
         {

@@ -34,7 +34,7 @@ pub(crate) struct LogServer {
     mask: Mask,
 }
 
-/// What a target speaks.
+/// The protocol of a target.
 pub(crate) fn protocol(target: &LogTarget) -> Protocol {
     match target.protocol {
         LogProtocol::Elasticsearch => Protocol::Elasticsearch,

@@ -12,7 +12,7 @@ pub(super) struct Prefilter {
     kind: Kind,
 }
 
-/// What the literal is.
+/// The kind of a literal.
 #[derive(Clone, Debug)]
 enum Kind {
     /// Text anywhere in the line.

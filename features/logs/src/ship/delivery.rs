@@ -1,4 +1,4 @@
-//! What is left to send of a batch.
+//! Tracks the documents of a batch that remain to be sent.
 
 use super::Document;
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ pub struct Delivery {
 /// A document that was set aside.
 #[derive(Debug, Serialize)]
 pub struct Refused {
-    /// What the server said.
+    /// The server's reason for refusing it.
     pub reason: String,
     /// See [`Document::key`].
     pub key: String,
@@ -36,7 +36,7 @@ pub enum Reply {
     Each(Vec<Verdict>),
 }
 
-/// What became of documents.
+/// The outcome of sending documents.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
@@ -70,7 +70,7 @@ impl Delivery {
         self.bytes >= 2 << 20
     }
 
-    /// What to send next; `None` when it is done.
+    /// The documents of the next request; `None` when the delivery is done.
     pub fn request(&self) -> Option<&[Document]> {
         self.requests.last().map(Vec::as_slice)
     }

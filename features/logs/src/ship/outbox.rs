@@ -1,4 +1,4 @@
-//! What a target has not got yet. Its files are `target.NAME/cursor.json` and `refused.jsonl` in the archive.
+//! The lines not yet shipped to a target. Its files are `target.NAME/cursor.json` and `refused.jsonl` in the archive.
 
 use super::{Delivery, Encoder, Refused};
 use crate::{Archive, Log, Positions, Query, Source, file};
@@ -27,7 +27,7 @@ pub struct Outbox {
 /// Lines that are on their way.
 #[derive(Debug)]
 pub struct Batch {
-    /// What is left to send.
+    /// The documents that remain to be sent.
     pub delivery: Delivery,
     /// The cursor after them.
     cursor: Cursor,

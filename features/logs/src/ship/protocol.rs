@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// Text in one syslog message. By default rsyslog cuts a message at 8 KiB, and loses the framing after one of 200 kB.
 const SYSLOG_TEXT_BYTES_MAX: usize = 7 << 10;
 
-/// What a server speaks.
+/// The protocol of a log server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
     /// The bulk API. Each line is created under its id, so a line that is sent twice is stored once.
@@ -134,7 +134,7 @@ impl Protocol {
         }
     }
 
-    /// What an HTTP response means. `summary`: its status and reason, for people.
+    /// Interprets an HTTP response. `summary`: its status and reason, for people.
     pub fn reply(self, status: u16, body: &[u8], summary: String) -> Reply {
         match (self, status) {
             (Protocol::Elasticsearch, 200..300) => match serde_json::from_slice(body) {

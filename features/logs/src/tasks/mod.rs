@@ -85,7 +85,7 @@ impl LogArchive {
         self.search_nodes(request).await
     }
 
-    /// What each node keeps and has shipped.
+    /// The archive and shipping status of each node.
     pub async fn status(&self, query: StatusQuery) -> Result<LogsStatus, AgentError> {
         self.status_of_nodes(query).await
     }

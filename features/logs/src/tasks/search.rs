@@ -20,7 +20,7 @@ const RESPONSE_MAX: Duration = Duration::from_secs(25);
 const DEFAULT_LIMIT: usize = 100;
 /// A search for more lines may take tens of megabytes.
 const LARGE_LIMIT: usize = 10_000;
-/// What a histogram without `since` covers.
+/// The time span of a histogram without `since`.
 const HISTOGRAM_MS: u64 = 3_600_000;
 /// Further searches wait, so that instances keep their share of the node.
 static SCANS: Semaphore = Semaphore::const_new(2);

@@ -1,4 +1,4 @@
-//! What the nodes keep and have shipped.
+//! The archive and shipping status of the nodes.
 
 use super::{LogArchive, blocking};
 use crate::api::{LogsStatus, NodeLogs, StatusQuery};

@@ -26,7 +26,7 @@ pub(super) enum Failure {
     Store(#[from] regrow_store::Error),
 }
 
-/// What the audit log says about a request. It is filled in as the request is understood.
+/// The audit log's entry for a request. It is filled in as the request is understood.
 pub(super) struct AuditEntry {
     verb: &'static str,
     pub(super) line: String,

@@ -36,7 +36,7 @@ use regrow_store::Store;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 
-/// What chat needs of an agent.
+/// The parts of an agent that chat uses.
 pub struct ChatApi {
     agent: Agent,
     store: Arc<dyn Store>,

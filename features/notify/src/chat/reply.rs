@@ -17,7 +17,7 @@ pub(super) struct Reply {
     pub(super) message: Message,
     /// The run whose progress replaces the message.
     pub(super) run: Option<RunId>,
-    /// What replaces the plan whose button was clicked.
+    /// The message that replaces the plan whose button was clicked.
     pub(super) closed_plan: Option<Message>,
 }
 

@@ -20,7 +20,7 @@ use std::time::Duration;
 /// How far the clock of a chat server may be behind when a message is looked for.
 pub(crate) const CLOCK_SKEW_MAX: Duration = Duration::from_secs(300);
 
-/// What a destination is reached with.
+/// The credentials for a destination.
 pub(crate) struct Credentials {
     /// The value of [`Destination::secret`]; empty if there is none.
     pub secret: Secret,

@@ -1,4 +1,4 @@
-//! What is sent to a target, and how that can fail.
+//! Deliveries to a target, and their errors.
 
 use regrow_backoff::Backoff;
 use regrow_model::spec::Topic;
@@ -16,13 +16,13 @@ pub struct Delivery {
     pub id: Digest,
     /// When it was first attempted.
     pub at: Time,
-    /// What is done.
+    /// The operation to perform.
     pub operation: Operation,
-    /// What it says.
+    /// The content of the message.
     pub notice: Notice,
 }
 
-/// What a delivery does.
+/// The operation of a delivery.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Operation {
@@ -50,9 +50,9 @@ pub struct Notice {
     pub incident: Digest,
     /// The cluster's name.
     pub cluster: Name,
-    /// What kind of problem it is.
+    /// The kind of problem.
     pub topic: Topic,
-    /// What has the problem.
+    /// The object that has the problem.
     pub object: Ref,
     /// One line of names and fixed words, so it needs no escaping.
     pub title: String,

@@ -41,7 +41,7 @@ pub(super) struct Incident {
 }
 
 impl Incident {
-    /// What its message says now.
+    /// The current content of the incident's message.
     pub(super) fn notice(&self, cluster: &Name) -> Notice {
         let what = match self.topic {
             Topic::Healed => "is healthy again",

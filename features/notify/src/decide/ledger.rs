@@ -40,13 +40,13 @@ pub struct Ledger {
     outages: Outages,
 }
 
-/// What the leader knows.
+/// The leader's knowledge of the cluster.
 pub struct Facts<'a> {
     /// The cluster's name.
     pub cluster: &'a Name,
     /// The records.
     pub view: &'a View,
-    /// What the leader's plan holds back.
+    /// The changes that the leader's plan holds back.
     pub held: &'a [Held],
     /// Events in the order of their ids. Those that the ledger has seen are skipped.
     pub events: &'a [(EventId, Event)],

@@ -1,4 +1,4 @@
-//! What a target is sent next: the difference between its incidents and what it was sent.
+//! Chooses a target's next delivery from the difference between its incidents and the messages already sent.
 
 use super::{Delivery, Incident, Ledger, MessageId, Operation, SendError};
 use regrow_backoff::Backoff;
@@ -22,7 +22,7 @@ pub struct SendFailure {
     pub retry_at: Time,
 }
 
-/// What a target was sent of an incident.
+/// The record of the messages sent to a target about an incident.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Sent {
     /// `None` also if the target has rejected it.

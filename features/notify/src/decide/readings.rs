@@ -1,11 +1,11 @@
-//! What the leader polls, because no event records it.
+//! Readings that the leader polls, because no event records them.
 
 use regrow_control::doctor::resources::Capacity;
 use regrow_model::run::{Run, State};
 use regrow_model::{Name, Time};
 use std::collections::BTreeMap;
 
-/// Disks and the results of jobs. What has not been read yet is missing.
+/// Disks and the results of jobs. Values that have not been read yet are missing.
 #[derive(Clone, Debug, Default)]
 pub struct Readings {
     /// The disk of each node's data folder, in bytes.

@@ -1,4 +1,4 @@
-//! What an event means for notifications.
+//! Maps events to signals for notifications.
 
 use regrow_model::deploy::Verdict;
 use regrow_model::event::EventKind;

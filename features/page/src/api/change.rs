@@ -26,7 +26,7 @@ use std::sync::Arc;
 /// Most steps of a plan that are listed.
 const STEPS_MAX: usize = 30;
 
-/// What a button can do.
+/// The action of a button.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verb {
     Scale,
@@ -42,13 +42,13 @@ pub(super) enum Verb {
     Retry,
 }
 
-/// What the page says about a verb.
+/// The button for a verb, with its texts.
 struct Button {
     verb: Verb,
     /// In the URL.
     key: &'static str,
     label: &'static str,
-    /// What the viewer must be allowed to change.
+    /// The kind of object that the viewer must be allowed to change.
     kind: Kind,
     command: &'static str,
     effect: &'static str,

@@ -22,7 +22,7 @@ pub(super) static ASSETS: LazyLock<String> =
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// What a view renders. Each section is replaced as a whole when it changes.
+/// The rendered content of a view. Each section is replaced as a whole when it changes.
 #[derive(Default)]
 pub(super) struct Content {
     pub(super) status: StatusCode,

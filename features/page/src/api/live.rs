@@ -137,9 +137,9 @@ impl Follower {
         let of = Arc::downgrade(&snapshot);
         if shared.as_ref().is_none_or(|last| last.refresh == Refresh::EachSecond || !last.snapshot.ptr_eq(&of)) {
             let content = views::render(&self.pages, &self.viewer, &snapshot).await;
-            // What a viewer gets whose login has just ended is not for the others.
+            // Do not share a page that was rendered for a viewer whose login has just ended.
             self.viewer.context.caller().check_valid().ok()?;
-            // Nor is a refusal, which names its viewer.
+            // Do not share a refusal either: it names its viewer.
             if content.refresh == Refresh::Never {
                 return None;
             }

@@ -23,7 +23,7 @@ const PENDING_SECONDS: u64 = 900;
 
 type Backend = State<Arc<Pages>>;
 
-/// What a browser gets for a refusal.
+/// The response to a browser for a refusal.
 pub(crate) fn refused(uri: &Uri, refusal: Refusal) -> Response {
     if refusal.kind == RefusalKind::Unauthenticated {
         let next = uri.path_and_query().map_or("/", |path| path.as_str());

@@ -43,7 +43,7 @@ use regrow_model::{Event, EventId, Kind, RunId};
 use std::sync::Arc;
 use viewer::Viewer;
 
-/// What all pages show.
+/// The data that all pages show.
 #[derive(Clone)]
 pub struct Snapshot {
     /// As `regrow status` has it.

@@ -1,4 +1,4 @@
-//! Who looks at a page, what they may see, and the token against forged forms.
+//! The viewer of a page, their permissions, and the CSRF token for forms.
 
 use axum::extract::FromRequestParts;
 use axum::http::Uri;
@@ -76,7 +76,7 @@ impl Viewer {
         (format!("{} {:?}", self.uri, self.context.caller().scopes()), objects.chain(scripts).collect())
     }
 
-    /// What a form must carry. With a session it is the same on every node.
+    /// The CSRF token that a form must carry. With a session it is the same on every node.
     pub(super) fn form_token(&self) -> String {
         static OWN: LazyLock<Secret> = LazyLock::new(random);
         derived(self.session.as_ref().unwrap_or(&OWN), self.context.caller().name())

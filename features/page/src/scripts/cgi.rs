@@ -7,10 +7,10 @@ use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use regrow_api::access::{Caller, Origin, Peer};
 
-/// Credentials, what has a variable of its own, and `Proxy`, which would become `HTTP_PROXY`.
+/// Credentials, headers that have a variable of their own, and `Proxy`, which would become `HTTP_PROXY`.
 const NOT_TO_SCRIPTS: [&str; 7] =
     ["authorization", "proxy-authorization", "token", "cookie", "content-type", "content-length", "proxy"];
-/// What belongs to the connection, or could replace a login.
+/// Headers that belong to the connection, or could replace a login.
 const NOT_FROM_SCRIPTS: [&str; 6] =
     ["connection", "keep-alive", "transfer-encoding", "upgrade", "content-length", "set-cookie"];
 /// Most headers of a response.

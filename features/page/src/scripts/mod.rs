@@ -51,7 +51,7 @@ pub fn api(scripts: Arc<ScriptRunner>) -> Api {
         ))
 }
 
-/// What calling the scripts of a folder asks for.
+/// The permission needed to call the scripts of a folder.
 pub(crate) fn asked(folder: &ScriptFolder) -> Asked<'static> {
     if folder.public { Asked::Public } else { Asked::Script(folder.role) }
 }

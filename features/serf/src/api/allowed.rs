@@ -1,11 +1,11 @@
-//! What each request asks for, and how it is logged.
+//! The permission that each request needs, and how the request is logged.
 
 use super::request::{KeyVerb, Request};
 use regrow_api::access::{Refused, Target};
 use regrow_control::access::{Access, Asked};
 use regrow_model::Kind;
 
-/// What a request asks for. `None`: it needs no permission, because it authenticates or ends a stream.
+/// The permission that a request needs. `None`: it needs none, because it authenticates or ends a stream.
 pub(super) fn asked(request: &Request) -> Option<Asked<'static>> {
     Some(match request {
         Request::Handshake { .. } | Request::Auth { .. } | Request::Stop { .. } | Request::Unknown => return None,

@@ -24,14 +24,14 @@ use tokio::sync::Semaphore;
 /// Clients at a time; further ones wait.
 const CLIENTS_MAX: usize = 256;
 
-/// What Serf's RPC works with.
+/// The state of Serf's RPC server.
 #[derive(Clone)]
 pub struct RpcApi {
     /// The membership.
     pub membership: GossipHandle,
     /// A key that clients may send with `auth`. They must if they have no other credentials.
     pub auth: Option<Arc<str>>,
-    /// Who may do what. The key that a client sends may also be a token.
+    /// The access control. The key that a client sends may also be a token.
     pub guard: Guard,
 }
 

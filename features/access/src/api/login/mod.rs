@@ -38,14 +38,14 @@ pub struct Methods {
     pub oidc: bool,
 }
 
-/// What somebody logs in with.
+/// The credentials of a login.
 #[derive(Debug)]
 pub enum Proof {
     /// A token of `regrow token create`.
     Token(Secret),
     /// The name of an account in the directory, and its password.
     Password(String, Secret),
-    /// What a browser brings back from the provider.
+    /// The result of the provider's redirect, passed on by the browser.
     Code {
         /// The authorization code.
         code: Secret,
@@ -65,9 +65,9 @@ pub struct Session {
     pub token: String,
     /// The caller's name in the audit log.
     pub name: String,
-    /// What the caller may do.
+    /// The caller's role.
     pub role: Role,
-    /// When it ends.
+    /// The time at which the login expires.
     pub expires: Time,
 }
 

@@ -20,7 +20,7 @@ pub(crate) const DELAY: &str = "/regrow/consul/delay/";
 pub(crate) const SESSION: &str = "/regrow/consul/session/";
 pub(crate) const HELD: &str = "/regrow/consul/held/";
 
-/// What Consul has for a key beyond etcd.
+/// The metadata that Consul has for a key and etcd does not.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Meta {
     pub(super) flags: u64,
@@ -30,12 +30,12 @@ pub(super) struct Meta {
     pub(super) session: Option<String>,
 }
 
-/// What happens to the keys of a session that has ended. A session's record has the same fields.
+/// The release policy for the keys of a session that has ended. A session's record has the same fields.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Release {
     /// They are deleted, and not only unlocked.
     pub(crate) deletes: bool,
-    /// Nobody can lock them for so long, so that the old holder notices first.
+    /// The lock delay: no session can lock them for this long, so that the old holder notices first.
     pub(crate) delay_ms: u64,
 }
 

@@ -18,7 +18,7 @@ pub(crate) struct Operation {
     pub(crate) verb: Verb,
 }
 
-/// What an operation does.
+/// The action of an operation.
 #[derive(Clone, Debug)]
 pub(crate) enum Verb {
     /// Fails for a missing key if it `must_exist`.
@@ -42,7 +42,7 @@ pub(crate) enum Verb {
     },
 }
 
-/// What must hold for a key.
+/// A precondition on a key.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Condition {
     Always,
@@ -72,7 +72,7 @@ pub(crate) enum Conflict {
     NoSession(String),
 }
 
-/// What came of a transaction.
+/// The outcome of a transaction.
 pub(crate) enum Outcome {
     /// The revision, and the keys that the operations return.
     Done(u64, Vec<serde_json::Value>),

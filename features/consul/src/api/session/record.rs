@@ -9,7 +9,7 @@ use regrow_store::{DeleteRangeRequest, KeyValue, LeaseGrantRequest, LeaseId, Ran
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// What holds locks, for as long as its TTL is renewed and none of its checks is critical.
+/// A session. It holds locks as long as its TTL is renewed and none of its checks is critical.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Session {
     pub(super) id: String,

@@ -25,7 +25,7 @@ pub(super) struct CredentialChain {
     cached: Mutex<Option<(Credentials, SystemTime)>>,
 }
 
-/// What `credential_process`, containers and instances answer.
+/// Credentials as `credential_process`, containers and instances return them.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Issued {

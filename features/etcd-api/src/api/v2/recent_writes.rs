@@ -25,7 +25,7 @@ pub(super) struct RecentWrites {
     closed: Notify,
 }
 
-/// What a revision did.
+/// The write made at a revision.
 #[derive(Debug, Clone)]
 pub(super) enum Entry {
     /// A write that watchers report, with its node.
@@ -60,7 +60,7 @@ impl RecentWrites {
         PendingWrite { recent_writes: self, id }
     }
 
-    /// What a revision did to a node, if this API wrote it recently.
+    /// The write to a node at a revision, if this API made it recently.
     pub(super) async fn entry(&self, revision: Revision, path: &Path) -> Option<Entry> {
         loop {
             let mut closed = std::pin::pin!(self.closed.notified());

@@ -26,7 +26,7 @@ pub(super) struct State {
     pub(super) first: Option<KeyValue>,
 }
 
-/// What exists under a name.
+/// The kind of node at a path.
 #[derive(Debug)]
 pub(super) enum Kind<'a> {
     Missing,

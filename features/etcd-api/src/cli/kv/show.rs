@@ -63,7 +63,7 @@ pub(super) fn event(event: &Event) -> Value {
     Value::Object(out)
 }
 
-/// What happened, in one word.
+/// The kind of an event, in one word.
 pub(super) fn verb(kind: EventKind) -> &'static str {
     match kind {
         EventKind::Put => "put",

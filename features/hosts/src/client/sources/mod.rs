@@ -1,4 +1,4 @@
-//! What inventories need of this machine: queries, the last good answers, and files with a marked block.
+//! The I/O of inventories on this machine: queries, the last good answers, and files with a marked block.
 
 mod cache;
 mod shared_file;

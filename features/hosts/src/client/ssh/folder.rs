@@ -73,16 +73,16 @@ impl Log {
         &self.0
     }
 
-    /// What `ssh` is told to run here once it has logged in: it makes a file beside the log.
+    /// The option that makes `ssh` create a local marker file beside the log once it has logged in.
     ///
-    /// The log has only errors, as on a higher level `ssh` would print the servers' banners, too; and some ends of a
-    /// connection are no errors to it.
+    /// The log has only errors, because at a higher log level `ssh` would also print the servers' banners; and `ssh`
+    /// does not treat every closed connection as an error.
     pub(super) fn mark(&self) -> String {
         let mark = crate::decide::quoted(&[self.marked().display().to_string()]);
         format!("LocalCommand=true > {}", mark.replace('%', "%%"))
     }
 
-    /// Whether `ssh` has logged in; one that goes through a connection that is kept does not.
+    /// Whether `ssh` has logged in. It does not log in when it reuses a shared connection.
     pub(super) fn has_login(&self) -> bool {
         self.marked().exists()
     }

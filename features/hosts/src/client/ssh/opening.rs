@@ -25,19 +25,19 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Wait before the second try, doubled with each further one.
 const FIRST_WAIT: Duration = Duration::from_millis(200);
 const WAIT_MAX: Duration = Duration::from_secs(2);
-/// Tries at least of a server that drops connections, however long they take: of those in excess it drops a third.
+/// Minimum tries, however long they take, if a server drops connections: it drops a third of those over its limit.
 const TRIES_MIN: u32 = 8;
-/// Tries where nobody says why the connection ended, as with a `ProxyCommand` that fails.
+/// Tries when the connection ends without a reason, as with a `ProxyCommand` that fails.
 const SILENT_TRIES: u32 = 3;
-/// What `ssh` says when a server hung up before both had said who they are.
+/// Part of the message of `ssh` when a server closes the connection before the identification exchange is complete.
 const DROPPED: &str = "exchange_identification: ";
 const RESET: &str = "reset by peer";
 
-/// Who may open a connection now.
+/// Limits how many connections are opened at a time.
 #[derive(Debug)]
 pub(super) struct Openings {
     permits: Arc<Semaphore>,
-    /// Whether they are counted.
+    /// Whether the limit applies.
     narrow: AtomicBool,
     /// Whether connections are known to go through another host or program.
     jump: AtomicBool,
@@ -137,11 +137,11 @@ impl Ssh {
 
     /// Waits until a server that dropped a connection takes one. `None`: it does now, try again.
     ///
-    /// The reason why it will not otherwise: a jump host whose login is refused, or that does not reach the host, looks
-    /// the same from here. What it says can only be read from a connection of its own, so one is opened that runs `true`.
+    /// Otherwise returns the reason. A jump host that refuses the login, or cannot reach the host, looks the same from
+    /// here. Its error can only be read from a separate connection, so this opens one that runs `true`.
     pub(crate) async fn dropped(&self, target: &Target, reason: &str, drops: &mut ClosedConnections) -> Option<String> {
         self.openings.narrow.store(true, Ordering::Relaxed);
-        // What ends on the way looks like a server that hung up, but only a server can reset a connection.
+        // A connection lost on the way looks like one that the server closed, but only a server can reset it.
         drops.by_server |= reason.contains(RESET) || !self.openings.jump.load(Ordering::Relaxed);
         loop {
             let patient = drops.tries < TRIES_MIN || drops.since.elapsed() < self.settings.connect_timeout;

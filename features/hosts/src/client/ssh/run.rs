@@ -14,13 +14,13 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 
-/// What `ssh` ends with when it could not do its part.
+/// The exit code of `ssh` when `ssh` itself failed.
 const SSH_FAILED: i32 = 255;
-/// Longest that output is still taken once `ssh` has ended: a connection that is kept may hold it open.
+/// Longest time to read output after `ssh` has exited: a shared connection may hold it open.
 const DRAIN_WAIT_MAX: Duration = Duration::from_millis(200);
 /// One read of output.
 const READ_BYTES: usize = 16 << 10;
-/// Longest line that is told as it comes; a longer one is told in pieces.
+/// Longest line that is reported whole; a longer one is reported in pieces.
 const LINE_BYTES_MAX: usize = 64 << 10;
 
 /// Which output a line came from.
@@ -32,7 +32,7 @@ pub(crate) enum Stream {
     Stderr,
 }
 
-/// What is to be run, the same on every host.
+/// The command to run, the same on every host.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Run<'a> {
     /// A line for the remote user's shell; see [`crate::decide::quoted`].
@@ -45,7 +45,7 @@ pub(crate) struct Run<'a> {
     pub output_bytes_max: usize,
 }
 
-/// What came of it.
+/// The result of a command.
 #[derive(Clone, Debug)]
 pub(crate) struct CommandResult {
     /// How it ended.
@@ -57,7 +57,7 @@ pub(crate) struct CommandResult {
 }
 
 impl Ssh {
-    /// Runs a command on a host; `each` is told every line as it comes.
+    /// Runs a command on a host, and calls `each` with every line as it arrives.
     pub(crate) async fn run(&self, target: &Target, run: Run<'_>, mut each: impl FnMut(Stream, &str)) -> CommandResult {
         let mut until = Instant::now() + run.timeout;
         let mut drops = ClosedConnections::new();

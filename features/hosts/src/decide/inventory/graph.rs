@@ -70,7 +70,7 @@ impl Inventory {
         if measured == self.groups.len() {
             return Ok(());
         }
-        // Whoever still waits is in a circle or below one; a circle is where the way up never ends.
+        // A group that still waits is in a cycle or below one; following its parents leads into the cycle.
         let mut at = waits.iter().position(|waits| *waits > 0).unwrap_or(all);
         for _ in 0..self.groups.len() {
             at = self.groups[at].parents.iter().copied().find(|parent| waits[*parent] > 0).unwrap_or(at);

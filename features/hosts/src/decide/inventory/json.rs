@@ -1,4 +1,4 @@
-//! What inventory programs print: groups with lists of hosts, and `_meta` with the variables of each host.
+//! The output of inventory programs: groups with lists of hosts, and `_meta` with the variables of each host.
 //!
 //! Source: ansible-core, `plugins/inventory/script.py`.
 

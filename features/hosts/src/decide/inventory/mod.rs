@@ -37,10 +37,10 @@ use variables::{Variable, Variables};
 const ALL: &str = "all";
 /// The group of hosts that are in no other.
 const UNGROUPED: &str = "ungrouped";
-/// What a file that is encrypted as a whole begins with.
+/// The prefix of a file that is encrypted as a whole.
 const VAULT: &str = "$ANSIBLE_VAULT";
 
-/// Where something is said.
+/// A position in a source file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
     file: Arc<str>,
@@ -65,7 +65,7 @@ pub enum InventoryError {
     Wrong {
         /// Where.
         place: Position,
-        /// What is wrong, and what to do.
+        /// The problem, and how to fix it.
         what: String,
     },
     /// A pattern names nothing that is there.
@@ -90,14 +90,14 @@ pub enum Owner<'a> {
     Host(&'a str),
 }
 
-/// What an inventory says.
+/// A parsed inventory.
 #[derive(Clone, Debug)]
 pub struct Inventory {
     hosts: Vec<Host>,
     host_ids: BTreeMap<String, usize>,
     groups: Vec<Group>,
     group_ids: BTreeMap<String, usize>,
-    /// What is beside each source, in the order of the sources.
+    /// The `group_vars/` and `host_vars/` beside each source, in the order of the sources.
     folders: Vec<Folder>,
     notes: Vec<String>,
 }
@@ -256,7 +256,7 @@ impl Inventory {
         self.hosts.iter().map(|host| host.name.as_str())
     }
 
-    /// What people should know, though nothing is wrong.
+    /// Notes for the user that are not errors.
     pub fn notes(&self) -> &[String] {
         &self.notes
     }

@@ -60,7 +60,7 @@ impl Node {
         }
     }
 
-    /// What it is, for a message.
+    /// The kind of the node, for a message.
     pub(super) fn kind(&self) -> &'static str {
         match &self.data {
             Data::Scalar(Value::Null) => "nothing",
@@ -156,7 +156,7 @@ struct Members {
     at: BTreeMap<String, usize>,
     /// The key that waits for its value.
     waiting: Option<Key>,
-    /// What `<<` brings.
+    /// The entries merged in by `<<`.
     merged: Vec<(Key, Node)>,
 }
 

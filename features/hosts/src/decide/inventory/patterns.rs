@@ -8,7 +8,7 @@ use regex::Regex;
 use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 
-/// What is taken of the hosts that a name means.
+/// A subscript that selects some of the hosts that a name matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Part {
     /// `[2]`; `[-1]` is the last one.
@@ -18,8 +18,8 @@ enum Part {
 }
 
 impl Inventory {
-    /// The hosts that patterns mean together, in order of their names. First what they name, then `&` keeps what is in
-    /// both, then `!` takes away, wherever they stand; with `&` and `!` alone it begins with all.
+    /// The hosts that the patterns select, sorted by name. Plain patterns are applied first, then `&` intersects, then
+    /// `!` excludes, in whatever order they are written. With only `&` and `!`, the selection starts from all hosts.
     ///
     /// # Errors
     /// When a part names nothing, or a host cannot be reached as the inventory says.

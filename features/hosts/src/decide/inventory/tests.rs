@@ -37,7 +37,7 @@ fn one(inventory: &Inventory, host: &str) -> Target {
     select(inventory, host).unwrap_or_else(|error| panic!("{host}: {error}")).remove(0)
 }
 
-/// What is said of a text that is refused, when it is read or when its hosts are wanted.
+/// The error message for a text that is refused, either when it is parsed or when its hosts are selected.
 fn refused(file: &str, text: &str) -> String {
     parsed(file, text).and_then(|inventory| select(&inventory, "all")).unwrap_err().to_string()
 }

@@ -54,7 +54,7 @@ pub(super) fn text(value: &Value) -> Option<String> {
     }
 }
 
-/// What one variable says of a host.
+/// One variable of a host, with its text and position.
 struct RawVariable<'a> {
     name: &'a str,
     text: String,
@@ -137,7 +137,7 @@ impl Inventory {
         NAMES.iter().any(|name| last(name).is_some_and(|variable| variable.value != Some(Value::Null)))
     }
 
-    /// What concerns a host, from the weakest to the strongest.
+    /// The layers of variables that apply to a host, from the lowest precedence to the highest.
     fn layers(&self, id: usize) -> Vec<&Variables> {
         let host = &self.hosts[id];
         let groups: Vec<_> = self.groups_of(id).into_iter().map(|group| &self.groups[group]).collect();

@@ -119,7 +119,7 @@ pub(super) fn expand(pattern: &str) -> Result<(Vec<String>, Option<u16>), String
     Ok((vec![names.to_owned()], port))
 }
 
-/// What is before and behind the colon of a port: `db1:2222`, `[fe80::1]:2222`.
+/// Splits an address into host and port: `db1:2222`, `[fe80::1]:2222`.
 fn address(text: &str) -> Option<(&str, &str)> {
     let (names, port) = text.rsplit_once(':')?;
     if port.is_empty() || !port.bytes().all(|byte| byte.is_ascii_digit()) {

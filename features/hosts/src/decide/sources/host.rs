@@ -20,7 +20,7 @@ pub struct Host {
     pub keys: Vec<String>,
 }
 
-/// What a column of a table, or a key of an object, stands for.
+/// The host field that a column of a table, or a key of an object, maps to.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Field {
     Name,

@@ -19,12 +19,12 @@ pub use source::{Database, Settings, Source};
 
 use indexmap::{IndexMap, IndexSet};
 
-/// What a source has answered.
+/// The response of a source.
 #[derive(Debug, Default)]
 pub struct HostList {
     /// Its hosts.
     pub hosts: Vec<Host>,
-    /// What it has that is no host, each as a sentence with the reason.
+    /// The entries that are not hosts, each as a sentence with the reason.
     pub left_out: Vec<String>,
 }
 

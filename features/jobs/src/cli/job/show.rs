@@ -28,7 +28,7 @@ impl Show {
     }
 }
 
-/// What a job does, in a line.
+/// A one-line summary of a job.
 pub(super) fn does(job: &Job) -> String {
     match job.kind() {
         Some(JobKind::Single(step)) => step.to_string(),

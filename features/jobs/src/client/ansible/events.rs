@@ -1,4 +1,4 @@
-//! What the plugin tells, among the lines of the output.
+//! Parses the callback plugin's events from the lines of the output.
 
 use super::super::limits::{DIFF_BYTES_MAX, MESSAGE_BYTES_MAX, NAME_BYTES_MAX, RECAP_HOSTS_MAX};
 use super::super::sink::Sink;
@@ -12,11 +12,11 @@ pub(super) struct Events<'a> {
     mark: String,
     sink: &'a Sink,
     recap: Option<Recaps>,
-    /// What was counted on the way, for a playbook that did not come to its end.
+    /// Running counts, for a playbook that did not finish.
     counted: Recaps,
 }
 
-/// What the plugin writes behind the mark.
+/// The payload that the plugin writes after the mark.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum PluginEvent {
@@ -25,12 +25,12 @@ enum PluginEvent {
 }
 
 impl<'a> Events<'a> {
-    /// `mark`: what a line of the plugin begins with.
+    /// `mark`: the prefix of the plugin's lines.
     pub(super) fn new(mark: String, sink: &'a Sink) -> Events<'a> {
         Events { mark, sink, recap: None, counted: Recaps::new() }
     }
 
-    /// A line of the output; what is told of it.
+    /// Parses a line of the output, and returns the line to report, if any.
     pub(super) fn line(&mut self, line: &str) -> Option<Line> {
         let Some(told) = line.strip_prefix(&self.mark) else { return Some(self.sink.as_written(Stream::Stdout, line)) };
         let event = match serde_json::from_str(told).ok() {
@@ -38,7 +38,7 @@ impl<'a> Events<'a> {
                 self.recap = Some(hosts);
                 return None;
             }
-            // What else there is to tell of a run is not the plugin's, whoever wrote the line.
+            // The plugin does not report the other events of a run, so drop them regardless of who wrote the line.
             Some(PluginEvent::Event(
                 event @ (RunEvent::Play { .. } | RunEvent::Task { .. } | RunEvent::Host { .. }),
             )) => event,
@@ -47,7 +47,7 @@ impl<'a> Events<'a> {
                 return None;
             }
         };
-        // Secrets go first: a part of one would not be known again.
+        // Mask secrets before truncating: a part of a secret would not be recognized.
         let line = self.sink.event(event);
         let event = line.event.map(bounded);
         if let Some(RunEvent::Host { host, outcome, .. }) = &event {

@@ -1,4 +1,4 @@
-//! What Ansible is given: an inventory, variables, playbooks.
+//! The input files for Ansible: an inventory, variables, playbooks.
 
 use super::yaml::{Trust, text, value};
 use regrow_model::run::ModuleArgs;

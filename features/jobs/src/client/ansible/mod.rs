@@ -1,8 +1,8 @@
 //! Playbooks, roles and single modules, by the system's `ansible-playbook`.
 //!
-//! What Regrow makes for a try lies in the try's folder: the playbook for roles and modules, the inventory from the catalog,
-//! the variables, and a callback plugin that tells what happens. The folders that Ansible looks for beside a playbook lead
-//! to those of the order's root.
+//! The files that Regrow generates for a try are in the try's folder: the playbook for roles and modules, the inventory
+//! from the catalog, the variables, and a callback plugin that reports events. The folders that Ansible looks for
+//! beside a playbook link to those of the order's root.
 
 mod config;
 mod events;
@@ -27,7 +27,7 @@ use std::path::Path;
 /// The plugin, as it comes into the try's folder.
 const PLUGIN: &str = include_str!("regrow_events.py");
 
-/// What Ansible looks for beside a playbook or an inventory.
+/// The folders that Ansible looks for beside a playbook or an inventory.
 const BESIDE: [&str; 16] = [
     "roles",
     "library",
@@ -75,7 +75,7 @@ impl Try<'_> {
         let callbacks = format!("{own}:{}", config::callbacks(&environment, root));
         environment.insert(config::CALLBACKS.to_owned(), callbacks);
         if let Play::Module { .. } = &task.play {
-            // What a module said is what is wanted of it, as `ansible` itself shows it.
+            // The user wants the module's output, so show it as `ansible` itself does.
             environment.insert("ANSIBLE_STDOUT_CALLBACK".to_owned(), "minimal".to_owned());
         }
         environment.insert("ANSIBLE_LOCAL_TEMP".to_owned(), self.folder.join("tmp").display().to_string());
@@ -94,7 +94,7 @@ impl Try<'_> {
         let heard = OutputHandlers::new(&mut tell, &mut hear);
         let ended = process::run(&self.runs.program, program, self.reins.clone(), self.sink, heard).await;
         let recap = events.recap();
-        // What Ansible takes for success is one: a playbook may pardon a host, and tags may match nothing.
+        // Ansible's exit code decides success: a playbook may ignore a host's failure, and tags may match nothing.
         let has_succeeded = matches!(ended, Ended::Exited { code: 0, .. });
         if has_succeeded && recap.is_empty() {
             self.sink.send(self.sink.text(Stream::Regrow, "[no host was worked on]")).await;

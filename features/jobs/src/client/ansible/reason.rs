@@ -1,14 +1,14 @@
-//! Why Ansible gave up before it came to any host, out of what it says on standard error.
+//! Extracts from standard error why Ansible failed before it reached any host.
 
 use super::super::limits::WHY_BYTES_MAX;
 
-/// What an error begins with: of Ansible up to 2.18, and from then on.
+/// The prefixes of an error: in Ansible up to 2.18, and in later versions.
 const MARKS: [&str; 2] = ["ERROR! ", "[ERROR]: "];
 
 /// Where an error begins to repeat the text that it is about.
 const ENDS: [&str; 3] = ["The offending line appears to be", "<<< caused by >>>", "Origin: "];
 
-/// Collects the first error that is told, line by line.
+/// Collects the first reported error, line by line.
 #[derive(Debug, Default)]
 pub(super) struct Reason {
     text: String,

@@ -21,11 +21,11 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// A WebSocket over which Slack sends events, slash commands and clicks.
 pub(crate) struct Socket(WebSocketStream<Box<dyn Transport>>);
 
-/// Something that Slack sends again unless it is acknowledged within 3 s.
+/// A message that Slack sends again unless it is acknowledged within 3 s.
 #[derive(Deserialize)]
 pub(crate) struct Envelope {
     envelope_id: String,
-    /// What the Events API would have posted.
+    /// The payload that the Events API would have posted.
     pub payload: Value,
 }
 

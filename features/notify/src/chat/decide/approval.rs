@@ -7,21 +7,21 @@ use regrow_model::spec::{Chat, JobKind, survey};
 use regrow_model::{Digest, Time, View};
 use serde::{Deserialize, Serialize};
 
-/// What a change would do now.
+/// A preview of a change, as of now.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Preview {
     /// One line: `Scale web from 2 to 4`.
     pub title: String,
     /// The steps, or the parameters.
     pub lines: Vec<String>,
-    /// Of what is shown and of the records behind it. A job whose definition has changed has another one.
+    /// A digest of the preview and of the records behind it. It changes when a job's definition changes.
     pub digest: Digest,
 }
 
 /// A change that waits for approval.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// Who asked for it, and where.
+    /// The request, with its sender and channel.
     pub request: Request,
     /// The command.
     pub line: String,

@@ -18,7 +18,7 @@ const BUILT_IN: [(&str, &str); 6] = [
     ("run <job> …", "Runs a job, even one that is named like a command"),
 ];
 
-/// What a line asks for.
+/// A command parsed from a line.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
     /// The list of commands.

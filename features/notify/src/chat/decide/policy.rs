@@ -1,4 +1,4 @@
-//! Who may give which command where.
+//! Authorization of commands by user and channel.
 
 use super::{Change, Command, Request, command, slack};
 use regrow_control::access::{Access, Asked, Identity, decide};
@@ -30,11 +30,11 @@ pub enum Refusal {
     Limit {
         /// `job` or `environment`.
         what: &'static str,
-        /// Which one.
+        /// The requested job or environment.
         asked: String,
-        /// Who has the limit.
+        /// The user or channel that has the limit.
         whom: String,
-        /// What the limit allows.
+        /// The jobs or environments that the limit allows.
         allowed: String,
     },
     /// The command was delayed.
@@ -48,7 +48,7 @@ pub enum Refusal {
     Stale,
 }
 
-/// Who a member id is, for [`decide`] and the audit log.
+/// The identity of a member id, for [`decide`] and the audit log.
 pub fn identity(chat: &Chat, user: &str) -> Identity {
     chat.users
         .get(user)

@@ -1,4 +1,4 @@
-//! What arrives from chat.
+//! Requests that arrive from chat.
 
 use regrow_model::{Digest, Time};
 use serde::{Deserialize, Serialize};
@@ -16,11 +16,11 @@ pub struct Request {
     pub channel: String,
     /// The thread for the reply; `None` for a slash command, which leaves no message.
     pub thread: Option<String>,
-    /// What the user did.
+    /// The user's input.
     pub input: Input,
 }
 
-/// What a user did.
+/// A user's input.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Input {

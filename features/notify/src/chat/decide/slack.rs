@@ -89,11 +89,11 @@ pub(super) fn as_typed(text: &str) -> String {
     let plain = (plain + rest).replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&");
     let plain = plain.replace(['“', '”', '„'], "\"").replace(['‘', '’'], "'").replace(['\u{a0}', '\u{202f}'], " ");
     let line = without_code_style(plain.trim());
-    // What is cut is still too long, so it is refused and never run in part.
+    // A truncated line is still too long, so it is refused and never run in part.
     line[..line.floor_char_boundary(2 * LINE_BYTES_MAX)].to_owned()
 }
 
-/// What a link shows, and the text after it. `text` begins after the `<`.
+/// The label of a link, and the text after it. `text` begins after the `<`.
 fn link(text: &str) -> Option<(&str, &str)> {
     let (inside, after) = text.split_once('>')?;
     let (url, label) = inside.split_once('|').unwrap_or((inside, inside));

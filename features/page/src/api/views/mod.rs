@@ -1,4 +1,4 @@
-//! What each address shows.
+//! The view for each URL.
 
 mod groups;
 mod jobs;

@@ -1,4 +1,4 @@
-//! What is wrong, each with its explanation and the button that helps.
+//! The list of problems, each with its explanation and the button that helps.
 
 use super::{Sources, groups, nodes, object};
 use crate::api::change::{Verb, button};
