@@ -79,7 +79,7 @@ mod tests {
 
     use super::*;
 
-    /// What is written is read, by its owner alone; what is not there is nothing; what makes no sense is named.
+    /// A file round-trips and only its owner can read it; a missing file is `None`; an invalid one is named.
     #[test]
     fn json() {
         let temp = tempfile::tempdir().unwrap();

@@ -108,8 +108,8 @@ impl Keys {
         })
     }
 
-    /// What a server says of a command, in its entry of the answer to `COMMAND`. For what is not in the table: commands
-    /// that are newer than it, and those of modules. `None`: it says that the keys move, but not where.
+    /// A command's key positions, from its entry in a server's `COMMAND` reply. For commands missing from the table:
+    /// newer ones and those of modules. `None`: the entry says that the keys are movable, but not where they are.
     pub fn of_server(entry: &[Value]) -> Option<Self> {
         let number = |at: usize| entry.get(at)?.int().and_then(|number| i32::try_from(number).ok());
         if let Some(first) = number(3).and_then(|first| usize::try_from(first).ok()).filter(|first| *first > 0) {

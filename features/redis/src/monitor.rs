@@ -8,18 +8,18 @@ use regrow_redis_client::info::Info;
 
 use crate::admin::{AdminError, Cluster, NodeStatus, Status};
 
-/// What was found at one look.
+/// The result of one health check.
 #[derive(Debug, Clone, PartialEq, serde::Serialize)]
 pub struct Report {
     /// Whether nothing is wrong: every slot has a master that serves it, all nodes answer and agree, every replica is linked.
     pub healthy: bool,
-    /// What is wrong, in words; worst first.
+    /// Descriptions of the problems, worst first.
     pub problems: Vec<String>,
-    /// Slots that somebody serves, of 16384; 16384 for a server without a cluster.
+    /// Slots that are served, of 16384; 16384 for a server without a cluster.
     pub slots_served: usize,
     /// The servers.
     pub nodes: Vec<NodeReport>,
-    /// Known to others, but silent.
+    /// Nodes that others list, but that do not answer.
     pub silent: Vec<Address>,
 }
 

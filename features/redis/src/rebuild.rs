@@ -9,7 +9,7 @@ use regrow_redis_client::resp::Command;
 
 use crate::rdb::{Piece, StreamPiece};
 
-/// What the target understands of streams.
+/// The stream features that the target supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
     /// Redis 6.2.

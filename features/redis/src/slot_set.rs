@@ -70,17 +70,17 @@ impl SlotSet {
         ranges
     }
 
-    /// What is in either.
+    /// The slots in either set.
     pub fn union(&self, other: &Self) -> Self {
         self.zip(other, |a, b| a | b)
     }
 
-    /// What is in both.
+    /// The slots in both sets.
     pub fn intersection(&self, other: &Self) -> Self {
         self.zip(other, |a, b| a & b)
     }
 
-    /// What is in this one only.
+    /// The slots in this set but not in `other`.
     pub fn difference(&self, other: &Self) -> Self {
         self.zip(other, |a, b| a & !b)
     }

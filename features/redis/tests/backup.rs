@@ -325,7 +325,7 @@ async fn refusals() -> Result<()> {
     );
     assert!(!full.exists(), "nothing is left of it");
 
-    // What is whole is restored.
+    // An intact backup is restored.
     regrow_ok(&["restore", &to, "--to", &to_target, "--yes"])?;
     assert_eq!(
         differences(

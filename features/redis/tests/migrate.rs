@@ -39,7 +39,7 @@ async fn once() -> Result<()> {
     for node in &target {
         assert!(node.cli(&["FUNCTION", "LIST"])?.contains("lib"), "functions are on every master");
     }
-    // What is over keeps no copy of the data.
+    // A finished migration keeps no copy of the data.
     let left: BTreeSet<String> = std::fs::read_dir(&state)?
         .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
         .collect::<Result<_>>()?;
@@ -227,7 +227,7 @@ async fn everything_is_flushed_once() -> Result<()> {
     Ok(())
 }
 
-/// What the target has refused is copied anew although the migrator ends right then: once with nothing but its note, once
+/// A key that the target refused is recopied even if the migrator exits right then: once with only its note, and once
 /// without even that, as when it is killed between the transaction and the note.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_refusal_is_not_forgotten() -> Result<()> {

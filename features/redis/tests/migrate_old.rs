@@ -90,7 +90,7 @@ async fn from_six() -> Result<()> {
     Ok(())
 }
 
-/// What cannot be carried is refused before anything is changed: such a server as the target, and a way back to it.
+/// Unsupported setups are refused before anything is changed: such a server as the target, and a way back to it.
 #[tokio::test]
 async fn not_to_six() -> Result<()> {
     needs!(REDIS, Installed("redis-6.2"));

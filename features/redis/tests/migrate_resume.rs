@@ -24,7 +24,7 @@ async fn right_after_a_long_value() -> Result<()> {
     let mut link = open(&source).await?;
     let mut dice = Dice::new(1);
     for index in 0..5 {
-        // What a snapshot cannot make short.
+        // Random data, which a snapshot cannot compress.
         let items: Vec<String> = (0..100_000).map(|_| format!("{:016x}", dice.roll(u64::MAX))).collect();
         let push = Command::new("RPUSH").arg(format!("long:{index}")).args(&items);
         send(&mut link, &[push]).await?;
@@ -55,7 +55,7 @@ async fn right_after_a_long_value() -> Result<()> {
     (read["loaded"], read["loaded_keys"]) = (bytes.into(), loaded.into());
     std::fs::write(&journal, serde_json::to_vec(&read)?)?;
 
-    // What comes before that place is not looked at any more; so all that is there afterwards was loaded from there on.
+    // Keys before that offset are not read again, so every key present afterwards was loaded from that offset on.
     let mut there = open(&target).await?;
     let all: Vec<String> = (0..5).map(|n| format!("long:{n}")).chain((0..1000).map(|n| format!("short:{n}"))).collect();
     send(&mut there, &[Command::new("UNLINK").args(&all)]).await?;

@@ -16,7 +16,7 @@ use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::{Command, Value};
 use regrow_testing::{needs, size};
 
-/// What a provider takes away.
+/// Server options that disable commands, as a hosting provider does.
 const HOSTED: [&str; 9] =
     ["--rename-command", "PSYNC", "", "--rename-command", "SYNC", "", "--rename-command", "REPLCONF", ""];
 
@@ -28,7 +28,7 @@ fn hosted(more: &[&str]) -> Result<Server> {
     server(&settings)
 }
 
-/// What is not possible is refused before anything is changed, and the way that is possible is named.
+/// An unsupported migration is refused before anything is changed, and the error names the supported way.
 #[tokio::test]
 async fn refusals() -> Result<()> {
     needs!(REDIS);
@@ -137,8 +137,8 @@ async fn through_trouble() -> Result<()> {
     Ok(())
 }
 
-/// What tells no event is carried over as well: what is acknowledged, claimed and given out of a stream, a library, and databases that are
-/// exchanged.
+/// Changes that send no event are migrated too: acknowledged, claimed and delivered stream entries, a library, and
+/// swapped databases.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_events() -> Result<()> {
     needs!(REDIS);

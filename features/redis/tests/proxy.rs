@@ -181,7 +181,7 @@ async fn whole_keyspace(proxy: &Proxy) -> Result<()> {
     Ok(())
 }
 
-/// What cannot be carried is refused with words that say why, and the connection goes on.
+/// An unsupported command is refused with an error that says why, and the connection stays usable.
 async fn refusals(proxy: &Proxy) -> Result<()> {
     let mut one = client(proxy).await?;
     let said = say(
@@ -335,7 +335,7 @@ async fn until(raw: &mut TcpStream, input: &mut String, wanted: &str) -> Result<
     Ok(())
 }
 
-/// Whoever does not speak the protocol is told and closed, and nobody else feels it.
+/// A client that violates the protocol gets an error and is disconnected; other clients are not affected.
 async fn hostile(proxy: &Proxy) -> Result<()> {
     let mut honest = client(proxy).await?;
     let inputs: [&[u8]; 9] = [

@@ -23,7 +23,7 @@ async fn snapshot(server: &Server) -> Result<std::path::PathBuf> {
     Ok(server.folder().join("dump.rdb"))
 }
 
-/// What a server holds, in its own word; and its streams' groups, which that word leaves out.
+/// The server's own digest of its data, and its streams' groups, which the digest leaves out.
 async fn digest(server: &Server) -> Result<(String, String)> {
     let mut link = open(server).await?;
     let digest = link.text(&Command::new("DEBUG DIGEST")).await?;

@@ -131,7 +131,7 @@ impl Stage {
         regrow(&words.iter().map(String::as_str).collect::<Vec<_>>())
     }
 
-    /// Who is master with which replicas, and all versions.
+    /// The masters with their replicas, and all versions.
     fn roles(&self) -> Result<Roles> {
         let status = regrow_ok(&["status", "--json", &self.entry()])?.json();
         let text = |value: &serde_json::Value| value.as_str().map(str::to_owned).context("a text");
@@ -282,7 +282,7 @@ async fn killed_and_gone_on_with_under_load() -> Result<()> {
         "{report}"
     );
 
-    // What has the version is passed over.
+    // Nodes that already have the version are skipped.
     let again = stage.upgrade(&["--yes", "--expect", &NEW, "--", &script])?;
     assert!(again.code == 0 && again.out.contains("nothing to do"), "{again:?}");
     assert_eq!(stage.calls()?.values().map(Vec::len).sum::<usize>(), 7);

@@ -149,7 +149,7 @@ async fn there_and_back() -> Result<()> {
     ensure!(ran.json()["paused_ms"].as_u64().context("the pause")? < 10_000, "{ran:?}");
     ensure!(proxy.goes_to().await?.ends_with(&target[0].address.to_string()), "clients are at the target");
     counters.more(500).await?;
-    // What the source's own clock does to leases while nothing comes back: the fault itself.
+    // The fault under test: the source's own clock expires leases while reverse replication is stalled.
     signal(&migrator, "-STOP")?;
     tokio::time::sleep(Duration::from_secs(6)).await;
     signal(&migrator, "-CONT")?;

@@ -184,7 +184,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// What every node that answered says about itself.
+    /// The `INFO` of every node that answered.
     pub(crate) async fn infos(&mut self) -> Result<Vec<(Node, Info)>, AdminError> {
         let nodes: Vec<Node> = self.picture.nodes().cloned().collect();
         let mut infos = Vec::with_capacity(nodes.len());
@@ -264,7 +264,7 @@ impl NodeEndpoint {
         self.ip.is_loopback() && !other.ip.is_loopback()
     }
 
-    /// What another node is told, so that it calls this one. `MEET` wants an IP.
+    /// The command that makes another node connect to this one. `MEET` needs an IP address.
     pub(super) fn meet(&self) -> Command {
         Command::new("CLUSTER MEET").arg(self.ip.to_string()).number(self.port).number(self.bus_port)
     }

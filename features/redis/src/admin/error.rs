@@ -1,4 +1,4 @@
-//! What can go wrong while a cluster is changed.
+//! Errors of cluster changes.
 
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ pub struct Unfit {
     pub why: String,
 }
 
-/// What can go wrong while a cluster is changed.
+/// An error during a cluster change.
 #[derive(Debug, thiserror::Error)]
 pub enum AdminError {
-    /// One server failed us; see the source for whether the cluster was changed.
+    /// A request to one server failed; the source says whether the cluster was changed.
     #[error(transparent)]
     Server(#[from] connection::Error),
     /// A server answers with a list of nodes that cannot be read. Nothing was changed.
@@ -28,7 +28,7 @@ pub enum AdminError {
     Nodes {
         /// The server.
         address: Address,
-        /// What is wrong.
+        /// The parse error.
         source: BadNodes,
     },
     /// None of the addresses leads to a cluster. Nothing was changed.
@@ -42,7 +42,7 @@ pub enum AdminError {
     NotSettled {
         /// The deadline.
         after: Duration,
-        /// What was wrong at its end; empty when all agree on something else than what was wished.
+        /// The problems left at the deadline; empty when all nodes agree, but not on the requested state.
         problems: Vec<Problem>,
     },
     /// Nodes that answer us do not reach each other within the deadline.

@@ -13,7 +13,7 @@ use super::cluster::Cluster;
 use super::create::examine;
 use super::error::AdminError;
 
-/// What a new node shall be.
+/// The role of a new node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Role {
     /// A master without slots yet.

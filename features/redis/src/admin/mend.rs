@@ -20,7 +20,7 @@ const SPREAD_MAX: Duration = Duration::from_secs(10);
 const PIPELINE_MAX: usize = 1000;
 
 impl Cluster {
-    /// What would mend the cluster as of the last picture. Asks masters how many keys they hold in the slots in question.
+    /// Plans the cluster's repair from the last picture. Asks masters for their key counts in the affected slots.
     pub async fn plan_fix(&mut self) -> Result<FixPlan, AdminError> {
         let slots: Vec<_> = slots_to_count(self.picture()).iter().collect();
         let masters: Vec<NodeId> = self.picture().masters().map(|node| node.id.clone()).collect();

@@ -46,7 +46,7 @@ pub struct Progress {
     pub keys: u64,
 }
 
-/// What a list of moves came to.
+/// The totals of a list of moves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize)]
 pub struct MovedSlots {
     /// Slots moved.
@@ -64,7 +64,7 @@ pub(super) enum OnConflict {
     Keep,
 }
 
-/// What became of the keys of one slot.
+/// The result of moving the keys of one slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct SlotResult {
     pub(super) moved: u64,

@@ -24,7 +24,7 @@ use super::error::BackupError;
 use super::restore::{Restore, RestoreProgress};
 use super::stream::{Dealer, Head, Item, Parcel};
 
-/// What a comparison found.
+/// The result of a comparison.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Compared {
     /// Keys compared.
@@ -82,7 +82,7 @@ struct Comparer {
 struct Long {
     head: Head,
     checks: Checks,
-    /// What has not been asked yet.
+    /// Commands not yet sent, with their expected replies.
     open: Vec<(Command, Expected)>,
     different: Option<String>,
 }
@@ -218,7 +218,7 @@ fn unread(answer: &Answer) -> String {
 /// Where the values are that the target's are compared with.
 const PLACE: &str = "in the backup";
 
-/// What is different between a value of the backup and what the target says; `None`: nothing.
+/// The difference between a value in the backup and the target's reply; `None` if they match.
 fn difference(dump: &Bytes, expires_ms: Option<u64>, target: Option<&Value>, expiry: Option<&Value>) -> Option<String> {
     if let Some(Value::Error(message)) = target {
         return Some(format!("it cannot be read from the target: {}", String::from_utf8_lossy(message)));
@@ -237,7 +237,7 @@ fn difference(dump: &Bytes, expires_ms: Option<u64>, target: Option<&Value>, exp
 mod tests {
     use super::*;
 
-    /// What is missing, expires otherwise, is of another type, size or value is said; another encoding is no difference.
+    /// A missing key and a different expiry, type, size or value are reported; a different encoding is not.
     #[test]
     fn differences() {
         let dump = |kind, bytes: &[u8]| crate::rdb::dump(kind, bytes, 10);

@@ -1,4 +1,4 @@
-//! What can go wrong with a backup.
+//! Backup errors.
 
 use std::path::PathBuf;
 
@@ -10,19 +10,19 @@ use crate::migrate::MigrateError;
 use crate::rdb::RdbError;
 use crate::replication::ReplicationError;
 
-/// What can go wrong with a backup or a restore.
+/// An error during a backup or a restore.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// A server failed us or refused.
+    /// A server failed or refused a request.
     #[error(transparent)]
     Server(#[from] connection::Error),
-    /// On a cluster.
+    /// A cluster operation failed.
     #[error(transparent)]
     Admin(#[from] AdminError),
-    /// A server does not give its snapshot.
+    /// A server does not send its snapshot.
     #[error(transparent)]
     Replication(#[from] ReplicationError),
-    /// A snapshot does not come whole, or keys do not reach the target.
+    /// A snapshot arrives incomplete, or keys do not reach the target.
     #[error(transparent)]
     Carry(#[from] MigrateError),
     /// A file or folder.
@@ -33,7 +33,7 @@ pub enum BackupError {
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The parse error.
         source: RdbError,
     },
     /// It cannot be done, and nothing was changed.
@@ -41,10 +41,10 @@ pub enum BackupError {
     Refused {
         /// Why.
         why: String,
-        /// What to do.
+        /// The suggested fix.
         hint: String,
     },
-    /// The target does not take what it is given. Keys before it are there.
+    /// The target rejects a write. Earlier keys are already restored.
     #[error("the target has not taken key \"{key}\": {why}")]
     NotTaken {
         /// The key, as text.
@@ -66,7 +66,7 @@ impl BackupError {
         Self::Refused { why: why.into(), hint: hint.into() }
     }
 
-    /// What to do, where that is known.
+    /// The suggested fix, if one is known.
     pub fn hint(&self) -> Option<String> {
         let text = match self {
             Self::Refused { hint, .. } => hint,

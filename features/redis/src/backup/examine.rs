@@ -19,7 +19,7 @@ use super::error::BackupError;
 /// Bytes read at once.
 pub(super) const READ_BYTES: usize = 1 << 20;
 
-/// What is in a file.
+/// A summary of a snapshot file.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Found {
     /// Bytes.
@@ -53,7 +53,7 @@ pub fn examine(path: &Path, slots: Option<&SlotSet>) -> Result<Found, BackupErro
         source => BackupError::Damaged { path: path.to_owned(), source },
     };
     let (mut found, stray, end) = read(&mut hashed, slots).map_err(damaged)?;
-    // What was read ahead is hashed; so is what may follow the end.
+    // Bytes read ahead are already hashed; also hash any that follow the end of the snapshot.
     io::copy(&mut hashed, &mut io::sink()).map_err(DiskError::at(path))?;
     if hashed.bytes != end {
         let fault = Fault::Corrupt("bytes follow its end");

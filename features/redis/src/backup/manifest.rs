@@ -1,4 +1,4 @@
-//! What is in a backup.
+//! The manifest, which lists the contents of a backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -51,7 +51,7 @@ pub struct ShardFile {
     pub history: String,
     /// See `history`.
     pub offset: u64,
-    /// What is in it.
+    /// A summary of the file's contents.
     pub found: Found,
 }
 
@@ -165,7 +165,7 @@ mod tests {
         }
     }
 
-    /// What is written is read; what is not there, of another form, or leads out of the folder is refused.
+    /// A manifest round-trips; one that is missing, has another format, or points outside the folder is refused.
     #[test]
     fn files() {
         let temp = tempfile::tempdir().unwrap();

@@ -35,7 +35,7 @@ use super::take::{DATABASES_MAX, keys};
 /// A backup whose files were all read and are as the manifest says.
 #[derive(Debug, Clone)]
 pub struct Checked {
-    /// What is in it.
+    /// The backup's manifest.
     pub manifest: Manifest,
     pub(super) files: Vec<PathBuf>,
 }
@@ -112,7 +112,7 @@ pub struct RestoreProgress {
     pub keys: u64,
 }
 
-/// What was restored.
+/// The key counts of a restore.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Restored {
     /// Keys brought to the target.
@@ -323,7 +323,7 @@ impl Restore {
                 () = sleep(TELL_EVERY) => tell(self.progress()),
             }
         };
-        // What a task says is the reason when the reader ended early.
+        // If the reader ended early, a task's error is the cause.
         while let Some(done) = tasks.join_next().await {
             done??;
         }

@@ -32,7 +32,7 @@ impl Head {
     }
 }
 
-/// What a task gets. Of one file each key goes to one task, whole or from its begin to its end.
+/// A work item for a task. Each key of a file goes to one task, whole or in pieces from `Begin` to `End`.
 #[derive(Debug)]
 pub(super) enum Item {
     /// A library of functions.
@@ -41,9 +41,9 @@ pub(super) enum Item {
     Whole(Head, Bytes),
     /// A key whose value is long; its pieces follow.
     Begin(Head),
-    /// The next of them.
+    /// The next piece.
     Piece(Piece),
-    /// That was the last.
+    /// The end of the pieces.
     End,
 }
 
@@ -62,12 +62,12 @@ pub(super) struct Dealer {
     runtime: Handle,
 }
 
-/// What a dealer has handed out.
+/// Counts of the keys that a dealer has distributed or skipped.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Dealt {
     /// Keys handed out.
     pub(super) keys: u64,
-    /// Keys left out, because their time has come.
+    /// Keys left out, because they have expired.
     pub(super) expired: u64,
     /// Keys left out, because only a module understands their values.
     pub(super) modules: u64,

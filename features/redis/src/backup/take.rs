@@ -26,15 +26,15 @@ use super::error::BackupError;
 use super::examine::examine;
 use super::manifest::{MANIFEST, Manifest, ShardFile};
 
-/// What there is to be backed up.
+/// An overview of the deployment to back up.
 #[derive(Debug, Clone)]
 pub struct Survey {
     deployment: Deployment,
-    /// Where from, without a password.
+    /// The source, without a password.
     pub from: String,
     /// The masters, or the one server, in order of their slots.
     pub shards: Vec<Shard>,
-    /// Keys of each as it says now, and bytes of memory.
+    /// The key count and memory bytes that each shard reports now.
     pub sizes: Vec<(u64, u64)>,
     /// The version of each.
     pub versions: Vec<String>,

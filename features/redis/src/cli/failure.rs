@@ -79,7 +79,7 @@ pub enum Failure {
     Refused {
         /// The reason.
         why: String,
-        /// What to do instead.
+        /// The suggested alternative.
         hint: String,
     },
     /// A proxy could not start.

@@ -35,7 +35,7 @@ pub(crate) fn expiries_command<'a>(key: &Bytes, fields: impl ExactSizeIterator<I
     Command::new("HPEXPIRETIME").arg(key).arg("FIELDS").number(fields.len() as u64).args(fields)
 }
 
-/// What [`expiries_command`] was answered.
+/// Parses the reply to [`expiries_command`].
 pub(crate) fn expiries(answer: &Value) -> Vec<Option<u64>> {
     let expiry = |value: &Value| u64::try_from(value.int()?).ok().map(actual_field_expiry);
     answer.array().unwrap_or_default().iter().map(expiry).collect()

@@ -72,7 +72,7 @@ impl Content {
     }
 }
 
-/// What a `DUMP` holds.
+/// Summarises the content of a `DUMP` payload.
 fn content(dump: &Bytes) -> Result<Content, RdbError> {
     let bad = |fault| RdbError { offset: 0, key: None, fault };
     let unknown = || bad(Fault::Unsupported("a value of this type".to_owned()));
@@ -241,7 +241,7 @@ mod tests {
         assert!(content(&Bytes::from_static(b"short")).is_err());
     }
 
-    /// What one of two servers is too old to know is no difference.
+    /// Data that one of the two servers is too old to support does not count as a difference.
     #[test]
     fn what_only_one_knows() {
         let known = |since| Content { kind: "stream", count: 1, print: 5, since };

@@ -34,7 +34,7 @@ pub struct Difference {
     pub key: String,
     /// Its database: that of the source, or for a backup that of the target.
     pub db: u32,
-    /// What is different.
+    /// A description of the difference.
     pub what: String,
 }
 

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use regrow_redis_client::address::Address;
 use tokio::process::Command as Process;
 
-/// What happens to a node.
+/// A fault to inject into a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, clap::ValueEnum)]
 #[serde(rename_all = "snake_case")]
 pub enum Fault {
@@ -42,7 +42,7 @@ pub enum FaultCommandError {
     Missing {
         /// The node.
         address: Address,
-        /// What cannot be done.
+        /// The action that has no command.
         verb: &'static str,
     },
     /// The command cannot be run.
@@ -100,8 +100,8 @@ impl FaultCommands {
 
     pub(super) async fn act(&self, verb: &'static str, target: &FaultTarget) -> Result<(), FaultCommandError> {
         let command = self.command(verb, target)?;
-        // What it says goes where our own talk goes. Its output is not collected: a server that it leaves behind would keep
-        // the pipe open, and we would wait for ever.
+        // The command shares our stderr. Its output is not captured: a server that it leaves running would keep
+        // the pipe open, and we would wait forever.
         let run = Process::new("sh").arg("-c").arg(&command).stdin(Stdio::null()).stdout(Stdio::null()).status().await;
         let status = run.map_err(|source| FaultCommandError::Run { command: command.clone(), source })?;
         if status.success() { Ok(()) } else { Err(FaultCommandError::Failed { command, status: status.to_string() }) }

@@ -1,4 +1,4 @@
-//! What a drill found.
+//! Drill results.
 
 use regrow_redis_client::address::Address;
 
@@ -6,20 +6,20 @@ use crate::topology::NodeId;
 
 use super::fault::Fault;
 
-/// What one drill found. Times in milliseconds from the fault; `None`: it did not happen.
+/// The result of one drill. Times are in milliseconds from the fault; `None`: the event did not happen.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct DrillReport {
-    /// What was done.
+    /// The injected fault.
     pub fault: Fault,
-    /// To which node.
+    /// The affected node.
     pub node: NodeId,
-    /// Where it is.
+    /// The node's address.
     pub address: Address,
-    /// What it was: `master` or `replica`.
+    /// The node's role before the fault: `master` or `replica`.
     pub role: &'static str,
     /// Until another node did not reach it.
     pub suspected_ms: Option<u64>,
-    /// Until most masters gave it up.
+    /// Until most masters marked it as failed.
     pub detected_ms: Option<u64>,
     /// Until another node served its slots.
     pub promoted_ms: Option<u64>,
@@ -29,7 +29,7 @@ pub struct DrillReport {
     pub unavailable_ms: u64,
     /// Until all nodes agreed and every replica was in step.
     pub redundant_ms: Option<u64>,
-    /// What the node was at the end: `master` or `replica`.
+    /// The node's role at the end: `master` or `replica`.
     pub rejoined_as: Option<&'static str>,
     /// Writes that were acknowledged.
     pub writes_acknowledged: u64,
@@ -47,7 +47,7 @@ pub struct DrillReport {
     pub reads: u64,
 }
 
-/// What a drill may find at most.
+/// Upper limits for the results of a drill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Limits {
     /// Milliseconds without an acknowledged write.
@@ -57,7 +57,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// What is beyond the limits, in words.
+    /// A message for each limit that the report exceeds.
     pub fn exceeded(&self, report: &DrillReport) -> Vec<String> {
         let mut found = Vec::new();
         if let Some(max) = self.unavailable_ms_max.filter(|max| report.unavailable_ms > *max) {

@@ -20,19 +20,19 @@ use super::report::DrillReport;
 use super::watch::{Seen, look};
 use super::write_log::WriteLog;
 
-/// What can go wrong in a drill, apart from what it is meant to find. The node may still be broken.
+/// An error in running a drill, as opposed to a finding. The node may still be broken.
 #[derive(Debug, thiserror::Error)]
 pub enum DrillError {
     /// The cluster is not whole; nothing was done.
     #[error("the cluster is not whole: {}", .0.first().map(Problem::to_string).unwrap_or_default())]
     NotWhole(Vec<Problem>),
-    /// On the cluster.
+    /// A cluster operation failed.
     #[error(transparent)]
     Admin(#[from] AdminError),
-    /// A command that breaks or mends.
+    /// A command that injects or reverts the fault failed.
     #[error(transparent)]
     Command(#[from] FaultCommandError),
-    /// Nothing gets through, before anything was broken.
+    /// No write succeeds, even before the fault is injected.
     #[error("the cluster acknowledges no writes; nothing was broken")]
     NoLoad,
 }
@@ -40,11 +40,11 @@ pub enum DrillError {
 /// A drill to be done.
 #[derive(Debug, Clone)]
 pub struct Drill {
-    /// To which node.
+    /// The affected node.
     pub node: NodeId,
-    /// What.
+    /// The fault to inject.
     pub fault: Fault,
-    /// How.
+    /// The commands that inject and revert it.
     pub commands: FaultCommands,
     /// Under how much load.
     pub load: LoadPlan,

@@ -1,4 +1,4 @@
-//! What clients wrote, and what they were told. Pure.
+//! A log of clients' writes and the replies to them. Pure.
 
 use std::time::Duration;
 

@@ -95,7 +95,7 @@ async fn hashes(
         .unwrap_or_else(|error| Err(MigrateError::refused(format!("a task ended early: {error}"), "try again")))
 }
 
-/// What is to be done with the expiries of the target.
+/// A change to the expiries on the target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ExpiryChange {
     /// Those that are not near are restored.

@@ -1,4 +1,4 @@
-//! What is known of source and target before anything is done, and what speaks against a migration.
+//! The audit before a migration: facts about source and target, and reasons not to migrate.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +71,7 @@ pub struct Master {
     pub memory: u64,
     /// Its limit of memory; 0: none.
     pub memory_max: u64,
-    /// What it does at the limit.
+    /// Its eviction policy at that limit.
     pub policy: String,
     /// Bytes of its backlog for replicas that come back.
     pub backlog: u64,
@@ -122,9 +122,9 @@ pub enum Weight {
 /// Something found.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Finding {
-    /// How much it weighs.
+    /// The severity.
     pub weight: Weight,
-    /// What it is.
+    /// The description.
     pub text: String,
 }
 
@@ -135,7 +135,7 @@ pub struct Audit {
     pub source: Vec<Master>,
     /// Masters of the target.
     pub target: Vec<Master>,
-    /// What was found.
+    /// The audit's findings.
     pub findings: Vec<Finding>,
 }
 
@@ -180,7 +180,7 @@ async fn look(link: &mut Connection) -> Result<Master, Error> {
     let bytes = |name: &str| info.number(name).and_then(|number| u64::try_from(number).ok()).unwrap_or(0);
     let keys: BTreeMap<u32, u64> =
         (0..).take(16_384).filter_map(|db| Some((db, keys_of(info.text(&format!("db{db}"))?)?))).collect();
-    // What may not be asked is not known; that is no reason to stop.
+    // If a query is not permitted, its value stays unknown and the audit continues.
     let count = |answer: Result<Value, Error>| answer.ok().and_then(|list| Some(list.array()?.len() as u64));
     let functions = count(link.call(&Command::new("FUNCTION LIST")).await).unwrap_or(0);
     let users = count(link.call(&Command::new("ACL USERS")).await).map(|users| users.saturating_sub(1));
@@ -294,7 +294,7 @@ async fn vector_sets(link: &mut Connection, databases: impl Iterator<Item = u32>
             let scan = Command::new("SCAN").arg(&cursor).args(["TYPE", "vectorset", "COUNT"]).number(VECTORS_AT_ONCE);
             let page = link.pipeline(&[Command::new("SELECT").number(db), scan]).await;
             asked += 1;
-            // What may not be asked is not known.
+            // If the query is not permitted, the result is unknown.
             let Some(page) = page.as_ref().ok().and_then(|answers| answers.get(1)?.array()) else {
                 return (found, false);
             };
@@ -312,8 +312,8 @@ async fn vector_sets(link: &mut Connection, databases: impl Iterator<Item = u32>
     (found, true)
 }
 
-/// What is said of a master whose version lacks what is needed: on the source a pause of writers alone, which came with 6.2; on the
-/// target expiries as times (PEXPIRETIME), which came with 7.0.
+/// The message for a master whose version lacks a required feature: on the source, pausing only writers (since 6.2);
+/// on the target, absolute expiry times (PEXPIRETIME, since 7.0).
 fn too_old(deployment: &str, address: &Address, release: Release, version: &str) -> Option<String> {
     let (oldest, why) = match deployment {
         "source" => ((6, 2), "older ones cannot pause writers alone (CLIENT PAUSE … WRITE)"),
@@ -341,7 +341,7 @@ pub async fn old_enough(source: &Deployment, target: &Deployment) -> Result<(), 
     Ok(())
 }
 
-/// What speaks against it. Pure.
+/// The reasons not to migrate. Pure.
 fn findings(
     source: &[Master],
     target: &[Master],
@@ -643,7 +643,7 @@ mod tests {
         }
     }
 
-    /// What one family writes the other reads, with fields that expire between those that have them.
+    /// Each family reads the other's values, including field expiries between versions that support them.
     #[test]
     fn families() {
         for (source, target) in
@@ -654,7 +654,7 @@ mod tests {
         }
     }
 
-    /// What a server is built with has no file.
+    /// A built-in module has no file.
     #[test]
     fn modules() {
         let text = |text: &'static str| Value::Bulk(text.into());

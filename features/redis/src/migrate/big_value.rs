@@ -163,7 +163,7 @@ fn group_list(answer: &Value) -> Vec<(Bytes, i64, i64, Bytes)> {
     answer.array().unwrap_or_default().iter().filter_map(group).collect()
 }
 
-/// What is pending: entry, consumer, how often given. The time since then goes on while we ask.
+/// The pending entries: ID, consumer, delivery count. Idle time is omitted, as it grows between queries.
 fn pending(answer: &Value) -> Vec<(Bytes, Bytes, i64)> {
     let entry = |entry: &Value| {
         let parts = entry.array()?;

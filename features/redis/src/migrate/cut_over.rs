@@ -39,12 +39,12 @@ pub struct CutOver {
     pub linger_ms: u64,
 }
 
-/// What a cut-over came to.
+/// The result of a cut-over.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct CutOverReport {
     /// Milliseconds for which writers were paused.
     pub paused_ms: u64,
-    /// Of the keys written last.
+    /// The comparison of the keys written last.
     pub tail: Comparison,
     /// Writes that came to the source after the switch, and were migrated.
     pub late_writes: u64,

@@ -221,7 +221,7 @@ mod tests {
     }
 
     proptest! {
-        /// What is deferred can be restored, and is recognised; deferring twice is deferring once.
+        /// A deferred expiry is recognised and can be restored; deferring is idempotent.
         #[test]
         fn deferred_and_restored(at in 0u64..1 << 51) {
             prop_assert_eq!(actual_expiry(defer(at)), at);

@@ -44,7 +44,7 @@ pub struct Deployment {
     url: Url,
     cluster: bool,
     ways_in: Arc<Mutex<BTreeSet<Address>>>,
-    /// What its masters are, as far as that is known.
+    /// The releases of its masters, as far as they are known.
     releases: Arc<Mutex<BTreeSet<Release>>>,
 }
 
@@ -97,7 +97,7 @@ impl Deployment {
         self.releases().iter().any(|release| release.support().fields.is_some())
     }
 
-    /// What all of its masters take by `RESTORE`, as far as that is known.
+    /// The `RESTORE` features that all of its masters support, as far as they are known.
     pub(crate) fn support(&self) -> RestoreSupport {
         let releases = self.releases();
         let fields = |release: &Release| release.support().fields;

@@ -54,7 +54,7 @@ struct State {
     segments: VecDeque<(u64, u64, u64)>,
 }
 
-/// What writer and reader share.
+/// State shared by the writer and the reader.
 #[derive(Debug)]
 pub(super) struct DiskQueue {
     folder: PathBuf,
@@ -340,7 +340,7 @@ mod tests {
         Frame { position, writes: vec![QueuedWrite { end, db: 1, words }] }
     }
 
-    /// What was put is read back, over several files and after a new opening; a cut or damaged end is the end.
+    /// Frames are read back across several files and after reopening; a truncated or damaged tail ends the queue.
     #[tokio::test]
     async fn written_and_read() {
         let folder = tempfile::tempdir().unwrap();

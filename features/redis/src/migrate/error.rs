@@ -1,4 +1,4 @@
-//! What can go wrong in a migration.
+//! Migration errors.
 
 use std::io;
 use std::path::PathBuf;
@@ -39,7 +39,7 @@ pub enum MigrateError {
     Journal {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The problem with the file.
         why: String,
     },
     /// It would lose data, or cannot be done. Nothing was changed on the target because of it.
@@ -47,10 +47,10 @@ pub enum MigrateError {
     Refused {
         /// Why.
         why: String,
-        /// What to do.
+        /// The suggested fix.
         hint: String,
     },
-    /// A server could not be used for longer than is waited.
+    /// A server stayed unusable for longer than the timeout.
     #[error("given up after {after:?}: {why}")]
     Patience {
         /// How long it was tried.

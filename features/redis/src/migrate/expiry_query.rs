@@ -17,7 +17,7 @@ pub(crate) enum ExpiryQuery {
 }
 
 impl ExpiryQuery {
-    /// What to ask.
+    /// The commands that query the expiry of a key.
     pub(super) fn ask(self, key: &Bytes) -> Vec<Command> {
         match self {
             Self::Absolute => vec![Command::new("PEXPIRETIME").arg(key)],

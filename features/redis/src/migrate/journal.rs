@@ -1,4 +1,4 @@
-//! What a migration remembers on disk, so that it can go on after it was killed.
+//! The on-disk state of a migration, which lets it resume after it was killed.
 //!
 //! Shape: a folder with `journal.json`, a `lock` that one process holds, and for each feed a folder `feed-<n>` with its own
 //! `journal.json`, `snapshot.rdb` and the disk queue. Journals are replaced whole, never changed in place. A snapshot goes when
@@ -21,9 +21,9 @@ use super::options::Options;
 
 /// Of this form of the journal.
 const VERSION: u32 = 1;
-/// How the names of the feeds' folders begin.
+/// The name prefix of the feeds' folders.
 const FEED: &str = "feed-";
-/// What else is in a state folder.
+/// The other entries of a state folder.
 const OURS: [&str; 6] = ["journal.json", "journal.new", "lock", "back", "request.json", "answer.json"];
 
 /// About the whole.
@@ -272,8 +272,8 @@ mod tests {
         assert_eq!((feed.base, feed.recopy(), feed.rewound), (7, BTreeSet::new(), false));
     }
 
-    /// Whatever the mode of a folder that is there already, what a migration keeps in it is closed to other users, and goes when it
-    /// is over. A folder that others use, too, keeps its mode and their files.
+    /// A migration's data is private even in an existing folder of any mode, and is removed when the migration
+    /// ends. A shared folder keeps its mode and the files of others.
     #[test]
     fn data_is_private_and_goes() {
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;

@@ -254,7 +254,7 @@ struct Dealer {
     index: usize,
     generation: u64,
     senders: Vec<mpsc::Sender<Item>>,
-    /// What is gathered for each task.
+    /// The batch being collected for each task.
     batches: Vec<Batch>,
     room: Arc<Semaphore>,
     runtime: Handle,
@@ -432,7 +432,7 @@ pub(crate) fn in_db(db: u32, commands: Vec<Command>) -> Vec<Command> {
     all
 }
 
-/// What the first of such commands was answered.
+/// The reply to the first of the commands wrapped by [`in_db`].
 pub(super) fn value(answer: &Answer, db: u32) -> Option<&Value> {
     let Answer::Values(values) = answer else { return None };
     values.get(usize::from(db != 0))

@@ -1,4 +1,4 @@
-//! What a migration is told, and what its parts share.
+//! The options of a migration, and the state that its parts share.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
@@ -68,24 +68,24 @@ impl Default for Options {
 /// Keys with their databases.
 pub type Keys = Vec<(u32, Bytes)>;
 
-/// What all parts of a migration share.
+/// State shared by all parts of a migration.
 #[derive(Debug, Clone)]
 pub struct Shared {
-    /// How it works.
+    /// The migration's options.
     pub options: Arc<Options>,
-    /// Where from.
+    /// The source deployment.
     pub source: Deployment,
-    /// Where to.
+    /// The target deployment.
     pub target: Deployment,
     /// The target's partitions.
     pub partitions: Arc<Partitions>,
     /// The source's partitions.
     pub source_partitions: Arc<Partitions>,
-    /// The word of this migration.
+    /// The identifier of this migration.
     pub run: String,
-    /// What it shows.
+    /// The progress that it reports.
     pub progress: Progress,
-    /// Read by each round of live writes, written by what must see the target stand still.
+    /// Read-locked by each round of live writes; write-locked by code that needs the target to stay unchanged.
     pub gate: Arc<RwLock<()>>,
     /// How expiries of live writes are written: [`DEFERRED`], [`FAR_RESTORED`] or [`RESTORED`].
     pub expiries: Arc<AtomicU8>,

@@ -1,4 +1,4 @@
-//! What a migration shows of itself while it runs.
+//! Progress reporting for a running migration.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,7 +11,7 @@ const NAMES_MAX: usize = 100;
 /// Keys named for each command.
 const KEYS_NAMED_MAX: usize = 20;
 
-/// What is being done.
+/// The stage of a feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
@@ -28,7 +28,7 @@ pub enum Stage {
 /// One feed's part.
 #[derive(Debug, Clone, serde::Serialize)]
 pub struct FeedStatus {
-    /// What is being done.
+    /// The current stage.
     pub stage: Stage,
     /// Bytes of the snapshot that have come.
     pub snapshot_bytes: u64,
@@ -152,7 +152,7 @@ impl Progress {
         self.lock().feeds.get(feed).is_some_and(|feed| feed.has(position))
     }
 
-    /// What a feed is doing.
+    /// The current stage of a feed.
     pub(super) fn stage(&self, feed: usize) -> Option<Stage> {
         self.lock().feeds.get(feed).map(|feed| feed.stage)
     }

@@ -1,4 +1,4 @@
-//! What a server is, and which values it can take from another.
+//! A server's product and version, and which values it accepts from another server.
 
 use std::fmt;
 
@@ -27,7 +27,7 @@ impl Release {
         self.valkey || self.version >= (7, 0)
     }
 
-    /// What it takes by `RESTORE`.
+    /// The `RESTORE` features that it supports.
     pub(crate) fn support(self) -> RestoreSupport {
         let fields = match self {
             Self { valkey: true, version } => (version >= (9, 0)).then_some(Family::Valkey),
@@ -92,7 +92,7 @@ mod tests {
         assert_eq!(of(""), "Redis 0.0");
     }
 
-    /// Who reads whose values.
+    /// Value compatibility between releases.
     #[test]
     fn who_reads_whom() {
         for (target, reads, not) in [

@@ -74,7 +74,7 @@ impl Broken {
 /// A feed.
 #[derive(Debug)]
 pub(super) struct ReplicationFeed {
-    /// What all share.
+    /// State shared by all parts of the migration.
     pub shared: Shared,
     /// Its number.
     pub index: usize,
@@ -416,7 +416,7 @@ impl Follower {
         loop {
             writer.room().await;
             let (writes, ended) = gather(feed).await;
-            // What came before a break is good.
+            // Writes received before the link broke are valid.
             let position = feed.position();
             if at.as_ref() != Some(&position) {
                 let offset = position.offset;

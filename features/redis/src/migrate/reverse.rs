@@ -122,7 +122,7 @@ async fn follow(mut feed: Feed, mut asked: oneshot::Receiver<u64>) -> Result<Fee
     Ok(feed)
 }
 
-/// What is known under the pause, before the switch.
+/// State captured during the pause, before the switch.
 #[derive(Debug)]
 pub(super) struct SwitchPoint {
     /// Keys of the target whose expiries are near; `None`: too many.
@@ -221,8 +221,8 @@ impl ReverseSetup {
     }
 }
 
-/// What a feed of reverse replication remembers first: it is in sync, but for the keys whose expiries are near. With too many of these
-/// it begins with a snapshot.
+/// The initial journal of a reverse replication feed: in sync, except for the keys whose expiries are near. With too
+/// many of these, the feed begins with a snapshot.
 fn first_journal(slots: &SlotSet, at: Position, near: Option<&BTreeSet<(u32, bytes::Bytes)>>) -> FeedJournal {
     let mut journal = FeedJournal { base: at.offset, generation: GENERATION, ..FeedJournal::default() };
     let Some(near) = near else { return FeedJournal { dirty: true, ..journal } };

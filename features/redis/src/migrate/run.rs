@@ -178,7 +178,7 @@ impl Migration {
         Ok(Self { shared, state, journal, slots, feed_tasks: JoinSet::new() })
     }
 
-    /// What it shows.
+    /// The migration's progress.
     pub fn progress(&self) -> &Progress {
         &self.shared.progress
     }
@@ -321,7 +321,7 @@ pub struct MigrationHandle {
 }
 
 impl MigrationHandle {
-    /// What the migration shows.
+    /// The migration's current status.
     pub fn status(&self) -> Status {
         self.shared.progress.status()
     }

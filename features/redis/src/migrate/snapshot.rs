@@ -23,7 +23,7 @@ const TELL_EVERY: Duration = Duration::from_millis(200);
 /// Bytes read from the file at once.
 const READ_BYTES: usize = 1 << 20;
 
-/// What is in a snapshot.
+/// A summary of a snapshot's contents.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Summary {
     /// Keys by database.
@@ -32,7 +32,7 @@ pub(crate) struct Summary {
     pub modules: BTreeMap<u32, Bytes>,
     /// A hash of which some fields expire.
     pub fields_expire: Option<Bytes>,
-    /// Bytes of it.
+    /// The snapshot's size in bytes.
     pub bytes: u64,
 }
 

@@ -48,7 +48,7 @@ const STABLE_LOOKS: u32 = 2;
 /// Pause between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// What a comparison found.
+/// The result of a comparison.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Comparison {
     /// Keys compared.
@@ -57,7 +57,7 @@ pub struct Comparison {
     pub different: u64,
     /// The first of them.
     pub differences: Vec<Difference>,
-    /// Keys that changed at every look and could not be compared.
+    /// Keys that changed at every check and could not be compared.
     pub unsettled: Vec<String>,
 }
 
@@ -85,7 +85,7 @@ pub struct Verifier {
     verdict: Comparison,
 }
 
-/// What is known of a key on one deployment: bytes, expiry.
+/// The size in bytes and the expiry of a key on one deployment.
 type Look = Option<(u64, Option<u64>)>;
 
 impl Verifier {
@@ -304,7 +304,7 @@ impl Verifier {
         Ok(judged.collect())
     }
 
-    /// What a value of the target is beside that of the source before and after it was read.
+    /// Compares a target value with the source's values from before and after it was read.
     fn judge(&self, before: Seen, target: Option<(Bytes, Option<u64>)>, after: Seen) -> Recheck {
         if self.agree(&before, &target).is_none() || self.agree(&after, &target).is_none() {
             return Recheck::Same;
@@ -343,7 +343,7 @@ impl Verifier {
         Ok(found.map_or(Recheck::Same, Recheck::Different))
     }
 
-    /// What is different between a value of the source (expiry 0: none) and one of the target.
+    /// The difference between a source value (expiry 0: none) and a target value.
     fn agree(&self, source: &Option<(Bytes, u64)>, target: &Option<(Bytes, Option<u64>)>) -> Option<String> {
         match (source, target) {
             (None, None) => None,

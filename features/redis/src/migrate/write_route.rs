@@ -1,4 +1,4 @@
-//! What a write of the source means on a target with several partitions. Pure: a write in, a [`WriteRoute`] out.
+//! Routing of a source write to a target with several partitions. Pure: a write in, a [`WriteRoute`] out.
 //!
 //! A write whose keys are all in one partition is applied as it is. One with keys in several partitions is split, where the parts mean the
 //! same as the whole. Where the result depends on values in other partitions, these are read first. Otherwise the keys that it writes are
@@ -10,7 +10,7 @@ use crate::keys::Keys;
 
 use super::partition::{Partition, Partitions, own};
 
-/// What to do for one write.
+/// The way to apply one write.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum WriteRoute {
     /// It changes no data of ours.
@@ -67,20 +67,20 @@ pub(super) enum WriteRoute {
     Refused(&'static str),
 }
 
-/// What a write does with its keys, which are words at these places.
+/// A write's use of its keys, which are given as word positions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Use {
     /// One key that is written.
     One(usize),
-    /// Several keys, of which each is written for itself.
+    /// Several keys, each written independently.
     Each(Vec<usize>),
     /// A key that is written from others that are read.
     From(usize, Vec<usize>),
-    /// It means something else.
+    /// Any other use.
     Other,
 }
 
-/// What a write means on a target with these partitions.
+/// The route of a write on a target with these partitions.
 pub(super) fn route(words: &[Bytes], db: u32, partitions: &Partitions) -> WriteRoute {
     let Some(name) = words.first().map(|name| name.to_ascii_uppercase()) else { return WriteRoute::Nothing };
     let name = name.as_slice();
@@ -176,13 +176,13 @@ pub(super) fn across(words: &[Bytes], db: u32) -> Option<Vec<(u32, Bytes)>> {
 /// Which words of a write name keys whose values it depends on, and which name keys that it writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Touched {
-    /// Others than those that it changes where they are: only of these can something wrong spread to another key.
+    /// Keys read, except those changed in place: only from these can a wrong value spread to another key.
     pub reads: Vec<Bytes>,
-    /// What may be another value afterwards.
+    /// Keys whose values may change.
     pub writes: Vec<Bytes>,
 }
 
-/// What a write touches; `None`: it is not known here, and a server must be asked.
+/// The keys that a write reads and writes; `None`: they are not known here, and a server must be asked.
 pub(super) fn touched(words: &[Bytes]) -> Option<Touched> {
     let name = words.first()?.to_ascii_uppercase();
     let (reads, writes) = match used(&name, words)? {
@@ -247,7 +247,7 @@ fn reads_patterns(words: &[Bytes]) -> bool {
     })
 }
 
-/// What the writes that masters send do with their keys. `None`: it is not known.
+/// The key usage of a write that a master sends. `None`: it is not known.
 fn used(name: &[u8], words: &[Bytes]) -> Option<Use> {
     let keys = Keys::of(name)?;
     if let Keys::Range { first, last, .. } = keys
@@ -301,7 +301,7 @@ mod tests {
         }
     }
 
-    /// What a write depends on, and what it changes; words that are no keys are neither.
+    /// The keys that a write reads and those that it changes; other arguments count as neither.
     #[test]
     fn reads_and_writes() {
         for (write, reads, writes) in [

@@ -1,4 +1,4 @@
-//! What mends a cluster.
+//! Repair plans for a cluster.
 //!
 //! Rule for each slot that is not served by exactly one master or is open: choose the owner; bring keys that lie elsewhere
 //! to it; close what is open. A slot of a master that did not answer is left alone, because giving it to another would
@@ -19,16 +19,16 @@ pub type KeyCounts = BTreeMap<(Slot, NodeId), u64>;
 pub enum Repair {
     /// Introduce a node to another.
     Meet {
-        /// Who does not know.
+        /// The node that does not know the peer.
         node: NodeId,
-        /// Who is not known.
+        /// The unknown node.
         peer: NodeId,
     },
     /// Give slots that nobody serves to a master.
     Assign {
         /// The slots.
         slots: SlotSet,
-        /// Who shall serve them.
+        /// The master that gets them.
         to: NodeId,
     },
     /// Bring keys that lie with another node to the owner of their slot.
@@ -44,25 +44,25 @@ pub enum Repair {
     Settle {
         /// The slot.
         slot: Slot,
-        /// Who keeps it.
+        /// The node that keeps it.
         owner: NodeId,
-        /// Who gives it up.
+        /// The nodes that give it up.
         others: Vec<NodeId>,
     },
-    /// Carry a move that broke off to its end.
+    /// Finish an interrupted move.
     Finish {
         /// The slot.
         slot: Slot,
-        /// Who serves it now.
+        /// The current owner.
         from: NodeId,
-        /// Who shall.
+        /// The new owner.
         to: NodeId,
     },
     /// Close an open slot.
     Close {
         /// The slot.
         slot: Slot,
-        /// Who has it open.
+        /// The node that has it open.
         node: NodeId,
     },
 }
@@ -76,7 +76,7 @@ pub struct Left {
     pub why: String,
 }
 
-/// What to do, and what is left alone.
+/// The repairs to make, and the problems that are left alone.
 #[derive(Debug, Clone, PartialEq, Eq, Default, serde::Serialize)]
 pub struct FixPlan {
     /// In this order.
@@ -115,7 +115,7 @@ pub fn fix(picture: &Picture, keys: &KeyCounts) -> FixPlan {
         let owners: Vec<&Node> = picture.owners(slot).collect();
         let owner = match owners.as_slice() {
             [owner] => owner.id.clone(),
-            // Who has most keys needs least moving; of equals, who serves least.
+            // Choose the master with most keys, to move fewest; on a tie, the one with fewest slots.
             [] => match picture
                 .masters()
                 .max_by_key(|node| (count(&node.id), std::cmp::Reverse((sizes[&node.id], &node.id))))
@@ -224,9 +224,9 @@ mod tests {
 
     struct Case {
         name: &'static str,
-        /// What A (first 0-5), B (6-9) and C (the rest) say they serve.
+        /// The slots that A (initially 0-5), B (6-9) and C (the rest) claim to serve.
         says: [String; 3],
-        /// Keys that lie where.
+        /// Key counts by slot and node.
         keys: &'static [(u16, &'static str, u64)],
         repairs: &'static [&'static str],
     }

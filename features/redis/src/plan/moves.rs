@@ -9,9 +9,9 @@ use crate::topology::{Node, NodeId, Picture};
 /// Slots to go from one master to another.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Move {
-    /// Who serves them now.
+    /// The current owner of the slots.
     pub from: NodeId,
-    /// Who shall.
+    /// The new owner.
     pub to: NodeId,
     /// The slots, at least one.
     pub slots: SlotSet,

@@ -33,7 +33,7 @@ pub enum UpgradeStep {
     },
 }
 
-/// What is wanted of an upgrade, and how far it is.
+/// The goal of an upgrade, and its progress so far.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct UpgradeRequest {
     /// Nodes that need no restart any more.
@@ -49,8 +49,8 @@ pub struct UpgradeRequest {
 #[error("no replica can take over from {}", .0.iter().map(Address::to_string).collect::<Vec<_>>().join(", "))]
 pub struct NoReplica(pub Vec<Address>);
 
-/// What is still to be done, from the picture as it is now. A pure function of what is: planning anew after a step gives the
-/// rest of the plan before, so an upgrade that broke off anywhere is gone on with by planning.
+/// The remaining steps, from the current picture. A pure function of the current state: planning again after a step
+/// gives the rest of the previous plan, so an upgrade that was interrupted anywhere resumes by planning again.
 ///
 /// Order: replicas and masters without slots first, because nobody misses them; then one master after the other: its role
 /// goes to a replica, it is restarted, and it gets the role back; masters without replica last. Shards that are not as
@@ -227,7 +227,7 @@ mod tests {
         assert_eq!(refused.to_string(), "no replica can take over from 10.0.0.1:7001");
     }
 
-    /// Who takes over is not on the master's host, and where few masters are.
+    /// The successor is not on the master's host, and is on a host with few masters.
     #[test]
     fn successors() {
         let mut picture = model(&[Some(3), Some(0)]).picture();

@@ -10,7 +10,7 @@
 //! POST /resume    lets commands go on
 //! ```
 //!
-//! What changes anything is on the Unix socket only, which its mode keeps for one user.
+//! Requests that change state are served only on the Unix socket, whose mode restricts it to one user.
 
 use regrow_sys::error::with_causes;
 use std::io;

@@ -19,7 +19,7 @@ pub struct AdminClient {
     path: PathBuf,
 }
 
-/// What went wrong between us and a proxy.
+/// An error in a request to a proxy's admin API.
 #[derive(Debug, thiserror::Error)]
 pub enum AdminClientError {
     /// Nobody listens there, or the connection broke. Whether a change was made is unknown: ask for the status.
@@ -40,7 +40,7 @@ pub enum AdminClientError {
 
 /// Bytes of an answer.
 const ANSWER_BYTES_MAX: u64 = 1 << 20;
-/// What an answer may take beyond the waiting that was asked for.
+/// Time allowed for an answer, in addition to the requested wait.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 impl AdminClient {

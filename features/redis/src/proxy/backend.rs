@@ -23,7 +23,7 @@ use super::server_connection::{Connector, Proto, ServerConnection, ServerError};
 use super::shared_connection::{PendingCommand, SharedConnection};
 use super::slot_map::SlotMap;
 
-/// What goes before a command that a slot's new owner is asked for once.
+/// The prefix for a command that is redirected once to a slot's new owner.
 pub(crate) const ASKING: &[u8] = b"*1\r\n$6\r\nASKING\r\n";
 
 /// Between two tries of a command that was not executed.

@@ -26,7 +26,7 @@ pub enum OpenError {
     Unusable {
         /// The backend, without its password.
         url: String,
-        /// What each server said.
+        /// The error from each server.
         why: String,
     },
     /// `rediss://`, for a proxy that was started without the certificates to trust.
@@ -45,7 +45,7 @@ pub(crate) struct BackendInfo {
     pub(crate) table: CommandTable,
     /// Version of the server that was asked.
     pub(crate) version: String,
-    /// What it calls itself: `redis` or `valkey`.
+    /// The name that the server reports: `redis` or `valkey`.
     pub(crate) server: String,
     /// Whether it is a cluster; else one server has all slots.
     pub(crate) cluster: bool,

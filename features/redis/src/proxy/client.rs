@@ -41,7 +41,7 @@ struct Answers {
     in_flight: usize,
     /// Commands that wait to be sent again.
     held: usize,
-    /// What goes out next.
+    /// The bytes to send next.
     out: BytesMut,
     /// Bytes of answers here: in `out`, in `pending`, and being written.
     bytes: usize,

@@ -28,7 +28,7 @@ impl fmt::Debug for Password {
     }
 }
 
-/// What all threads need to authenticate clients.
+/// State that all threads need to authenticate clients.
 pub(crate) struct ClientAccess {
     pub(crate) password: Option<Password>,
     pub(crate) tls: Option<TlsAcceptor>,

@@ -19,7 +19,7 @@ pub(crate) enum Timeout {
     First,
     /// The last argument, in seconds.
     Last,
-    /// What follows `BLOCK`, in milliseconds; without it the command does not block.
+    /// The argument after `BLOCK`, in milliseconds; without it the command does not block.
     Block,
 }
 
@@ -44,7 +44,7 @@ pub(crate) enum Routing {
     Refused(&'static str),
 }
 
-/// What the proxy does itself, or with a connection of the client's own.
+/// A command that the proxy handles itself, or on a connection dedicated to the client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Local {
     Auth,
@@ -188,7 +188,7 @@ const CONNECTION: &str = "it changes the state of a connection, and clients shar
 const DATABASES: &str = "there is database 0 only";
 const MODULES: &str = "modules are an affair of each server; connect to it";
 
-/// What `COMMAND` does not say.
+/// Routing rules that the `COMMAND` reply does not provide.
 const ROUTES: &[(&str, Routing)] = &[
     ("ACL", Routing::Container(ACL)),
     ("ASKING", Routing::Refused("clients of the proxy need not know of clusters")),

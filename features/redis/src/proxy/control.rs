@@ -35,7 +35,7 @@ pub enum ControlError {
     Gone,
 }
 
-/// What a switch came to.
+/// The result of a switch.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Switched {
     /// Where commands go now, without its password.

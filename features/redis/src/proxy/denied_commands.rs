@@ -11,7 +11,7 @@ use super::keys::Words;
 const LOGIN: [&str; 3] = ["requirepass", "masterauth", "masteruser"];
 /// Settings of where and how a server is reached.
 const REACH: [&str; 4] = ["bind", "port", "protected-mode", "cluster-preferred-endpoint-type"];
-/// What the names of further such settings begin with.
+/// Name prefixes of further such settings.
 const REACH_STARTS: [&str; 4] = ["tls-", "cluster-announce-", "replica-announce-", "slave-announce-"];
 
 /// The error for a command that could lock out the proxy, which has logged in as `user` (`None`: the default user); `None`
@@ -68,7 +68,7 @@ mod tests {
         text.split(" is not carried").next().map(str::to_owned)
     }
 
-    /// What changes a login or a server's address is refused, wherever it stands in the command.
+    /// A change to credentials or to a server's address is refused at any position in the command.
     #[test]
     fn refused_commands() {
         for (line, user, wanted) in [

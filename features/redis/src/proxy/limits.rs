@@ -1,4 +1,4 @@
-//! What a proxy holds at most, and how long it waits.
+//! A proxy's capacity limits and timeouts.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What the proxy counts, over all its threads.
+//! The proxy's counters, across all its threads.
 
 use std::fmt::Write;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};

@@ -9,7 +9,7 @@ use std::ops::Range;
 use bytes::BytesMut;
 use regrow_redis_client::resp::Command;
 
-/// What a client may send at most; see [`super::Limits`].
+/// Size limits for a client's commands; see [`super::Limits`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RequestLimits {
     /// Bytes of one command.
@@ -49,7 +49,7 @@ pub(crate) enum BadRequest {
     Quotes,
 }
 
-/// What stands at the front of a buffer.
+/// The result of parsing the front of a buffer.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Front {
     /// Half a command, or nothing.
@@ -58,7 +58,7 @@ pub(crate) enum Front {
     Whole(usize),
     /// So many bytes without a command in them.
     Empty(usize),
-    /// So many bytes of a command typed by hand, and what it says.
+    /// An inline command (typed by hand): its length in bytes, and its content.
     Inline(usize, BytesMut),
 }
 
@@ -276,7 +276,7 @@ mod tests {
         }
     }
 
-    /// Whatever Redis might read in another way is refused.
+    /// Any input that Redis might parse differently is refused.
     #[test]
     fn refusals() {
         for (bytes, wanted) in [

@@ -1,4 +1,4 @@
-//! What to do after a server's refusal or a broken connection. Pure.
+//! Retry decisions after a server's refusal or a broken connection. Pure.
 
 use std::time::Duration;
 
@@ -8,20 +8,20 @@ use crate::router::{Redirection, redirection};
 
 use super::limits::Limits;
 
-/// What is known about a command that was refused or whose connection broke.
+/// The retry state of a command that was refused or whose connection broke.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct RetryContext {
     /// Redirections so far.
     pub(crate) redirections: u8,
     /// Time since its first failure.
     pub(crate) since: Duration,
-    /// Whether it may be repeated when its fate is unknown.
+    /// Whether it may be repeated when its outcome is unknown.
     pub(crate) readonly: bool,
-    /// Whether there is nobody else to ask: one server, which its URL names.
+    /// Whether there is no other server to try: the backend is the one server that its URL names.
     pub(crate) fixed: bool,
 }
 
-/// What happens next with a command.
+/// The next action for a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Decision {
     /// The client gets the answer as it is.
@@ -30,7 +30,7 @@ pub(crate) enum Decision {
     Moved(Address),
     /// Send it there, after `ASKING`, this once.
     Ask(Address),
-    /// It was not executed: send it again a little later, to whoever is its slot's master then.
+    /// It was not executed: send it again a little later, to its slot's master at that time.
     Later,
     /// It was not executed, and this server is no master any more: look for the new one, then as `Later`.
     Lookup,
@@ -41,7 +41,7 @@ const LATER: [&[u8]; 3] = [b"-TRYAGAIN ", b"-LOADING ", b"-BUSYLOADING "];
 /// Refusals by which a server says that it is not, or not any more, the one to ask.
 const LOOKUP: [&[u8]; 4] = [b"-CLUSTERDOWN ", b"-MASTERDOWN ", b"-READONLY ", b"-UNBLOCKED "];
 
-/// What an answer means. `from`: who gave it.
+/// The decision after an answer. `from`: the server that sent it.
 pub(crate) fn after_answer(answer: &[u8], from: &Address, retry_context: RetryContext, limits: &Limits) -> Decision {
     if answer.first() != Some(&b'-') {
         return Decision::Deliver;

@@ -47,9 +47,9 @@ enum Waiting {
 
 #[derive(Default)]
 struct State {
-    /// What goes out next.
+    /// The bytes to send next.
     out: BytesMut,
-    /// Who waits, in the order of the commands.
+    /// The waiters for replies, in the order of the commands.
     queue: VecDeque<Waiting>,
     /// How many at the front of the queue have been given to the socket, wholly or in part.
     sent: usize,

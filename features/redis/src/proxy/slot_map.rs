@@ -1,4 +1,4 @@
-//! Who serves which slot. Pure.
+//! The map from slots to masters. Pure.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,12 @@ use regrow_redis_client::address::Address;
 use crate::slot::{SLOTS, Slot};
 use crate::topology::View;
 
-/// Who serves which slot, and whom else to ask.
+/// The master of each slot, and other nodes to ask.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SlotMap {
     owners: Vec<u16>,
     nodes: Vec<Address>,
-    /// Every node that was ever told of, masters and replicas: any may know who is master now.
+    /// Every node ever reported, masters and replicas: any of them may know the current masters.
     known: Vec<Address>,
 }
 

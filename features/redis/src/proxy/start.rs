@@ -22,26 +22,26 @@ use super::limits::Limits;
 use super::metrics::Metrics;
 use super::worker::{Worker, WorkerCommand};
 
-/// What a proxy is.
+/// A proxy's configuration.
 #[derive(Clone)]
 pub struct Config {
-    /// Where clients come.
+    /// The address to listen on for clients.
     pub listen: SocketAddr,
-    /// Where their commands go.
+    /// The backend that gets their commands.
     pub to: Url,
-    /// How servers behind `rediss://` prove who they are.
+    /// TLS settings for verifying servers behind `rediss://`.
     pub backend_tls: Option<Tls>,
-    /// What clients have to say first. Needed to listen beyond loopback.
+    /// The password that clients must send first. Needed to listen beyond loopback.
     pub password: Option<Password>,
-    /// Clients come by TLS, with this certificate.
+    /// Clients connect over TLS, with this server certificate.
     pub tls: Option<Arc<rustls::ServerConfig>>,
-    /// A Unix socket for the switch, metrics and health; whoever may open it (mode 600) may change the backend.
+    /// A Unix socket for the switch, metrics and health; any user who can open it (mode 600) may change the backend.
     pub admin: Option<PathBuf>,
     /// Where metrics and health can be read by TCP.
     pub metrics: Option<SocketAddr>,
     /// Threads, at least one. Each has connections of its own to every server.
     pub threads: usize,
-    /// What it holds at most.
+    /// The proxy's limits.
     pub limits: Limits,
 }
 

@@ -8,7 +8,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use super::error::{Fault, RdbError};
 use super::value::{COMMON_VERSION, Family, Kind, Piece, dump, pieces_of};
 
-/// What a server takes by `RESTORE`.
+/// The `RESTORE` features that a server supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RestoreSupport {
     /// Its form for hashes whose fields expire; `None`: it has none.
@@ -140,7 +140,7 @@ mod tests {
     const FILES: [(&[u8], u16); 2] =
         [(include_bytes!("../../tests/data/redis-8.rdb"), 12), (include_bytes!("../../tests/data/valkey-9.1.rdb"), 80)];
 
-    /// What a value says, whatever its form; when entries were given out is another time in each file.
+    /// The content of a value, independent of its encoding; omits delivery times, which differ between the files.
     fn said(kind: Kind, value: &[u8]) -> Vec<String> {
         let mut said = Vec::new();
         pieces_of(kind, value, &mut |piece| {

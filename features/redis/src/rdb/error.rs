@@ -1,4 +1,4 @@
-//! What can be wrong with a snapshot.
+//! Errors in reading a snapshot.
 
 use std::fmt;
 use std::io;
@@ -12,7 +12,7 @@ pub struct RdbError {
     pub offset: u64,
     /// The key whose value was being read.
     pub key: Option<Bytes>,
-    /// What is wrong.
+    /// The defect.
     #[source]
     pub fault: Fault,
 }
@@ -27,7 +27,7 @@ impl fmt::Display for RdbError {
     }
 }
 
-/// What is wrong.
+/// A defect in a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum Fault {
     /// The bytes end where more must come.
@@ -50,9 +50,9 @@ pub enum Fault {
     /// More than Redis itself allows.
     #[error("{what} of {size} bytes is above the limit of {limit}")]
     TooLarge {
-        /// What is too large.
+        /// The item that is too large.
         what: &'static str,
-        /// How large it says it is.
+        /// Its declared size.
         size: u64,
         /// The limit.
         limit: u64,

@@ -58,7 +58,7 @@ impl<R: Read> Input<R> {
         self.kept_max = max;
     }
 
-    /// What was kept; keeping ends.
+    /// Returns the kept bytes and stops keeping.
     pub(super) fn kept(&mut self) -> Bytes {
         self.kept.take().unwrap_or_default().into()
     }
@@ -298,7 +298,7 @@ mod tests {
         assert!(matches!(read(&[0x80, 0x20, 0, 0, 0]), Err(Fault::Truncated(_))));
     }
 
-    /// What is kept can be read again, and counts once.
+    /// Kept bytes can be read again, and count only once.
     #[test]
     fn keeps_and_rewinds() {
         let mut input = Input::new(&b"abcdef"[..]);

@@ -119,7 +119,7 @@ impl<R: Read> Reader<R> {
 
     /// Passes over the long value that [`Value::Long`] announced, if it was not taken apart.
     pub fn pass_over(&mut self) -> Result<(), RdbError> {
-        // What only a module can take apart has an end all the same.
+        // A module's value cannot be decoded here, but it can still be skipped.
         if let Some((kind, head)) = self.long.take_if(|(kind, _)| *kind == Kind::Module2) {
             self.input.rewind(head);
             return value::skip(&mut self.input, kind).map_err(|fault| self.error(fault));
@@ -151,7 +151,7 @@ impl<R: Read> Reader<R> {
                         self.input.length(what)?;
                     }
                 }
-                // What modules note about a key.
+                // Module metadata for a key.
                 243 if self.family == Family::Redis => {
                     for _ in 0..self.input.length(what)? {
                         self.input.skip(4, what)?;

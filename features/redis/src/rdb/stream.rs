@@ -36,11 +36,11 @@ pub enum StreamPiece {
         /// Names and values.
         fields: Vec<(Bytes, Bytes)>,
     },
-    /// What the entries alone do not tell.
+    /// Stream metadata that cannot be derived from the entries.
     Tail {
-        /// The highest name ever given.
+        /// The highest ID ever assigned.
         last: StreamId,
-        /// The highest name ever deleted. Known from Redis 7 on.
+        /// The highest ID ever deleted. Known from Redis 7 on.
         deleted: Option<StreamId>,
         /// Entries ever added. Known from Redis 7 on.
         added: Option<u64>,
@@ -121,7 +121,7 @@ pub(super) fn read<R: Read>(
     skip_producers(input, form)
 }
 
-/// What producers have sent lately, by names of their own; it serves for some minutes, and only the server keeps it.
+/// Skips producers' recent messages, listed by their own IDs: these matter for minutes, and only the server keeps them.
 fn skip_producers<R: Read>(input: &mut Input<R>, form: Form) -> Result<(), Fault> {
     if form < Form::Idempotent {
         return Ok(());

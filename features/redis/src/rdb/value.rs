@@ -215,7 +215,7 @@ fn form(kind: Kind) -> Form {
     }
 }
 
-/// What a module has written: numbers and strings, each with its kind before it.
+/// Skips a module's data: numbers and strings, each preceded by its kind.
 pub(super) fn skip_module<R: Read>(input: &mut Input<R>) -> Result<(), Fault> {
     while skip_module_part(input)? {}
     Ok(())
@@ -401,7 +401,7 @@ pub fn pieces_of(
     done.map_err(|fault| RdbError { offset: input.offset(), key: None, fault })
 }
 
-/// What `RESTORE` takes: the kind, the value, the version (two bytes), the checksum of all that (eight bytes).
+/// A `RESTORE` payload: the kind, the value, the version (two bytes), the checksum of all that (eight bytes).
 ///
 /// `version`: that of the snapshot the value comes from. A target refuses one above its own and those of another family, so one that
 /// both read is written where the value allows it.
@@ -563,7 +563,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the bytes: nothing panics; and what can be taken apart can be passed over, to the same place. Else a
+        /// No input causes a panic, and a value that can be decoded can be skipped, to the same offset. Otherwise a
         /// value that is carried whole would end elsewhere than one that is carried in pieces.
         #[test]
         fn passing_over_and_taking_apart_agree(bytes in bytes(), index in 0..KINDS.len()) {

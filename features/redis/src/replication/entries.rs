@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 use regrow_redis_client::resp::{Decoder, Limits, ProtocolError, Value};
 
-/// What a master sends after the snapshot.
+/// An entry of the replication stream, which a master sends after the snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
     /// A write, as a command. `MULTI` and `EXEC` around several are entries of their own.
@@ -15,7 +15,7 @@ pub enum Entry {
         /// The position after it.
         end: u64,
     },
-    /// The master wants to know how far its replicas are. We are none.
+    /// The master asks for its replicas' offsets. We are not one of its replicas.
     AckWanted {
         /// The position after the question.
         end: u64,
@@ -35,13 +35,13 @@ pub enum StreamError {
     Protocol {
         /// The last position known to be good.
         after: u64,
-        /// What is wrong.
+        /// The protocol error.
         source: ProtocolError,
     },
-    /// It is the protocol, but no command.
+    /// The data is valid in the protocol, but is not a command.
     #[error("the replication stream has {what} after position {after}")]
     NoCommand {
-        /// What there is instead.
+        /// The data found instead.
         what: &'static str,
         /// The last position known to be good.
         after: u64,

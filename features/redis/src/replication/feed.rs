@@ -24,13 +24,13 @@ pub struct Position {
     pub db: u32,
 }
 
-/// What can go wrong on the link. After any of these, drop the feed and attach again.
+/// An error on the replication link. After any of these, drop the feed and attach again.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplicationError {
-    /// The server failed us or refused.
+    /// The server failed or refused a request.
     #[error(transparent)]
     Server(#[from] connection::Error),
-    /// The master does not answer as one does.
+    /// The master's answer to `PSYNC` is unexpected.
     #[error("{address} answered PSYNC with {answer:?}")]
     Answer {
         /// The master.
@@ -43,10 +43,10 @@ pub enum ReplicationError {
     Stream {
         /// The master.
         address: Address,
-        /// What is wrong.
+        /// The error in the stream.
         source: StreamError,
     },
-    /// The master says nothing for longer than it may.
+    /// The master is silent for longer than the timeout.
     #[error("{address} has been silent for {after:?}")]
     Silent {
         /// The master.
@@ -82,7 +82,7 @@ pub enum Begin {
     Onwards,
 }
 
-/// What a master sends.
+/// The replication stream from a master.
 #[derive(Debug)]
 pub struct Feed {
     address: Address,
@@ -90,14 +90,14 @@ pub struct Feed {
     input: BytesMut,
     history: String,
     entries: Entries,
-    /// When the master last said anything.
+    /// When data last arrived from the master.
     heard_at: Instant,
-    /// When to say next that we live, and how often.
+    /// When to send the next keepalive, and the interval.
     alive_at: Instant,
     alive_every: Duration,
     /// Whether its writes have begun to come.
     begun: bool,
-    /// What is still to be sent.
+    /// Bytes not yet sent.
     output: BytesMut,
 }
 
@@ -317,7 +317,7 @@ impl Feed {
         if self.output.is_empty() {
             Command::new("REPLCONF ACK").number(0).encode(&mut self.output);
         }
-        // What a dropped call has not sent is sent by the next, so that the master never sees half a command.
+        // The next call sends the bytes that a cancelled call left, so the master never sees half a command.
         while !self.output.is_empty() {
             self.stream.write_buf(&mut self.output).await.map_err(|source| self.lost(source))?;
         }

@@ -1,4 +1,4 @@
-//! What is wrong with a cluster.
+//! Detection of cluster problems.
 
 use std::fmt;
 
@@ -23,7 +23,7 @@ pub enum Problem {
     Contested {
         /// The slots.
         slots: SlotSet,
-        /// Who says so.
+        /// The nodes that claim them.
         by: Vec<Address>,
     },
     /// A slot is being moved, or a move broke off.
@@ -63,11 +63,11 @@ pub enum Problem {
         /// The node.
         node: Address,
     },
-    /// A node holds another for dead, or for likely dead.
+    /// A node considers another failed, or probably failed.
     Down {
-        /// Who is held for dead.
+        /// The node that is considered failed.
         node: Address,
-        /// By how many.
+        /// The number of nodes that report it.
         votes: usize,
     },
 }

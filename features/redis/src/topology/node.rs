@@ -69,7 +69,7 @@ impl BadNodes {
     }
 }
 
-/// What a node is, in another's eyes.
+/// A node's flags, as another node reports them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Flags {
     /// It is the node that was asked.
@@ -99,9 +99,9 @@ pub struct Node {
     pub hostname: Option<String>,
     /// Where other nodes reach it.
     pub bus_port: u16,
-    /// What it is.
+    /// Its role and state.
     pub flags: Flags,
-    /// For a replica: whose.
+    /// For a replica: its master.
     pub master: Option<NodeId>,
     /// Configuration epoch: who of two that claim a slot is right.
     pub epoch: u64,
@@ -115,7 +115,7 @@ pub struct Node {
     pub importing: BTreeMap<Slot, NodeId>,
 }
 
-/// What one node says about all.
+/// One node's view of all nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct View {
     /// The nodes, by name. The one asked is among them, with `flags.myself`.
@@ -162,7 +162,7 @@ impl View {
         self.nodes.values().map(|node| (&node.address, node.hostname.as_deref()))
     }
 
-    /// Who serves what in this view, in a form that two views can be compared by.
+    /// The slots of each node in this view, in a form that lets two views be compared.
     pub fn owners(&self) -> BTreeMap<&NodeId, &SlotSet> {
         self.nodes.iter().filter(|(_, node)| !node.slots.is_empty()).map(|(id, node)| (id, &node.slots)).collect()
     }

@@ -67,7 +67,7 @@ impl Picture {
         self.nodes().filter(move |node| node.master.as_ref() == Some(master))
     }
 
-    /// Who serves a slot, by the nodes' own words; more than one only while a conflict is being settled.
+    /// The masters that claim a slot in their own views; more than one only while a conflict is being settled.
     pub fn owners(&self, slot: Slot) -> impl Iterator<Item = &Node> {
         self.masters().filter(move |node| node.slots.contains(slot))
     }

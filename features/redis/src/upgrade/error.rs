@@ -1,4 +1,4 @@
-//! What can stop an upgrade.
+//! Errors that stop an upgrade.
 
 use std::time::Duration;
 
@@ -31,13 +31,13 @@ pub enum UpgradeError {
     State {
         /// Why.
         why: String,
-        /// What to do.
+        /// The suggested fix.
         hint: &'static str,
     },
     /// A step failed, and nothing further was done.
     #[error("stopped at this step: {step}")]
     Stopped {
-        /// What was being done.
+        /// The step that failed.
         step: String,
         /// Why it failed.
         source: StepError,
@@ -72,12 +72,12 @@ pub enum StepError {
     NotBack {
         /// The node.
         address: Address,
-        /// How long was waited.
+        /// The time waited.
         after: Duration,
-        /// What was seen last.
+        /// The last observed state.
         why: String,
     },
-    /// A server came back that is not the node that went.
+    /// The server that came back is not the node that was stopped.
     #[error("the server at {address} came back under another name: it has lost its cluster configuration (nodes.conf)")]
     Stranger {
         /// Where.
@@ -88,9 +88,9 @@ pub enum StepError {
     Version {
         /// The node.
         address: Address,
-        /// What it says.
+        /// The version that it reports.
         found: String,
-        /// What it should say.
+        /// The expected version.
         expected: String,
     },
     /// More than the one node was restarted.
@@ -106,10 +106,10 @@ pub enum StepError {
     Bare {
         /// The node.
         address: Address,
-        /// What is wrong.
+        /// The problem.
         why: &'static str,
     },
-    /// A node that was in hand is away, and so are others.
+    /// A node that was being upgraded is unreachable, and so are others.
     #[error("besides the node in hand {0} node(s) do not answer")]
     MoreAway(usize),
     /// The plan grows instead of getting shorter.
@@ -118,7 +118,7 @@ pub enum StepError {
 }
 
 impl StepError {
-    /// What to do before the same command is given again.
+    /// The fix to apply before the same command is run again.
     pub fn hint(&self) -> &'static str {
         match self {
             Self::RestartCommand(_) => {

@@ -1,4 +1,4 @@
-//! What an upgrade remembers on disk, because the cluster does not tell it.
+//! The on-disk state of an upgrade: facts that cannot be read from the cluster.
 //!
 //! Shape: a folder with a `lock` that one process holds, and `journal.json`, which is there while an upgrade is not over.
 

@@ -22,7 +22,7 @@ use super::restart_command::{Node, RestartCommand};
 /// How an upgrade goes about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Upgrade {
-    /// What restarts a node.
+    /// The command that restarts a node.
     pub restart: RestartCommand,
     /// Whether we end the server first (`SHUTDOWN SAVE`), so that the command only has to start it.
     pub shutdown: bool,
@@ -40,10 +40,10 @@ pub struct Upgrade {
     pub command_within: Duration,
 }
 
-/// What is still to be done.
+/// The remaining work of an upgrade.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct UpgradePlan {
-    /// The node that was in hand when an upgrade broke off and is away; it comes first, and the rest is planned after it.
+    /// The node that an interrupted upgrade left down; it comes first, and the rest is planned after it.
     pub away: Option<Address>,
     /// The steps, in order.
     pub steps: Vec<UpgradeStep>,
@@ -69,12 +69,12 @@ pub struct StepReport {
     pub writes_waited_ms: Option<u64>,
 }
 
-/// What an upgrade tells while it goes on.
+/// A progress event of a running upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UpgradeEvent<'a> {
     /// Something begins or is done.
     Step(&'a str),
-    /// What is being waited for, now.
+    /// The condition that is currently awaited.
     Wait(&'a str),
 }
 
@@ -103,7 +103,7 @@ pub fn title(picture: &Picture, step: &UpgradeStep) -> String {
 }
 
 impl Upgrade {
-    /// What is still to be done. `journal`: of an upgrade that broke off.
+    /// Plans the remaining steps. `journal`: that of an interrupted upgrade.
     pub async fn plan(&self, cluster: &mut Cluster, journal: Option<&Journal>) -> Result<UpgradePlan, UpgradeError> {
         if let Some(journal) = journal {
             let known = |id| cluster.picture().views.values().any(|view| view.nodes.contains_key(id));

@@ -1,4 +1,4 @@
-//! What servers hold, read by the commands of each type: the judge of migrations, which knows nothing of how they work.
+//! Server contents, read with each type's commands: the test oracle for migrations, independent of how they work.
 
 use std::collections::BTreeMap;
 
@@ -129,7 +129,7 @@ pub(crate) fn stream(value: &Value, old: bool) -> String {
     text
 }
 
-/// What is different between two readings, shortened.
+/// The differences between two readings, shortened.
 pub(crate) fn differences(source: &Contents, target: &Contents) -> Vec<String> {
     let cut = |text: Option<&String>| text.map_or("nothing".to_owned(), |text| text.chars().take(300).collect());
     let mut keys: Vec<_> = source.keys().chain(target.keys()).collect();

@@ -131,7 +131,7 @@ pub(crate) fn numbered(index: u64, now_ms: u64) -> Vec<Command> {
     commands
 }
 
-/// What Redis 6.2 has of [`every_kind`], in database 0.
+/// The part of [`every_kind`] that Redis 6.2 supports, in database 0.
 pub(crate) fn every_kind_of_six() -> Vec<Command> {
     let mut all = every_kind();
     // The last three are of another database.

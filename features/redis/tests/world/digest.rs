@@ -1,5 +1,5 @@
-//! What servers hold, in their own word: `DEBUG DIGEST-VALUE` and the expiry of each key, and of streams what that leaves out. For data
-//! sets that are too large to be held as text.
+//! Server contents as the servers' own digests: `DEBUG DIGEST-VALUE` and the expiry of each key, plus the stream
+//! state that the digest leaves out. For data sets that are too large to be held as text.
 
 use std::collections::HashMap;
 use std::time::Duration;

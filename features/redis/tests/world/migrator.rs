@@ -1,4 +1,4 @@
-//! What tests of migrations share: servers with data in them, the migrator as a process, and a comparison that is not its own.
+//! Shared helpers for migration tests: servers with data, the migrator as a process, and an independent comparison.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -99,7 +99,7 @@ impl Migrator {
         self.folder.path().join("log")
     }
 
-    /// What it has said since it was started last.
+    /// Its log output since it was last started.
     pub(crate) fn said(&self) -> String {
         std::fs::read_to_string(self.log()).unwrap_or_default()
     }

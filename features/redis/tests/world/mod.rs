@@ -130,7 +130,7 @@ impl Server {
         self.child.id()
     }
 
-    /// What `redis-cli` prints for a command.
+    /// The output of `redis-cli` for a command.
     pub(crate) fn cli(&self, words: &[&str]) -> Result<String> {
         let output = Command::new("redis-cli")
             .args(["-h", &self.address.host, "-p", &self.address.port.to_string()])
@@ -170,7 +170,7 @@ fn free_port(ip: IpAddr) -> Result<u16> {
     Ok(TcpListener::bind(SocketAddr::new(ip, 0))?.local_addr()?.port())
 }
 
-/// What the toolbox printed, and how it ended.
+/// The toolbox's output and exit code.
 #[derive(Debug)]
 pub(crate) struct Ran {
     pub(crate) code: i32,

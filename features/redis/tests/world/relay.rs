@@ -42,7 +42,7 @@ async fn pass(mut client: TcpStream, server: (String, u16), mut state: watch::Re
         return;
     }
     let Ok(mut server) = TcpStream::connect(server).await else { return };
-    // Whoever waits for the other side's word of receipt waits for 40 ms.
+    // Without `TCP_NODELAY`, a sender waits 40 ms for the other side's ACK.
     for side in [&client, &server] {
         let _ = side.set_nodelay(true);
     }

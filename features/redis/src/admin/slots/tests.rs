@@ -43,7 +43,7 @@ fn in_slot(slot: u16, key: &str) -> bool {
 }
 
 impl World {
-    /// What node `me` answers on a connection that is at `db`.
+    /// The reply of node `me` on a connection that has selected `db`.
     fn answer(&mut self, me: usize, db: &mut u32, words: &[&str]) -> String {
         let number = |at: usize| words[at].parse::<u32>().unwrap();
         let ok = || "+OK\r\n".to_owned();

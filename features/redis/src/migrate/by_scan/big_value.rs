@@ -31,7 +31,7 @@ impl Copier {
         match kind {
             "none" => return Ok(false),
             "string" | "list" | "set" | "zset" => {}
-            // What is read field by field says nothing of when fields expire.
+            // Reading a hash field by field does not return the fields' expiries.
             "hash" if !self.source.deployment().field_expiries() => {}
             kind if size > WHOLE_MAX => {
                 return Err(MigrateError::refused(

@@ -36,7 +36,7 @@ pub(super) struct Events {
     stream: Stream,
     input: BytesMut,
     decoder: Decoder,
-    /// Who waits for the answer of each `PING`, and since when.
+    /// For each unanswered `PING`: when the wait began, and the waiter.
     pings: VecDeque<(Instant, Option<oneshot::Sender<u64>>)>,
 }
 
@@ -160,7 +160,7 @@ enum Message {
     Pong,
     /// A key was written, removed, or has expired.
     Changed(Key),
-    /// What matters not.
+    /// An irrelevant event.
     Nothing,
     Strange,
 }

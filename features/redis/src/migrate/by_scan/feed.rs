@@ -39,7 +39,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// A feed.
 #[derive(Debug)]
 pub(in super::super) struct ScanFeed {
-    /// What all share.
+    /// State shared by all parts of the migration.
     pub shared: Shared,
     /// Its number.
     pub index: usize,

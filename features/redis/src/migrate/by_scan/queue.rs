@@ -23,9 +23,9 @@ pub(super) struct Queue {
 #[derive(Debug, Default)]
 struct Part {
     waiting: VecDeque<(u64, Key)>,
-    /// What waits.
+    /// The keys in `waiting`.
     known: HashSet<Key>,
-    /// The lowest number of what is being copied.
+    /// The lowest number among the keys being copied.
     taken: Option<u64>,
 }
 
@@ -62,7 +62,7 @@ impl Queue {
         keys
     }
 
-    /// What was taken of a part is on the target.
+    /// Records that the keys taken from a part are on the target.
     pub(super) fn done(&mut self, part: usize) {
         if let Some(part) = self.parts.get_mut(part) {
             part.taken = None;
@@ -114,7 +114,7 @@ mod tests {
             let mut dice = Dice(seed);
             let mut queue = Queue::new(3);
             let (mut source, mut target) = (HashMap::<Key, u64>::new(), HashMap::<Key, u64>::new());
-            // What must be on the target once a number is reached: key, value or newer.
+            // Values that must be on the target once a number is reached: the key has this value or a newer one.
             let mut promised: Vec<(u64, Key, u64)> = Vec::new();
             let mut held: Vec<Option<Vec<(Key, u64)>>> = vec![None; 3];
             for step in 1..500 {

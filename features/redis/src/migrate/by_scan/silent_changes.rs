@@ -34,7 +34,7 @@ pub(super) struct SilentChanges {
     /// How often such commands have been called.
     silent: u64,
     watermarks: Watermarks,
-    /// What was copied last.
+    /// The `FUNCTION DUMP` that was copied last.
     functions: Option<Value>,
 }
 

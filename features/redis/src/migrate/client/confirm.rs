@@ -23,7 +23,7 @@ use super::{Answer, PAUSE_MAX, ReliableClient, Request, TELL_AFTER};
 pub struct Watermark {
     /// Name of its key, in some partition of each master.
     pub name: String,
-    /// What is written there: more than in the watermark before it.
+    /// The value written to the key: greater than that of the previous watermark.
     pub number: u64,
 }
 
@@ -57,7 +57,7 @@ impl ReliableClient {
                     }
                 }
             }
-            // What was written by another connection counts only after a write of this one.
+            // Another connection's writes count for `WAIT` only after a write on this connection.
             let (name, number) = watermark.map_or(("w", 1), |watermark| (&watermark.name, watermark.number));
             let partition = self.routes.iter().position(|route| route.as_ref() == Some(&address));
             let key = partition

@@ -19,7 +19,7 @@ pub(super) struct Attempt {
     pub(super) unsure: bool,
 }
 
-/// What came of an attempt.
+/// The outcome of an attempt.
 pub(super) enum Step {
     Done(Answer),
     Moved(Address),
@@ -110,7 +110,7 @@ async fn exchange(
     Ok(steps.into_iter().map(|step| step.unwrap_or(Step::Done(Answer::Done))).collect())
 }
 
-/// What the checkpoint says about a request whose fate is not known, or whose partition has another server.
+/// Interprets the checkpoint for a request whose outcome is unknown, or whose partition has changed server.
 fn looked(checkpoint: &Checkpoint, found: Value, from: &Address) -> Option<Step> {
     match found {
         Value::Error(message) => Some(refusal(&message, from).unwrap_or_else(|| Step::Retry(lossy(&message)))),
@@ -158,7 +158,7 @@ fn transacted(mut values: Vec<Value>, from: &Address) -> Step {
     }
 }
 
-/// What to do about a refusal that is no fault of the command; `None` for one that is.
+/// The next step after an error reply that the command did not cause; `None` if the command caused it.
 fn refusal(message: &Bytes, from: &Address) -> Option<Step> {
     match redirection(message, from) {
         Some(Redirection::Moved(place)) => Some(Step::Moved(place)),
@@ -209,7 +209,7 @@ mod tests {
         Value::Error(text.into())
     }
 
-    /// What a transaction's answers mean.
+    /// The interpretation of a transaction's replies.
     #[test]
     fn transactions() {
         let queued = || Value::Simple("QUEUED".into());
@@ -234,7 +234,7 @@ mod tests {
         }
     }
 
-    /// What a checkpoint means when the fate of a request is not known.
+    /// The interpretation of a checkpoint when the outcome of a request is unknown.
     #[test]
     fn checkpoints() {
         let checkpoint = |before: Option<&'static str>| Checkpoint {

@@ -55,10 +55,10 @@ pub struct Request {
 pub struct Checkpoint {
     /// Its key, in the partition.
     pub key: Bytes,
-    /// What it holds after the request.
+    /// Its value after the request.
     pub value: Bytes,
-    /// What it holds before the request. When another server than before serves the partition, and its checkpoint is something else, the
-    /// server has lost writes: the answer is [`Answer::Behind`]. `None`: it is not looked at.
+    /// Its value before the request. If the partition has changed server and the checkpoint there differs, the
+    /// server has lost writes: the answer is [`Answer::Behind`]. `None`: the value is not checked.
     pub before: Option<Bytes>,
 }
 

@@ -16,7 +16,7 @@ use super::super::load::in_db;
 
 use super::Applier;
 
-/// What is left of a key that is there and does not expire.
+/// The TTL reported for a key that exists and does not expire.
 const LASTS: i64 = -1;
 
 /// Keys asked for at once.

@@ -466,7 +466,7 @@ impl Applier {
         }
     }
 
-    /// What is to be done in a partition, as one transaction with its checkpoint.
+    /// The request for a partition's batch: one transaction that includes its checkpoint.
     fn request(&self, partition: Partition, round: &PartitionBatch, generation: u64) -> Request {
         let mut commands = round.commands.clone();
         if round.db != 0 {
@@ -582,7 +582,7 @@ impl Applier {
         }
         self.shared.progress.change(|status| status.rewinds += 1);
         self.again_until = known.iter().copied().max().unwrap_or(0).max(self.again_until);
-        // What was copied again since may be lost with the rest.
+        // Keys recopied since then may have been lost with the other writes.
         let settled = std::mem::take(&mut self.settled);
         for (from, key) in settled {
             self.queue_recopy(from, [key], journal.base.saturating_sub(1));
@@ -604,7 +604,7 @@ pub(super) fn checkpoint_name(feed: usize) -> String {
     format!("m{feed}")
 }
 
-/// What a checkpoint holds: number of the snapshot, position.
+/// The value of a checkpoint: snapshot number and position.
 pub(super) fn checkpoint_value(generation: u64, end: u64) -> Bytes {
     format!("{generation}/{end}").into()
 }

@@ -245,14 +245,14 @@ impl Applier {
     }
 }
 
-/// Which partitions a write of several partitions concerns, and what it needs to know.
+/// The partitions that a multi-partition write touches, and the values that it needs.
 struct PartitionAccess {
     written: Partition,
     /// Keys that it reads.
     read: Vec<Bytes>,
-    /// How they are read.
+    /// The requests that read them.
     looks: Vec<Request>,
-    /// What it takes away when it is done.
+    /// The command that removes the source key or element afterwards, with its partition.
     taken: Option<(Partition, Command)>,
 }
 
@@ -301,8 +301,8 @@ fn refused_look<'a>(route: &WriteRoute, read: &'a [Bytes], found: &'a [Vec<Value
     })
 }
 
-/// What is to be done in the partition that is written, with what was found of the others; `None`: that is not what the write
-/// meant. `copy`: names for copies in that partition.
+/// The commands for the written partition, given the values read from the others; `None`: those values do not fit the
+/// write. `copy`: names for copies in that partition.
 fn on_copies(route: WriteRoute, found: &[Vec<Value>], copy: impl Fn(usize) -> Bytes) -> Option<Vec<Command>> {
     let value = |values: &Vec<Value>| values.first().and_then(Value::bytes).cloned();
     let expiry = |values: &Vec<Value>| values.get(1).and_then(Value::int).unwrap_or(-1).max(0);

@@ -321,7 +321,7 @@ fn may_be_refused(words: &[Bytes]) -> bool {
 /// A key's value on a server, and when it expires (0: never); `None`: it is not there.
 pub(in super::super) type Seen = Option<(Bytes, u64)>;
 
-/// What tells the values of keys of one partition together with the position of their stream.
+/// The commands that read the values of keys in one partition together with the position of their replication stream.
 fn look(db: u32, keys: &[Bytes], expiry_query: ExpiryQuery) -> Vec<Command> {
     let mut commands = vec![Command::new("MULTI")];
     for key in keys {

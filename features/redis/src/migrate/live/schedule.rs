@@ -17,9 +17,9 @@ const GATHERED_AT_ONCE: usize = 64;
 pub(super) struct Item {
     /// Its number among the writes of its window.
     pub number: usize,
-    /// What is to be done.
+    /// How the write is applied.
     pub route: WriteRoute,
-    /// What it reads or writes.
+    /// The partitions that it reads or writes.
     partitions: Vec<Partition>,
     /// Whether nothing else may touch its partitions meanwhile.
     apart: bool,

@@ -23,7 +23,7 @@ use crate::slot::Slot;
 use super::dedicated::RetryState;
 use super::{AHEAD_BYTES_MAX, Session};
 
-/// What ended a wait.
+/// The reason why a wait ended.
 enum Ended {
     Answer(Bytes),
     Broken(Bytes),

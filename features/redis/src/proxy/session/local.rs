@@ -30,7 +30,7 @@ pub(super) fn acts_in_queue(kind: Routing) -> bool {
     )
 }
 
-/// What a subscriber may say in version 2 of the protocol.
+/// Whether a subscriber may send this command in version 2 of the protocol.
 pub(super) fn is_for_subscribers(kind: Routing) -> bool {
     use Local::{PSubscribe, PUnsubscribe, Ping, Quit, Reset, SSubscribe, SUnsubscribe, Subscribe, Unsubscribe};
     matches!(

@@ -166,7 +166,7 @@ impl Session {
                 },
             };
             match read {
-                // What was sent before the end is answered, if there is still somebody.
+                // Commands sent before the end are still answered, if the client is still there.
                 Ok(0) | Err(_) => return End::Bye,
                 Ok(_) => {}
             }

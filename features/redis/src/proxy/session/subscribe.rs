@@ -25,7 +25,7 @@ use crate::slot::Slot;
 use super::local::{command, confirmation};
 use super::{ANY, Session};
 
-/// What is subscribed to.
+/// The kind of a subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum SubscriptionKind {
     Channel,

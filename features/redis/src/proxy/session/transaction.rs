@@ -247,7 +247,7 @@ fn verdict(answers: &[Bytes]) -> Bytes {
     answers.iter().find(|answer| answer.first() == Some(&b'-')).cloned().unwrap_or(last)
 }
 
-/// What the client gets: the reason, where there is one, because it has been told `QUEUED` of the command that had it.
+/// The client's reply. It includes the abort reason, if any, because the failing command was answered with `QUEUED`.
 fn outcome(answers: &[Bytes]) -> Bytes {
     let last = answers.last().cloned().unwrap_or_default();
     let why = verdict(answers);
