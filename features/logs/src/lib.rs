@@ -13,29 +13,17 @@
 
 pub mod api;
 mod archive;
-mod chunk;
 pub mod cli;
 mod client;
-mod file;
-mod found;
-mod head;
-pub mod histogram;
-mod index;
-mod json;
-mod line;
-mod log;
-mod query;
-mod search;
+mod decide;
 pub mod ship;
-mod source;
-mod tail;
 pub mod tasks;
 
+pub use archive::log::Log;
+pub use archive::search::Search;
+pub use archive::tail::Collector;
 pub use archive::{Archive, Positions, Retention, Usage};
-pub use found::{Found, Hit};
-pub use line::{Line, Lines, Stream, rfc3339};
-pub use log::Log;
-pub use query::{Query, QueryError};
-pub use search::Search;
-pub use source::Source;
-pub use tail::Collector;
+pub use decide::found::{Found, Hit};
+pub use decide::line::{Line, Lines, Stream, rfc3339};
+pub use decide::query::{Query, QueryError};
+pub use decide::source::Source;

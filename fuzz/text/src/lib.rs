@@ -9,26 +9,19 @@ mod config {
 pub mod dns;
 #[path = "../../../features/consul/src/api/filter.rs"]
 mod filter;
-#[path = "../../../features/logs/src/file.rs"]
+#[path = "../../../features/logs/src/decide"]
 #[allow(dead_code, reason = "here only queries are matched")]
-mod file;
-#[path = "../../../features/logs/src/index.rs"]
-#[allow(dead_code, reason = "here only queries are matched")]
-mod index;
-#[path = "../../../features/logs/src/json.rs"]
-#[allow(dead_code, reason = "here only queries are matched")]
-mod json;
-#[path = "../../../features/logs/src/line.rs"]
-#[allow(dead_code, reason = "here only queries are matched")]
-mod line;
-#[path = "../../../features/logs/src/query/mod.rs"]
-#[allow(dead_code, reason = "here only queries are matched")]
-mod query;
+mod decide {
+    pub mod index;
+    pub mod json;
+    pub mod line;
+    pub mod query;
+}
 
 use regrow_control::apply::{SizeLimit, resolve_within};
 use regrow_control::reconcile::Snapshot;
-use line::Line;
-use query::Query;
+use decide::line::Line;
+use decide::query::Query;
 use regrow_model::{Name, Time, View};
 use std::collections::BTreeMap;
 

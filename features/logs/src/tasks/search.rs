@@ -2,7 +2,8 @@
 
 use super::{LogArchive, blocking};
 use crate::api::{SearchRequest, SearchResponse};
-use crate::{Query, Search, Source, histogram};
+use crate::decide::histogram;
+use crate::{Query, Search, Source};
 use regrow_agent::other_agents;
 use regrow_agent::output::parse_time;
 use regrow_api::AgentError;

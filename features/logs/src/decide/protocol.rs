@@ -1,7 +1,9 @@
 //! The requests and replies of each kind of server.
 
-use super::{Reply, Verdict};
-use crate::{Line, Source, Stream, json, rfc3339};
+use super::json;
+use crate::decide::delivery::{Reply, Verdict};
+use crate::decide::line::{Line, Stream, rfc3339};
+use crate::decide::source::Source;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};

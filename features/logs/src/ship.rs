@@ -1,7 +1,13 @@
-//! The lines not yet shipped to a target. Its files are `target.NAME/cursor.json` and `refused.jsonl` in the archive.
+//! Shipping, without the network.
+//!
+//! An [`Outbox`] reads the next [`Batch`] for a target and encodes it by the target's [`Protocol`]. The batch's [`Delivery`]
+//! says what to send, until the server has accepted or refused every line. Only then the outbox moves its cursor on disk,
+//! so each line arrives at least once.
 
-use super::{Delivery, Encoder, Refused};
-use crate::{Archive, Log, Positions, Query, Source, file};
+use crate::archive::file;
+pub use crate::decide::delivery::{Delivery, Refused, Reply, Verdict};
+pub use crate::decide::protocol::{Document, Encoder, Protocol};
+use crate::{Archive, Log, Positions, Query, Source};
 use regrow_sys::lock;
 
 use serde::{Deserialize, Serialize};

@@ -3,12 +3,14 @@
 //! The name is the index of times: `FIRST-COUNT-OLDEST-NEWEST.chunk`. The content is the [`Index`], and a frame with the
 //! lines as one LZ4 block.
 
-use crate::index::Index;
-use crate::line::Span;
-use crate::{Query, file};
+use super::file;
+use crate::Query;
+use crate::decide::index::Index;
+use crate::decide::line::Span;
 use regrow_sys::file::if_exists;
 use std::fs::{DirEntry, File};
 use std::io;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 #[derive(Clone, Copy, Debug)]
@@ -51,5 +53,18 @@ impl Chunk {
         lines.resize(size, 0);
         lz4_flex::block::decompress_into(block, lines).map_err(|_| file::damaged())?;
         Ok(true)
+    }
+}
+
+impl Index {
+    /// Two frames: the ranges as JSON, and the filter.
+    fn encode(&self) -> io::Result<Vec<u8>> {
+        Ok([file::frame(&serde_json::to_vec(&self.ranges)?), file::frame(&self.bloom)].concat())
+    }
+
+    fn decode(from: &mut impl Read) -> io::Result<Index> {
+        let ranges = serde_json::from_slice(&file::read_frame(from)?).map_err(|_| file::damaged())?;
+        let bloom = file::read_frame(from)?;
+        if bloom.is_empty() { Err(file::damaged()) } else { Ok(Index { ranges, bloom }) }
     }
 }

@@ -1,6 +1,6 @@
 //! Scans logs on several threads, the newest chunks first.
 
-use crate::line::Span;
+use crate::decide::line::Span;
 use crate::{Found, Hit, Line, Log, Positions, Query, Source};
 use regrow_sys::lock;
 

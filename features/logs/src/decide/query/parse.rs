@@ -111,7 +111,7 @@ fn test(operator: &str, value: String) -> Result<Test, QueryError> {
         ">=" => Ordering::is_ge,
         other => return Err(QueryError::Operator(other.to_owned())),
     };
-    let bound = crate::json::number(&value).ok_or(QueryError::Number(value))?;
+    let bound = crate::decide::json::number(&value).ok_or(QueryError::Number(value))?;
     Ok(Test::Compares(Comparison { accepts, bound }))
 }
 

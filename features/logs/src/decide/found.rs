@@ -1,6 +1,7 @@
 //! The result of a search, and how those of chunks and of nodes add up.
 
-use crate::{Source, Stream};
+use crate::decide::line::Stream;
+use crate::decide::source::Source;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -1,8 +1,7 @@
 //! The index of a chunk, which lets a search skip it: the range of each numeric field, and a Bloom filter of words.
 
-use crate::{file, json};
+use super::json;
 use std::collections::BTreeMap;
-use std::io::{self, Read};
 
 /// Numeric fields with a range. Programs that use ids as keys have more.
 const FIELDS_MAX: usize = 64;
@@ -14,24 +13,13 @@ const PROBES: u64 = 5;
 #[derive(Debug)]
 pub(crate) struct Index {
     /// The least and the greatest number, by the last part of the field's name. As bits, which JSON keeps exactly.
-    ranges: BTreeMap<String, [u64; 2]>,
-    bloom: Vec<u8>,
+    pub(crate) ranges: BTreeMap<String, [u64; 2]>,
+    pub(crate) bloom: Vec<u8>,
 }
 
 impl Index {
     pub(crate) fn of(lines: &[u8]) -> Index {
         Index { ranges: ranges(lines), bloom: bloom(lines) }
-    }
-
-    /// Two frames: the ranges as JSON, and the filter.
-    pub(crate) fn encode(&self) -> io::Result<Vec<u8>> {
-        Ok([file::frame(&serde_json::to_vec(&self.ranges)?), file::frame(&self.bloom)].concat())
-    }
-
-    pub(crate) fn decode(from: &mut impl Read) -> io::Result<Index> {
-        let ranges = serde_json::from_slice(&file::read_frame(from)?).map_err(|_| file::damaged())?;
-        let bloom = file::read_frame(from)?;
-        if bloom.is_empty() { Err(file::damaged()) } else { Ok(Index { ranges, bloom }) }
     }
 
     /// Whether the least or the greatest number of a key may pass a comparison.

@@ -3,8 +3,8 @@
 //! Each append is one frame: a [`Header`] as a line of JSON, then the lines. A crash therefore keeps both the lines and the
 //! writer's checkpoint, or neither.
 
-use crate::file;
-use crate::line::{Lines, Span};
+use super::file;
+use crate::decide::line::{Lines, Span};
 use regrow_sys::file::if_exists;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

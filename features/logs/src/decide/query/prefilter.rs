@@ -1,8 +1,8 @@
 //! Conditions on raw bytes that every match of a term meets. Other lines may meet them too.
 
 use super::{Comparison, Subject, Term, Test};
-use crate::index::Index;
-use crate::json;
+use crate::decide::index::Index;
+use crate::decide::json;
 use memchr::memmem::Finder;
 use regex::Regex;
 

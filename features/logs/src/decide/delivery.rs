@@ -1,6 +1,6 @@
 //! Tracks the documents of a batch that remain to be sent.
 
-use super::Document;
+use crate::decide::protocol::Document;
 use serde::{Deserialize, Serialize};
 
 /// The documents of a batch, until the server has accepted or refused each.

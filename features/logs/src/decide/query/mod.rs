@@ -8,8 +8,9 @@ mod prefilter;
 
 pub use parse::QueryError;
 
-use crate::index::Index;
-use crate::{Line, json};
+use super::index::Index;
+use super::json;
+use crate::decide::line::Line;
 use prefilter::Prefilter;
 use regex::Regex;
 use std::cmp::Ordering;

@@ -1,6 +1,13 @@
 //! All logs of a node, within the limits of each group and job.
 
-use crate::{Log, Source, file};
+mod chunk;
+pub(crate) mod file;
+mod head;
+pub(crate) mod log;
+pub(crate) mod search;
+pub(crate) mod tail;
+
+use crate::{Log, Source};
 use regrow_sys::file::if_exists;
 use regrow_sys::lock;
 
@@ -143,7 +150,7 @@ impl Usage {
             let (kept, appended) = log.counts();
             usage.lines += kept;
             usage.dropped += appended.saturating_sub(kept);
-            usage.gaps += crate::tail::gaps(log);
+            usage.gaps += tail::gaps(log);
             usage.bytes += log.bytes();
         }
         usage

@@ -1,9 +1,10 @@
 //! The lines of one source: a folder with chunks and a head.
 
-use crate::chunk::Chunk;
-use crate::head::Head;
-use crate::line::Span;
-use crate::{Lines, Query, file};
+use super::chunk::Chunk;
+use super::file;
+use super::head::Head;
+use crate::decide::line::Span;
+use crate::{Lines, Query};
 use regrow_sys::file::if_exists;
 use regrow_sys::lock;
 

@@ -1,0 +1,11 @@
+//! Lines, queries, indexes and the protocols of log servers. Nothing here touches a file or the network.
+
+pub(crate) mod delivery;
+pub(crate) mod found;
+pub(crate) mod histogram;
+pub(crate) mod index;
+mod json;
+pub(crate) mod line;
+pub(crate) mod protocol;
+pub(crate) mod query;
+pub(crate) mod source;
