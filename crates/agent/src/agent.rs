@@ -22,7 +22,7 @@ use regrow_control::reconcile::{Answer, Command, CommandError, Input, Reconciler
 use regrow_control::status::StoreOutage;
 use regrow_control::status::usage::NodeUsage;
 use regrow_model::{Name, Observation, Standing};
-use regrow_node::World;
+use regrow_node::LocalNode;
 use regrow_node::clock::now;
 use regrow_queue::Queue;
 use regrow_store::Store;
@@ -48,7 +48,7 @@ pub struct Shared {
     /// The queue of runs.
     pub queue: Arc<dyn Queue>,
     /// This machine.
-    pub world: World,
+    pub world: LocalNode,
     /// The agents of other nodes.
     pub others: OtherAgents,
     /// Reads what a spec names as a secret.

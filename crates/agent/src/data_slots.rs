@@ -2,7 +2,7 @@
 
 use crate::background::{Task, Ticker};
 use regrow_model::{InstanceId, observed};
-use regrow_node::World;
+use regrow_node::LocalNode;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -13,11 +13,11 @@ const RETRY: Duration = Duration::from_secs(10);
 /// See [`regrow_model::view::Local::data`].
 pub(super) type DataSlots = BTreeMap<InstanceId, observed::Data>;
 
-pub(super) fn task(world: World, slots: watch::Receiver<DataSlots>) -> Task {
+pub(super) fn task(world: LocalNode, slots: watch::Receiver<DataSlots>) -> Task {
     Task::new("data-slots", (world, slots), save).every(RETRY)
 }
 
-async fn save((world, mut slots): (World, watch::Receiver<DataSlots>), mut ticker: Ticker) {
+async fn save((world, mut slots): (LocalNode, watch::Receiver<DataSlots>), mut ticker: Ticker) {
     while slots.changed().await.is_ok() {
         let (world, newest) = (world.clone(), slots.borrow_and_update().clone());
         let saved = tokio::task::spawn_blocking(move || world.save_data_slots(&newest)).await;

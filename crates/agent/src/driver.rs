@@ -1,6 +1,6 @@
 //! The loop: feed the reconciler all that has arrived, poll it once, do what it says.
 
-use super::Ending;
+use super::StopReason;
 use super::data_slots::DataSlots;
 use super::follower::Follower;
 use super::published::Publisher;
@@ -14,7 +14,7 @@ use regrow_control::reconcile::{Answer, CommandError, Input, Output, Reconciler,
 use regrow_model::key::ROOT;
 use regrow_model::view::SetContents;
 use regrow_model::{Action, Name, Observation, Revision, Time, View};
-use regrow_node::World;
+use regrow_node::LocalNode;
 use regrow_node::clock::{ClockSteps, now};
 use regrow_store::Watch;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,7 +35,7 @@ const READ_PAUSE: Duration = Duration::from_secs(1);
 pub(super) struct Driver {
     reconciler: Reconciler,
     record_store: RecordStore,
-    world: World,
+    world: LocalNode,
     secrets: Secrets,
     inbox: mpsc::Sender<Message>,
     messages: mpsc::Receiver<Message>,
@@ -58,7 +58,7 @@ impl Driver {
     pub(super) fn new(
         reconciler: Reconciler,
         record_store: RecordStore,
-        world: World,
+        world: LocalNode,
         secrets: Secrets,
         (inbox, messages): (mpsc::Sender<Message>, mpsc::Receiver<Message>),
         known: BTreeSet<String>,
@@ -121,7 +121,7 @@ impl Driver {
         });
     }
 
-    pub(super) async fn run(mut self) -> Ending {
+    pub(super) async fn run(mut self) -> StopReason {
         loop {
             let own = &self.reconciler.view().local.data;
             if !self.data_slots.borrow().keys().eq(own.keys()) {
@@ -137,10 +137,10 @@ impl Driver {
             }
             // The caller that requested the halt is notified, even when there was nothing to stop.
             if self.reconciler.is_halted() && self.asked.is_empty() {
-                return Ending::Halted;
+                return StopReason::Halted;
             }
             if self.reconciler.is_removed() && self.asked.is_empty() {
-                return Ending::Removed;
+                return StopReason::Removed;
             }
             let longest = if unread { READ_PAUSE } else { SLEEP_MAX };
             let sleep =
@@ -149,11 +149,11 @@ impl Driver {
                 message = self.messages.recv() => message,
                 () = tokio::time::sleep(sleep) => continue,
             };
-            let Some(first) = first else { return Ending::Left };
+            let Some(first) = first else { return StopReason::Left };
             let mut message = Some(first);
             for _ in 0..BATCH {
                 match message {
-                    Some(Message::Leave) => return Ending::Left,
+                    Some(Message::Leave) => return StopReason::Left,
                     Some(message) => self.take_in(message),
                     None => break,
                 }
@@ -161,7 +161,7 @@ impl Driver {
             }
             if let Some(message) = message {
                 if matches!(message, Message::Leave) {
-                    return Ending::Left;
+                    return StopReason::Left;
                 }
                 self.take_in(message);
             }
@@ -316,7 +316,7 @@ impl Driver {
 }
 
 /// The contents of the sets that templates have loaded, from disk.
-pub(super) fn kept_sets(world: &World, view: &View) -> BTreeMap<Name, SetContents> {
+pub(super) fn kept_sets(world: &LocalNode, view: &View) -> BTreeMap<Name, SetContents> {
     let mut sets = BTreeMap::new();
     for ((name, _), status) in &view.template_status {
         let Some(loaded) = &status.loaded else { continue };
@@ -328,7 +328,7 @@ pub(super) fn kept_sets(world: &World, view: &View) -> BTreeMap<Name, SetContent
 }
 
 /// The sets that are in place, from disk.
-pub(super) fn placed_sets(world: &World, view: &View) -> BTreeMap<Name, SetContents> {
+pub(super) fn placed_sets(world: &LocalNode, view: &View) -> BTreeMap<Name, SetContents> {
     let names = view.template_status.keys().map(|(name, _)| name);
     let placed = names.filter_map(|name| {
         let (digest, contents) = world.placed_set(name)?;

@@ -38,7 +38,7 @@ pub(super) const INBOX: usize = 4_096;
 
 /// How an agent ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
+pub enum StopReason {
     /// Everything was stopped, in order.
     Halted,
     /// The node has left the cluster: its instances have moved to other nodes, or stopped.

@@ -1,7 +1,7 @@
 //! The agent: it connects the reconciler with the store, this machine, the listeners and the clock.
 //!
-//! **Flow.** [`Bound::new`] opens the data folder and binds the listeners, so that an agent fails before it has started anything.
-//! [`Bound::join`] takes the node's place in the cluster and starts the loop. Features then get the [`Setup`], and each hands back
+//! **Flow.** [`ListeningAgent::new`] opens the data folder and binds the listeners, so that an agent fails before it has started anything.
+//! [`ListeningAgent::join`] takes the node's place in the cluster and starts the loop. Features then get the [`Setup`], and each hands back
 //! a [`Feature`]. [`Setup::serve`] starts their tasks and serves their routes, and [`Runtime::run`] waits for the end.
 
 pub mod access;
@@ -61,12 +61,12 @@ pub use agent::Agent;
 pub use background::{Task, Ticker};
 pub use feature::{Feature, Phase, source};
 pub use folder::is_in_use;
-pub use inbox::Ending;
+pub use inbox::StopReason;
 pub use runtime::Runtime;
 pub(crate) use service_manager::NOTIFY_SOCKET;
 pub use service_manager::is_there as has_service_manager;
 pub use setup::Setup;
-pub use start::Bound;
+pub use start::ListeningAgent;
 pub use store_location::SOCKET as STORE_SOCKET;
 
 /// Regrow's own program, also when its file was replaced by an upgrade meanwhile (proc(5)).

@@ -7,7 +7,7 @@ use crate::background::Tasks;
 use crate::config::Settings;
 use crate::feature::Phase;
 use crate::hangup;
-use crate::inbox::{Ending, Message};
+use crate::inbox::{Message, StopReason};
 use crate::leadership::Leadership;
 use crate::listeners::Listeners;
 use crate::record_store::Lease;
@@ -26,9 +26,9 @@ use tokio::task::JoinHandle;
 const LEAVE_MAX: Duration = Duration::from_secs(8);
 
 /// The parts that run since the node has joined, and must be ended in order.
-pub(crate) struct Joined {
+pub(crate) struct RunningParts {
     pub agent: Agent,
-    pub(crate) driver: JoinHandle<Ending>,
+    pub(crate) driver: JoinHandle<StopReason>,
     pub tasks: Tasks,
     pub journal: Journal,
     pub lease: Lease,
@@ -39,7 +39,7 @@ pub(crate) struct Joined {
 
 /// An agent with all its features.
 pub struct Runtime {
-    pub(crate) joined: Joined,
+    pub(crate) joined: RunningParts,
     pub(crate) settings: Settings,
     pub(crate) listeners: Listeners,
     pub(crate) drained: Vec<BoxFuture<'static, ()>>,
@@ -59,8 +59,8 @@ impl Runtime {
 
     /// Runs until everything was halted, or until a signal. `halts`: the first signal stops all instances in order, and only the
     /// second leaves them running; without it the first one does.
-    pub async fn run(self, halts: bool) -> Result<Ending, Failure> {
-        let Joined { agent, mut driver, tasks, journal, lease, record, store_member, .. } = self.joined;
+    pub async fn run(self, halts: bool) -> Result<StopReason, Failure> {
+        let RunningParts { agent, mut driver, tasks, journal, lease, record, store_member, .. } = self.joined;
         let listen =
             |kind| signal(kind).map_err(|error| Failure::failed(format!("cannot listen for signals: {error}")));
         let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
@@ -98,23 +98,23 @@ impl Runtime {
                 let _ = agent.inbox.send(Message::Leave).await;
             }
         }
-        let ending = ending.unwrap_or(Ok(Ending::Left));
+        let ending = ending.unwrap_or(Ok(StopReason::Left));
         self.listeners.close();
-        if matches!(ending, Ok(Ending::Halted | Ending::Removed)) {
+        if matches!(ending, Ok(StopReason::Halted | StopReason::Removed)) {
             join_all(self.flush).await;
         }
         drop(tasks);
         journal.close();
         match &ending {
             // Otherwise the other nodes would replace the instances that keep running here.
-            Ok(Ending::Left) if agent.gossip.is_some() => {
+            Ok(StopReason::Left) if agent.gossip.is_some() => {
                 Leadership::rest(&*agent.store, &lease, agent.node.clone(), record).await
             }
             _ => Leadership::end(&*agent.store, &lease).await,
         }
         if let Some(gossip) = &agent.gossip {
             // As Serf's agent: Ctrl-C takes the node out, and a service manager's SIGTERM is mostly a restart.
-            let leaves = was_interrupted || matches!(ending, Ok(Ending::Removed));
+            let leaves = was_interrupted || matches!(ending, Ok(StopReason::Removed));
             if leaves && let Ok(Err(error)) = tokio::time::timeout(LEAVE_MAX, gossip.leave()).await {
                 tracing::warn!("cannot announce to the other members that this node leaves: {error}");
             }

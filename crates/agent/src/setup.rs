@@ -7,9 +7,9 @@ use crate::config::Settings;
 use crate::doctor::{self, DoctorApi};
 use crate::feature::Feature;
 use crate::listeners::Listeners;
-use crate::runtime::{Joined, Runtime};
+use crate::runtime::{RunningParts, Runtime};
 use crate::service_manager::{self, State};
-use crate::store_location::Hosted;
+use crate::store_location::HostedStore;
 use crate::store_members::MemberSupervisor;
 use crate::{backups, lookups, member_keys, peers, secrets, split_store, tidy, usage};
 use regrow_api::access::Guard;
@@ -30,8 +30,8 @@ pub struct Setup {
     /// The store, wherever it is moved to.
     pub switch: Switch,
     /// The store in this node's data folder.
-    pub hosted: Hosted,
-    pub(crate) joined: Joined,
+    pub hosted: HostedStore,
+    pub(crate) joined: RunningParts,
 }
 
 impl Setup {

@@ -13,13 +13,13 @@ use crate::metrics::TimedStore;
 use crate::other_agents::OtherAgents;
 use crate::published::Publisher;
 use crate::record_store::{Lease, RecordStore, unavailable};
-use crate::runtime::Joined;
+use crate::runtime::RunningParts;
 use crate::secrets::{Keychain, Secrets};
 use crate::service_manager::{self, NOTIFY_SOCKET, State};
 use crate::setup::Setup;
 use crate::staged_commits::StagedCommits;
 use crate::store_contact::StoreContact;
-use crate::store_location::{self, Hosted};
+use crate::store_location::{self, HostedStore};
 use crate::store_members::{self, MemberProcess};
 use crate::task::spawn;
 use crate::tls_reload::TlsReloader;
@@ -29,7 +29,7 @@ use regrow_control::reconcile::{Input, Reconciler};
 use regrow_model::Observation;
 use regrow_model::observed::Node;
 use regrow_node::clock::now;
-use regrow_node::{ShimCommand, World};
+use regrow_node::{LocalNode, ShimCommand};
 use regrow_store::Store;
 use regrow_store::relocate::Switch;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ const STORE_PAUSE: Duration = Duration::from_secs(1);
 const CLAIM_TRIES: u32 = 15;
 
 /// An agent that has its data folder and its listeners, and has started nothing.
-pub struct Bound {
+pub struct ListeningAgent {
     /// Its listeners.
     pub listeners: Listeners,
     /// With the absolute path of the data folder, and the store where it is now.
@@ -51,10 +51,10 @@ pub struct Bound {
     folder: folder::Folder,
     keychain: Keychain,
     switch: Switch,
-    hosted: Hosted,
+    hosted: HostedStore,
     store: Arc<TimedStore>,
     store_member: MemberProcess,
-    world: World,
+    world: LocalNode,
     seen: mpsc::Receiver<Observation>,
     record: Node,
     gossip: Option<GossipHandle>,
@@ -62,9 +62,9 @@ pub struct Bound {
     tasks: Tasks,
 }
 
-impl Bound {
+impl ListeningAgent {
     /// Opens the data folder and the store, and binds the listeners.
-    pub async fn new(mut settings: Settings) -> Result<Bound, Failure> {
+    pub async fn new(mut settings: Settings) -> Result<ListeningAgent, Failure> {
         logging::start(settings.node.clone());
         regrow_node::raise_open_files();
         let data = folder::open(&settings.data)?;
@@ -83,7 +83,7 @@ impl Bound {
         let (seen_sender, seen) = mpsc::channel(SEEN);
         regrow_node::allocator::keep_little();
         let shim = ShimCommand { program: OWN_PROGRAM.into(), arguments: vec!["shim".into()] };
-        let world = World::open(&data, shim, keychain.reader(), seen_sender).map_err(Failure::failed)?;
+        let world = LocalNode::open(&data, shim, keychain.reader(), seen_sender).map_err(Failure::failed)?;
         let prepared = settings.gossip.clone().map(|gossip| gossip::prepare(gossip, address)).transpose()?;
         let gossip_at = prepared.as_ref().map(gossip::Prepared::address);
         let tls_reloader = settings.keys.clone().map(TlsReloader::open).transpose()?;
@@ -116,7 +116,7 @@ impl Bound {
             tasks.start(revocation::task(folder, store.clone()));
         }
         settings.data = data;
-        Ok(Bound {
+        Ok(ListeningAgent {
             listeners,
             settings,
             folder,
@@ -136,7 +136,18 @@ impl Bound {
 
     /// Waits for the store, takes the node's name there, finds the instances that still run, and starts the loop.
     pub async fn join(self) -> Result<Setup, Failure> {
-        let Bound { listeners, settings, keychain, switch, world, record, gossip, mut publisher, mut tasks, .. } = self;
+        let ListeningAgent {
+            listeners,
+            settings,
+            keychain,
+            switch,
+            world,
+            record,
+            gossip,
+            mut publisher,
+            mut tasks,
+            ..
+        } = self;
         let (node, lease, store): (_, _, Arc<dyn Store>) =
             (settings.node.clone(), Lease::default(), self.store.clone());
         let mut leadership = Leadership::new(store.clone(), node.clone(), &self.folder, record.clone(), lease.clone());
@@ -213,7 +224,7 @@ impl Bound {
             clock_offset: Default::default(),
             feature_metrics: Default::default(),
         });
-        let joined = Joined {
+        let joined = RunningParts {
             agent: agent.clone(),
             driver,
             tasks,

@@ -33,7 +33,7 @@ const LISTENERS: &str = "doors.json";
 
 /// The store that is hosted in a data folder, opened when it is wanted.
 #[derive(Clone)]
-pub struct Hosted {
+pub struct HostedStore {
     data: PathBuf,
     quota: Quota,
     keychain: Keychain,
@@ -42,7 +42,7 @@ pub struct Hosted {
 
 type OpenStore = (Engine, Arc<EncryptedDisk>);
 
-impl Hosted {
+impl HostedStore {
     /// Opens the engine, or returns the one that is open.
     pub fn open(&self) -> Result<Engine, Error> {
         let mut engine = self.engine.lock().unwrap_or_else(PoisonError::into_inner);
@@ -72,7 +72,7 @@ impl Hosted {
 
 /// The ways to where the store may be.
 struct StoreLocations {
-    hosted: Hosted,
+    hosted: HostedStore,
     access: Access,
 }
 
@@ -139,8 +139,8 @@ pub async fn find(
     access: &Access,
     quota: Quota,
     keychain: &Keychain,
-) -> Result<(Switch, Hosted), Failure> {
-    let hosted = Hosted { data: data.to_owned(), quota, keychain: keychain.clone(), engine: Arc::default() };
+) -> Result<(Switch, HostedStore), Failure> {
+    let hosted = HostedStore { data: data.to_owned(), quota, keychain: keychain.clone(), engine: Arc::default() };
     let places = StoreLocations { hosted: hosted.clone(), access: access.clone() };
     let mut standing = read(&data.join(STANDING))?;
     if let (Some(standing), Some(endpoints)) = (&mut standing, &*store)

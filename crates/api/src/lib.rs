@@ -16,6 +16,3 @@ pub mod wire;
 
 pub use answer::{AgentError, BoxFuture, Lines, OutputOf};
 pub use listener::{DnsListener, Listener};
-
-/// The response of an API's backend.
-pub type Answer<'a, T> = BoxFuture<'a, Result<T, AgentError>>;

@@ -1,6 +1,6 @@
 //! The world: files, processes, exec, checks. Interprets actions, decides nothing.
 //!
-//! [`World`] does what an [`regrow_model::Action`] says and tells what came of it as an [`regrow_model::Outcome`];
+//! [`LocalNode`] does what an [`regrow_model::Action`] says and tells what came of it as an [`regrow_model::Outcome`];
 //! what happens unasked comes as an [`regrow_model::Observation`] through a bounded channel.
 //!
 //! - Instances are processes that outlive the agent; each has a shim beside it ([`shim_main`]).
@@ -60,7 +60,7 @@ pub use provider::docker::{Containers, LocalImage, Login, SavedImage};
 pub use secrets::SecretReader;
 pub use shim::shim_main;
 pub use supervisor::{end_marked, supervisor_main};
-pub use world::World;
+pub use world::LocalNode;
 
 use regrow_model::observed::{WorldError, WorldErrorKind};
 

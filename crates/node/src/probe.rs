@@ -44,16 +44,16 @@ fn label(probe: &Probe) -> String {
 async fn attempt(probe: &Probe, directory: &str, timeout: Duration) -> (bool, String) {
     match (&probe.http, &probe.tcp) {
         (Some(url), _) => match Target::url(url) {
-            Ok(target) => look_http(&target, &BTreeMap::new(), timeout).await,
+            Ok(target) => check_http(&target, &BTreeMap::new(), timeout).await,
             Err(why) => (false, why),
         },
-        (None, Some(address)) => look_tcp(address, timeout).await,
-        (None, None) => look_exec(&probe.command, directory, &[], None, timeout).await,
+        (None, Some(address)) => check_tcp(address, timeout).await,
+        (None, None) => check_exec(&probe.command, directory, &[], None, timeout).await,
     }
 }
 
 /// One GET.
-pub(crate) async fn look_http(
+pub(crate) async fn check_http(
     target: &Target,
     headers: &BTreeMap<String, String>,
     timeout: Duration,
@@ -65,7 +65,7 @@ pub(crate) async fn look_http(
 }
 
 /// One connection.
-pub(crate) async fn look_tcp(address: &str, timeout: Duration) -> (bool, String) {
+pub(crate) async fn check_tcp(address: &str, timeout: Duration) -> (bool, String) {
     match tokio::time::timeout(timeout, TcpStream::connect(address)).await {
         Ok(Ok(_)) => (true, format!("{address} accepts connections")),
         Ok(Err(source)) => (false, format!("{address}: {}", regrow_sys::error::reason(&source))),
@@ -74,7 +74,7 @@ pub(crate) async fn look_tcp(address: &str, timeout: Duration) -> (bool, String)
 }
 
 /// One run of a command.
-pub(crate) async fn look_exec(
+pub(crate) async fn check_exec(
     command: &[String],
     directory: &str,
     environment: &[(&str, String)],

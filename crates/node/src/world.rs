@@ -25,9 +25,9 @@ use tokio::sync::mpsc;
 /// The file in the data folder with the slots whose data is on this node.
 const DATA_SLOTS: &str = "data-slots.json";
 
-/// The world of one node: does actions, tells what is seen, decides nothing. Cheap to clone.
+/// This machine: it carries out actions and reports observations, and decides nothing. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct World {
+pub struct LocalNode {
     inner: Arc<Inner>,
 }
 
@@ -41,9 +41,9 @@ struct Inner {
     _lock: std::fs::File,
 }
 
-impl World {
+impl LocalNode {
     /// Opens the world of a data folder, which is made when it is missing. Swaps of files that a crash cut short are
-    /// completed here; call [`World::adopt`] next.
+    /// completed here; call [`LocalNode::adopt`] next.
     ///
     /// `data`: `DATA/instances/` and `DATA/templates/` are ours. `seen`: what is seen goes there; when it is full,
     /// checks and watches wait.
@@ -54,7 +54,7 @@ impl World {
         shim: ShimCommand,
         secrets: SecretReader,
         seen: mpsc::Sender<Observation>,
-    ) -> Result<World, WorldError> {
+    ) -> Result<LocalNode, WorldError> {
         let cannot = |source: &io::Error| io_error(format!("cannot open the data folder {}", data.display()), source);
         std::fs::create_dir_all(data).map_err(|source| cannot(&source))?;
         // The shims have another working directory.
@@ -74,7 +74,7 @@ impl World {
             providers,
             _lock: lock,
         };
-        Ok(World { inner: Arc::new(inner) })
+        Ok(LocalNode { inner: Arc::new(inner) })
     }
 
     /// Finds every instance of an earlier life of the agent, in order. Those that are alive are watched from now on;

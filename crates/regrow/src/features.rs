@@ -1,7 +1,7 @@
 //! The list of features.
 
 use regrow_agent::config::Settings;
-use regrow_agent::{Bound, Feature, Runtime, Setup};
+use regrow_agent::{Feature, ListeningAgent, Runtime, Setup};
 use regrow_client::exit::Failure;
 use regrow_client::target::Target;
 
@@ -78,7 +78,7 @@ impl Command {
 
 /// Starts an agent with all features.
 pub(crate) async fn start_agent(settings: Settings) -> Result<Runtime, Failure> {
-    let bound = Bound::new(settings).await?;
+    let bound = ListeningAgent::new(settings).await?;
     let dns = regrow_consul::serve_dns_early(&bound);
     let mut setup = tokio::select! {
         setup = bound.join() => setup?,

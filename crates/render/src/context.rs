@@ -71,7 +71,7 @@ impl Member {
 /// The data that all templates of a node read: the healthy endpoints of the whole view, without the view's lifetime.
 /// Records are shared, not copied. It is made once for each plan that renders anything.
 #[derive(Debug)]
-pub struct World {
+pub struct TemplateData {
     services: BTreeMap<Name, Arc<[Member]>>,
     environment: BTreeMap<String, String>,
     cluster: String,
@@ -81,9 +81,9 @@ pub struct World {
     lookups: Arc<Answers>,
 }
 
-impl World {
+impl TemplateData {
     /// `registered`: the registered endpoints of a service that are in rotation.
-    pub fn new<I: Iterator<Item = Member>>(view: &View, node: &Name, registered: impl Fn(&Name) -> I) -> World {
+    pub fn new<I: Iterator<Item = Member>>(view: &View, node: &Name, registered: impl Fn(&Name) -> I) -> TemplateData {
         let known = view.services.keys().chain(view.service_index.keys()).chain(view.endpoints.keys());
         let members = |name: &Name| {
             let service = view.services.get(name).map(|service| service.value.clone());
@@ -94,7 +94,7 @@ impl World {
         for name in known {
             services.entry(name.clone()).or_insert_with(|| members(name));
         }
-        World {
+        TemplateData {
             services,
             environment: view.local.environment.clone(),
             cluster: view.cluster.as_ref().map(|cluster| cluster.name.to_string()).unwrap_or_default(),
@@ -112,7 +112,7 @@ impl World {
         name: &Name,
         since: Revision,
         registered: impl Iterator<Item = Member>,
-    ) -> World {
+    ) -> TemplateData {
         let service = view.services.get(name).map(|service| service.value.clone());
         let is_kept = |endpoint: &&Entry<observed::Endpoint>| match endpoint.state {
             EndpointState::Passing => true,
@@ -126,15 +126,15 @@ impl World {
     }
 
     /// The same with another time for `datetime`.
-    pub fn at(self, applied: Time) -> World {
-        World { applied, ..self }
+    pub fn at(self, applied: Time) -> TemplateData {
+        TemplateData { applied, ..self }
     }
 }
 
 /// The data that one template's sources read.
 #[derive(Debug)]
 pub(super) struct Context {
-    world: Arc<World>,
+    world: Arc<TemplateData>,
     keys: Arc<Keys>,
     vars: Arc<BTreeMap<String, serde_json::Value>>,
     #[expect(clippy::disallowed_types, reason = "see the import")]
@@ -148,7 +148,7 @@ pub(super) struct Context {
 }
 
 impl Context {
-    pub(super) fn new(world: Arc<World>, view: &View, template: &Entry<desired::Template>) -> Context {
+    pub(super) fn new(world: Arc<TemplateData>, view: &View, template: &Entry<desired::Template>) -> Context {
         let words = Words::new(template);
         let is_preview = view.local.previews_after.is_some_and(|real| template.revision > real);
         Context {

@@ -17,7 +17,7 @@ mod secrets;
 mod words;
 
 pub use context::Member;
-pub use context::World;
+pub use context::TemplateData;
 pub use error::hint;
 pub use error::{Position, RenderError};
 pub use glob::{absolute, matches_pattern};
@@ -42,7 +42,7 @@ pub fn validate(name: &str, text: &str, language: Option<Language>) -> Result<()
 
 /// Renders a template's files and computes their digest. Also returns what was read, even after an error.
 pub fn run(
-    world: &Arc<World>,
+    world: &Arc<TemplateData>,
     view: &View,
     template: &Entry<desired::Template>,
 ) -> (Result<(Vec<File>, Digest), RenderError>, Reads) {

@@ -12,7 +12,7 @@ use futures_util::FutureExt;
 use registry::RegistryApi;
 
 use regrow_agent::config::registry::DNS_DEFAULT;
-use regrow_agent::{Bound, Feature, Setup, Task, Ticker, source};
+use regrow_agent::{Feature, ListeningAgent, Setup, Task, Ticker, source};
 
 use regrow_control::doctor::Finding;
 use std::convert::Infallible;
@@ -58,7 +58,7 @@ pub async fn start(setup: &mut Setup) -> Feature {
 
 /// Serves DNS without a catalog while an agent waits for its store: SERVFAIL for the zones, and other names are forwarded.
 /// During a quick start, queries wait in the kernel and get their real answers.
-pub fn serve_dns_early(bound: &Bound) -> impl Future<Output = Infallible> + use<> {
+pub fn serve_dns_early(bound: &ListeningAgent) -> impl Future<Output = Infallible> + use<> {
     let (listener, config, node) =
         (bound.listeners.dns.clone(), bound.settings.registry.dns.clone(), (&bound.settings.node).into());
     async move {

@@ -7,7 +7,7 @@ pub mod cluster_id;
 use api::{EtcdApi, Identity, Member, serve};
 use cluster_id::cluster_id;
 use futures_util::FutureExt;
-use regrow_agent::store_location::{Hosted, opening};
+use regrow_agent::store_location::{HostedStore, opening};
 use regrow_agent::{Agent, Feature, Setup, Task, Ticker};
 use regrow_api::access::{Audit, Guard};
 use regrow_client::exit::Failure;
@@ -46,7 +46,7 @@ fn members_of(view: &View) -> Vec<Member> {
 }
 
 /// The store is opened for the first client. Its connection is closed, and it connects again.
-async fn serve_hosted(listener: UnixListener, hosted: Hosted, agent: Agent) {
+async fn serve_hosted(listener: UnixListener, hosted: HostedStore, agent: Agent) {
     let engine = loop {
         if let Err(error) = listener.accept().await {
             return tracing::error!(%error, "cannot serve the hosted store's socket");

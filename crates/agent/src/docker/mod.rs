@@ -14,13 +14,13 @@ use regrow_control::features::image::unused::{Resource, is_unused};
 use regrow_model::Name;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::Registry;
-use regrow_node::{LocalImage, Login, World};
+use regrow_node::{LocalImage, LocalNode, Login};
 use std::collections::BTreeSet;
 
 /// Answers requests about the Docker of any node.
 pub struct DockerApi {
     pub agent: Agent,
-    pub world: World,
+    pub world: LocalNode,
     pub others: OtherAgents,
     pub secrets: Secrets,
 }

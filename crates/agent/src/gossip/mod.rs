@@ -27,20 +27,20 @@ pub(crate) use history::{MemberHistory, reason};
 pub(super) use ping::Pinger;
 pub(crate) use settings::{DEFAULT, GossipFlags, GossipSettings, MessageLimits};
 
-use node::Bound;
+use node::Sockets;
 use regrow_client::exit::Failure;
 use std::net::IpAddr;
 use std::path::Path;
 
 /// A bound node that has not started.
 pub(super) struct Prepared {
-    bound: Bound,
+    bound: Sockets,
     settings: GossipSettings,
 }
 
 /// Binds UDP and TCP; nothing is sent yet. `node`: the address at which other nodes reach this node's instances.
 pub(super) fn prepare(mut settings: GossipSettings, node: IpAddr) -> Result<Prepared, Failure> {
-    let bound = Bound::at(settings.bind)?;
+    let bound = Sockets::at(settings.bind)?;
     settings.advertise = settings.advertise.or_else(|| address::of_node(settings.bind, node));
     Ok(Prepared { bound, settings })
 }

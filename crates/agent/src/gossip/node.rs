@@ -53,14 +53,14 @@ pub(crate) enum Ask {
 }
 
 /// Both sockets, at one address.
-pub(super) struct Bound {
+pub(super) struct Sockets {
     pub(super) address: SocketAddr,
     udp: std::net::UdpSocket,
     tcp: std::net::TcpListener,
 }
 
-impl Bound {
-    pub(super) fn at(wanted: SocketAddr) -> Result<Bound, Failure> {
+impl Sockets {
+    pub(super) fn at(wanted: SocketAddr) -> Result<Sockets, Failure> {
         let refuse = |error: std::io::Error| {
             Failure::failed(format!(
                 "cannot open gossip at {wanted}: {error}\n  choose another with --gossip IP:PORT, any free one with \
@@ -81,14 +81,14 @@ impl Bound {
             udp.set_nonblocking(true).map_err(refuse)?;
             // The kernel cuts it to what the administrator allows; less only loses packets earlier.
             let _ = rustix::net::sockopt::set_socket_recv_buffer_size(&udp, RECEIVE_BUFFER_BYTES);
-            return Ok(Bound { address, udp, tcp });
+            return Ok(Sockets { address, udp, tcp });
         }
     }
 }
 
 /// The parts that a node is built from.
 pub(super) struct Parts {
-    pub(super) bound: Bound,
+    pub(super) bound: Sockets,
     pub(super) config: Config,
     pub(super) snapshot: Option<Snapshot>,
     pub(super) asks: mpsc::Receiver<Ask>,

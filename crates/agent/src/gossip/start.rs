@@ -4,7 +4,7 @@ use super::address;
 use super::disk::{self, Disk};
 use super::handle::GossipHandle;
 use super::history::MemberHistory;
-use super::node::{self, ASKS, Bound, Parts};
+use super::node::{self, ASKS, Parts, Sockets};
 use super::settings::GossipSettings;
 use crate::api::membership::{EVENTS_KEPT, TimedEvent};
 use crate::handlers;
@@ -16,7 +16,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{broadcast, mpsc};
 
-pub(super) fn start(name: &str, data: &Path, bound: Bound, settings: GossipSettings) -> Result<GossipHandle, Failure> {
+pub(super) fn start(
+    name: &str,
+    data: &Path,
+    bound: Sockets,
+    settings: GossipSettings,
+) -> Result<GossipHandle, Failure> {
     let refuse = |why: String| Failure::failed(format!("cannot start gossip: {why}"));
     let state = data.join("gossip.json");
     let snapshot = disk::read(&state);

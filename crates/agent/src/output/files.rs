@@ -7,7 +7,7 @@ use regrow_api::AgentError;
 use regrow_api::wire::LogsQuery;
 use regrow_model::{InstanceId, Name, View};
 use regrow_node::clock::now;
-use regrow_node::{Reader, World};
+use regrow_node::{LocalNode, Reader};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::{Duration, Instant};
@@ -31,7 +31,7 @@ static SEARCHES: Semaphore = Semaphore::const_new(1);
 /// The output of instances in this node's files.
 pub(super) struct Files {
     agent: Agent,
-    world: World,
+    world: LocalNode,
     node: Name,
     of: OutputOf,
     query: LogsQuery,
@@ -43,7 +43,7 @@ impl Files {
     /// Opens the files. `node`: this node.
     pub(super) async fn open(
         agent: Agent,
-        world: World,
+        world: LocalNode,
         node: Name,
         of: OutputOf,
         query: LogsQuery,

@@ -26,7 +26,7 @@ use regrow_api::wire::LogsQuery;
 use regrow_api::{AgentError, Lines, OutputOf};
 use regrow_model::event::EventKind;
 use regrow_model::{InstanceId, Name, Ref, View};
-use regrow_node::World;
+use regrow_node::LocalNode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::task::Poll;
@@ -48,7 +48,7 @@ const RETRY: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub(super) struct Logs {
     pub(super) agent: Agent,
-    pub(super) world: World,
+    pub(super) world: LocalNode,
     pub(super) record_store: RecordStore,
     pub(super) others: OtherAgents,
 }

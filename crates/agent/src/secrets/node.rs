@@ -5,7 +5,7 @@
 use super::{Keychain, submit};
 use crate::Agent;
 use crate::background::{Task, Ticker};
-use crate::store_location::Hosted;
+use crate::store_location::HostedStore;
 use regrow_control::features::secret::Request;
 use regrow_encryption::{EncryptedDisk, MasterKeySource};
 use regrow_model::secret::{Keyring, NodeKeys};
@@ -16,11 +16,11 @@ use std::time::{Duration, Instant};
 const INTERVAL: Duration = Duration::from_secs(5);
 const COMMAND_INTERVAL: Duration = Duration::from_secs(3_600);
 
-pub(crate) fn task(agent: &Agent, hosted: &Hosted) -> Task {
+pub(crate) fn task(agent: &Agent, hosted: &HostedStore) -> Task {
     Task::new("master-key", (agent.clone(), hosted.clone()), run).every(INTERVAL)
 }
 
-async fn run((agent, hosted): (Agent, Hosted), mut ticker: Ticker) {
+async fn run((agent, hosted): (Agent, HostedStore), mut ticker: Ticker) {
     let keychain = agent.keychain();
     let is_command = matches!(keychain.masters.source(), MasterKeySource::Command(_));
     let (mut changes, mut done, mut due) = (keychain.records.subscribe(), None, Instant::now());

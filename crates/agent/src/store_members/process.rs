@@ -1,13 +1,13 @@
 //! The process of etcd that is this node's member of the store.
 
-use super::super::{Ending, OWN_PROGRAM};
+use super::super::{OWN_PROGRAM, StopReason};
 use super::etcd::{self, FOLDER, MemberOrder};
 use crate::quota::Quota;
 use regrow_backoff::Backoff;
 use regrow_client::exit::Failure;
 use regrow_model::desired::StoreMember;
 use regrow_model::{Action, InstanceId, Name, Observation, Outcome, Workload, observed};
-use regrow_node::{ShimCommand, World};
+use regrow_node::{LocalNode, ShimCommand};
 use regrow_store::{RangeRequest, Store};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ struct Inner {
     quota: Quota,
     ordered: Option<MemberOrder>,
     /// Opened when there is a member.
-    world: Option<(World, mpsc::Receiver<Observation>)>,
+    world: Option<(LocalNode, mpsc::Receiver<Observation>)>,
     /// The process that runs, or ran last.
     incarnation: u64,
     started: Option<Instant>,
@@ -63,12 +63,12 @@ pub(crate) enum Stop {
     Last,
 }
 
-impl From<&Ending> for Stop {
-    fn from(ending: &Ending) -> Stop {
+impl From<&StopReason> for Stop {
+    fn from(ending: &StopReason) -> Stop {
         match ending {
-            Ending::Left => Stop::Never,
-            Ending::Removed => Stop::Replaced,
-            Ending::Halted => Stop::Last,
+            StopReason::Left => Stop::Never,
+            StopReason::Removed => Stop::Replaced,
+            StopReason::Halted => Stop::Last,
         }
     }
 }
@@ -249,7 +249,7 @@ impl Inner {
         make.map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
         let (sender, seen) = mpsc::channel(16);
         let shim = ShimCommand { program: OWN_PROGRAM.into(), arguments: vec!["shim".into()] };
-        let world = World::open(&folder, shim, Default::default(), sender).map_err(|error| error.to_string())?;
+        let world = LocalNode::open(&folder, shim, Default::default(), sender).map_err(|error| error.to_string())?;
         for found in world.adopt().await.map_err(|error| error.to_string())? {
             self.incarnation = found.incarnation;
             self.started = found.handle.map(|_| Instant::now());

@@ -70,9 +70,9 @@ impl Kernel {
     fn find(&self, local: SocketAddr, remote: SocketAddr) -> Option<Found> {
         match self {
             Kernel::SockDiag(socket) => match sock_diag(socket, local, remote) {
-                Answer::Found(found) => Some(found),
-                Answer::NotThere => None,
-                Answer::NotOffered => in_tables(local, remote),
+                SocketLookup::Found(found) => Some(found),
+                SocketLookup::NotThere => None,
+                SocketLookup::NotOffered => in_tables(local, remote),
             },
             Kernel::Proc => in_tables(local, remote),
         }
@@ -80,7 +80,7 @@ impl Kernel {
 }
 
 #[derive(Debug)]
-enum Answer {
+enum SocketLookup {
     Found(Found),
     NotThere,
     /// This kernel or this sandbox has no `sock_diag`.
@@ -99,7 +99,7 @@ const TCP: u8 = 6;
 const NO_ENTRY: i32 = -2;
 
 /// Looks up one socket. The kernel has answered when `send` returns.
-fn sock_diag(socket: &std::os::fd::OwnedFd, local: SocketAddr, remote: SocketAddr) -> Answer {
+fn sock_diag(socket: &std::os::fd::OwnedFd, local: SocketAddr, remote: SocketAddr) -> SocketLookup {
     let mut request = Vec::with_capacity(REQUEST_LENGTH as usize);
     request.extend(REQUEST_LENGTH.to_ne_bytes());
     request.extend(BY_FAMILY.to_ne_bytes());
@@ -118,25 +118,25 @@ fn sock_diag(socket: &std::os::fd::OwnedFd, local: SocketAddr, remote: SocketAdd
     request.extend([0; 4]);
     request.extend([0xff; 8]);
     if send(socket, &request, SendFlags::empty()).is_err() {
-        return Answer::NotOffered;
+        return SocketLookup::NotOffered;
     }
     let mut answer = [0; 1024];
-    let Ok((_, length)) = recv(socket, &mut answer, RecvFlags::empty()) else { return Answer::NotOffered };
+    let Ok((_, length)) = recv(socket, &mut answer, RecvFlags::empty()) else { return SocketLookup::NotOffered };
     read(&answer[..length.min(answer.len())])
 }
 
-fn read(answer: &[u8]) -> Answer {
+fn read(answer: &[u8]) -> SocketLookup {
     let two = |at: usize| Some(u16::from_ne_bytes(answer.get(at..at + 2)?.try_into().ok()?));
     let four = |at: usize| Some(u32::from_ne_bytes(answer.get(at..at + 4)?.try_into().ok()?));
     match two(4) {
         // Behind the header: family, state, timer, retransmissions; 48 bytes of addresses; three lengths; user and
         // inode.
         Some(BY_FAMILY) => match (answer.get(17), four(80), four(84)) {
-            (Some(&state), Some(uid), Some(inode)) => Answer::Found(Found { state, uid, inode }),
-            _ => Answer::NotOffered,
+            (Some(&state), Some(uid), Some(inode)) => SocketLookup::Found(Found { state, uid, inode }),
+            _ => SocketLookup::NotOffered,
         },
-        Some(NLMSG_ERROR) if four(16).map(|error| error.cast_signed()) == Some(NO_ENTRY) => Answer::NotThere,
-        _ => Answer::NotOffered,
+        Some(NLMSG_ERROR) if four(16).map(|error| error.cast_signed()) == Some(NO_ENTRY) => SocketLookup::NotThere,
+        _ => SocketLookup::NotOffered,
     }
 }
 

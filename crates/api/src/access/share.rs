@@ -1,7 +1,7 @@
 //! Bounds what one caller keeps the agent busy with.
 //!
 //! A limit on the rate is not enough: one request can take seconds and tens of megabytes. So each caller has a few places in each
-//! [`Lane`], a request holds one while it is answered, and further requests of that caller wait. Other callers do not notice, and
+//! [`CostClass`], a request holds one while it is answered, and further requests of that caller wait. Other callers do not notice, and
 //! neither do the caller's other lanes: a heartbeat never waits for a search.
 
 use super::RequestContext;
@@ -10,14 +10,14 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError};
 
 /// The places of the callers that have requests under way.
-static PLACES: Mutex<BTreeMap<(String, Lane), Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
+static PLACES: Mutex<BTreeMap<(String, CostClass), Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
 
 /// KiB of responses that one caller may leave [unread](super::unread).
 pub(super) const UNREAD_KIB_MAX: usize = 16 << 10;
 
 /// Requests of a similar cost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Lane {
+pub enum CostClass {
     /// They cost little, and mostly wait.
     Small,
     /// They cost as much as the cluster holds, and are answered from memory.
@@ -36,15 +36,15 @@ pub enum Lane {
     UnreadKib,
 }
 
-impl Lane {
+impl CostClass {
     fn places(self) -> usize {
         match self {
-            Lane::Small => 512,
-            Lane::UnreadKib => UNREAD_KIB_MAX,
-            Lane::KeyResponse => 16,
-            Lane::Report | Lane::Stored | Lane::RangeResponse => 8,
-            Lane::LargeBody => 2,
-            Lane::Chosen => 1,
+            CostClass::Small => 512,
+            CostClass::UnreadKib => UNREAD_KIB_MAX,
+            CostClass::KeyResponse => 16,
+            CostClass::Report | CostClass::Stored | CostClass::RangeResponse => 8,
+            CostClass::LargeBody => 2,
+            CostClass::Chosen => 1,
         }
     }
 }
@@ -55,7 +55,7 @@ pub struct Claim(Arc<Semaphore>);
 
 impl Claim {
     /// `None`: the caller may apply a spec, and so could use up the machine anyway.
-    pub fn new(context: &RequestContext, lane: Lane) -> Option<Claim> {
+    pub fn new(context: &RequestContext, lane: CostClass) -> Option<Claim> {
         let caller = context.caller();
         if caller.may_apply() {
             return None;

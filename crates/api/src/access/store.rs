@@ -22,7 +22,7 @@ use super::{
     RequestContext,
     audit::{Outcome, Target},
     filter, repeats,
-    share::{Claim, Lane},
+    share::{Claim, CostClass},
 };
 
 /// See the module.
@@ -149,8 +149,8 @@ impl GuardedStore {
         let ranges = reads.iter().filter(|read| !read.range_end.is_empty()).count();
         let lane = match (ranges, reads.len()) {
             (0, ..=4) => return Ok(None),
-            (0 | 1, _) => Lane::Stored,
-            _ => Lane::Chosen,
+            (0 | 1, _) => CostClass::Stored,
+            _ => CostClass::Chosen,
         };
         let Some(claim) = Claim::new(&self.context, lane) else { return Ok(None) };
         repeats::check(reads).map_err(|reason| Error::Denied { reason })?;
@@ -200,7 +200,7 @@ impl Store for GuardedStore {
             Ok(visibility) => visibility.hidden(),
             Err(error) => return refuse(error),
         };
-        let claim = if request.range_end.is_empty() { None } else { Claim::new(&self.context, Lane::Stored) };
+        let claim = if request.range_end.is_empty() { None } else { Claim::new(&self.context, CostClass::Stored) };
         in_turn(claim, move || match hidden {
             None => self.inner.range(request),
             Some(hidden) => Box::pin(filter::range(&*self.inner, request, hidden)),

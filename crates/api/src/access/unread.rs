@@ -4,7 +4,7 @@
 //! bytes and one response for each place, and its further requests wait.
 
 use super::RequestContext;
-use super::share::{Claim, Lane, UNREAD_KIB_MAX};
+use super::share::{Claim, CostClass, UNREAD_KIB_MAX};
 use axum::body::{Body, Bytes, HttpBody};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -23,7 +23,7 @@ pub struct Unread(Claim);
 impl Unread {
     /// `None`: the caller has no share.
     pub fn of(context: &RequestContext) -> Option<Unread> {
-        Claim::new(context, Lane::UnreadKib).map(Unread)
+        Claim::new(context, CostClass::UnreadKib).map(Unread)
     }
 
     /// Waits until a response of `bytes` fits. It counts until the result is dropped.

@@ -3,7 +3,7 @@
 use super::body::is_archive;
 use super::{FailureReason, Permissions, RequestLine, usage};
 use crate::access::RequestContext;
-use crate::access::share::{Claim, Lane};
+use crate::access::share::{Claim, CostClass};
 use crate::access::unread::Unread;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{Request, State};
@@ -19,7 +19,7 @@ use tokio::sync::{OnceCell, OwnedSemaphorePermit};
 /// Largest body of a caller with a share.
 const BODY_BYTES_MAX: usize = 8 << 20;
 
-/// A larger body needs a place in [`Lane::LargeBody`]. Bodies are counted as they arrive, because many clients name no length.
+/// A larger body needs a place in [`CostClass::LargeBody`]. Bodies are counted as they arrive, because many clients name no length.
 const BODY_BYTES_FREE: usize = 64 << 10;
 
 /// The place that a request holds. It is among the extensions of the request, unless its caller has no share.
@@ -48,7 +48,11 @@ pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Re
     let line = RequestLine { method, path: uri.path(), query: uri.query().unwrap_or("") };
     let context = request.extensions().get::<RequestContext>();
     let claims = context.zip(permissions.asked(line)).and_then(|(context, asked)| {
-        Some((Claim::new(context, lane(line, asked))?, Claim::new(context, Lane::LargeBody)?, Unread::of(context)?))
+        Some((
+            Claim::new(context, lane(line, asked))?,
+            Claim::new(context, CostClass::LargeBody)?,
+            Unread::of(context)?,
+        ))
     });
     let Some((claim, for_body, unread)) = claims else { return next.run(request).await };
     let place_of_body = Arc::new(OnceCell::new());
@@ -67,18 +71,18 @@ pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Re
     unread.hold_response(response, share.replace(None)).await
 }
 
-fn lane(RequestLine { method, path, .. }: RequestLine<'_>, asked: Asked<'_>) -> Lane {
+fn lane(RequestLine { method, path, .. }: RequestLine<'_>, asked: Asked<'_>) -> CostClass {
     match asked {
-        Asked::Logs => Lane::Chosen,
-        Asked::Objects(Access::Read, _) if method == Method::POST => Lane::Chosen,
-        Asked::Objects(Access::Read, _) | Asked::SomeObjects(Access::Read, _) => Lane::Stored,
-        Asked::Store if path == "/v1/txn" || path.starts_with("/v1/kv") && method == Method::GET => Lane::Stored,
-        Asked::Store if method == Method::GET => Lane::Report,
-        Asked::Overview(_) | Asked::SomeOverview(_) => Lane::Report,
-        Asked::Objects(Access::Write, _) | Asked::SomeObjects(Access::Write, _) | Asked::Object(..) => Lane::Small,
-        Asked::Health | Asked::Public | Asked::Script(_) | Asked::Signed | Asked::Secret(_) => Lane::Small,
-        Asked::Store | Asked::Keys(..) | Asked::Leases(_) => Lane::Small,
-        Asked::Maintenance(_) | Asked::Members(_) | Asked::Credentials(_) => Lane::Small,
+        Asked::Logs => CostClass::Chosen,
+        Asked::Objects(Access::Read, _) if method == Method::POST => CostClass::Chosen,
+        Asked::Objects(Access::Read, _) | Asked::SomeObjects(Access::Read, _) => CostClass::Stored,
+        Asked::Store if path == "/v1/txn" || path.starts_with("/v1/kv") && method == Method::GET => CostClass::Stored,
+        Asked::Store if method == Method::GET => CostClass::Report,
+        Asked::Overview(_) | Asked::SomeOverview(_) => CostClass::Report,
+        Asked::Objects(Access::Write, _) | Asked::SomeObjects(Access::Write, _) | Asked::Object(..) => CostClass::Small,
+        Asked::Health | Asked::Public | Asked::Script(_) | Asked::Signed | Asked::Secret(_) => CostClass::Small,
+        Asked::Store | Asked::Keys(..) | Asked::Leases(_) => CostClass::Small,
+        Asked::Maintenance(_) | Asked::Members(_) | Asked::Credentials(_) => CostClass::Small,
     }
 }
 

@@ -288,16 +288,16 @@ impl Probe {
         let timeout = what.check.timeout.0.min(what.check.interval.0);
         let unreachable = || containers.why_unreachable(instance, incarnation);
         Some(match self {
-            Probe::Http(target) => match probe::look_http(target, &what.check.headers, timeout).await {
+            Probe::Http(target) => match probe::check_http(target, &what.check.headers, timeout).await {
                 (false, said) => (false, unreachable().unwrap_or(said)),
                 passed => passed,
             },
             Probe::Tcp(address) => match unreachable() {
                 Some(why) => (false, why),
-                None => probe::look_tcp(address, timeout).await,
+                None => probe::check_tcp(address, timeout).await,
             },
             Probe::Script { command, environment } => {
-                probe::look_exec(command, &what.directory, environment, what.user.as_deref(), timeout).await
+                probe::check_exec(command, &what.directory, environment, what.user.as_deref(), timeout).await
             }
             Probe::Exec(command) => containers.exec(instance, incarnation, command, timeout).await?,
             Probe::Health => containers.health(instance, incarnation).await?,

@@ -2,7 +2,7 @@
 
 use super::{Limits, protocol, request};
 use crate::exec::{self, Exec, Leftovers};
-use crate::{World, probe};
+use crate::{LocalNode, probe};
 use regrow_model::registry::{Definition, Health, Probe};
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ const DIRECTORY: &str = "/";
 /// Runs registered checks. They have limits of their own, so that slow ones delay no check of an instance.
 #[derive(Debug)]
 pub struct Prober {
-    world: World,
+    world: LocalNode,
     room: Limits,
 }
 
 impl Prober {
     /// One for a node.
-    pub fn new(world: World) -> Prober {
+    pub fn new(world: LocalNode) -> Prober {
         Prober { world, room: Limits::new() }
     }
 
@@ -31,7 +31,7 @@ impl Prober {
         let plain = |(passes, output)| (if passes { Health::Passing } else { Health::Critical }, output);
         Some(match probe {
             Probe::Ttl | Probe::Alias { .. } => return None,
-            Probe::Tcp { host, port } => plain(probe::look_tcp(&regrow_http::authority(host, *port), timeout.0).await),
+            Probe::Tcp { host, port } => plain(probe::check_tcp(&regrow_http::authority(host, *port), timeout.0).await),
             Probe::Protocol { host, port, protocol } => {
                 plain(protocol::look(protocol, host, *port, DIRECTORY, timeout.0).await)
             }

@@ -33,7 +33,7 @@ enum End {
 
 /// An answer, or what has come of it.
 #[derive(Debug)]
-pub(super) struct Answer<'a> {
+pub(super) struct RawResponse<'a> {
     /// Its first line and its headers.
     pub(super) head: Cow<'a, str>,
     /// Its code; 0 for what is no code.
@@ -52,7 +52,7 @@ pub(super) async fn read(
 ) -> io::Result<Vec<u8>> {
     let mut answer = Vec::with_capacity(1024);
     while answer.len() < limit {
-        let patience = match Answer::read(&answer).map(|read| read.end) {
+        let patience = match RawResponse::read(&answer).map(|read| read.end) {
             Some(_) if bodiless => break,
             Some(End::Here) => break,
             Some(End::Connection) if mode == ReadMode::Status => QUIET,
@@ -61,7 +61,8 @@ pub(super) async fn read(
         let Ok(read) = tokio::time::timeout(patience, stream.read_buf(&mut answer)).await else { break };
         match read {
             Ok(0) => {
-                let cut = mode == ReadMode::Whole && Answer::read(&answer).is_some_and(|read| read.end == End::Later);
+                let cut =
+                    mode == ReadMode::Whole && RawResponse::read(&answer).is_some_and(|read| read.end == End::Later);
                 return if cut { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(answer) };
             }
             Ok(_) => {}
@@ -73,9 +74,9 @@ pub(super) async fn read(
     Ok(answer)
 }
 
-impl<'a> Answer<'a> {
+impl<'a> RawResponse<'a> {
     /// Reads what has come. Interim answers are passed over. `None`: the headers have not come whole.
-    pub(super) fn read(mut bytes: &'a [u8]) -> Option<Answer<'a>> {
+    pub(super) fn read(mut bytes: &'a [u8]) -> Option<RawResponse<'a>> {
         loop {
             let at = bytes.windows(4).position(|end| end == b"\r\n\r\n")?;
             let (head, rest) = (String::from_utf8_lossy(&bytes[..at]), &bytes[at + 4..]);
@@ -97,7 +98,7 @@ impl<'a> Answer<'a> {
                 Some(_) => (Cow::Borrowed(rest), End::Later),
                 None => (Cow::Borrowed(rest), End::Connection),
             };
-            return Some(Answer { head, code, body, end });
+            return Some(RawResponse { head, code, body, end });
         }
     }
 }
@@ -140,7 +141,7 @@ mod tests {
     /// Shows when no more is waited for: as soon as the whole answer is there, and never before.
     #[test]
     fn complete() {
-        let end = |answer: &[u8]| Answer::read(answer).map(|read| read.end);
+        let end = |answer: &[u8]| RawResponse::read(answer).map(|read| read.end);
         for whole in [
             "HTTP/1.1 200 OK\r\ncontent-LENGTH: 2\r\nA: b\r\n\r\nok",
             "HTTP/1.1 204 No Content\r\n\r\n",

@@ -4,7 +4,7 @@
 
 mod answer;
 
-use answer::Answer;
+use answer::RawResponse;
 pub use answer::ReadMode;
 use http::{HeaderName, HeaderValue};
 use regrow_http::Response;
@@ -88,7 +88,7 @@ async fn exchange(
 }
 
 fn response(answer: &[u8]) -> Result<Response, String> {
-    let (head, code, body) = match Answer::read(answer) {
+    let (head, code, body) = match RawResponse::read(answer) {
         Some(read) => (read.head, read.code, read.body.into_owned()),
         // Its connection ended within its headers, or it is no HTTP.
         None => {

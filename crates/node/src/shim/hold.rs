@@ -6,7 +6,7 @@ use super::line::{self, Splitter, Tail};
 use crate::clock::now;
 use crate::durable::Reserved;
 use crate::error::{error, io_error};
-use crate::provider::process::record::{Answer, Ended, Folder, Launch, Order, State};
+use crate::provider::process::record::{Ended, Folder, Launch, Order, ShimResponse, State};
 
 use crate::secrets::Mask;
 use regrow_model::limits;
@@ -54,8 +54,8 @@ pub(super) fn hold() -> ExitCode {
     drop(text);
     let begun = Holder::begin(&order);
     let answer = match &begun {
-        Ok(holder) => Answer::Started(holder.state.clone()),
-        Err(refused) => Answer::Failed(refused.clone()),
+        Ok(holder) => ShimResponse::Started(holder.state.clone()),
+        Err(refused) => ShimResponse::Failed(refused.clone()),
     };
     // An agent that is gone by now reads state.json when it comes back.
     let _ = serde_json::to_vec(&answer).map(|answer| agent.write_all(&answer));

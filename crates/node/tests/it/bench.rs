@@ -3,7 +3,7 @@
 use regrow_model::process::{Exit, LogKeep, Process, ProcessId};
 use regrow_model::spec::Limits;
 use regrow_model::{Action, Handle, InstanceId, Observation, Outcome, Workload};
-use regrow_node::{ShimCommand, World};
+use regrow_node::{LocalNode, ShimCommand};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_secs(20);
 /// A data folder, and a world in it that can die and come back.
 pub(crate) struct Bench {
     folder: TempDir,
-    world: Option<World>,
+    world: Option<LocalNode>,
     pub(crate) sees: mpsc::Receiver<Observation>,
 }
 
@@ -32,7 +32,7 @@ impl Bench {
         Bench { folder, world: Some(world), sees }
     }
 
-    pub(crate) fn world(&self) -> &World {
+    pub(crate) fn world(&self) -> &LocalNode {
         self.world.as_ref().expect("an open world")
     }
 
@@ -138,11 +138,11 @@ impl Drop for Bench {
     }
 }
 
-fn open(data: &Path) -> (World, mpsc::Receiver<Observation>) {
+fn open(data: &Path) -> (LocalNode, mpsc::Receiver<Observation>) {
     let (seen, sees) = mpsc::channel(1024);
     let deadline = Instant::now() + WAIT_MAX;
     loop {
-        match World::open(data, shim(), Default::default(), seen.clone()) {
+        match LocalNode::open(data, shim(), Default::default(), seen.clone()) {
             Ok(world) => return (world, sees),
             // Tasks of the world before hold it for a moment.
             Err(error) => assert!(Instant::now() < deadline, "{error}"),

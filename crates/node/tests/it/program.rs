@@ -1,7 +1,7 @@
 //! The program that tests run: as `shim …`, and as an agent that can be killed.
 
 use regrow_model::{Action, Workload, process::Process};
-use regrow_node::{ShimCommand, World, shim_main};
+use regrow_node::{LocalNode, ShimCommand, shim_main};
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -25,7 +25,7 @@ fn agent(words: Vec<String>) -> ExitCode {
         let program = std::env::current_exe().expect("a path");
         let (seen, mut sees) = tokio::sync::mpsc::channel(16);
         let shim = ShimCommand { program, arguments: vec!["shim".to_owned()] };
-        let world = World::open(&PathBuf::from(data), shim, Default::default(), seen).expect("a world");
+        let world = LocalNode::open(&PathBuf::from(data), shim, Default::default(), seen).expect("a world");
         let start = Action::Start {
             instance: instance.parse().expect("an instance"),
             incarnation: incarnation.parse().expect("a number"),

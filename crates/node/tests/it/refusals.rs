@@ -129,7 +129,8 @@ async fn lives_go_one_way() {
 async fn one_agent_a_folder() {
     let bench = Bench::new();
     let (seen, _sees) = tokio::sync::mpsc::channel(1);
-    let refused = regrow_node::World::open(&bench.data(), crate::bench::shim(), Default::default(), seen).unwrap_err();
+    let refused =
+        regrow_node::LocalNode::open(&bench.data(), crate::bench::shim(), Default::default(), seen).unwrap_err();
     assert_eq!(refused.kind, WorldErrorKind::Refused);
     assert!(refused.text.starts_with("another agent has the data folder"), "{refused}");
 }

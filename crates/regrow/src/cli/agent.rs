@@ -1,6 +1,6 @@
 use clap::Args;
 use regrow_agent::config::Flags;
-use regrow_agent::{Ending, has_service_manager};
+use regrow_agent::{StopReason, has_service_manager};
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::target::Target;
@@ -34,9 +34,9 @@ impl Agent {
         let settings = self.flags.settle(data_folder(target.data.as_deref(), true))?;
         let runtime = crate::features::start_agent(settings).await?;
         let end = match runtime.run(false).await? {
-            Ending::Halted => "All instances and the agent have stopped.",
-            Ending::Removed => "This node has left the cluster. Nothing runs here any more.",
-            Ending::Left => {
+            StopReason::Halted => "All instances and the agent have stopped.",
+            StopReason::Removed => "This node has left the cluster. Nothing runs here any more.",
+            StopReason::Left => {
                 say("The agent has stopped. Its instances keep running.");
                 return Ok(());
             }

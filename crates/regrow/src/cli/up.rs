@@ -1,7 +1,7 @@
 use super::replace_cluster::ReplaceCluster;
 use crate::cli;
 use clap::Args;
-use regrow_agent::Ending;
+use regrow_agent::StopReason;
 use regrow_agent::config::Flags;
 use regrow_api::AgentError;
 use regrow_client::bundle;
@@ -72,9 +72,9 @@ impl Up {
         let ending = runtime.run(true).await;
         shown.abort();
         match ending? {
-            Ending::Halted => say("All instances and the agent have stopped."),
-            Ending::Removed => say("This node has left the cluster. Nothing runs here any more."),
-            Ending::Left => say("The remaining instances keep running. The next `regrow up` takes them over."),
+            StopReason::Halted => say("All instances and the agent have stopped."),
+            StopReason::Removed => say("This node has left the cluster. Nothing runs here any more."),
+            StopReason::Left => say("The remaining instances keep running. The next `regrow up` takes them over."),
         }
         Ok(())
     }

@@ -4,7 +4,7 @@
 use super::super::context::{Context, Member};
 use super::super::error::hint;
 use super::super::glob;
-use super::value::{Answer, CALL_STEPS, all, fault, from_json, int, list, map, paid, string, text};
+use super::value::{CALL_STEPS, CallResult, all, fault, from_json, int, list, map, paid, string, text};
 use super::{lookup, text, time};
 use gotmpl::{FuncMap, Value};
 use std::collections::BTreeMap;
@@ -140,7 +140,7 @@ fn arity(fewest: usize, most: usize) -> String {
     }
 }
 
-fn call(context: &Context, name: &str, args: &[Value]) -> Answer {
+fn call(context: &Context, name: &str, args: &[Value]) -> CallResult {
     let string = |at: usize| string(args, at);
     let int = |at: usize| int(args, at);
     Ok(match name {
@@ -216,7 +216,7 @@ fn call(context: &Context, name: &str, args: &[Value]) -> Answer {
     })
 }
 
-fn sorted(list: &[Value], length: impl Fn(&Value) -> Option<usize>) -> Answer {
+fn sorted(list: &[Value], length: impl Fn(&Value) -> Option<usize>) -> CallResult {
     if list.iter().any(|value| length(value).is_none()) {
         return Err("an element has no length to sort by".to_owned());
     }

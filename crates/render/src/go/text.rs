@@ -1,7 +1,7 @@
 //! Functions that make text of text, and the engine's own ones with a bound on what they build.
 
 use super::super::context::Context;
-use super::value::{Answer, CALL_STEPS, Called, all, fault, from_json, int, list, paid, printed, string, text};
+use super::value::{CALL_STEPS, CallResult, Called, all, fault, from_json, int, list, paid, printed, string, text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use gotmpl::{FuncMap, Template, TemplateError, Value};
@@ -14,7 +14,7 @@ const PRINT_ARGUMENTS_MAX: usize = 64;
 const PRINT_WIDTH_MAX: u64 = 1 << 16;
 
 /// confd's functions on text.
-pub(super) fn call(context: &Context, name: &str, args: &[Value]) -> Answer {
+pub(super) fn call(context: &Context, name: &str, args: &[Value]) -> CallResult {
     let string = |at: usize| string(args, at);
     let build = |bytes: usize| context.budget.build(bytes as u64);
     Ok(match name {

@@ -11,7 +11,7 @@ pub(super) const CALL_STEPS: u64 = 10;
 /// The engine's result type, for functions that it calls itself.
 pub(super) type Called = gotmpl::Result<Value>;
 
-pub(super) type Answer = Result<Value, String>;
+pub(super) type CallResult = Result<Value, String>;
 
 pub(super) fn fault(message: String) -> TemplateError {
     TemplateError::Exec(message)
@@ -61,7 +61,7 @@ pub(super) fn from_json(value: &serde_json::Value) -> Value {
 }
 
 /// A value that was built here, paid for by what printing it takes: maps that hold maps twice grow fast.
-pub(super) fn paid(context: &Context, value: Value) -> Answer {
+pub(super) fn paid(context: &Context, value: Value) -> CallResult {
     context.budget.build(printed(&value))?;
     Ok(value)
 }

@@ -4,7 +4,7 @@ use super::Truth;
 use crate::spec_generator::name;
 use regrow_model::Time;
 use regrow_model::spec::NotifyTarget;
-use regrow_notify::decide::{Facts, Ledger, Readings};
+use regrow_notify::decide::{ClusterState, Ledger, Readings};
 use std::time::Duration;
 
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
@@ -28,7 +28,7 @@ impl Pager {
     pub(crate) fn look(&mut self, truth: Truth<'_>, is_cut_off: bool) -> Result<(), String> {
         let (view, now, cluster, web) = (truth.store.truth(), truth.now, &name("shop"), name("web"));
         let readings = &Readings::default();
-        self.ledger.observe(&self.target, &Facts { cluster, view, held: &[], events: &[], readings, now });
+        self.ledger.observe(&self.target, &ClusterState { cluster, view, held: &[], events: &[], readings, now });
 
         let is_wanted = view.halt.is_none() && view.groups.get(&web).is_some_and(|group| group.spec.size > 0);
         let serves = truth.world.processes().iter().any(|it| it.instance.group == web && it.is_healthy(now));

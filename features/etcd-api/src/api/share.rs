@@ -13,7 +13,7 @@ use regrow_store::limits::REQUEST_BYTES_MAX;
 use tokio::sync::OwnedSemaphorePermit;
 
 use regrow_api::access::RequestContext;
-use regrow_api::access::share::{Claim, Lane};
+use regrow_api::access::share::{Claim, CostClass};
 use regrow_api::access::unread::Unread;
 
 /// The lanes that the responses to one caller pass through.
@@ -27,7 +27,8 @@ pub(super) struct Share {
 impl Share {
     /// `None`: the caller has no share.
     pub(super) fn of(context: &RequestContext) -> Option<Share> {
-        let (keys, ranges) = (Claim::new(context, Lane::KeyResponse)?, Claim::new(context, Lane::RangeResponse)?);
+        let (keys, ranges) =
+            (Claim::new(context, CostClass::KeyResponse)?, Claim::new(context, CostClass::RangeResponse)?);
         Some(Share { keys, ranges, unread: Unread::of(context)? })
     }
 

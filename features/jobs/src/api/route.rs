@@ -31,7 +31,7 @@ pub(super) struct Operation {
     pub(super) query: Option<Shape>,
     pub(super) headers: Vec<Header>,
     pub(super) body: Option<Body>,
-    pub(super) answers: Vec<Answer>,
+    pub(super) answers: Vec<SuccessResponse>,
     /// Further ones than those of every route.
     pub(super) refusals: &'static [RefusalKind],
     /// Whether requests need a signature and no credentials.
@@ -64,7 +64,7 @@ pub(super) struct Body {
 }
 
 /// The response to a request that succeeded.
-pub(super) struct Answer {
+pub(super) struct SuccessResponse {
     pub(super) status: StatusCode,
     /// The media type.
     pub(super) kind: &'static str,
@@ -114,7 +114,7 @@ impl Route {
 
     /// For a handler that makes its response itself.
     pub(super) fn answers(mut self, status: StatusCode, kind: &'static str, shape: Shape) -> Route {
-        self.operation.answers.push(Answer { status, kind, shape });
+        self.operation.answers.push(SuccessResponse { status, kind, shape });
         self
     }
 
@@ -228,13 +228,13 @@ impl DescribeResponse for Result<Response, Refusal> {}
 impl<T: JsonSchema> DescribeResponse for Answered<T> {
     fn describe(operation: &mut Operation) {
         let shape = Shape::Of(SchemaGenerator::subschema_for::<T>);
-        operation.answers.push(Answer { status: StatusCode::OK, kind: JSON, shape });
+        operation.answers.push(SuccessResponse { status: StatusCode::OK, kind: JSON, shape });
     }
 }
 
 impl DescribeResponse for Result<String, Refusal> {
     fn describe(operation: &mut Operation) {
         let shape = Shape::Of(SchemaGenerator::subschema_for::<String>);
-        operation.answers.push(Answer { status: StatusCode::OK, kind: "text/plain", shape });
+        operation.answers.push(SuccessResponse { status: StatusCode::OK, kind: "text/plain", shape });
     }
 }

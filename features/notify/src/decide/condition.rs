@@ -1,7 +1,7 @@
 //! Problems that are states and not events, and whether the problem of an incident still exists.
 
 use super::signal::Signal;
-use super::{Facts, Incident, outage};
+use super::{ClusterState, Incident, outage};
 use regrow_control::doctor::resources::Capacity;
 use regrow_control::features::deploy::Deploy;
 use regrow_control::features::pool;
@@ -28,8 +28,8 @@ pub(super) enum Condition {
     Expired,
 }
 
-pub(super) fn of(incident: &Incident, facts: &Facts<'_>) -> Condition {
-    let (Facts { view, readings, now, .. }, Ref { kind, name }) = (facts, &incident.object);
+pub(super) fn of(incident: &Incident, facts: &ClusterState<'_>) -> Condition {
+    let (ClusterState { view, readings, now, .. }, Ref { kind, name }) = (facts, &incident.object);
     let is_present = match incident.topic {
         Topic::NodeLost => view.is_unreachable(name),
         Topic::DiskFull if *kind == Kind::Cluster => readings.is_store_full.unwrap_or(true),
@@ -46,7 +46,7 @@ pub(super) fn of(incident: &Incident, facts: &Facts<'_>) -> Condition {
 }
 
 /// The full disks, or else a store that has reached its quota.
-pub(super) fn full_disks(facts: &Facts<'_>) -> Vec<Signal> {
+pub(super) fn full_disks(facts: &ClusterState<'_>) -> Vec<Signal> {
     let signal = |kind, name, text| Signal::new(Topic::DiskFull, Ref::new(kind, name), text, facts.now);
     let mut signals = Vec::new();
     for (node, disk) in &facts.readings.disks {
@@ -66,7 +66,7 @@ pub(super) fn full_disks(facts: &Facts<'_>) -> Vec<Signal> {
 }
 
 /// The first change that a safety limit holds back.
-pub(super) fn held<'a>(facts: &Facts<'a>) -> Option<&'a Held> {
+pub(super) fn held<'a>(facts: &ClusterState<'a>) -> Option<&'a Held> {
     facts.held.iter().find(|held| match held.rule {
         Rule::Freeze | Rule::Budget | Rule::MinHealthy | Rule::UnknownRecord => true,
         Rule::Placement | Rule::Data => !facts.view.members.keys().any(|node| facts.view.is_unreachable(node)),

@@ -41,7 +41,7 @@ pub struct Ledger {
 }
 
 /// The leader's knowledge of the cluster.
-pub struct Facts<'a> {
+pub struct ClusterState<'a> {
     /// The cluster's name.
     pub cluster: &'a Name,
     /// The records.
@@ -78,7 +78,7 @@ impl Ledger {
     }
 
     /// Opens, updates and resolves incidents.
-    pub fn observe(&mut self, target: &NotifyTarget, facts: &Facts<'_>) {
+    pub fn observe(&mut self, target: &NotifyTarget, facts: &ClusterState<'_>) {
         self.follow_destination(target);
         let events = facts.events.iter().filter(|(id, _)| self.cursor.advance(id));
         let mut signals: Vec<Signal> = events.map(|(_, event)| Signal::of(event)).collect();
@@ -105,7 +105,7 @@ impl Ledger {
         }
     }
 
-    fn failed_runs(&mut self, facts: &Facts<'_>) -> Vec<Signal> {
+    fn failed_runs(&mut self, facts: &ClusterState<'_>) -> Vec<Signal> {
         self.failed_jobs.retain(|job, _| facts.view.jobs.contains_key(job));
         let mut signals = Vec::new();
         for (job, (at, text)) in &facts.readings.failures {
@@ -117,7 +117,7 @@ impl Ledger {
         signals
     }
 
-    fn held_change(&mut self, facts: &Facts<'_>) -> Option<Signal> {
+    fn held_change(&mut self, facts: &ClusterState<'_>) -> Option<Signal> {
         let before = self.held.take();
         let held = condition::held(facts)?;
         let what = format!("{} waits to {}", held.object, held.what);
@@ -149,7 +149,7 @@ impl Ledger {
         true
     }
 
-    fn resolve(&mut self, after: Duration, facts: &Facts<'_>) {
+    fn resolve(&mut self, after: Duration, facts: &ClusterState<'_>) {
         self.incidents.retain_mut(|incident| {
             if incident.is_resolved {
                 return true;

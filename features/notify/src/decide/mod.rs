@@ -23,7 +23,7 @@ mod tests;
 
 pub use cursor::Cursor;
 pub use delivery::{Delivery, MessageId, Notice, Operation, SendError};
-pub use ledger::{Facts, Ledger};
+pub use ledger::{ClusterState, Ledger};
 pub use outbox::SendFailure;
 pub use readings::Readings;
 

@@ -60,8 +60,10 @@ impl Scene {
         for _ in 0..seconds {
             let held = &self.world.pass(SECOND).held;
             let World { view, events, now, .. } = &self.world;
-            self.ledger
-                .observe(&self.target, &Facts { cluster, view, held, events, readings: &self.readings, now: *now });
+            self.ledger.observe(
+                &self.target,
+                &ClusterState { cluster, view, held, events, readings: &self.readings, now: *now },
+            );
             if let Some(delivery) = self.ledger.prepare(&name("ops"), &self.target, cluster, *now) {
                 self.attempts.push(delivery);
                 self.ledger.settle(self.response.clone(), *now);

@@ -1,7 +1,7 @@
 //! The task of one target: observe, save the intent, send, save the result.
 
 use crate::client::Attempt;
-use crate::decide::{Facts, Ledger, Readings, SendError};
+use crate::decide::{ClusterState, Ledger, Readings, SendError};
 use crate::{LEDGERS, Notifier};
 use regrow_agent::json_key::JsonKey;
 use regrow_agent::{Ticker, events};
@@ -108,7 +108,7 @@ impl TargetTask {
         let (cluster, name, readings) = (self.cluster.clone(), self.name.clone(), self.readings.clone());
         let look = self.notifier.agent.inspect(move |it| {
             let (view, held, readings) = (it.view(), it.held(), &*readings.borrow());
-            let facts = Facts { cluster: &cluster.name, view, held, events: &events, readings, now: now() };
+            let facts = ClusterState { cluster: &cluster.name, view, held, events: &events, readings, now: now() };
             ledger.observe(&cluster.notify[&name], &facts);
             ledger
         });

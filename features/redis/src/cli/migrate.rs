@@ -21,7 +21,7 @@ use super::access::{Access, Compare, Confirmation, redacting};
 use super::failure::{Exit, Failure};
 use super::io::Io;
 use super::migrate_back;
-use super::migrate_request::{self as request, Answer, Request};
+use super::migrate_request::{self as request, Request, Response};
 use super::migrate_show::{Line, audit_shown, special_shown, verdict_shown};
 
 /// Time between attempts to connect to a server.
@@ -353,7 +353,7 @@ async fn work(args: &Args, hand: MigrationHandle, crossing: ReverseSetup, io: &m
             match watch(&hand, io, &mut line, request::wait(&args.state)).await? {
                 Request::CutOver(plan) => break Some(plan),
                 Request::Back(_) | Request::Confirm => {
-                    request::answer(&args.state, &Answer::refused("there was no cut-over yet"))?;
+                    request::answer(&args.state, &Response::refused("there was no cut-over yet"))?;
                 }
             }
         }
@@ -375,7 +375,7 @@ async fn work(args: &Args, hand: MigrationHandle, crossing: ReverseSetup, io: &m
     if !args.once && !args.cut_over {
         let said = done.as_ref().map_err(|error| regrow_sys::error::with_causes(error));
         let said = said.map(|done| (done.cut_over.as_ref(), done.verdict.as_ref()));
-        request::answer(&args.state, &Answer::of("cut over", said))?;
+        request::answer(&args.state, &Response::of("cut over", said))?;
     }
     done
 }

@@ -10,7 +10,7 @@ use crate::replication::Feed;
 use super::failure::{Exit, Failure};
 use super::io::Io;
 use super::migrate::{Args, compare, plan, print_how_to_continue, unique_id, watch};
-use super::migrate_request::{self as request, Answer, Request};
+use super::migrate_request::{self as request, Request, Response};
 use super::migrate_show::{Line, verdict_shown};
 
 #[derive(serde::Serialize)]
@@ -71,11 +71,11 @@ pub(super) async fn run(
     Ok(if outcome.done { Exit::Done } else { Exit::Failed })
 }
 
-fn answer(outcome: &Outcome) -> Answer {
+fn answer(outcome: &Outcome) -> Response {
     if outcome.back {
-        Answer::of("back", Ok((outcome.cut_over.as_ref(), outcome.verdict.as_ref())))
+        Response::of("back", Ok((outcome.cut_over.as_ref(), outcome.verdict.as_ref())))
     } else {
-        Answer {
+        Response {
             done: true,
             paused_ms: None,
             text: "confirmed: writes are no longer copied back to the source".to_owned(),
@@ -99,14 +99,14 @@ async fn work(args: &Args, hand: MigrationHandle, io: &mut Io) -> Result<(Outcom
         match watch(&hand, io, &mut line, request::wait(&args.state)).await? {
             Request::CutOver(_) => {
                 let why = "the cut-over was already made: to switch clients back, use --back; to stop copying writes back, use --confirm";
-                request::answer(&args.state, &Answer::refused(why))?;
+                request::answer(&args.state, &Response::refused(why))?;
             }
             Request::Confirm => return Ok((confirmed, true)),
             Request::Back(plan) => match go_back(args, &hand, &plan, io).await {
                 Ok(outcome) => return Ok((outcome, true)),
                 Err(error) => {
                     let said = Err(regrow_sys::error::with_causes(&error));
-                    request::answer(&args.state, &Answer::of("back", said))?;
+                    request::answer(&args.state, &Response::of("back", said))?;
                     return Err(error);
                 }
             },

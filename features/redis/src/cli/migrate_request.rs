@@ -31,7 +31,7 @@ pub(super) enum Request {
 
 /// The response to a request.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Answer {
+pub(super) struct Response {
     pub(super) done: bool,
     pub(super) paused_ms: Option<u64>,
     pub(super) text: String,
@@ -73,7 +73,7 @@ pub(super) async fn wait(folder: &Path) -> Result<Request, MigrateError> {
     }
 }
 
-impl Answer {
+impl Response {
     /// The request was not carried out.
     pub(super) fn refused(why: impl Into<String>) -> Self {
         Self { done: false, paused_ms: None, text: why.into() }
@@ -102,12 +102,12 @@ impl Answer {
 }
 
 /// Writes the response to a request.
-pub(super) fn answer(folder: &Path, answer: &Answer) -> Result<(), MigrateError> {
+pub(super) fn answer(folder: &Path, answer: &Response) -> Result<(), MigrateError> {
     put(&folder.join(ANSWER), answer)
 }
 
 /// Sends a request to the process that runs the migration, and waits for its response. `None`: there is no such process.
-pub(super) async fn hand_over(folder: &Path, request: &Request) -> Result<Option<Answer>, MigrateError> {
+pub(super) async fn hand_over(folder: &Path, request: &Request) -> Result<Option<Response>, MigrateError> {
     if !running(folder)? {
         return Ok(None);
     }

@@ -13,7 +13,7 @@ use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
 use crate::monitor::{Report, look, metrics};
-use crate::proxy::http::{Answer, read, write};
+use crate::proxy::http::{Response, read, write};
 
 use super::access::Backend;
 use super::failure::{Exit, Failure};
@@ -105,26 +105,26 @@ impl Watch {
 
     async fn serve(&self, mut stream: TcpStream) {
         let answer = match timeout(REQUEST_WITHIN, read(&mut stream)).await {
-            Ok(Ok(request)) if request.method != "GET" => Answer::error(405, "only GET is allowed"),
+            Ok(Ok(request)) if request.method != "GET" => Response::error(405, "only GET is allowed"),
             Ok(Ok(request)) => self.answer(&request.path).await,
-            Ok(Err(error)) => Answer::error(400, &error.to_string()),
-            Err(_) => Answer::error(408, "the request took too long"),
+            Ok(Err(error)) => Response::error(400, &error.to_string()),
+            Err(_) => Response::error(408, "the request took too long"),
         };
         // The client may have disconnected.
         let _ = write(&mut stream, &answer).await;
     }
 
-    async fn answer(&self, path: &str) -> Answer {
+    async fn answer(&self, path: &str) -> Response {
         if !["/metrics", "/health", "/report"].contains(&path) {
-            return Answer::error(404, "not found: use /metrics, /health or /report");
+            return Response::error(404, "not found: use /metrics, /health or /report");
         }
         let look = self.look().await;
         match (path, &*look) {
-            ("/metrics", look) => Answer::text(200, metrics(look.as_ref().map_err(String::as_str))),
-            ("/health", Ok(report)) if report.healthy => Answer::text(200, "ok\n"),
-            ("/health", Ok(report)) => Answer::text(503, report.problems.join("\n") + "\n"),
-            (_, Ok(report)) => Answer::json(report),
-            (_, Err(why)) => Answer::error(503, why),
+            ("/metrics", look) => Response::text(200, metrics(look.as_ref().map_err(String::as_str))),
+            ("/health", Ok(report)) if report.healthy => Response::text(200, "ok\n"),
+            ("/health", Ok(report)) => Response::text(503, report.problems.join("\n") + "\n"),
+            (_, Ok(report)) => Response::json(report),
+            (_, Err(why)) => Response::error(503, why),
         }
     }
 }

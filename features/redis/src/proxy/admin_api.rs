@@ -27,7 +27,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::control::{Control, ControlError, Switched};
-use super::http::{Answer, Request, read, write};
+use super::http::{Request, Response, read, write};
 
 /// Requests at the same time; more wait.
 const REQUESTS_MAX: usize = 32;
@@ -85,8 +85,8 @@ async fn serve(
 ) -> io::Result<()> {
     let answer = match timeout(REQUEST_WITHIN, read(&mut stream)).await {
         Ok(Ok(request)) => answer(&request, control, trusted).await,
-        Ok(Err(error)) => Answer::error(400, &error.to_string()),
-        Err(_) => Answer::error(408, "the request did not come in time"),
+        Ok(Err(error)) => Response::error(400, &error.to_string()),
+        Err(_) => Response::error(408, "the request did not come in time"),
     };
     write(&mut stream, &answer).await
 }
@@ -117,16 +117,16 @@ pub(crate) struct PauseResponse {
     pub(crate) held_us: u64,
 }
 
-async fn answer(request: &Request, control: &Arc<Control>, trusted: bool) -> Answer {
+async fn answer(request: &Request, control: &Arc<Control>, trusted: bool) -> Response {
     match (request.method.as_str(), request.path.as_str()) {
         ("GET" | "HEAD", "/health") => match control.health().await {
-            Ok(()) => Answer::text(200, "ok\n"),
-            Err(why) => Answer::text(503, format!("{why}\n")),
+            Ok(()) => Response::text(200, "ok\n"),
+            Err(why) => Response::text(503, format!("{why}\n")),
         },
-        ("GET" | "HEAD", "/metrics") => Answer::text(200, control.metrics_text()),
-        ("GET" | "HEAD", "/status") => Answer::json(&control.status()),
+        ("GET" | "HEAD", "/metrics") => Response::text(200, control.metrics_text()),
+        ("GET" | "HEAD", "/status") => Response::json(&control.status()),
         ("POST", "/pause" | "/switch" | "/resume") if !trusted => {
-            Answer::error(403, "changes are made through the Unix socket (--admin) only")
+            Response::error(403, "changes are made through the Unix socket (--admin) only")
         }
         ("POST", path @ ("/pause" | "/switch" | "/resume")) => {
             let asked: ControlRequest = if request.body.is_empty() {
@@ -136,7 +136,7 @@ async fn answer(request: &Request, control: &Arc<Control>, trusted: bool) -> Ans
                     Ok(asked) => asked,
                     // The body is not repeated: a password may be in it.
                     Err(error) => {
-                        return Answer::error(
+                        return Response::error(
                             400,
                             &format!(
                                 "the body is not what is wanted at line {}, column {}",
@@ -156,21 +156,22 @@ async fn answer(request: &Request, control: &Arc<Control>, trusted: bool) -> Ans
                         ControlError::Paused | ControlError::NotPaused => 409,
                         ControlError::Gone => 500,
                     };
-                    Answer::error(code, &with_causes(&error))
+                    Response::error(code, &with_causes(&error))
                 }
             }
         }
         (_, "/health" | "/metrics" | "/status" | "/pause" | "/switch" | "/resume") => {
-            Answer::error(405, "GET looks, POST changes")
+            Response::error(405, "GET looks, POST changes")
         }
-        _ => Answer::error(404, "there are /health, /metrics, /status, /pause, /switch and /resume"),
+        _ => Response::error(404, "there are /health, /metrics, /status, /pause, /switch and /resume"),
     }
 }
 
-async fn carry_out(path: &str, asked: ControlRequest, control: &Arc<Control>) -> Result<Answer, ControlError> {
+async fn carry_out(path: &str, asked: ControlRequest, control: &Arc<Control>) -> Result<Response, ControlError> {
     let drain = asked.drain_ms.map_or(DRAIN, Duration::from_millis);
-    let held =
-        |held: Duration| Answer::json(&PauseResponse { held_us: u64::try_from(held.as_micros()).unwrap_or(u64::MAX) });
+    let held = |held: Duration| {
+        Response::json(&PauseResponse { held_us: u64::try_from(held.as_micros()).unwrap_or(u64::MAX) })
+    };
     match path {
         "/pause" => {
             let longest = asked.longest_ms.map_or(control.limits().pause_max, Duration::from_millis);
@@ -180,8 +181,8 @@ async fn carry_out(path: &str, asked: ControlRequest, control: &Arc<Control>) ->
         _ => {
             let mut url: Url = match asked.to.as_deref().map(str::parse) {
                 Some(Ok(url)) => url,
-                Some(Err(error)) => return Ok(Answer::error(400, &format!("to: {error}"))),
-                None => return Ok(Answer::error(400, "to: the URL of the new backend is missing")),
+                Some(Err(error)) => return Ok(Response::error(400, &format!("to: {error}"))),
+                None => return Ok(Response::error(400, "to: the URL of the new backend is missing")),
             };
             url.credentials.user = asked.user.or(url.credentials.user);
             url.credentials.password = asked.password.map(Secret::new).or(url.credentials.password);
@@ -190,9 +191,9 @@ async fn carry_out(path: &str, asked: ControlRequest, control: &Arc<Control>) ->
             if asked.paused {
                 let info = control.inspect(&url).await?;
                 control.change(info).await?;
-                return Ok(Answer::json(&Switched { to: url.to_string(), paused_us: 0 }));
+                return Ok(Response::json(&Switched { to: url.to_string(), paused_us: 0 }));
             }
-            Ok(Answer::json(&control.switch(&url, drain).await?))
+            Ok(Response::json(&control.switch(&url, drain).await?))
         }
     }
 }

@@ -15,13 +15,13 @@ pub(crate) struct Request {
 }
 
 /// An answer.
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) code: u16,
     pub(crate) kind: &'static str,
     pub(crate) body: String,
 }
 
-impl Answer {
+impl Response {
     pub(crate) fn text(code: u16, body: impl Into<String>) -> Self {
         Self { code, kind: "text/plain; version=0.0.4; charset=utf-8", body: body.into() }
     }
@@ -83,7 +83,7 @@ pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Re
 }
 
 /// Writes an answer and ends the connection.
-pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Result<()> {
+pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), answer: &Response) -> io::Result<()> {
     let reason = match answer.code {
         200 => "OK",
         400 => "Bad Request",

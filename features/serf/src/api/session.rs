@@ -93,7 +93,7 @@ struct Session {
 }
 
 /// The body of a response, or an error.
-type Answer = Result<Option<Writer>, String>;
+type RpcResult = Result<Option<Writer>, String>;
 
 impl Session {
     async fn read(&mut self, mut reader: OwnedReadHalf) -> Result<(), SessionError> {
@@ -195,7 +195,7 @@ impl Session {
         let _ = self.records.send(writer.finish()).await;
     }
 
-    async fn reply(&self, seq: u64, answer: Answer) {
+    async fn reply(&self, seq: u64, answer: RpcResult) {
         let writer = match answer {
             Ok(None) => body::header(seq, ""),
             Ok(Some(follows)) => {
@@ -208,7 +208,7 @@ impl Session {
         self.send(writer).await;
     }
 
-    async fn answer(&mut self, request: Request) -> Answer {
+    async fn answer(&mut self, request: Request) -> RpcResult {
         let membership = self.api.membership.clone();
         let text = |error: MembershipError| error.to_string();
         let mut writer = Writer::new();

@@ -5,7 +5,7 @@ use crate::features::registry::{self, Endpoint};
 use regrow_model::action::File;
 use regrow_model::observed::Inputs;
 use regrow_model::{Digest, Entry, Name, Revision, View, desired};
-use regrow_render::{Member, RenderError, World};
+use regrow_render::{Member, RenderError, TemplateData};
 use std::sync::Arc;
 
 /// A rendered set.
@@ -38,7 +38,7 @@ pub(super) struct Failure {
 
 /// Renders with a world that is shared between templates.
 pub(super) fn render_with(
-    world: &Arc<World>,
+    world: &Arc<TemplateData>,
     view: &View,
     template: &Entry<desired::Template>,
     folders: &Folders,
@@ -52,14 +52,14 @@ pub(super) fn render_with(
 }
 
 /// The data that all templates of a node read.
-pub(super) fn world(view: &View, node: &Name) -> World {
-    World::new(view, node, |name| {
+pub(super) fn world(view: &View, node: &Name) -> TemplateData {
+    TemplateData::new(view, node, |name| {
         registry::registered(view, name.as_str()).filter(Endpoint::is_in_rotation).map(member)
     })
 }
 
-/// See [`World::keeping`].
-pub(super) fn keeping(world: World, view: &View, name: &Name, since: Revision) -> World {
+/// See [`TemplateData::keeping`].
+pub(super) fn keeping(world: TemplateData, view: &View, name: &Name, since: Revision) -> TemplateData {
     // Nothing says when a registered endpoint has left the rotation. So all stay, or only the healthy ones.
     let is_empty = registry::in_rotation(view, name) == 0;
     let registered = registry::registered(view, name.as_str()).filter(|it| is_empty || it.is_in_rotation());

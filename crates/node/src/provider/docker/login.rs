@@ -50,7 +50,7 @@ struct Auth {
 /// The response of a credential helper.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Answer {
+struct HelperResponse {
     username: String,
     secret: String,
 }
@@ -129,7 +129,7 @@ async fn ask(helper: &str, registry: &str) -> Result<Option<DockerCredentials>, 
         Err(_) => return Err(format!("{program}, which keeps the logins, has not answered within {HELPER_MAX:?}")),
     };
     // It fails when it has none for this registry.
-    let Ok(answer) = serde_json::from_slice::<Answer>(&output.stdout) else { return Ok(None) };
+    let Ok(answer) = serde_json::from_slice::<HelperResponse>(&output.stdout) else { return Ok(None) };
     Ok(Some(match answer.username.as_str() {
         "<token>" => with_token(&answer.secret),
         user => with_password(user, &answer.secret),

@@ -167,7 +167,7 @@ pub(crate) struct Order {
 
 /// A shim's response, as one line of JSON. No response means that the shim itself failed.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Answer {
+pub(crate) enum ShimResponse {
     /// The program runs.
     Started(State),
     /// It does not, and nothing is left.

@@ -1,6 +1,6 @@
 //! Starting an instance: port, shim, program.
 
-use super::record::{Answer, Folder, Order, State};
+use super::record::{Folder, Order, ShimResponse, State};
 use super::stop::{StopMethod, stop};
 use super::{Instances, watch};
 use crate::error::{error, failed, io_error};
@@ -128,8 +128,8 @@ impl Instances {
         };
         match tokio::time::timeout(START_WAIT_MAX, talk).await {
             Ok(Ok(answer)) => match serde_json::from_slice(&answer) {
-                Ok(Answer::Started(state)) => Ok(state),
-                Ok(Answer::Failed(refused)) => Err(refused),
+                Ok(ShimResponse::Started(state)) => Ok(state),
+                Ok(ShimResponse::Failed(refused)) => Err(refused),
                 Err(_) => {
                     let log = self.folder(instance).shim_log();
                     let text = format!(

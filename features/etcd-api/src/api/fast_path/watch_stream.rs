@@ -17,7 +17,7 @@ use tonic::Status;
 
 use crate::api::EtcdApi;
 use crate::api::limits::MESSAGE_BYTES_MAX;
-use crate::api::watch::{self, Answer};
+use crate::api::watch::{self, WatchResult};
 use regrow_api::http::Call;
 use regrow_api::http::grpc::{Messages, decoded, encode};
 use regrow_api::http::response::send_data;
@@ -40,7 +40,7 @@ pub(super) async fn answer(api: Arc<EtcdApi>, call: Call) {
     let _ = send(answers, respond).await;
 }
 
-async fn send(mut answers: BoxStream<'static, Answer>, mut respond: SendResponse<Bytes>) -> Result<(), h2::Error> {
+async fn send(mut answers: BoxStream<'static, WatchResult>, mut respond: SendResponse<Bytes>) -> Result<(), h2::Error> {
     let mut response = Response::new(());
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     let mut stream = respond.send_response(response, false)?;
@@ -65,10 +65,10 @@ async fn send(mut answers: BoxStream<'static, Answer>, mut respond: SendResponse
 
 /// The next answer; `None` when the client has gone.
 fn next(
-    answers: &mut BoxStream<'static, Answer>,
+    answers: &mut BoxStream<'static, WatchResult>,
     stream: &mut SendStream<Bytes>,
     context: &mut Context<'_>,
-) -> Poll<Option<Answer>> {
+) -> Poll<Option<WatchResult>> {
     match stream.poll_reset(context) {
         Poll::Ready(_) => Poll::Ready(None),
         Poll::Pending => answers.poll_next_unpin(context),

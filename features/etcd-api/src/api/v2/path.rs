@@ -22,7 +22,7 @@ pub(super) struct Path(Bytes);
 
 /// The node that a key belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Seen {
+pub(super) enum KeyKind {
     /// The key of a file.
     File(Path),
     /// The marker of a directory.
@@ -57,7 +57,7 @@ impl Path {
     }
 
     /// The node of a key, if it is visible.
-    pub(super) fn of(key: &Bytes) -> Option<Seen> {
+    pub(super) fn of(key: &Bytes) -> Option<KeyKind> {
         let name = match key.strip_suffix(b"/") {
             Some(name) if !name.is_empty() => key.slice(..name.len()),
             _ => key.clone(),
@@ -75,8 +75,8 @@ impl Path {
         }
         match (depth, name.len() == key.len()) {
             (0, _) => None,
-            (_, true) => Some(Seen::File(Self(name))),
-            (_, false) => Some(Seen::Marker(Self(name))),
+            (_, true) => Some(KeyKind::File(Self(name))),
+            (_, false) => Some(KeyKind::Marker(Self(name))),
         }
     }
 
@@ -182,8 +182,8 @@ mod tests {
     fn keys_stand_for_nodes() {
         let of = |key: &str| Path::of(&Bytes::copy_from_slice(key.as_bytes()));
         for name in ["/a", "/a/b", "/_a/b c"] {
-            assert_eq!(of(name), Some(Seen::File(path(name))));
-            assert_eq!(of(&format!("{name}/")), Some(Seen::Marker(path(name))));
+            assert_eq!(of(name), Some(KeyKind::File(path(name))));
+            assert_eq!(of(&format!("{name}/")), Some(KeyKind::Marker(path(name))));
             assert_eq!((path(name).key(), path(name).marker()), (name.to_owned().into(), format!("{name}/").into()));
         }
         let deep = "/a".repeat(DEPTH_MAX + 1);

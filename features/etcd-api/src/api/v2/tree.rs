@@ -7,7 +7,7 @@ use regrow_store::{KeyValue, LeaseId};
 
 use super::{
     node::{Life, Node},
-    path::{Path, Seen},
+    path::{KeyKind, Path},
 };
 
 /// A directory under construction.
@@ -49,8 +49,8 @@ impl Tree {
     /// Returns the next key to read, if the keys before it are not needed.
     pub(super) fn add(&mut self, kv: KeyValue) -> Option<Bytes> {
         let (path, is_marker) = match Path::of(&kv.key) {
-            Some(Seen::File(path)) => (path, false),
-            Some(Seen::Marker(path)) => (path, true),
+            Some(KeyKind::File(path)) => (path, false),
+            Some(KeyKind::Marker(path)) => (path, true),
             None => return None,
         };
         let parts = self.path.parts_to(&path);

@@ -19,7 +19,7 @@ use super::{
     Shared,
     error::{Code, Refused},
     node::{Action, Event, Node},
-    path::{Path, Seen},
+    path::{KeyKind, Path},
     read::own_life,
     recent_writes::Entry,
     request::Wait,
@@ -139,8 +139,8 @@ impl Teller {
 
     fn change(&self, event: &regrow_store::Event) -> Option<Change> {
         let (path, is_marker) = match Path::of(&event.kv.key)? {
-            Seen::File(path) => (path, false),
-            Seen::Marker(path) => (path, true),
+            KeyKind::File(path) => (path, false),
+            KeyKind::Marker(path) => (path, true),
         };
         let is_beneath = self.wait.recursive && self.wait.path.is_above(&path);
         (path == self.wait.path || is_beneath).then(|| Change { path, is_marker, event: event.clone() })

@@ -30,14 +30,14 @@ use progress::Progress;
 use split::split;
 use watcher::{Update, WatchControl, updates};
 
-pub(super) type Answer = Result<pb::WatchResponse, Status>;
+pub(super) type WatchResult = Result<pb::WatchResponse, Status>;
 
 /// The id in an answer that is about no watch: one that could not be created, or progress of all.
 const NO_WATCH: i64 = -1;
 
 #[async_trait]
 impl pb::watch_server::Watch for EtcdApi {
-    type WatchStream = BoxStream<'static, Answer>;
+    type WatchStream = BoxStream<'static, WatchResult>;
 
     async fn watch(
         &self,
@@ -48,7 +48,7 @@ impl pb::watch_server::Watch for EtcdApi {
 }
 
 /// The responses on one stream. Its watches end when this is dropped.
-pub(super) fn answers<R>(api: EtcdApi, requests: R) -> BoxStream<'static, Answer>
+pub(super) fn answers<R>(api: EtcdApi, requests: R) -> BoxStream<'static, WatchResult>
 where
     R: Stream<Item = Result<pb::WatchRequest, Status>> + Send + Unpin + 'static,
 {
@@ -114,7 +114,10 @@ impl Session {
     }
 
     /// The next response. A client that has closed its side of the stream still gets updates, as in etcd.
-    async fn next(&mut self, requests: &mut (impl Stream<Item = Result<pb::WatchRequest, Status>> + Unpin)) -> Answer {
+    async fn next(
+        &mut self,
+        requests: &mut (impl Stream<Item = Result<pb::WatchRequest, Status>> + Unpin),
+    ) -> WatchResult {
         loop {
             if let Some(answer) = self.ready.pop_front() {
                 return Ok(answer);

@@ -9,7 +9,7 @@ use crate::features::template::set::{Failure, RenderedSet, keeping, render_with,
 use regrow_model::observed::{Inputs, Rendered, Stage};
 use regrow_model::plan::Rule;
 use regrow_model::{Name, Plan};
-use regrow_render::World;
+use regrow_render::TemplateData;
 use regrow_render::reads::Reads;
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ impl Step<'_> {
             let world = self.world.get_or_init(|| Arc::new(world(self.view, self.node)));
             return render_with(world, self.view, self.template, self.folders);
         };
-        let keep = |world: World, service: &Name| keeping(world, self.view, service, loaded.services[service]);
+        let keep = |world: TemplateData, service: &Name| keeping(world, self.view, service, loaded.services[service]);
         let world = Arc::new(kept.iter().fold(world(self.view, self.node), keep));
         let mut set = render_with(&world, self.view, self.template, self.folders)?;
         // So the guard goes on holding them, and a drain goes on waiting.

@@ -14,7 +14,7 @@ use regrow_model::key::{Change as Write, Record};
 use regrow_model::observed::{self, Inputs, Rendered, Stage};
 use regrow_model::plan::Rule;
 use regrow_model::{Action, CauseId, Digest, Entry, Held, Key, Kind, Name, Plan, Planned, Ref, Time, View, desired};
-use regrow_render::World;
+use regrow_render::TemplateData;
 use regrow_render::keys::watched;
 use regrow_render::reads::Reads;
 use std::cell::OnceCell;
@@ -28,7 +28,7 @@ struct Step<'a> {
     template: &'a Entry<desired::Template>,
     status: observed::Template,
     now: Time,
-    world: &'a OnceCell<Arc<World>>,
+    world: &'a OnceCell<Arc<TemplateData>>,
     folders: &'a Folders,
 }
 
