@@ -36,7 +36,7 @@ impl Load {
                 let (mut value, mut beat) = (1, interval(pause));
                 while !stop.load(Ordering::Relaxed) {
                     beat.tick().await;
-                    let put = PutRequest::new(format!("w/{writer}"), value.to_string());
+                    let put = PutRequest::new(format!("load/{writer}"), value.to_string());
                     match store.put(put).await {
                         Ok(_) => {
                             acknowledged[writer].store(value, Ordering::Relaxed);
@@ -93,7 +93,7 @@ impl Load {
         }
         for (writer, acknowledged) in self.acknowledged.iter().enumerate() {
             let last = acknowledged.load(Ordering::Relaxed);
-            let found = number(store, &format!("w/{writer}")).await;
+            let found = number(store, &format!("load/{writer}")).await;
             assert!(found == last || found == last + 1, "writer {writer}: {last} was acknowledged, {found} is there");
         }
         let (count, doubt) = (self.counted.load(Ordering::Relaxed), self.doubtful.load(Ordering::Relaxed));
@@ -127,7 +127,7 @@ pub struct Watcher {
 impl Watcher {
     /// It starts at the first revision.
     pub async fn start(store: &dyn Store) -> Watcher {
-        let mut watch = store.watch(WatchRequest::prefix("w/").from(Revision(1))).await.expect("a watch");
+        let mut watch = store.watch(WatchRequest::prefix("load/").from(Revision(1))).await.expect("a watch");
         let seen: Arc<Mutex<BTreeMap<String, i64>>> = Arc::default();
         let told = seen.clone();
         let task = tokio::spawn(async move {
@@ -151,7 +151,7 @@ impl Watcher {
     /// Waits until it has seen what is there.
     pub async fn catches_up(self, store: &dyn Store) {
         let all = async {
-            for kv in store.range(RangeRequest::prefix("w/")).await.expect("a range").kvs {
+            for kv in store.range(RangeRequest::prefix("load/")).await.expect("a range").kvs {
                 let key = String::from_utf8(kv.key.to_vec()).expect("text");
                 let there = number(store, &key).await;
                 while self.seen.lock().expect("whole").get(&key).copied().unwrap_or(0) < there {
