@@ -493,3 +493,16 @@ fn a_plan_holds_up_nothing_and_shows_no_variable() {
     assert!(plan.try_wait().expect("a child").is_none(), "the plan is still being made");
     plan.kill().and_then(|()| plan.wait()).expect("it ends");
 }
+
+/// The instances passed the old check, which says nothing about the new one.
+#[test]
+fn apply_waits_for_a_changed_check() {
+    let app = group("app", 1, STAY, "    service: app\n    port: PORTS\n");
+    let service = "services: {app: {checks: [{script: ['true'], interval: 500ms, rise: 1, fall: 3}]}}\n";
+    let mut cluster = Cluster::with_spec(&(spec(&[app]) + service));
+    cluster.up_healthy();
+    cluster.ok(&["status", "--wait", "1m"]);
+    cluster.edit("regrow.yaml", "'true'", "'false'");
+    let said = cluster.fails(6, &["apply", "--wait", "8s"]);
+    assert!(said.contains("app-0 is failing"), "{said}");
+}

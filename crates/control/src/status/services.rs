@@ -32,8 +32,11 @@ pub struct EndpointStatus {
     pub state: EndpointState,
     /// Since when.
     pub since: Time,
-    /// What a failing check said.
+    /// The output of a failing check.
     pub reason: Option<String>,
+    /// It is in rotation, but a check that was added or changed since has no result yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unchecked: bool,
 }
 
 /// A registered endpoint.
@@ -103,6 +106,8 @@ pub(crate) fn registered(view: &View) -> BTreeMap<Name, Vec<RegisteredStatus>> {
 
 fn endpoints(view: &View, service: &Name) -> Vec<EndpointStatus> {
     let all = view.endpoints.get(service).into_iter().flatten();
+    let checks = view.services.get(service).into_iter().flat_map(|service| &service.spec.checks);
+    let labels: Vec<String> = checks.filter(|check| !check.is_process()).map(|check| check.label()).collect();
     all.map(|(id, endpoint)| {
         let failing = endpoint.checks.iter().find(|(_, check)| !check.passing);
         EndpointStatus {
@@ -111,6 +116,8 @@ fn endpoints(view: &View, service: &Name) -> Vec<EndpointStatus> {
             state: endpoint.state,
             since: endpoint.since,
             reason: failing.map(|(label, check)| format!("{label}: {}", check.output)),
+            unchecked: endpoint.state == EndpointState::Passing
+                && labels.iter().any(|it| !endpoint.checks.contains_key(it)),
         }
     })
     .collect()

@@ -99,8 +99,9 @@ pub(super) async fn until_healthy(target: &Target, since: Option<Revision>, wait
                 status.revision >= since.unwrap_or_default() && status.groups.iter().all(|group| group.settled);
             let is_healthy = is_settled && matches!(status.health, Overall::Healthy | Overall::Empty);
             let watched: Vec<&GroupStatus> = status.groups.iter().filter(|group| group.watched).collect();
-            if is_healthy && watched.is_empty() {
-                for group in status.groups.iter().filter(|group| group.on_trial) {
+            let is_checked = status.services.iter().flat_map(|service| &service.endpoints).all(|it| !it.unchecked);
+            if is_healthy && is_checked && watched.is_empty() {
+                for group in status.groups.iter().filter(|group| group.on_trial && group.size > 0) {
                     say(format!(
                         "group/{} is healthy. It is still rolled back if it crashes again and again in its first minute.",
                         group.name
@@ -118,7 +119,7 @@ pub(super) async fn until_healthy(target: &Target, since: Option<Revision>, wait
     };
     let ended = tokio::time::timeout(wait, healthy).await;
     ended.unwrap_or_else(|_| {
-        // A limit that is shorter than the watch is no failure, as long as nothing has crashed.
+        // A limit that is shorter than the watch, or than a new check takes, is no failure as long as nothing has failed.
         if is_only_watched {
             return Ok(());
         }
@@ -182,7 +183,8 @@ fn refused(status: &Status) -> Option<String> {
     let refused = status.groups.iter().filter_map(|group| {
         let why = group.refused.as_ref()?;
         let (name, version) = (&group.name, &group.version);
-        Some(format!("version {version} of group {name} failed and was rolled back: {why}"))
+        let hint = format!("`regrow logs {name}` shows the output of its instances");
+        Some(format!("version {version} of group {name} failed and was rolled back: {why}\n  {hint}"))
     });
     let never_ran = status.deploys.iter().filter(|deploy| deploy.commit.is_none() && deploy.state == Progress::Failed);
     let machines = status.machine_groups.iter().filter_map(|group| {

@@ -4,7 +4,7 @@ use regrow_client::bundle;
 use regrow_client::exit::{Failure, say};
 use regrow_client::plan::print_plan;
 use regrow_client::target::Target;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Show what would change and why, without changing it
 ///
@@ -28,7 +28,13 @@ pub(super) struct Plan {
 impl Plan {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
-        let Some(file) = &self.file else { return print_plan(&client.get("/api/plan").await?, self.json) };
+        let Some(file) = &self.file else {
+            print_plan(&client.get("/api/plan").await?, self.json)?;
+            if !self.json && Path::new("regrow.yaml").exists() {
+                say("This is for the spec that was last applied. For your edits, run `regrow plan regrow.yaml`.");
+            }
+            return Ok(());
+        };
         let bundle = bundle::read(file)?;
         print_plan(&client.post("/api/plan", &bundle).await?, self.json)?;
         if let Some(why) = ReplaceCluster::refusal(&client, &bundle, None).await? {
