@@ -16,7 +16,7 @@ fn builds_are_cached_and_see_only_their_inputs() {
 
 #[test]
 fn downloads_follow_redirects_and_proxies() {
-    needs!(SCRIPT, "bwrap");
+    needs!(SCRIPT, "bwrap", "openssl");
     run("downloads.sh", &[]);
 }
 

@@ -9,6 +9,7 @@ use http::header::{CONTENT_LENGTH, LOCATION, RETRY_AFTER};
 use http::{HeaderName, HeaderValue, Method};
 use regrow_sys::error::{causes, reason};
 use std::io::{self, ErrorKind};
+use url::Url;
 
 /// An HTTP request.
 #[derive(Debug)]
@@ -33,6 +34,13 @@ pub struct Error {
     pub why: String,
     /// The server closed the connection during the request.
     pub is_cut_off: bool,
+}
+
+impl Error {
+    pub(crate) fn through(mut self, proxy: Option<&Url>) -> Error {
+        self.why.extend(proxy.map(|url| format!(" (through the proxy {})", proxy::shown(url))));
+        self
+    }
 }
 
 impl From<String> for Error {
@@ -63,30 +71,28 @@ impl From<reqwest::Error> for Error {
 ///
 /// Redirects are not followed: they could take credentials elsewhere.
 pub async fn send(request: Request<'_>, limit: usize) -> Result<Response, Error> {
-    let Some(proxy) = proxy::choose(request.target, |name| std::env::var(name).ok()) else {
-        return exchange(request, None, limit).await;
-    };
-    let result = exchange(request, Some(&proxy.url), limit).await;
-    result.map_err(|error| Error { why: format!("{error} (through the proxy {})", proxy.authority), ..error })
+    let proxy = proxy::choose(request.target, |name| std::env::var(name).ok())?;
+    exchange(request, proxy.as_ref(), limit).await.map_err(|error| error.through(proxy.as_ref()))
 }
 
-/// A client that uses no proxy and repeats no request.
-pub(crate) fn builder(tls: rustls::ClientConfig) -> reqwest::ClientBuilder {
-    let client = reqwest::Client::builder().tls_backend_preconfigured(tls).user_agent("regrow");
-    client.http1_title_case_headers().retry(reqwest::retry::never()).no_proxy()
+/// A client that follows no redirect and repeats no request.
+pub(crate) fn builder(tls: rustls::ClientConfig, proxy: Option<&Url>) -> Result<reqwest::ClientBuilder, Error> {
+    let client =
+        reqwest::Client::builder().tls_backend_preconfigured(tls).user_agent("regrow").http1_title_case_headers();
+    let client = client.redirect(reqwest::redirect::Policy::none()).retry(reqwest::retry::never());
+    Ok(match proxy {
+        Some(url) => client.proxy(reqwest::Proxy::all(url.as_str())?),
+        None => client.no_proxy(),
+    })
 }
 
 async fn exchange(
     Request { target, method, headers, body, tls }: Request<'_>,
-    proxy: Option<&str>,
+    proxy: Option<&Url>,
     limit: usize,
 ) -> Result<Response, Error> {
     let config = if target.is_secure { tls::config(tls).await?.as_ref().clone() } else { tls::none() };
-    let mut client = builder(config).redirect(reqwest::redirect::Policy::none());
-    if let Some(url) = proxy {
-        client = client.proxy(reqwest::Proxy::all(url).map_err(|_| "its URL is not valid".to_owned())?);
-    }
-    let client = client.build()?;
+    let client = builder(config, proxy)?.build()?;
     let method: Method = method.parse().map_err(|_| format!("`{method}` is not a method of HTTP"))?;
     let length = (!body.is_empty() || !method.is_safe()).then(|| (CONTENT_LENGTH, body.len().into()));
     let url = format!("{}://{}{}", if target.is_secure { "https" } else { "http" }, target.authority, target.path);

@@ -10,7 +10,7 @@ pub mod retry_after;
 pub mod target;
 pub mod tls;
 pub mod transfer;
-mod unverified;
+mod verifier;
 
 pub use client::{Error, Request, send};
 pub use response::Response;

@@ -3,26 +3,32 @@
 use crate::target::Target;
 use hyper_util::client::proxy::matcher::Matcher;
 use std::net::IpAddr;
+use url::Url;
 
-/// A proxy.
-pub(crate) struct Proxy {
-    /// Its URL, which may have a password.
-    pub(crate) url: String,
-    /// `HOST:PORT`, for messages.
-    pub(crate) authority: String,
+/// `None`: the target is reached directly. `variable`: reads the environment. The proxy's URL may have a password.
+///
+/// Errors: the variable is no URL. Going around the proxy could break a rule of the network.
+pub(crate) fn choose(target: &Target, variable: impl Fn(&str) -> Option<String>) -> Result<Option<Url>, String> {
+    let read = |name: &str| [name, &name.to_uppercase()].into_iter().filter_map(&variable).find(|it| !it.is_empty());
+    let name = if target.is_secure { "https_proxy" } else { "http_proxy" };
+    let except = read("no_proxy").unwrap_or_default().replace("*.", ".").replace(' ', ",");
+    // Only the exceptions are matched here: this matcher would take a URL that it cannot parse for no proxy.
+    let matcher = Matcher::builder().all("http://proxy").no(&except).build();
+    let is_exception =
+        format!("http://{}", target.authority).parse().is_ok_and(|uri| matcher.intercept(&uri).is_none());
+    let Some(url) = read(name).filter(|_| !is_local(target.host()) && except.trim_matches(',') != "*" && !is_exception)
+    else {
+        return Ok(None);
+    };
+    let url = Url::parse(&if url.contains("://") { url } else { format!("http://{url}") }).ok();
+    let url = url.filter(|url| ["http", "https", "socks4", "socks4a", "socks5", "socks5h"].contains(&url.scheme()));
+    url.map(Some)
+        .ok_or_else(|| format!("the proxy in {name} is not valid: write it as http://[USER:PASSWORD@]HOST:PORT"))
 }
 
-/// `None`: the target is reached directly. `variable`: reads the environment.
-pub(crate) fn choose(target: &Target, variable: impl Fn(&str) -> Option<String>) -> Option<Proxy> {
-    let read = |name: &str| [name, &name.to_uppercase()].into_iter().filter_map(&variable).find(|it| !it.is_empty());
-    let scheme = if target.is_secure { "https" } else { "http" };
-    let (url, except) = (read(&format!("{scheme}_proxy"))?, read("no_proxy").unwrap_or_default());
-    if is_local(target.host()) || except.trim() == "*" {
-        return None;
-    }
-    let uri = format!("{scheme}://{}", target.authority).parse().ok()?;
-    let found = Matcher::builder().all(url.clone()).no(except.replace("*.", ".")).build().intercept(&uri)?;
-    Some(Proxy { url, authority: found.uri().authority()?.to_string() })
+/// `HOST:PORT`, for messages.
+pub(crate) fn shown(proxy: &Url) -> &str {
+    &proxy[url::Position::BeforeHost..url::Position::AfterPort]
 }
 
 /// A proxy would reach its own machine under these addresses. Link-local ones, and EC2's `fd00:ec2::/32`, hand out credentials.
@@ -60,11 +66,18 @@ mod tests {
             ("https://10.9.9.9", &[proxy, ("no_proxy", "*")], None),
             ("https://10.9.9.9", &[proxy, ("no_proxy", "10.0.0.0/8"), ("NO_PROXY", "")], None),
             ("https://a.example", &[proxy, ("no_proxy", "b.example, *.example")], None),
+            ("https://a.example", &[proxy, ("no_proxy", "b.example a.example")], None),
+            ("https://a.example", &[("https_proxy", r"http://DOMAIN\me:a^b|@proxy:3128 ")], Some("proxy:3128")),
+            ("https://a.example", &[("https_proxy", "htp://proxy:3128")], Some("error")),
             ("https://a.example", &[proxy, ("no_proxy", "b.example")], Some("proxy:3128")),
         ] {
             let variable = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
             let found = super::choose(&super::Target::url(url).expect("a URL"), variable);
-            assert_eq!(found.map(|it| it.authority).as_deref(), expect, "{url} {variables:?}");
+            assert_eq!(
+                found.as_ref().map_or(Some("error"), |it| it.as_ref().map(super::shown)),
+                expect,
+                "{url} {variables:?}"
+            );
         }
     }
 }

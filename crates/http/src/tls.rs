@@ -1,7 +1,9 @@
 //! TLS to the server of a request, and the certificate authorities that it is checked against.
 
-use super::unverified::AnyCertificate;
+use super::verifier::Verifier;
 use regrow_sys::tls;
+use regrow_text::pem;
+use rustls::client::WebPkiServerVerifier;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use std::path::{Path, PathBuf};
@@ -72,7 +74,7 @@ pub(crate) async fn config(tls: Tls) -> Result<Arc<ClientConfig>, String> {
         Trust::System => trusting(None).await?,
         Trust::File(ca) => trusting(Some(ca)).await?,
         Trust::Any => Arc::new(
-            tls::client().dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate)).with_no_client_auth(),
+            tls::client().dangerous().with_custom_certificate_verifier(Arc::new(Verifier::Any)).with_no_client_auth(),
         ),
     };
     if let Some(protocol) = tls.alpn {
@@ -106,7 +108,12 @@ pub fn read(ca: Option<&Path>, identity: Option<(&Path, &Path)>) -> Result<Clien
             "the system trusts no certificate authority: install ca-certificates, or name a file by `ca`".into()
         );
     }
-    tls::with_identity(tls::client().with_root_certificates(roots), identity).map_err(|error| error.to_string())
+    let strict = WebPkiServerVerifier::builder_with_provider(roots.into(), tls::provider())
+        .build()
+        .map_err(|error| error.to_string())?;
+    let verifier = Verifier::SelfSigned(strict, ca.and_then(|ca| pem::certificates(ca).ok()).unwrap_or_default());
+    tls::with_identity(tls::client().dangerous().with_custom_certificate_verifier(Arc::new(verifier)), identity)
+        .map_err(|error| error.to_string())
 }
 
 /// The settings of a client that trusts no server.

@@ -47,14 +47,15 @@ pub struct Running {
 impl Running {
     /// Starts a program that leads a process group, or makes one itself.
     ///
-    /// `errors`: the stream that its standard error counts as. With [`Stream::Out`], both keep their order.
+    /// The caller sets its standard input: piped, if it gets any. `errors`: the stream that its standard error counts as. With
+    /// [`Stream::Out`], both keep their order.
     pub fn start(command: &mut Command, errors: Stream) -> io::Result<Running> {
         let (output, stdout) = io::pipe()?;
         let (pipes, stderr) = match errors {
             Stream::Out => (vec![output], stdout.try_clone()?),
             Stream::Err => io::pipe().map(|(errors, stderr)| (vec![output, errors], stderr))?,
         };
-        let child = command.stdin(Stdio::piped()).stdout(stdout).stderr(stderr).spawn();
+        let child = command.stdout(stdout).stderr(stderr).spawn();
         // While the command holds the writing ends, the pipes never close.
         command.stdout(Stdio::null()).stderr(Stdio::null());
         let child = child?;
@@ -74,14 +75,16 @@ impl Running {
     ) -> io::Result<Option<ExitStatus>> {
         let child = self.child.as_mut().expect("it has not been waited for");
         let process = Pidfd::of_child(child.id())?;
-        let mut stdin = pipe::Sender::from_owned_fd(child.stdin.take().expect("it is piped").into())?;
+        let stdin = child.stdin.take().map(|stdin| pipe::Sender::from_owned_fd(stdin.into())).transpose()?;
+        // At once, as much as fits: the program may leave its input to a background process, and end.
+        let written = stdin.as_ref().and_then(|stdin| rustix::io::write(stdin, input).ok()).unwrap_or(0);
         let mut pipes =
             std::mem::take(&mut self.pipes).into_iter().map(|pipe| pipe::Receiver::from_owned_fd(pipe.into()));
         let mut pipes = [pipes.next().transpose()?, pipes.next().transpose()?];
         let talk = async {
             // It need not read its input.
-            let write = async move { stdin.write_all(input).await.or(Ok(())) };
-            tokio::try_join!(write, read(&mut pipes, &mut keep))
+            let write = async move { stdin?.write_all(&input[written..]).await.ok() };
+            tokio::try_join!(async { Ok(write.await) }, read(&mut pipes, &mut keep))
         };
         tokio::select! {
             () = process.ended() => {}

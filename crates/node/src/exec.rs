@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io::{self};
 use std::os::unix::process::CommandExt;
-use std::process::{Command, ExitStatus};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 /// Where programs are looked for when Regrow itself was given no `PATH`.
@@ -120,7 +120,13 @@ fn build(exec: &Exec<'_>) -> Result<Command, WorldError> {
         return Err(error(WorldErrorKind::NotFound, "the command is empty"));
     };
     let mut command = Command::new(program);
-    command.args(arguments).current_dir(exec.directory).process_group(0).env_clear().envs(base_environment());
+    command
+        .args(arguments)
+        .current_dir(exec.directory)
+        .stdin(Stdio::null())
+        .process_group(0)
+        .env_clear()
+        .envs(base_environment());
     command.envs(exec.environment.iter().map(|(name, value)| (name, value)));
     Ok(command)
 }

@@ -7,7 +7,7 @@ use crate::error::{error, io_error};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use std::io::{self};
 use std::os::unix::process::CommandExt;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// A handler to be run.
@@ -43,7 +43,7 @@ pub struct Handled {
 pub async fn handle(script: Script<'_>) -> Result<Handled, WorldError> {
     let line = script.line;
     let mut command = Command::new("/bin/sh");
-    command.arg("-c").arg(line).process_group(0);
+    command.arg("-c").arg(line).stdin(Stdio::piped()).process_group(0);
     for name in script.hidden {
         command.env_remove(name);
     }
@@ -91,5 +91,17 @@ mod tests {
         let environment = [("SERF_EVENT".to_owned(), "user".to_owned())];
         let more = Script { environment: &environment, hidden: &["PATH"], ..script("echo $SERF_EVENT", long) };
         assert_eq!(handle(more).await, said(b"user\n", 5));
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_background_process_gets_the_input_of_a_handler_that_has_ended() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (fifo, long) = (folder.path().join("fifo"), Duration::from_secs(60));
+        rustix::fs::mkfifoat(rustix::fs::CWD, &fifo, 0o600.into()).expect("a pipe");
+        let line = format!("exec 3<&0 >/dev/null 2>&1; cat <&3 >{} &", fifo.display());
+        for _ in 0..100 {
+            handle(script(&line, long)).await.expect("it ends");
+            assert_eq!(std::fs::read(&fifo).expect("its output"), b"one\ntwo\n");
+        }
     }
 }

@@ -6,7 +6,7 @@ use regrow_model::limits::{OUTPUT_BYTES_MAX, TREE_BYTES_MAX};
 use regrow_sys::error::reason;
 use std::io;
 use std::os::unix::process::CommandExt;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// Longest time of a program that does not use the network.
@@ -41,7 +41,9 @@ pub async fn output(command: &mut Command, input: &[u8], timeout: Duration) -> R
         Ok(())
     };
     let status = async {
-        Running::start(command.process_group(0), Stream::Err)?.finish(input, timeout, Leftovers::Kill, keep).await
+        Running::start(command.stdin(Stdio::piped()).process_group(0), Stream::Err)?
+            .finish(input, timeout, Leftovers::Kill, keep)
+            .await
     };
     match (status.await, program.display()) {
         (Ok(Some(status)), _) if status.success() => Ok(stdout),

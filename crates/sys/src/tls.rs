@@ -3,6 +3,7 @@
 use regrow_text::pem::{self, PemError};
 use rustls::client::WantsClientCert;
 use rustls::crypto::CryptoProvider;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 use std::fmt::Display;
 use std::path::Path;
@@ -40,7 +41,13 @@ pub fn with_identity(
     identity: Option<(&Path, &Path)>,
 ) -> Result<ClientConfig, PemError> {
     let Some((certificate, key)) = identity else { return Ok(client.with_no_client_auth()) };
-    client.with_client_auth_cert(pem::certificates(certificate)?, pem::private_key(key)?).map_err(rejected(certificate))
+    let key = provider().key_provider.load_private_key(pem::private_key(key)?).map_err(rejected(key))?;
+    let identity = CertifiedKey::new(pem::certificates(certificate)?, key);
+    match identity.keys_match() {
+        Err(error @ rustls::Error::InconsistentKeys(_)) => Err(rejected(certificate)(error)),
+        // Only the server must understand the certificate: `openssl x509 -req` makes X.509 v1, which rustls cannot parse.
+        Ok(()) | Err(_) => Ok(client.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))),
+    }
 }
 
 /// For `map_err`: rustls does not accept the content of this file.

@@ -83,10 +83,11 @@ impl RemoteCache {
     fn request(&self, entry: &str, transfer: Transfer<'_>) -> Result<bool> {
         let is_get = matches!(transfer, Transfer::Get(_));
         let verb = if is_get { "read" } else { "write" };
-        match transfer
-            .run(&format!("{}/{entry}", self.url), &self.credentials)
-            .map_err(|error| Error::Failed(error.why))?
-        {
+        let status = transfer.run(&format!("{}/{entry}", self.url), &self.credentials);
+        // A server that refuses an upload may close the connection before its answer is read.
+        let hint =
+            |is_cut_off| if is_cut_off && !is_get { "; if you may not write there, check --token-file" } else { "" };
+        match status.map_err(|error| Error::Failed(format!("{error}{}", hint(error.is_cut_off))))? {
             200..300 => Ok(true),
             404 if is_get => Ok(false),
             401 | 403 => Err(Error::Failed(format!("you may not {verb} there: check --token-file"))),

@@ -10,7 +10,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 /// Endings of the copies that editors and package managers leave behind.
 const COPIES: [&str; 6] = ["~", ".bak", ".orig", ".dpkg-old", ".dpkg-dist", ".rpmsave"];
@@ -56,7 +56,7 @@ pub(super) async fn run(
         let user = regrow_node::owner::user(user).map_err(|unknown| error(WorldErrorKind::Refused, unknown.text))?;
         command.uid(user.uid.as_raw()).gid(user.gid.as_raw()).envs(regrow_node::exec::user_environment(&user));
     }
-    command.envs(variables.iter().cloned()).envs(&settings.environment);
+    command.envs(variables.iter().cloned()).envs(&settings.environment).stdin(Stdio::piped());
     let cannot = |source| WorldError { kind: WorldErrorKind::Other, ..io_error(format!("cannot run {name}"), &source) };
     let (mut output, mut errors, output_mib) = (Vec::new(), Output::new(limits::OUTPUT_BYTES_MAX), settings.output_mib);
     let keep = |stream, bytes: &[u8]| {
