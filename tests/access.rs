@@ -26,8 +26,7 @@ impl Keyed {
     }
 
     fn door(&self, name: &str) -> String {
-        let doors: Value = serde_json::from_str(&self.cluster.read("data/doors.json")).expect("JSON");
-        doors[name].as_str().expect("a door").to_owned()
+        self.cluster.listener(name)
     }
 
     fn ca(&self) -> String {

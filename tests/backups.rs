@@ -36,8 +36,7 @@ fn events(cluster: &Cluster, kind: &str) -> usize {
 fn backups_are_written_and_kept() {
     let mut cluster = Cluster::with_spec(SPEC);
     cluster.write("backups", "in the way");
-    cluster.start(&AGENT);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&AGENT);
     cluster.ok(&["kv", "put", "color", "green"]);
     cluster.ok(&["apply"]);
 
@@ -101,8 +100,7 @@ fn an_old_store_is_noticed() {
     let mut address = || format!("127.0.0.1:{}", first.ports.one());
     let (etcd, gossip, other_gossip) = (address(), address(), address());
     let hosting = ["agent", "--node", "n1", "--etcd", &etcd, "--gossip", &gossip];
-    first.start(&hosting);
-    until("the first answers", || first.try_status());
+    first.start_and_wait(&hosting);
     first.ok(&["apply"]);
     second.start(&["agent", "--node", "n2", "--store", &format!("http://{etcd}"), "--gossip", &other_gossip]);
     let is_member = |status: &Value| status["members"].as_array().is_some_and(|members| members.len() == 2);
@@ -113,8 +111,7 @@ fn an_old_store_is_noticed() {
     first.kill_agent();
     second.kill_agent();
     second.ok(&["store", "restore", "backup.db", "--data", "data"]);
-    second.start(&["agent", "--node", "n2", "--etcd", "127.0.0.1:0", "--gossip", &other_gossip]);
-    until("the second answers", || second.try_status());
+    second.start_and_wait(&["agent", "--node", "n2", "--etcd", "127.0.0.1:0", "--gossip", &other_gossip]);
     first.start(&hosting);
     let notice = |node: &str| format!("node/{node}  running, but it does not use this store");
     first.until_shown(&["status"], &notice("n2"));

@@ -32,13 +32,10 @@ fn data_is_not_left_behind() {
     needs!("redis-cli", "redis-server");
     let (mut one, mut two) = (Cluster::with_spec(SPEC), Cluster::empty());
     let any = "127.0.0.1:0";
-    one.start(&["agent", "--node", "one", "--etcd", any, "--gossip", any]);
-    until("the first agent answers", || one.try_status());
-    let listeners: Value = serde_json::from_str(&one.read("data/doors.json")).expect("JSON");
-    let store = format!("http://{}", listeners["etcd"].as_str().expect("an address"));
+    one.start_and_wait(&["agent", "--node", "one", "--etcd", any, "--gossip", any]);
+    let store = format!("http://{}", one.listener("etcd"));
     let words = ["agent", "--node", "two", "--store", &store, "--gossip", any];
-    two.start(&words);
-    until("the second agent answers", || two.try_status());
+    two.start_and_wait(&words);
     one.until_status("both are there", |status| status["nodes"].as_array().is_some_and(|nodes| nodes.len() == 2));
     // The first node hosts the store: the data is to be on the other.
     one.edit("regrow.yaml", "    data: [redis]", "    data: [redis]\n    placement: {nodes: [two]}");

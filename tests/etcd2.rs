@@ -1,7 +1,7 @@
 //! etcd 2's interface: Regrow beside a real etcd, and etcd's own clients as they come.
 
+use crate::support::Cluster;
 use crate::support::http::ask;
-use crate::support::{Cluster, until};
 use regrow_testing::{EtcdCluster, needs};
 use serde_json::Value;
 
@@ -9,17 +9,10 @@ use serde_json::Value;
 fn agent() -> (Cluster, String) {
     let mut cluster = Cluster::empty();
     cluster.start(&["agent", "--etcd", "127.0.0.1:0", "--http", "off"]);
-    let endpoint = door(&cluster, "etcd");
+    let endpoint = cluster.listener("etcd");
     // What the agent itself writes when it starts would count among the indexes.
     cluster.until_shown(&["events"], "agent started");
     (cluster, endpoint)
-}
-
-fn door(cluster: &Cluster, name: &str) -> String {
-    until("the door is told", || {
-        let doors = std::fs::read_to_string(cluster.path("data").join("doors.json")).ok()?;
-        Some(serde_json::from_str::<Value>(&doors).ok()?[name].as_str()?.to_owned())
-    })
 }
 
 /// One of the two servers that are asked the same.

@@ -198,8 +198,7 @@ fn a_full_disk_is_named_and_survived() {
     let after = cluster.pids("app");
     assert!(after.len() == 3 && before.iter().all(|one| after.contains(one)), "{before:?} then {after:?}");
     cluster.kill_agent();
-    cluster.start(&["agent"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["agent"]);
     assert_eq!(cluster.pids("app"), after, "and what was acknowledged is there after a restart");
 }
 
@@ -334,8 +333,7 @@ fn a_version_that_fails_is_rolled_back() {
     assert!(again.status.success() && said.contains("Nothing to do"), "{said}");
     assert!(said.contains("was rolled back") && said.contains("To retry it, run `regrow group replace app`"), "{said}");
     cluster.kill_agent();
-    cluster.start(&["agent"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["agent"]);
     let plan = cluster.until_shown(&["plan"], "app-0 exited 3 times in a row: exited with code 7");
     assert!(plan.starts_with("Held back:\n"), "{plan}");
     assert_eq!(cluster.pids("app"), after, "it is not tried again");

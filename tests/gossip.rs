@@ -28,11 +28,8 @@ fn start(node: &str, more: &[&str]) -> Cluster {
 
 /// Where a door is, once it is told and the agent answers.
 fn door(cluster: &Cluster, name: &str) -> String {
-    until("the doors are told", || {
-        cluster.try_status()?;
-        let doors = std::fs::read_to_string(cluster.path("data").join("doors.json")).ok()?;
-        Some(serde_json::from_str::<Value>(&doors).ok()?[name].as_str()?.to_owned())
-    })
+    until("the agent answers", || cluster.try_status());
+    cluster.listener(name)
 }
 
 /// Writes a script that notes what it is told in a file, and answers queries.
@@ -52,8 +49,7 @@ fn told(cluster: &Cluster) -> String {
 #[test]
 fn no_rpc_without_gossip() {
     let mut cluster = Cluster::empty();
-    cluster.start(&["agent", "--gossip", "off", "--rpc", "127.0.0.1:0"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["agent", "--gossip", "off", "--rpc", "127.0.0.1:0"]);
     assert!(cluster.log().contains("Serf's RPC is not served"), "{}", cluster.log());
 }
 

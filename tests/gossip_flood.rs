@@ -168,15 +168,13 @@ fn start(node: &str, more: &[&str]) -> Cluster {
     cluster.write("told", "");
     let handler = format!("member-failed,user:after=/bin/sh {}", script.display());
     let words = ["agent", "--node", node, "--gossip", "127.0.0.1:0", "--rpc", "off", "--event-handler", &handler];
-    cluster.start(&[&words, more].concat());
-    until("it answers", || cluster.try_status());
+    cluster.start_and_wait(&[&words, more].concat());
     cluster
 }
 
 /// Where its gossip is.
 fn door(cluster: &Cluster) -> String {
-    let doors: Value = serde_json::from_str(&cluster.read("data/doors.json")).expect("JSON");
-    doors["gossip"].as_str().expect("an address").to_owned()
+    cluster.listener("gossip")
 }
 
 fn status(cluster: &Cluster, name: &str) -> String {

@@ -22,8 +22,7 @@ fn keyed() -> Cluster {
 /// Starts an agent on it, with both doors on any free port; where they are.
 fn start(cluster: &mut Cluster, more: &[&str]) -> (u16, u16) {
     let words = ["agent", "--node", "one", "--etcd", "127.0.0.1:0", "--http", "127.0.0.1:0"];
-    cluster.start(&[&words, more].concat());
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&[&words, more].concat());
     (port(cluster, "data", "etcd"), port(cluster, "data", "http"))
 }
 
@@ -410,8 +409,7 @@ fn agents_show_their_certificates() {
     cluster.ok(&["key", "node", "two", "--address", "127.0.0.1", "--out", &keys]);
     assert!(!two.path("data/keys/ca.key").exists(), "the authority's key stays where it is");
     let store = format!("https://localhost:{etcd}");
-    two.start(&["agent", "--node", "two", "--store", &store]);
-    until("the second agent answers", || two.try_status());
+    two.start_and_wait(&["agent", "--node", "two", "--store", &store]);
     assert!(cluster.ok(&["kv", "ls", "/regrow/observed/node/"]).contains("two"), "{}", two.log());
     cluster.ok(&["kv", "put", "color", "green"]);
     assert_eq!(two.ok(&["kv", "get", "color"]), "green");
@@ -445,8 +443,17 @@ fn doors_beyond_loopback_need_keys() {
     let fix = error.lines().find_map(|line| line.trim().strip_prefix("create keys: ")).expect("the command");
     let words: Vec<&str> = fix.split(' ').skip(1).collect();
     cluster.ok(&words);
-    cluster.start(&["agent", "--node", "one", "--etcd", "0.0.0.0:0", "--http", "0.0.0.0:0", "--gossip", "0.0.0.0:0"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&[
+        "agent",
+        "--node",
+        "one",
+        "--etcd",
+        "0.0.0.0:0",
+        "--http",
+        "0.0.0.0:0",
+        "--gossip",
+        "0.0.0.0:0",
+    ]);
     let doors: Value = serde_json::from_str(&cluster.read("data/doors.json")).expect("JSON");
     assert_eq!(doors["tls"], true);
     cluster.ok(&["kv", "put", "color", "green"]);

@@ -1,7 +1,7 @@
 //! `regrow kv`, on an agent's own store and on a real etcd, and the examples of the guide.
 
 use crate::support::etcd::Etcd;
-use crate::support::{Cluster, guide, until};
+use crate::support::{Cluster, guide};
 use regrow_testing::needs;
 use serde_json::Value;
 use std::io::Write;
@@ -19,8 +19,7 @@ impl Keys {
     /// The store of an agent, found through its data folder.
     fn of_agent() -> Keys {
         let mut cluster = Cluster::empty();
-        cluster.start(&["agent", "--etcd", "127.0.0.1:0"]);
-        until("the agent answers", || cluster.try_status());
+        cluster.start_and_wait(&["agent", "--etcd", "127.0.0.1:0"]);
         Keys { cluster, store: None, _etcd: None }
     }
 
@@ -189,8 +188,7 @@ fn a_record_has_a_history_with_times() {
 #[test]
 fn the_guide_is_true() {
     let mut cluster = Cluster::empty();
-    cluster.start(&["agent", "--etcd", "127.0.0.1:0"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["agent", "--etcd", "127.0.0.1:0"]);
     guide::run("store.md", |shell| {
         shell.current_dir(cluster.folder.path()).env("REGROW_DATA", cluster.path("data"));
         shell.env_remove("REGROW_STORE").env("NO_COLOR", "1");

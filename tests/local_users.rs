@@ -22,8 +22,7 @@ impl Agent {
         );
         let any = "127.0.0.1:0";
         let listeners = ["--http", any, "--etcd", any, "--etcd-legacy", any, "--gossip", any, "--rpc", any];
-        cluster.start(&[&["agent", "--node", "n1"], &listeners[..], more].concat());
-        until("the agent answers", || cluster.try_status());
+        cluster.start_and_wait(&[&["agent", "--node", "n1"], &listeners[..], more].concat());
         cluster.ok(&["apply", "--wait", "60s"]);
         let doors = serde_json::from_str(&cluster.read("data/doors.json")).expect("JSON");
         Agent { cluster, doors }
@@ -131,8 +130,7 @@ fn http_routes() {
 fn tokens_count_once_there_are_keys() {
     needs!(Root);
     let mut cluster = Cluster::empty();
-    cluster.start(&["agent", "--node", "n1"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["agent", "--node", "n1"]);
     let made = cluster.run(&["token", "create", "ci", "--role", "reader"]);
     let said = String::from_utf8_lossy(&made.stderr);
     assert!(made.status.success() && said.contains("no keys") && said.contains("regrow init"), "{said}");

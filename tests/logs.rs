@@ -1,6 +1,6 @@
 //! Output and resource use of instances on several nodes, asked at any of their agents.
 
-use crate::support::{Cluster, until};
+use crate::support::Cluster;
 use regrow_testing::Process;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
@@ -32,13 +32,10 @@ impl Nodes {
             one.ok(&["key", "node", "two", "--address", "127.0.0.1", "--out", &folder]);
         }
         let any = "127.0.0.1:0";
-        one.start(&["agent", "--node", "one", "--etcd", any, "--http", any, "--gossip", any]);
-        until("the first agent answers", || one.try_status());
-        let doors: Value = serde_json::from_str(&one.read("data/doors.json")).expect("JSON");
+        one.start_and_wait(&["agent", "--node", "one", "--etcd", any, "--http", any, "--gossip", any]);
         let scheme = if keys { "https" } else { "http" };
-        let store = format!("{scheme}://{}", doors["etcd"].as_str().expect("an address"));
-        two.start(&["agent", "--node", "two", "--store", &store, "--http", any, "--gossip", any]);
-        until("the second agent answers", || two.try_status());
+        let store = format!("{scheme}://{}", one.listener("etcd"));
+        two.start_and_wait(&["agent", "--node", "two", "--store", &store, "--http", any, "--gossip", any]);
         one.until_status("both are there", |status| status["nodes"].as_array().is_some_and(|nodes| nodes.len() == 2));
         one.ok(&["apply", "--wait", "60s"]);
         Nodes { one, two }

@@ -118,8 +118,7 @@ fn story(store: &str) {
     all_alive(&[&a, &b, &c], &["a", "b", "c"]);
     b.ok(&["leave"]);
     until("b is not listed", || look.listed("b").is_none().then_some(()));
-    let at: Value = serde_json::from_str(&a.read("data/doors.json")).expect("JSON");
-    b.ok(&["join", at["gossip"].as_str().expect("an address")]);
+    b.ok(&["join", &a.listener("gossip")]);
     until("b is listed again", || look.listed("b"));
     all_alive(&[&a, &b, &c], &["a", "b", "c"]);
 
@@ -151,8 +150,7 @@ fn story_a1_on_real_etcd() {
 fn story_a1_on_a_store_that_an_agent_hosts() {
     let mut server = Cluster::empty();
     let door = format!("127.0.0.1:{}", server.ports.one());
-    server.start(&["agent", "--node", "server", "--etcd", &door]);
-    until("it answers", || server.try_status());
+    server.start_and_wait(&["agent", "--node", "server", "--etcd", &door]);
     story(&format!("http://{door}"));
 }
 
@@ -163,13 +161,11 @@ fn two_joins_make_three() {
     let begin = |node: &str, prefix: &str| {
         let mut cluster = Cluster::empty();
         let words = ["agent", "--node", node, "--gossip", "127.0.0.1:0", "--etcd", "127.0.0.1:0"];
-        cluster.start(&[&words[..], &["--member-prefix", prefix]].concat());
-        until("it answers", || cluster.try_status());
+        cluster.start_and_wait(&[&words[..], &["--member-prefix", prefix]].concat());
         cluster
     };
     let (a, b, c) = (begin("a", "/fleet/"), begin("b", "/members/"), begin("c", "off"));
-    let doors: Value = serde_json::from_str(&a.read("data/doors.json")).expect("JSON");
-    let address = doors["gossip"].as_str().expect("an address");
+    let address = &a.listener("gossip");
     b.ok(&["join", address]);
     c.ok(&["join", address]);
     all_alive(&[&a, &b, &c], &["a", "b", "c"]);
@@ -187,8 +183,7 @@ fn two_joins_make_three() {
 #[test]
 fn the_keys_of_members_are_put_right() {
     let mut a = Cluster::empty();
-    a.start(&["agent", "--node", "a", "--gossip", "127.0.0.1:0", "--etcd", "127.0.0.1:0"]);
-    until("it answers", || a.try_status());
+    a.start_and_wait(&["agent", "--node", "a", "--gossip", "127.0.0.1:0", "--etcd", "127.0.0.1:0"]);
     let get = || a.run(&["kv", "get", "/members/a"]).stdout;
     let right = until("it is listed", || Some(get()).filter(|value| !value.is_empty()));
     let right = String::from_utf8(right).expect("JSON");

@@ -55,8 +55,7 @@ impl Pair {
         pair.start_store();
         let url = format!("https://{}", pair.etcd);
         let any = "127.0.0.1:0";
-        pair.other.start(&["agent", "--node", "n2", "--http", any, "--gossip", any, "--store", &url]);
-        until("the other agent answers", || pair.other.try_status());
+        pair.other.start_and_wait(&["agent", "--node", "n2", "--http", any, "--gossip", any, "--store", &url]);
         pair.other.ok(&["apply", "--wait", "60s"]);
         pair
     }
@@ -66,14 +65,22 @@ impl Pair {
             true => address(&self.store),
             false => format!("127.0.0.1:{}", self.store.ports.one()),
         };
-        self.store.start(&["agent", "--node", "n1", "--etcd", &self.etcd, "--http", &http, "--gossip", "127.0.0.1:0"]);
-        until("the agent with the store answers", || self.store.try_status());
+        self.store.start_and_wait(&[
+            "agent",
+            "--node",
+            "n1",
+            "--etcd",
+            &self.etcd,
+            "--http",
+            &http,
+            "--gossip",
+            "127.0.0.1:0",
+        ]);
     }
 }
 
 fn address(cluster: &Cluster) -> String {
-    let listeners: Value = serde_json::from_str(&cluster.read("data/doors.json")).expect("JSON");
-    listeners["http"].as_str().expect("a listener").to_owned()
+    cluster.listener("http")
 }
 
 /// A Prometheus with the guide's settings. Its minutes last a second.

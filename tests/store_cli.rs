@@ -1,10 +1,10 @@
 //! `regrow store status|snapshot|restore|compact` on an agent's own store and on a real etcd.
 
 use crate::support;
+use crate::support::Cluster;
 use crate::support::etcd::Etcd;
 use crate::support::etcd3::Agent;
 use crate::support::http::ask;
-use crate::support::{Cluster, until};
 use regrow_testing::needs;
 use serde_json::Value;
 use std::process::Command;
@@ -15,8 +15,7 @@ fn json(cluster: &Cluster, words: &[&str]) -> Value {
 
 fn agent() -> Cluster {
     let mut cluster = Cluster::empty();
-    cluster.start(&["agent", "--etcd", "127.0.0.1:0"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["agent", "--etcd", "127.0.0.1:0"]);
     cluster
 }
 
@@ -96,10 +95,8 @@ impl Restored {
         let from = agent.cluster.path(data);
         Command::new("mv").arg(&from).arg(cluster.path("data")).status().expect("mv runs");
         let words = ["agent", "--etcd", "127.0.0.1:0", "--node", "restored"];
-        cluster.start(if same { &words[..3] } else { &words });
-        until("the agent answers", || cluster.try_status());
-        let doors: Value = serde_json::from_str(&cluster.read("data/doors.json")).expect("JSON");
-        let endpoint = doors["etcd"].as_str().expect("a door").to_owned();
+        cluster.start_and_wait(if same { &words[..3] } else { &words });
+        let endpoint = cluster.listener("etcd");
         let ctl = support::etcd3::Ctl { endpoint, folder: cluster.folder.path().to_owned() };
         Restored { _cluster: cluster, ctl }
     }
@@ -188,15 +185,11 @@ fn a_full_store_locks_nobody_out() {
     let words = ["agent", "--node", "n1", "--etcd", "127.0.0.1:0", "--http", "off", "--quota-backend-bytes", "4MiB"];
     let mut cluster =
         Cluster::with_spec("cluster: full\ngroups:\n  web: {size: 1, provider: process, command: [sleep, \"1000\"]}\n");
-    cluster.start(&words);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&words);
     cluster.ok(&["apply"]);
     let healthy = |count: usize| cluster_healthy(count);
     cluster.until_status("one is healthy", healthy(1));
-    let door = |cluster: &Cluster| {
-        let doors: Value = serde_json::from_str(&cluster.read("data/doors.json")).expect("JSON");
-        doors["etcd"].as_str().expect("an address").to_owned()
-    };
+    let door = |cluster: &Cluster| cluster.listener("etcd");
     let at = door(&cluster);
     // Three bytes a group of four; a key of its own each time.
     let value = "AAAA".repeat(300_000);

@@ -33,16 +33,14 @@ impl Site {
     fn start() -> Site {
         let mut cluster = Cluster::empty();
         let door = format!("127.0.0.1:{}", cluster.ports.one());
-        cluster.start(&["agent", "--node", "a", "--etcd", &door]);
-        until("the agent answers", || cluster.try_status());
+        cluster.start_and_wait(&["agent", "--node", "a", "--etcd", &door]);
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         Site { cluster, door: format!("http://{door}"), runtime: runtime.expect("a runtime") }
     }
 
     fn restart(&mut self) {
         let door = self.door.trim_start_matches("http://").to_owned();
-        self.cluster.start(&["agent", "--node", "a", "--etcd", &door]);
-        until("the agent answers", || self.cluster.try_status());
+        self.cluster.start_and_wait(&["agent", "--node", "a", "--etcd", &door]);
     }
 
     fn client(&self) -> Remote {
@@ -86,8 +84,7 @@ fn there_and_back_under_load() {
     let mut site = Site::start();
     let client = site.client();
     let mut other = Cluster::empty();
-    other.start(&["agent", "--node", "b", "--store", &site.door]);
-    until("the other agent answers", || other.try_status());
+    other.start_and_wait(&["agent", "--node", "b", "--store", &site.door]);
     let lease = LeaseId(0x5107);
     site.runtime.block_on(async {
         for key in 0..size(300, 20_000) {
@@ -199,8 +196,7 @@ fn a_new_address_is_not_a_move() {
     let restart = |site: &mut Site, store: &str| {
         site.cluster.kill_agent();
         let door = site.door.trim_start_matches("http://").to_owned();
-        site.cluster.start(&["agent", "--node", "a", "--etcd", &door, "--store", store]);
-        until("the agent answers", || site.cluster.try_status());
+        site.cluster.start_and_wait(&["agent", "--node", "a", "--etcd", &door, "--store", store]);
     };
     let cluster = |site: &Site| site.runtime.block_on(site.client().cluster()).expect("the agent answers");
     let before = cluster(&site);

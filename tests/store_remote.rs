@@ -65,8 +65,7 @@ fn on_another_agents_etcd_door() {
     assert!(cluster.fails(5, &["status"]).contains("cannot reach the store"));
     let shown = cluster.run(&["status"]).stdout;
     assert!(String::from_utf8_lossy(&shown).starts_with("STORE UNREACHABLE for "), "{shown:?}");
-    server.start(&["agent", "--node", "server", "--etcd", &door]);
-    until("the server answers", || server.try_status());
+    server.start_and_wait(&["agent", "--node", "server", "--etcd", &door]);
     cluster.until_status("the store is back", |status| status["store_outage"].is_null());
     heals(&cluster, front);
     assert_eq!(cluster.pids("proxy"), before.1, "nothing was restarted for the store's sake");
@@ -91,8 +90,7 @@ fn agents_on_one_store_are_one_etcd_cluster() {
     let start = |one: &mut Cluster, n: usize| {
         let name = format!("n{n}");
         let words = ["agent", "--node", &name, "--etcd", &doors[n], "--store", &store];
-        one.start(&words[..if n == 0 { 5 } else { 7 }]);
-        until("the agent answers", || one.try_status());
+        one.start_and_wait(&words[..if n == 0 { 5 } else { 7 }]);
     };
     for (n, one) in all.iter_mut().enumerate() {
         start(one, n);
@@ -183,8 +181,7 @@ fn another_agent_takes_over_from_a_dead_leader() {
     let etcd = Etcd::start(1);
     let mut one = Cluster::with_spec(SLEEPERS);
     let mut two = Cluster::empty();
-    one.start(&["agent", "--node", "one", "--store", &etcd.urls()]);
-    until("the first agent answers", || one.try_status());
+    one.start_and_wait(&["agent", "--node", "one", "--store", &etcd.urls()]);
     two.start(&["agent", "--node", "two", "--store", &etcd.urls()]);
     two.until_status("both nodes are there", |status| status["nodes"].as_array().is_some_and(|nodes| nodes.len() == 2));
     one.ok(&["apply"]);
@@ -230,15 +227,13 @@ fn a_name_has_one_agent() {
     needs!("etcd");
     let etcd = Etcd::start(1);
     let mut one = Cluster::empty();
-    one.start(&["agent", "--node", "same", "--store", &etcd.urls()]);
-    until("the first agent answers", || one.try_status());
+    one.start_and_wait(&["agent", "--node", "same", "--store", &etcd.urls()]);
     let two = Cluster::empty();
     let said = two.fails(3, &["agent", "--node", "same", "--store", &etcd.urls()]);
     assert!(said.contains("another agent is alive as node `same`") && said.contains("--node"), "{said}");
     // A restart of the first is no second agent.
     one.kill_agent();
-    one.start(&["agent", "--node", "same", "--store", &etcd.urls()]);
-    until("it is back at once", || one.try_status());
+    one.start_and_wait(&["agent", "--node", "same", "--store", &etcd.urls()]);
 }
 
 /// How many services a large spec has: with the cluster four times what etcd takes in one transaction.
@@ -266,8 +261,7 @@ fn a_large_spec_is_in_force_whole_or_not_at_all() {
     cluster.write("regrow.yaml", &large("old"));
     let start = ["agent", "--store", &etcd.urls()].map(str::to_owned);
     let start: Vec<&str> = start.iter().map(String::as_str).collect();
-    cluster.start(&start);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&start);
     cluster.ok(&["apply"]);
     assert_eq!(cluster.status()["services"].as_array().map(Vec::len), Some(SERVICES));
     assert!(etcd.keys("/regrow/staged/").is_empty() && etcd.keys("/regrow/decided").is_empty(), "it is tidied up");
@@ -289,8 +283,7 @@ fn a_large_spec_is_in_force_whole_or_not_at_all() {
             }
         });
         apply.expect("it was started").wait().expect("it ends");
-        cluster.start(&start);
-        until("the agent answers", || cluster.try_status());
+        cluster.start_and_wait(&start);
         let differs = in_force(&cluster);
         let expected: BTreeSet<String> = if wanted { BTreeSet::new() } else { ["update".to_owned()].into() };
         // Killed so late that all was done already, it may be in force in the first case too, but then whole.

@@ -221,8 +221,7 @@ fn guards_keep_the_file_when_all_vanish() {
 #[test]
 fn a_first_spec_meets_what_is_there() {
     let mut cluster = Cluster::with_spec("cluster: shop\n");
-    cluster.start(&["up", "--etcd", "127.0.0.1:0"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["up", "--etcd", "127.0.0.1:0"]);
     cluster.ok(&["kv", "put", "/app/title", "wanted"]);
     cluster.write("title.j2", "{{ getv('/app/title', 'default') }}\n");
     cluster.write("huge.j2", "{% set x = getv('/app/title') * 99999 %}\n{{ x | replace('a', x) }}\n");

@@ -171,15 +171,13 @@ fn an_interrupt_stops_all_in_order() {
 fn instances_outlive_the_daemon() {
     needs!(WEB);
     let (mut cluster, front) = Cluster::web();
-    cluster.start(&["agent"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["agent"]);
     cluster.ok(&["apply", "--wait", "60s"]);
     let web = cluster.pids("web");
     cluster.signal_agent("TERM");
     assert_eq!(cluster.agent_ends(), 0);
     assert_eq!(get(front, "/").expect("an answer").0, 200, "instances serve without an agent");
-    cluster.start(&["agent"]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["agent"]);
     cluster.until_healthy();
     assert_eq!(cluster.pids("web"), web);
     cluster.ok(&["down"]);

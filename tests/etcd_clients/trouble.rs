@@ -1,7 +1,7 @@
 //! What goes wrong on purpose, at the etcd door of the real binary. A table of all of it is in
 //! `docs/design/0007-etcd-api.md`.
 
-use crate::support::etcd3::{Agent, endpoint};
+use crate::support::etcd3::Agent;
 use crate::support::http::{ask, open, post};
 use crate::support::http2::Http2;
 use crate::support::needs::PYTHON;
@@ -153,7 +153,7 @@ fn a_flipped_bit_is_named_and_never_served() {
             (ended || agent.cluster.path("data/doors.json").exists()).then_some(!ended)
         });
         if opened {
-            let at = endpoint(&agent.cluster);
+            let at = agent.cluster.listener("etcd");
             let answer = post(&at, "/v3/kv/range", &format!(r#"{{"key":"{}"}}"#, STANDARD.encode("kept")));
             assert_eq!((answer.status, &answer.json()["message"]), (500, &"etcdserver: corrupt cluster".into()));
             let other = post(&at, "/v3/kv/range", &format!(r#"{{"key":"{}"}}"#, STANDARD.encode("the-last")));
@@ -172,7 +172,7 @@ fn a_flipped_bit_is_named_and_never_served() {
     }
     let _ = std::fs::remove_file(agent.cluster.path("data/doors.json"));
     agent.cluster.start(&["agent", "--etcd", "127.0.0.1:0"]);
-    let at = endpoint(&agent.cluster);
+    let at = agent.cluster.listener("etcd");
     let answer = post(&at, "/v3/kv/range", &format!(r#"{{"key":"{}"}}"#, STANDARD.encode("kept")));
     assert_eq!(answer.json()["count"], "1", "undamaged it is served again");
 }
@@ -216,7 +216,7 @@ fn leases_do_not_go_by_the_time_of_day() {
     let library = faketime();
     let cluster = Cluster::empty();
     let agent = Shifted::start(&cluster, &library);
-    let at = endpoint(&cluster);
+    let at = cluster.listener("etcd");
     let expiration = |at: &str| {
         let node = ask(at, "PUT", "/v2/keys/clock", "value=x&ttl=600").json();
         node["node"]["expiration"].as_str().expect("a time").to_owned()

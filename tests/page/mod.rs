@@ -40,8 +40,7 @@ impl Site {
     }
 
     fn etcd_url(&self) -> String {
-        let listeners: serde_json::Value = serde_json::from_str(&self.cluster.read("data/doors.json")).expect("JSON");
-        format!("https://{}", listeners["etcd"].as_str().expect("it listens"))
+        format!("https://{}", self.cluster.listener("etcd"))
     }
 
     fn apply(&mut self, spec: &str) {

@@ -10,8 +10,7 @@ fn the_guide_is_true() {
     needs!("curl", "prometheus");
     let mut cluster = Cluster::empty();
     let address = format!("127.0.0.1:{}", cluster.ports.one());
-    cluster.start(&["agent", "--http", &address]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&["agent", "--http", &address]);
     guide::run("scripts.md", |shell| {
         shell
             .current_dir(repository())

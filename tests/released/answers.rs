@@ -73,8 +73,7 @@ impl Session {
         let port = |cluster: &mut Cluster| format!("127.0.0.1:{}", cluster.ports.one());
         let (http, etcd, gossip) = (port(&mut cluster), port(&mut cluster), port(&mut cluster));
         let addresses = ["--http", &http, "--etcd", &etcd, "--gossip", &gossip];
-        cluster.start(&[&["agent", "--node", "alpha", "--jobs", "2"], &addresses[..], flags].concat());
-        until("the agent answers", || cluster.try_status());
+        cluster.start_and_wait(&[&["agent", "--node", "alpha", "--jobs", "2"], &addresses[..], flags].concat());
         Session { cluster, http, answers: Map::new() }
     }
 

@@ -1,8 +1,8 @@
 //! The data folder of an earlier release opens whole. Its master key protects nothing else, and is in the archive too.
 
 use super::{SECOND, is_recording, recording, set_secret};
+use crate::support::Cluster;
 use crate::support::http::{ask, post};
-use crate::support::{Cluster, until};
 use regrow_testing::needs;
 use serde_json::{Value, json};
 use std::process::Command;
@@ -41,8 +41,17 @@ const KEPT: [&[&str]; 9] = [
 
 fn start(cluster: &mut Cluster) -> String {
     let [http, etcd] = [(); 2].map(|()| format!("127.0.0.1:{}", cluster.ports.one()));
-    cluster.start(&["agent", "--node", "alpha", "--master-key", "master.key", "--http", &http, "--etcd", &etcd]);
-    until("the agent answers", || cluster.try_status());
+    cluster.start_and_wait(&[
+        "agent",
+        "--node",
+        "alpha",
+        "--master-key",
+        "master.key",
+        "--http",
+        &http,
+        "--etcd",
+        &etcd,
+    ]);
     http
 }
 

@@ -42,7 +42,7 @@ impl Agent {
     /// The same in a folder that something was done with before.
     pub fn start_in(mut cluster: Cluster) -> Agent {
         cluster.start(&["agent", "--etcd", "127.0.0.1:0"]);
-        let ctl = Ctl { endpoint: endpoint(&cluster), folder: cluster.folder.path().to_owned() };
+        let ctl = Ctl { endpoint: cluster.listener("etcd"), folder: cluster.folder.path().to_owned() };
         // What an agent writes when it starts must not come between what a test counts.
         until("the agent has told of its node", || {
             let keys = ctl.ok(&["get", "--prefix", "--keys-only", "/regrow/observed/node/"]);
@@ -56,7 +56,7 @@ impl Agent {
         self.cluster.kill_agent();
         std::fs::remove_file(self.cluster.path("data").join("doors.json")).expect("it is there");
         self.cluster.start(&["agent", "--etcd", "127.0.0.1:0"]);
-        self.ctl.endpoint = endpoint(&self.cluster);
+        self.ctl.endpoint = self.cluster.listener("etcd");
     }
 }
 
@@ -137,14 +137,6 @@ impl Ctl {
     pub fn follow(&self, words: &[&str]) -> Follower {
         Follower::of(self.command(words))
     }
-}
-
-/// Where the etcd door of an agent is.
-pub fn endpoint(cluster: &Cluster) -> String {
-    until("the etcd door is told", || {
-        let doors = std::fs::read_to_string(cluster.path("data").join("doors.json")).ok()?;
-        Some(serde_json::from_str::<Value>(&doors).ok()?["etcd"].as_str()?.to_owned())
-    })
 }
 
 /// An `etcdctl` that runs until it is dropped.

@@ -189,7 +189,21 @@ impl Cluster {
         self.start_with(words, &[]);
     }
 
-    /// The same with more in its environment.
+    /// The same, and waits until it answers.
+    pub fn start_and_wait(&mut self, words: &[&str]) {
+        self.start(words);
+        until("the agent answers", || self.try_status());
+    }
+
+    /// The address of a listener, as soon as the agent has written it to `doors.json`.
+    pub fn listener(&self, name: &str) -> String {
+        until("the agent listens", || {
+            let listeners = std::fs::read_to_string(self.path("data/doors.json")).ok()?;
+            Some(serde_json::from_str::<Value>(&listeners).ok()?[name].as_str()?.to_owned())
+        })
+    }
+
+    /// As [`Cluster::start`], with more in its environment.
     pub fn start_with(&mut self, words: &[&str], variables: &[(&str, &str)]) {
         let log = std::fs::OpenOptions::new().create(true).append(true).open(self.path("agent.log")).expect("a log");
         let mut command = self.command(words);

@@ -2,8 +2,7 @@
 
 use regrow_store::limits::QUOTA_BYTES;
 use serde::Deserialize;
-use serde::de::{Deserializer, Error, Visitor};
-use std::fmt;
+use serde::de::{Deserializer, Error};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
@@ -37,23 +36,8 @@ impl FromStr for Quota {
 /// In the settings file it can be a number or a string.
 impl<'de> Deserialize<'de> for Quota {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Quota, D::Error> {
-        struct Either;
-        impl Visitor<'_> for Either {
-            type Value = Quota;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a size from 1MiB to 64GiB")
-            }
-            fn visit_u64<E: Error>(self, bytes: u64) -> Result<Quota, E> {
-                self.visit_str(&bytes.to_string())
-            }
-            fn visit_i64<E: Error>(self, bytes: i64) -> Result<Quota, E> {
-                self.visit_str(&bytes.to_string())
-            }
-            fn visit_str<E: Error>(self, text: &str) -> Result<Quota, E> {
-                text.parse().map_err(E::custom)
-            }
-        }
-        from.deserialize_any(Either)
+        let value = serde_json::Value::deserialize(from)?;
+        value.as_str().map_or_else(|| value.to_string().parse(), str::parse).map_err(D::Error::custom)
     }
 }
 

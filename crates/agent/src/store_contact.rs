@@ -2,7 +2,8 @@
 
 use regrow_control::status::StoreOutage;
 use regrow_model::Time;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use regrow_sys::lock;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 /// A store that has not answered for so long counts as unreachable, even while a request still waits: the agent's lease
@@ -26,7 +27,7 @@ impl StoreContact {
 
     /// Records the result of a heartbeat; `error`: why it failed.
     pub(super) fn record(&self, error: Option<String>) {
-        let mut contact = self.lock();
+        let mut contact = lock(&self.0);
         if error.is_none() {
             contact.answered = Instant::now();
         }
@@ -35,12 +36,12 @@ impl StoreContact {
 
     /// Whether the agent's lease is in force for sure: the store has extended it not long ago.
     pub(super) fn has_lease(&self) -> bool {
-        self.lock().answered.elapsed() < SILENCE_MAX
+        lock(&self.0).answered.elapsed() < SILENCE_MAX
     }
 
     /// Since when and why the store does not answer; `None`: it does. `at`: the time now, by both clocks.
     pub(super) fn outage(&self, at: (Instant, Time)) -> Option<StoreOutage> {
-        let contact = self.lock();
+        let contact = lock(&self.0);
         let silence = at.0.saturating_duration_since(contact.answered);
         let reason = match &contact.error {
             Some(error) => error.clone(),
@@ -49,10 +50,6 @@ impl StoreContact {
         };
         let silence = u64::try_from(silence.as_millis()).unwrap_or(u64::MAX);
         Some(StoreOutage { since: Time(at.1.0.saturating_sub(silence)), reason })
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Contact> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,8 +1,7 @@
 //! The half of the store that users, git and the cluster planners write.
 
 use crate::secret::Pins;
-use crate::spec;
-use crate::{CauseId, Digest, Name, Time, Workload};
+use crate::{CauseId, Digest, Name, Time, Workload, spec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

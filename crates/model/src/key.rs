@@ -9,8 +9,8 @@
 //! /regrow/leader                               the node that plans for the cluster; under its agent's lease
 //! /regrow/agent/<name>                         the agent that has this name; under its lease
 //! /regrow/cluster-id                           the cluster's id for clients of the etcd API, in hexadecimal, as JSON
-//! /regrow/access/…                             credentials, see `serve::access`
-//! /regrow/consul/…                             sessions and locks, see `serve::consul`
+//! /regrow/access/…                             credentials, see `api::access`
+//! /regrow/consul/…                             sessions and locks, see the feature `consul`
 //! /regrow/notify/<target>                      incidents and what was sent, see `control::features::notify`
 //! /regrow/chat/…                               commands from chat, see `regrow::runtime::chat`
 //! /regrow/files/<deploy>/<digest>/<part>       the files of commits

@@ -2,8 +2,7 @@
 
 use crate::proc::{self, TICKS_PER_SECOND};
 use rustix::process::{Resource, getrlimit};
-use std::fs;
-use std::io;
+use std::{fs, io};
 
 /// The resource usage of the calling process.
 #[derive(Clone, Copy, Debug, PartialEq)]

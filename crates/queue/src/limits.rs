@@ -55,9 +55,6 @@ pub const LINE_BYTES_MAX: usize = 16 << 10;
 /// Runs that a worker may run at a time.
 pub const ROOM_MAX: u32 = 4_096;
 
-/// Runs submitted at once at most.
-pub const SUBMISSIONS_MAX: usize = 10_000;
-
 /// Time between two looks at what nobody asks for.
 pub const TEND: Duration = Duration::from_secs(1);
 

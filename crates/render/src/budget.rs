@@ -2,9 +2,8 @@
 
 use super::error::RenderError;
 use regrow_model::limits;
-use std::fmt;
-use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::{fmt, io};
 
 /// Functions may build as much as so many full files in one rendering, results thrown away included.
 pub(super) const BUILT_FILES_MAX: u64 = 4;

@@ -2,7 +2,7 @@
 //! both find it whole, and every key must still be there.
 
 use crate::world::client::Client;
-use crate::world::{Patience, REDIS, Server, regrow, regrow_ok, whole};
+use crate::world::{Patience, REDIS, Server, form_cluster, regrow, regrow_ok, whole};
 use anyhow::{Context, Result};
 use regrow_redis::slot::Slot;
 use regrow_redis_client::address::Address;
@@ -19,10 +19,7 @@ fn six() -> Result<Vec<Server>> {
 }
 
 fn create(servers: &[Server]) -> Result<()> {
-    let addresses: Vec<String> = servers.iter().map(|server| server.address.to_string()).collect();
-    let mut words = vec!["create", "--replicas", "1", "--yes"];
-    words.extend(addresses.iter().map(String::as_str));
-    regrow_ok(&words)?;
+    form_cluster(servers, 1)?;
     whole(&servers[0].address)
 }
 

@@ -1,5 +1,6 @@
 //! Drills on real clusters: what they report is what happened.
 
+use crate::world::form_cluster;
 use std::process::Command as Process;
 
 use crate::world::{REDIS, Server, regrow, regrow_ok, whole};
@@ -11,10 +12,7 @@ const HOSTS: [&str; 3] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 /// A cluster of three masters with a replica each.
 fn cluster() -> Result<Vec<Server>> {
     let servers: Vec<Server> = HOSTS.iter().chain(&HOSTS).map(|host| Server::node(host)).collect::<Result<_>>()?;
-    let addresses: Vec<String> = servers.iter().map(|server| server.address.to_string()).collect();
-    let mut words = vec!["create", "--replicas", "1", "--yes"];
-    words.extend(addresses.iter().map(String::as_str));
-    regrow_ok(&words)?;
+    form_cluster(&servers, 1)?;
     Ok(servers)
 }
 

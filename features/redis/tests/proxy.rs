@@ -1,5 +1,6 @@
 //! The proxy before real servers: what clients of one server may expect, they get from a cluster.
 
+use crate::world::form_cluster;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -21,11 +22,7 @@ const HOSTS: [&str; 3] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 fn cluster(replicas: usize) -> Result<Vec<Server>> {
     let hosts = HOSTS.iter().cycle().take(3 * (replicas + 1));
     let servers: Vec<Server> = hosts.map(|host| Server::node(host)).collect::<Result<_>>()?;
-    let addresses: Vec<String> = servers.iter().map(|server| server.address.to_string()).collect();
-    let replicas = replicas.to_string();
-    let mut words = vec!["create", "--replicas", &replicas, "--yes"];
-    words.extend(addresses.iter().map(String::as_str));
-    regrow_ok(&words)?;
+    form_cluster(&servers, replicas)?;
     Ok(servers)
 }
 

@@ -2,12 +2,13 @@
 //! before one server, in both versions of the protocol. What does not apply is listed in `redis_py.txt`, each with its
 //! reason; a failure that is not listed fails this test.
 
+use crate::world::form_cluster;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::world::{REDIS, Server, regrow_ok};
+use crate::world::{REDIS, Server};
 use anyhow::{Context, Result, ensure};
 use regrow_redis::proxy::{Config, Limits, Proxy};
 use regrow_testing::needs;
@@ -109,13 +110,10 @@ async fn redis_py_finds_one_server() -> Result<()> {
     let section = |name: &str| sections.get(name).cloned().unwrap_or_default();
     let single = Server::start("127.0.0.1", &["--enable-debug-command", "yes"])?;
     let nodes: Vec<Server> = (0..3).map(|_| Server::node("127.0.0.1")).collect::<Result<_>>()?;
-    let addresses: Vec<String> = nodes.iter().map(|node| node.address.to_string()).collect();
-    let mut words = vec!["create", "--replicas", "0", "--yes"];
-    words.extend(addresses.iter().map(String::as_str));
-    regrow_ok(&words)?;
+    form_cluster(&nodes, 0)?;
     let backends = [
         (format!("redis://{}", single.address), section("both")),
-        (format!("redis-cluster://{}", addresses[0]), &section("both") | &section("cluster")),
+        (format!("redis-cluster://{}", nodes[0].address), &section("both") | &section("cluster")),
     ];
     let mut surprises = Vec::new();
     for (to, known) in backends {

@@ -7,10 +7,11 @@
 //! [`ANONYMOUS_REFUSALS_MAX`] refusals of anonymous callers a second. Further ones are counted, and the next line has
 //! their number.
 
+use regrow_sys::lock;
 use std::{
     fmt::Write,
     net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use bytes::Bytes;
@@ -145,7 +146,7 @@ impl Audit {
 impl Queue {
     fn put(&self, entry: Entry) {
         let is_first = {
-            let mut waiting = self.lock();
+            let mut waiting = lock(&self.waiting);
             if matches!(entry.outcome, Outcome::Refused(_)) && entry.who.name() == "anonymous" {
                 let second = entry.at.0 / 1000;
                 if waiting.anonymous.0 != second {
@@ -183,15 +184,11 @@ impl Queue {
 
     /// Takes all entries without waiting.
     pub fn take_now(&self) -> (Vec<Entry>, u64) {
-        let mut waiting = self.lock();
+        let mut waiting = lock(&self.waiting);
         if waiting.entries.is_empty() {
             return (Vec::new(), 0);
         }
         (std::mem::take(&mut waiting.entries), std::mem::take(&mut waiting.lost))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -3,10 +3,11 @@
 //! The `h2` crate writes each message of more than 256 bytes by itself. The task of the connection knows when no
 //! further message is about to follow, and sends the buffer then.
 
+use regrow_sys::lock;
 use std::{
     io,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     task::{Context, Poll, ready},
 };
 
@@ -58,27 +59,23 @@ impl<T> WriteBuffer<T> {
 
     /// From now on only [`WriteBuffer::poll_send`] sends.
     pub(super) fn hold_flushes(&self) {
-        self.lock().holds_flushes = true;
+        lock(&self.0).holds_flushes = true;
     }
 
     /// Whether to look for further messages before sending: the buffer has grown since the last look, is not large, and
     /// has not waited for long.
     pub(super) fn grows(&self) -> bool {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         let grows = state.buffer.len() > state.seen && state.buffer.len() < KEPT_BYTES_MAX && state.looks < LOOKS_MAX;
         (state.seen, state.looks) = if grows { (state.buffer.len(), state.looks + 1) } else { (0, 0) };
         grows
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State<T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl<T: AsyncWrite + Unpin> WriteBuffer<T> {
     /// Sends the buffer.
     pub(super) fn poll_send(&self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.lock().poll_send(context)
+        lock(&self.0).poll_send(context)
     }
 }
 
@@ -104,7 +101,7 @@ impl<T: AsyncWrite + Unpin> State<T> {
 
 impl<T: AsyncRead + Unpin> AsyncRead for WriteBuffer<T> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.lock().io).poll_read(context, buf)
+        Pin::new(&mut lock(&self.0).io).poll_read(context, buf)
     }
 }
 
@@ -118,7 +115,7 @@ impl<T: AsyncWrite + Unpin> AsyncWrite for WriteBuffer<T> {
         context: &mut Context<'_>,
         bytes: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         let len: usize = bytes.iter().map(|piece| piece.len()).sum();
         if state.buffer.len() + len > BUFFER_BYTES_MAX {
             ready!(state.poll_send(context))?;
@@ -135,12 +132,12 @@ impl<T: AsyncWrite + Unpin> AsyncWrite for WriteBuffer<T> {
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         if state.holds_flushes { Poll::Ready(Ok(())) } else { state.poll_send(context) }
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         ready!(state.poll_send(context))?;
         Pin::new(&mut state.io).poll_shutdown(context)
     }

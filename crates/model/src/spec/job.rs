@@ -1,9 +1,8 @@
 //! `jobs:` — things to execute: a playbook, a command here or on hosts, a request, or steps of these.
 
 use super::Secret;
-use crate::Name;
 use crate::duration::Span;
-use crate::limits;
+use crate::{Name, limits};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -8,9 +8,8 @@
 //! A group with processes cannot have limited groups below it. So the agent's own group never gets any.
 
 use regrow_model::spec::Limits;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// Where control groups are mounted.
 const ROOT: &str = "/sys/fs/cgroup";

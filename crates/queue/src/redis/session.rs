@@ -10,9 +10,10 @@ use regrow_control::features::job::policy;
 use regrow_model::run::{Run, Worker};
 use regrow_model::{Name, RunId, Time};
 use regrow_redis_client::resp::{Command, Value};
+use regrow_sys::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 pub(super) struct RedisSession {
@@ -115,7 +116,7 @@ impl RedisSession {
             .filter(|read| !late(&read.run))
             .map(|read| (policy::begun(&read.run, &self.worker.id, now.max(read.run.submitted)), read.fence, read.at))
             .collect();
-        self.mine().extend(begun.iter().map(|(run, _, at)| ((run.id.clone(), run.attempt), at.clone())));
+        lock(&self.mine).extend(begun.iter().map(|(run, _, at)| ((run.id.clone(), run.attempt), at.clone())));
         let changes: Vec<Change<'_>> =
             begun.iter().map(|(run, fence, _)| Change::of(run, Some(*fence), None)).collect();
         let done = self.inner.change_by(&self.waiting, Some(&self.worker.id), None, &changes).await;
@@ -123,7 +124,7 @@ impl RedisSession {
             Ok(done) => done,
             Err(error) => {
                 // Whether they were claimed is not known: nobody beats for them any more, so they are taken over.
-                let mut mine = self.mine();
+                let mut mine = lock(&self.mine);
                 begun.iter().for_each(|(run, ..)| drop(mine.remove(&(run.id.clone(), run.attempt))));
                 return Err(error);
             }
@@ -132,14 +133,10 @@ impl RedisSession {
         for ((run, ..), done) in begun.into_iter().zip(done) {
             match done {
                 Done::Fence(fence) => claims.push(Claim { run: Arc::new(run), fence, places: Vec::new() }),
-                _ => drop(self.mine().remove(&(run.id, run.attempt))),
+                _ => drop(lock(&self.mine).remove(&(run.id, run.attempt))),
             }
         }
         Ok(claims)
-    }
-
-    fn mine(&self) -> std::sync::MutexGuard<'_, BTreeMap<(RunId, u32), (String, String)>> {
-        self.mine.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn beat_all(&self) -> Result<(), Error> {
@@ -148,7 +145,7 @@ impl RedisSession {
             return Err(Error::Lost);
         }
         let mut by_stream: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for (stream, entry) in self.mine().values().cloned() {
+        for (stream, entry) in lock(&self.mine).values().cloned() {
             by_stream.entry(stream).or_default().push(entry);
         }
         let claims = by_stream.into_iter().map(|(stream, entries)| {
@@ -163,8 +160,8 @@ impl RedisSession {
         let changes: Vec<Change<'_>> =
             settled.iter().map(|(claim, run)| Change::of(run, Some(claim.fence), None)).collect();
         let done = self.inner.change(None, None, &changes).await?;
-        let mut mine = self.mine();
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut mine = lock(&self.mine);
+        let mut told = lock(&self.told);
         for (claim, _) in &settled {
             mine.remove(&(claim.run.id.clone(), claim.run.attempt));
             told.remove(&claim.run.id);
@@ -174,11 +171,11 @@ impl RedisSession {
 
     async fn wait_for_cancels(&self) -> Result<Vec<(RunId, String)>, Error> {
         loop {
-            let ids: Vec<RunId> = self.mine().keys().map(|(id, _)| id.clone()).collect();
+            let ids: Vec<RunId> = lock(&self.mine).keys().map(|(id, _)| id.clone()).collect();
             if !ids.is_empty() {
                 let get = Command::new("MGET").args(ids.iter().map(|id| key(format_args!("cancel:{id}"))));
                 let answer = self.inner.connection.call(&get).await.unwrap_or(Value::Null);
-                let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut told = lock(&self.told);
                 let asked = ids.into_iter().zip(answer.array().unwrap_or_default());
                 let asked = asked.filter_map(|(id, by)| Some((id, by.text()?.to_owned())));
                 let found: Vec<(RunId, String)> = asked.filter(|(id, _)| told.insert(id.clone())).collect();

@@ -11,9 +11,10 @@ use regrow_control::features::job::queue::Share;
 use regrow_model::run::{Run, State, Worker};
 use regrow_model::{RunId, Time};
 use regrow_store::{LeaseId, PutRequest};
+use regrow_sys::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 pub(super) struct StoreSession {
@@ -67,7 +68,7 @@ impl StoreSession {
     /// Whether a run is the worker's, as far as anybody here knows.
     fn is_at_work(&self) -> bool {
         let runs = || self.inner.known().queue.running().any(|(worker, _)| *worker == self.worker.id);
-        !self.mine().is_empty() || runs()
+        !lock(&self.mine).is_empty() || runs()
     }
 
     async fn wait_and_claim(&self, room: usize) -> Result<Vec<Claim>, Error> {
@@ -88,7 +89,7 @@ impl StoreSession {
 
     /// How much longer what is there is left to others; `None`: nothing is.
     fn head_start_left(&self) -> Option<Duration> {
-        let since = *self.left_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let since = *lock(&self.left_since);
         since.map(|since| HEAD_START.saturating_sub(since.elapsed()))
     }
 
@@ -98,7 +99,7 @@ impl StoreSession {
 
     /// Notes whether there is something in the line that is, or was until now, left to others.
     fn saw_left(&self, left: bool) {
-        let mut since = self.left_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = lock(&self.left_since);
         *since = if left { since.or_else(|| Some(Instant::now())) } else { None };
     }
 
@@ -144,15 +145,15 @@ impl StoreSession {
             .zip(fences)
             .filter_map(|(change, fence)| Some(Claim { run: Arc::new(change.run), fence: fence?, places: change.take }))
             .collect();
-        self.mine().extend(claims.iter().map(|claim| the_try(&claim.run)));
+        lock(&self.mine).extend(claims.iter().map(|claim| the_try(&claim.run)));
         Ok(claims)
     }
 
     /// Runs that a claim whose answer was lost has made ours. One that was settled is none, as long as what is known is
     /// from before.
     fn found_mine(&self, known: &state::QueueView) -> Vec<Claim> {
-        let mut mine = self.mine();
-        let mut settled = self.settled.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut mine = lock(&self.mine);
+        let mut settled = lock(&self.settled);
         settled.retain(|_, revision| *revision > known.revision());
         let ours = known.queue.running().filter(|(worker, _)| **worker == self.worker.id);
         let running = ours.flat_map(|(_, runs)| runs.iter()).filter_map(|id| known.queue.get(id));
@@ -167,10 +168,6 @@ impl StoreSession {
         let claims: Vec<Claim> = claims.collect();
         mine.extend(claims.iter().map(|claim| the_try(&claim.run)));
         claims
-    }
-
-    fn mine(&self) -> std::sync::MutexGuard<'_, BTreeSet<Try>> {
-        self.mine.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn settle_all(&self, settled: Vec<(Claim, Run)>) -> Result<Vec<bool>, Error> {
@@ -189,11 +186,11 @@ impl StoreSession {
                 (*fence, *revision) = self.settle_moved(claim, change(&(claim.clone(), run.clone()))).await?;
             }
         }
-        let mut done = self.settled.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut done = lock(&self.settled);
         done.extend(tries.iter().cloned().zip(revisions));
         drop(done);
-        let mut mine = self.mine();
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut mine = lock(&self.mine);
+        let mut told = lock(&self.told);
         for one in &tries {
             mine.remove(one);
             told.remove(one);
@@ -223,7 +220,7 @@ impl StoreSession {
             news.mark_unchanged();
             let found: Vec<(RunId, String)> = {
                 let known = self.inner.known();
-                let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut told = lock(&self.told);
                 let asked = known.cancels.iter().filter_map(|(id, by)| Some((known.queue.get(id)?, by)));
                 let ours = asked
                     .filter(|(run, _)| run.state == State::Running && run.worker.as_ref() == Some(&self.worker.id));

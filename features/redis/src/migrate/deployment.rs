@@ -1,8 +1,9 @@
 //! The source or the target of a migration: a server, a master that sentinels watch, or a cluster, and where its masters are now.
 
+use regrow_sys::lock;
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::{Connection, Dialer, Error};
@@ -85,21 +86,17 @@ impl Deployment {
 
     /// Notes the release of a master.
     pub(crate) fn note(&self, release: Release) {
-        self.releases().insert(release);
-    }
-
-    fn releases(&self) -> MutexGuard<'_, BTreeSet<Release>> {
-        self.releases.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.releases).insert(release);
     }
 
     /// Whether fields of hashes may expire on a master, as far as that is known.
     pub(super) fn field_expiries(&self) -> bool {
-        self.releases().iter().any(|release| release.support().fields.is_some())
+        lock(&self.releases).iter().any(|release| release.support().fields.is_some())
     }
 
     /// The `RESTORE` features that all of its masters support, as far as they are known.
     pub(crate) fn support(&self) -> RestoreSupport {
-        let releases = self.releases();
+        let releases = lock(&self.releases);
         let fields = |release: &Release| release.support().fields;
         let all = releases.iter().all(|release| fields(release).is_some());
         RestoreSupport {
@@ -110,7 +107,7 @@ impl Deployment {
 
     /// How its masters tell when a key expires, as far as their versions are known.
     pub(super) fn expiry_query(&self) -> ExpiryQuery {
-        if self.releases().iter().all(|release| release.tells_times()) {
+        if lock(&self.releases).iter().all(|release| release.tells_times()) {
             ExpiryQuery::Absolute
         } else {
             ExpiryQuery::Relative
@@ -133,7 +130,7 @@ impl Deployment {
     }
 
     fn learn(&self, addresses: impl IntoIterator<Item = Address>) {
-        let mut ways_in = self.ways_in.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ways_in = lock(&self.ways_in);
         for address in addresses {
             if ways_in.len() < WAYS_IN_MAX {
                 ways_in.insert(address);
@@ -157,8 +154,7 @@ impl Deployment {
     }
 
     async fn cluster_shards(&self) -> Result<Vec<Shard>, Error> {
-        let ways_in: Vec<Address> =
-            self.ways_in.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect();
+        let ways_in: Vec<Address> = lock(&self.ways_in).iter().cloned().collect();
         let mut last = None;
         for address in ways_in {
             match self.ask_node(&address).await {

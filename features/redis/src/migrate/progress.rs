@@ -1,7 +1,8 @@
 //! Progress reporting for a running migration.
 
+use regrow_sys::lock;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use tokio::sync::watch;
@@ -121,45 +122,41 @@ impl Progress {
         Self(Arc::new(Inner { status: Mutex::new(status), stop: watch::Sender::new(false) }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Status> {
-        self.0.status.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// A copy of it.
     pub fn status(&self) -> Status {
-        self.lock().clone()
+        lock(&self.0.status).clone()
     }
 
     /// Changes a feed's part.
     pub fn feed(&self, feed: usize, change: impl FnOnce(&mut FeedStatus)) {
-        if let Some(status) = self.lock().feeds.get_mut(feed) {
+        if let Some(status) = lock(&self.0.status).feeds.get_mut(feed) {
             change(status);
         }
     }
 
     /// Changes anything.
     pub fn change(&self, change: impl FnOnce(&mut Status)) {
-        change(&mut self.lock());
+        change(&mut lock(&self.0.status));
     }
 
     /// Says why it waits, or that it does not.
     pub fn waiting(&self, why: Option<String>) {
-        self.lock().waiting = why;
+        lock(&self.0.status).waiting = why;
     }
 
     /// Whether all of a feed up to a position is on the target.
     pub fn has(&self, feed: usize, position: u64) -> bool {
-        self.lock().feeds.get(feed).is_some_and(|feed| feed.has(position))
+        lock(&self.0.status).feeds.get(feed).is_some_and(|feed| feed.has(position))
     }
 
     /// The current stage of a feed.
     pub(super) fn stage(&self, feed: usize) -> Option<Stage> {
-        self.lock().feeds.get(feed).map(|feed| feed.stage)
+        lock(&self.0.status).feeds.get(feed).map(|feed| feed.stage)
     }
 
     /// Counts keys that had changed without an event.
     pub(super) fn silent<'a>(&self, keys: impl IntoIterator<Item = &'a Bytes>) {
-        let mut status = self.lock();
+        let mut status = lock(&self.0.status);
         for key in keys {
             status.silent.count += 1;
             status.silent.name(key);
@@ -168,7 +165,7 @@ impl Progress {
 
     /// Counts a write that was not migrated as it was.
     pub fn count_special<'a>(&self, recopy: bool, command: &[u8], keys: impl IntoIterator<Item = &'a [u8]>) {
-        let mut status = self.lock();
+        let mut status = lock(&self.0.status);
         let list = if recopy { &mut status.copied_anew } else { &mut status.split };
         let name: String = String::from_utf8_lossy(command).to_uppercase().chars().take(40).collect();
         let name = if list.len() >= NAMES_MAX && !list.contains_key(&name) { "OTHERS".to_owned() } else { name };

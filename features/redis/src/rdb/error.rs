@@ -1,7 +1,6 @@
 //! Errors in reading a snapshot.
 
-use std::fmt;
-use std::io;
+use std::{fmt, io};
 
 use bytes::Bytes;
 

@@ -1,5 +1,6 @@
 //! Shared helpers for migration tests: servers with data, the migrator as a process, and an independent comparison.
 
+use crate::world::form_cluster;
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Child, Command as Program, Stdio};
@@ -13,7 +14,7 @@ use tempfile::TempDir;
 
 use super::content::{contents, differences};
 use super::data::every_kind;
-use super::{PROGRAM, Patience, Ran, Server, open, regrow, regrow_ok, send};
+use super::{PROGRAM, Patience, Ran, Server, open, regrow, send};
 
 pub(crate) fn server(settings: &[&str]) -> Result<Server> {
     let mut all = vec!["--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0", "--databases", "16"];
@@ -24,11 +25,7 @@ pub(crate) fn server(settings: &[&str]) -> Result<Server> {
 /// A cluster, made by our own hand.
 pub(crate) fn cluster(masters: usize, replicas: usize) -> Result<Vec<Server>> {
     let nodes: Vec<Server> = (0..masters * (replicas + 1)).map(|_| Server::node("127.0.0.1")).collect::<Result<_>>()?;
-    let addresses: Vec<String> = nodes.iter().map(|node| node.address.to_string()).collect();
-    let replicas = replicas.to_string();
-    let mut words = vec!["create", "--yes", "--replicas", &replicas];
-    words.extend(addresses.iter().map(String::as_str));
-    regrow_ok(&words)?;
+    form_cluster(&nodes, replicas)?;
     Ok(nodes)
 }
 

@@ -262,3 +262,10 @@ pub(crate) async fn send(link: &mut Connection, commands: &[resp::Command]) -> R
     }
     Ok(())
 }
+
+/// Makes a cluster of these servers.
+pub(crate) fn form_cluster(servers: &[Server], replicas: usize) -> Result<()> {
+    let mut words = vec!["create".to_owned(), "--yes".to_owned(), "--replicas".to_owned(), replicas.to_string()];
+    words.extend(servers.iter().map(|server| server.address.to_string()));
+    regrow_ok(&words.iter().map(String::as_str).collect::<Vec<_>>()).map(drop)
+}

@@ -19,8 +19,7 @@ use regrow_model::observed::WorldError;
 use regrow_model::run::{AnsibleTask, Inventory, Play, Stream};
 use regrow_node::error::io_error;
 use regrow_sys::random::random;
-use regrow_text::Secret;
-use regrow_text::truncated;
+use regrow_text::{Secret, truncated};
 use std::collections::BTreeMap;
 use std::path::Path;
 
