@@ -51,7 +51,7 @@ impl Key {
 
     /// As 64 hexadecimal digits.
     pub fn to_text(&self) -> Secret {
-        Secret::new(hex::encode(&self.0))
+        Secret::new(hex::encode(self.0))
     }
 
     /// A name of 12 digits, which says nothing about the key.

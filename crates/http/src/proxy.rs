@@ -20,6 +20,8 @@ pub(crate) fn choose(target: &Target, variable: impl Fn(&str) -> Option<String>)
     else {
         return Ok(None);
     };
+    // In `DOMAIN\user`, the parser would take the backslash for a slash.
+    let url = url.replace('\\', "%5C");
     let url = Url::parse(&if url.contains("://") { url } else { format!("http://{url}") }).ok();
     let url = url.filter(|url| ["http", "https", "socks4", "socks4a", "socks5", "socks5h"].contains(&url.scheme()));
     url.map(Some)
