@@ -2,7 +2,6 @@
 //!
 //! Checks, reloads, event handlers, scripts and git all run this way. They differ only in what they keep of the output.
 
-use crate::exec::PATH_DEFAULT;
 use crate::pidfd::Pidfd;
 use rustix::process::Signal;
 use std::io::{self, PipeReader};
@@ -12,6 +11,8 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::unix::pipe;
 
+/// Where programs are looked for when Regrow itself was given no `PATH`.
+pub(crate) const PATH_DEFAULT: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// How long output is still read after the program's end, if a process that it has started keeps the pipe open.
 const DRAIN_WAIT_MAX: Duration = Duration::from_millis(100);
 /// The size of a pipe's buffer: pipe(7).
@@ -87,6 +88,7 @@ impl Running {
             tokio::try_join!(async { Ok(write.await) }, read(&mut pipes, &mut keep))
         };
         tokio::select! {
+            biased;
             () = process.ended() => {}
             Err(error) = talk => return Err(error),
             () = tokio::time::sleep(timeout) => return Ok(None),

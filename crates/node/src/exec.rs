@@ -1,7 +1,7 @@
 //! Runs a command of the spec, such as a check or a reload, and keeps the beginning and the end of its output.
 
 pub use crate::child::Leftovers;
-use crate::child::{Running, Stream, ending};
+use crate::child::{PATH_DEFAULT, Running, Stream, ending};
 use crate::error::{error, io_error};
 use crate::output::Output;
 use nix::unistd::User;
@@ -14,8 +14,6 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-/// Where programs are looked for when Regrow itself was given no `PATH`.
-pub(crate) const PATH_DEFAULT: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// A program to be run.
 #[derive(Clone, Copy, Debug)]
 pub struct Exec<'a> {
