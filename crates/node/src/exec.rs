@@ -9,7 +9,7 @@ use regrow_model::limits;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::io::{self};
+use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;

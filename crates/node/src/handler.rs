@@ -5,7 +5,7 @@
 use crate::child::{Leftovers, Running, Stream, ending};
 use crate::error::{error, io_error};
 use regrow_model::observed::{WorldError, WorldErrorKind};
-use std::io::{self};
+use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 use std::time::Duration;

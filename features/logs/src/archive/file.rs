@@ -2,7 +2,7 @@
 
 use regrow_sys::file::if_exists;
 use serde::de::DeserializeOwned;
-use std::fs::{self};
+use std::fs;
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
