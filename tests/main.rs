@@ -11,6 +11,7 @@ mod backups;
 mod bad_input;
 mod chat;
 mod check;
+mod cluster;
 mod cluster_guide;
 mod confd;
 mod data;

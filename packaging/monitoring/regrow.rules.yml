@@ -83,6 +83,15 @@ groups:
           summary: "{{ $value }} members of the store have failed, so fewer others may. Type: regrow store status"
           description: "If another node is free, it takes the member's place once the node has been failed for 10 minutes."
 
+      - alert: RegrowNodeSick
+        expr: regrow_node_problems > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The node at {{ $labels.instance }} has a problem. Type: regrow node ls"
+          description: "Its disk is full, it cannot start a group, or its certificate is not renewed. `regrow doctor` has the fix."
+
       - alert: RegrowBackupTooOld
         expr: time() - regrow_backup_last_success_timestamp_seconds > 2 * regrow_backup_interval_seconds
         for: 15m

@@ -113,6 +113,14 @@ impl Agent {
         self.inbox.send(Message::Input(Input::Seen(observation))).await.is_ok()
     }
 
+    /// Sets the changes of this node's registrations that wait for the store. They count for this node's answers.
+    pub async fn set_unsaved(&self, unsaved: regrow_model::registry::Unsaved) -> Result<(), AgentError> {
+        self.inbox.send(Message::Input(Input::Unsaved(Arc::new(unsaved)))).await.map_err(|_| ending())?;
+        // The loop publishes after each batch of messages, and the second question is in a later batch than the input.
+        self.inspect(|_| ()).await?;
+        self.inspect(|_| ()).await
+    }
+
     /// The outage of the store, if it does not answer now.
     pub fn store_outage(&self) -> Option<StoreOutage> {
         self.store_contact.outage((Instant::now(), now()))

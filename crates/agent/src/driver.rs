@@ -9,13 +9,14 @@ use super::staged_commits::StagedCommits;
 use super::task::spawn;
 use crate::inbox::{Message, spawn_essential};
 use crate::secrets::Secrets;
-use regrow_control::features::template;
+use regrow_control::features::{group::at_most_one, template};
 use regrow_control::reconcile::{Answer, CommandError, Input, Output, Reconciler, StoreChange, Ticket};
 use regrow_model::key::ROOT;
 use regrow_model::view::SetContents;
 use regrow_model::{Action, Name, Observation, Revision, Time, View};
 use regrow_node::LocalNode;
 use regrow_node::clock::{ClockSteps, now};
+use regrow_node::fence::Fence;
 use regrow_store::Watch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -36,6 +37,7 @@ pub(super) struct Driver {
     reconciler: Reconciler,
     record_store: RecordStore,
     world: LocalNode,
+    fence: Fence,
     secrets: Secrets,
     inbox: mpsc::Sender<Message>,
     messages: mpsc::Receiver<Message>,
@@ -58,7 +60,7 @@ impl Driver {
     pub(super) fn new(
         reconciler: Reconciler,
         record_store: RecordStore,
-        world: LocalNode,
+        (world, fence): (LocalNode, Fence),
         secrets: Secrets,
         (inbox, messages): (mpsc::Sender<Message>, mpsc::Receiver<Message>),
         known: BTreeSet<String>,
@@ -73,6 +75,7 @@ impl Driver {
             reconciler,
             record_store,
             world,
+            fence,
             secrets,
             inbox,
             messages,
@@ -131,6 +134,9 @@ impl Driver {
             // Before the poll: what is planned without the keys that a template reads would be wrong.
             let unread = self.read_new_prefixes().await;
             self.secrets.keychain.follow(self.reconciler.view());
+            if let Err(error) = self.fence.cover(at_most_one::on_node(self.reconciler.view(), self.reconciler.node())) {
+                tracing::error!("cannot guard the instances of groups with `at_most_one`: {error}");
+            }
             let now = self.now();
             for output in self.reconciler.poll(now) {
                 self.carry_out(output);

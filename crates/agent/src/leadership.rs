@@ -20,6 +20,7 @@ use regrow_control::reconcile::Input;
 use regrow_model::key::{AGENTS, LEADER, Record};
 use regrow_model::observed::Node;
 use regrow_model::{Key, Name, Revision};
+use regrow_node::fence::Fence;
 use regrow_store::relocate::Switch;
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, KeyValue, LeaseGrantRequest, LeaseId, Op, OpResponse,
@@ -80,22 +81,31 @@ pub(super) struct Leadership {
     holder: Holder,
     record: Node,
     lease: Lease,
+    fence: Fence,
     lead: Option<Revision>,
 }
 
 impl Leadership {
     /// `lease`: where whoever writes the node's record finds the lease.
-    pub(super) fn new(store: Arc<dyn Store>, node: Name, folder: &Folder, record: Node, lease: Lease) -> Leadership {
+    pub(super) fn new(
+        store: Arc<dyn Store>,
+        node: Name,
+        folder: &Folder,
+        record: Node,
+        lease: Lease,
+        fence: Fence,
+    ) -> Leadership {
         // A copy of a folder with the store has a store of its own. So this node need not wait for its lease after a reboot.
         let lock = folder.lock_id().filter(|_| !record.hosts_store);
         let holder = Holder { node: node.to_string(), agent: folder.id().to_owned(), lock };
-        Leadership { store, node, holder, record, lease, lead: None }
+        Leadership { store, node, holder, record, lease, fence, lead: None }
     }
 
     /// Takes a lease and the name, and runs for leader. The answer is where the leader's record was created, if this
     /// agent leads.
     pub(super) async fn begin(&mut self) -> Result<Option<Revision>, LeadershipError> {
         self.lead = None;
+        let asked = Instant::now();
         let granted = self.store.lease_grant(LeaseGrantRequest { id: LeaseId::NONE, ttl: LEASE_SECONDS }).await?;
         self.lease.set(granted.id);
         let name = format!("{AGENTS}{}", self.node);
@@ -103,8 +113,17 @@ impl Leadership {
             Leadership::end(&*self.store, &self.lease).await;
             return Err(LeadershipError::NameTaken(self.node.clone()));
         }
+        self.renewed(asked);
         self.lead = self.take(LEADER, true).await?;
         Ok(self.lead)
+    }
+
+    /// The store has renewed the lease, no earlier than it was `asked`.
+    fn renewed(&self, asked: Instant) {
+        if let Err(error) = self.fence.extend(Duration::from_secs(LEASE_SECONDS as u64).saturating_sub(asked.elapsed()))
+        {
+            tracing::error!("cannot guard the instances of groups with `at_most_one`: {error}");
+        }
     }
 
     /// Until the inbox is gone. `contact` is told whether the store answers.
@@ -192,8 +211,10 @@ impl Leadership {
     }
 
     async fn beat(&mut self) -> Result<(), LeadershipError> {
+        let asked = Instant::now();
         match self.store.lease_keep_alive(self.lease.get()).await {
             Ok(_) => {
+                self.renewed(asked);
                 if self.take(&format!("{AGENTS}{}", self.node), false).await?.is_none() {
                     return Err(LeadershipError::NameTaken(self.node.clone()));
                 }

@@ -10,12 +10,14 @@ pub mod api;
 pub mod background;
 mod backups;
 mod beside_loop;
+mod condition;
 pub mod config;
 mod data_slots;
 mod docker;
 mod doctor;
 mod driver;
 pub mod events;
+mod expulsion;
 mod feature;
 pub mod folder;
 mod follower;
@@ -39,6 +41,7 @@ mod published;
 pub mod queue;
 mod quota;
 pub mod record_store;
+mod renewal;
 mod requests;
 mod revocation;
 mod runtime;
@@ -56,7 +59,6 @@ pub mod task;
 mod tidy;
 mod tls_reload;
 mod usage;
-
 pub use agent::Agent;
 pub use background::{Task, Ticker};
 pub use feature::{Feature, Phase, source};
@@ -68,6 +70,7 @@ pub use service_manager::is_there as has_service_manager;
 pub use setup::Setup;
 pub use start::ListeningAgent;
 pub use store_location::SOCKET as STORE_SOCKET;
+pub use store_members::RECOVERY_REQUEST;
 
 /// Regrow's own program, also when its file was replaced by an upgrade meanwhile (proc(5)).
 pub const OWN_PROGRAM: &str = "/proc/self/exe";

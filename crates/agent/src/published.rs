@@ -1,7 +1,7 @@
 //! The state that the reconciler's loop publishes, so that APIs and tasks need not ask it.
 
 use regrow_control::features::registry::{Catalog, Stale};
-use regrow_control::reconcile::{Input, Reconciler};
+use regrow_control::reconcile::{Input, Overlay, Reconciler};
 use regrow_model::desired::Cluster;
 use regrow_model::{Key, Revision, Time};
 use std::sync::Arc;
@@ -24,6 +24,8 @@ pub(crate) struct Publisher {
     pub(crate) changes: watch::Sender<()>,
     /// The outdated parts of the catalog; `None`: there is no catalog yet.
     stale: Option<Stale>,
+    /// The facts in the catalog that the store lacks.
+    overlay: Overlay,
     was_fed: bool,
 }
 
@@ -63,7 +65,11 @@ impl Publisher {
     pub(crate) fn publish(&mut self, reconciler: &Reconciler) {
         let view = reconciler.view();
         let is_restored = view.revision < *self.revision.borrow();
+        let overlay = reconciler.overlay();
+        let is_same = std::mem::replace(&mut self.overlay, overlay) == self.overlay;
         let next = match self.stale.replace(Stale::default()) {
+            Some(_) if !self.overlay.is_empty() && is_same && view.revision == *self.revision.borrow() => None,
+            _ if !self.overlay.is_empty() || !is_same => Some(Catalog::of(&reconciler.local_view())),
             Some(stale) if !is_restored => self.catalog.borrow().updated(view, stale),
             _ => Some(Catalog::of(view)),
         };

@@ -59,6 +59,12 @@ async fn spread(folder: &Folder, store: &dyn Store, ticker: &mut Ticker) -> Resu
     }
 }
 
+/// Whether the store has the list with this number, or a later one.
+pub(super) async fn is_spread(store: &dyn Store, number: u64) -> Result<bool, String> {
+    let found = store.range(RangeRequest::key(KEY)).await.map_err(|error| error.to_string())?;
+    Ok(found.kvs.first().and_then(|kv| RevocationLists::read(&kv.value).ok()).is_some_and(|it| it.number() >= number))
+}
+
 /// Takes what the store has, if it is newer; returns our own if that is.
 fn compare(folder: &Folder, theirs: &[u8]) -> Result<Option<String>, Failure> {
     let ours = folder.read_if_there(CRL)?.unwrap_or_default();

@@ -12,6 +12,10 @@ use crate::service_manager::{self, State};
 use crate::store_location::HostedStore;
 use crate::store_members::MemberSupervisor;
 use crate::{backups, lookups, member_keys, peers, secrets, split_store, tidy, usage};
+use axum::extract::State as Extracted;
+use axum::http::HeaderValue;
+use axum::middleware::map_response_with_state;
+use axum::response::Response;
 use regrow_api::access::Guard;
 use regrow_api::mount::{Api, mount};
 use regrow_store::relocate::Switch;
@@ -52,7 +56,8 @@ impl Setup {
             flush.extend(feature.flush);
         }
         tasks.into_iter().for_each(|task| self.joined.tasks.start(task));
-        self.listeners.serve(mount(apis, self.guard), servers);
+        let routes = mount(apis, self.guard).layer(map_response_with_state(self.agent.clone(), mark_outage));
+        self.listeners.serve(routes, servers);
         service_manager::notify(State::Serving);
         let Setup { joined, settings, listeners, .. } = self;
         Runtime { joined, settings, listeners, drained, flush }
@@ -70,6 +75,7 @@ impl Setup {
             crate::api::docker::http::api(Arc::new(agent.docker())),
             crate::api::doctor::api(Arc::new(DoctorApi::new(agent.clone(), &self.settings, findings))),
             crate::api::metrics::api(agent.clone()),
+            crate::api::certificates::api(regrow_client::keys::Folder::of(&agent.data)),
         ];
         features.iter_mut().flat_map(|it| std::mem::take(&mut it.apis)).chain(core).collect()
     }
@@ -86,12 +92,16 @@ impl Setup {
         };
         let mut tasks = vec![
             tidy::task(agent),
+            crate::condition::task(agent),
             backups::task(agent),
             lookups::task(agent),
             usage::task(agent),
             secrets::keyring_task(agent, &self.hosted),
         ];
         tasks.extend(members.tasks());
+        if let Some((gossip, folder)) = agent.gossip.as_ref().zip(self.settings.keys.as_ref()) {
+            tasks.extend(crate::expulsion::tasks(agent, gossip, folder));
+        }
         if let Some(gossip) = &agent.gossip {
             tasks.extend([
                 peers::meet_task(gossip, agent),
@@ -102,4 +112,12 @@ impl Setup {
         }
         tasks
     }
+}
+
+/// Tells the client of any request that this node is cut off from the store.
+async fn mark_outage(Extracted(agent): Extracted<Agent>, mut response: Response) -> Response {
+    if agent.store_outage().is_some() {
+        response.headers_mut().insert(regrow_client::connection::STORE_OUTAGE, HeaderValue::from_static("true"));
+    }
+    response
 }

@@ -13,6 +13,7 @@ use crate::metrics::TimedStore;
 use crate::other_agents::OtherAgents;
 use crate::published::Publisher;
 use crate::record_store::{Lease, RecordStore, unavailable};
+use crate::renewal;
 use crate::runtime::RunningParts;
 use crate::secrets::{Keychain, Secrets};
 use crate::service_manager::{self, NOTIFY_SOCKET, State};
@@ -29,6 +30,7 @@ use regrow_control::reconcile::{Input, Reconciler};
 use regrow_model::Observation;
 use regrow_model::observed::Node;
 use regrow_node::clock::now;
+use regrow_node::fence::Fence;
 use regrow_node::{LocalNode, ShimCommand};
 use regrow_store::Store;
 use regrow_store::relocate::Switch;
@@ -55,11 +57,13 @@ pub struct ListeningAgent {
     store: Arc<TimedStore>,
     store_member: MemberProcess,
     world: LocalNode,
+    fence: Fence,
     seen: mpsc::Receiver<Observation>,
     record: Node,
     gossip: Option<GossipHandle>,
     publisher: Publisher,
     tasks: Tasks,
+    certificate_problem: renewal::Problem,
 }
 
 impl ListeningAgent {
@@ -83,6 +87,7 @@ impl ListeningAgent {
         let (seen_sender, seen) = mpsc::channel(SEEN);
         regrow_node::allocator::keep_little();
         let shim = ShimCommand { program: OWN_PROGRAM.into(), arguments: vec!["shim".into()] };
+        let fence = Fence::new(data.clone(), shim.clone());
         let world = LocalNode::open(&data, shim, keychain.reader(), seen_sender).map_err(Failure::failed)?;
         let prepared = settings.gossip.clone().map(|gossip| gossip::prepare(gossip, address)).transpose()?;
         let gossip_at = prepared.as_ref().map(gossip::Prepared::address);
@@ -101,18 +106,22 @@ impl ListeningAgent {
             hosts_store: switch.is_hosted(),
             etcd,
             host_keys: regrow_node::host_keys::host_keys(),
+            capacity: regrow_node::doctor::capacity(),
         };
         let gossip = prepared.map(|prepared| prepared.start(settings.node.as_str(), &data)).transpose()?;
 
         // These tasks start before the node joins, because joining may depend on them.
         let publisher = Publisher::default();
         let mut tasks = Tasks::new(publisher.subscribe());
+        tasks.start(store_members::recovery_task(store_member.clone(), data.clone()));
         tasks.start(store_members::space_task(store_member.clone(), settings.access.clone()));
+        let certificate_problem = renewal::Problem::default();
         if let (Some(reloader), Some(folder)) = (tls_reloader, settings.keys.clone()) {
             let state = (Arc::new(Mutex::new(reloader)), gossip.clone());
             tasks.start(Task::new("tls-reload", state, async |(it, gossip), ticker| {
                 it.lock().await.run(gossip, ticker).await
             }));
+            tasks.start(renewal::task(data.clone(), folder.clone(), certificate_problem.clone()));
             tasks.start(revocation::task(folder, store.clone()));
         }
         settings.data = data;
@@ -126,11 +135,13 @@ impl ListeningAgent {
             store,
             store_member,
             world,
+            fence,
             seen,
             record,
             gossip,
             publisher,
             tasks,
+            certificate_problem,
         })
     }
 
@@ -150,7 +161,14 @@ impl ListeningAgent {
         } = self;
         let (node, lease, store): (_, _, Arc<dyn Store>) =
             (settings.node.clone(), Lease::default(), self.store.clone());
-        let mut leadership = Leadership::new(store.clone(), node.clone(), &self.folder, record.clone(), lease.clone());
+        let mut leadership = Leadership::new(
+            store.clone(),
+            node.clone(),
+            &self.folder,
+            record.clone(),
+            lease.clone(),
+            self.fence.clone(),
+        );
         let lead = take_place(&mut leadership, &listeners).await?;
         let data_slots = world.data_slots().unwrap_or_else(|error| {
             tracing::warn!("cannot read which instances have their data on this node: {error}");
@@ -184,8 +202,15 @@ impl ListeningAgent {
         let (published, (inbox, messages)) = (publisher.subscribe(), mpsc::channel(INBOX));
         let (secrets, store_contact) = (Secrets::of_agent(store.clone(), keychain), StoreContact::new());
         let channel = (inbox.clone(), messages);
-        let driver =
-            Driver::new(reconciler, records.clone(), world.clone(), secrets.clone(), channel, known, publisher);
+        let driver = Driver::new(
+            reconciler,
+            records.clone(),
+            (world.clone(), self.fence),
+            secrets.clone(),
+            channel,
+            known,
+            publisher,
+        );
         driver.follow(overlay, watch, self.seen, moved);
         spawn_essential(&inbox, leadership.keep(inbox.clone(), switch.clone(), store_contact.clone()));
         if let Some(gossip) = &gossip {
@@ -224,6 +249,9 @@ impl ListeningAgent {
             clock_offset: Default::default(),
             feature_metrics: Default::default(),
         });
+        if settings.keys.is_some() {
+            tasks.start(renewal::report_task(&agent, self.certificate_problem));
+        }
         let joined = RunningParts {
             agent: agent.clone(),
             driver,

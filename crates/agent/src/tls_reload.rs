@@ -10,12 +10,8 @@ use super::gossip::GossipHandle;
 use crate::background::Ticker;
 use regrow_api::access::Keys;
 use regrow_client::exit::Failure;
-use regrow_client::keys::{Folder, NODE, Stamp, certificate_info, certificates, day, now};
+use regrow_client::keys::{Folder, Stamp};
 use tokio::signal::unix::{SignalKind, signal};
-
-/// How long before its end the log warns of a certificate's end, each day.
-const WARN_SECONDS: i64 = 30 * DAY_SECONDS;
-const DAY_SECONDS: i64 = 86_400;
 
 /// Looks after the keys.
 pub(super) struct TlsReloader {
@@ -24,7 +20,6 @@ pub(super) struct TlsReloader {
     seen: Stamp,
     /// The last error about the files, as it was logged.
     wrong: Option<String>,
-    warned: i64,
 }
 
 impl TlsReloader {
@@ -37,7 +32,7 @@ impl TlsReloader {
         // Before the files are read, so that a change meanwhile is seen.
         let seen = folder.stamp();
         let keys = Keys::new(folder.material()?);
-        Ok(TlsReloader { folder, keys, seen, wrong: None, warned: 0 })
+        Ok(TlsReloader { folder, keys, seen, wrong: None })
     }
 
     /// The keys; they change by themselves.
@@ -55,7 +50,6 @@ impl TlsReloader {
             }
         };
         loop {
-            self.warn();
             tokio::select! {
                 () = ticker.tick() => {}
                 Some(()) = async { match &mut asked { Some(asked) => asked.recv().await, None => None } } => {
@@ -74,7 +68,7 @@ impl TlsReloader {
             let exchanged = self.folder.material().map(|material| self.keys.replace(material));
             match exchanged.map_err(|failure| failure.message).and(rekeyed) {
                 Ok(()) => {
-                    (self.seen, self.wrong, self.warned) = (stamp, None, 0);
+                    (self.seen, self.wrong) = (stamp, None);
                     tracing::info!("reloaded the keys in {}", self.folder.as_path().display());
                 }
                 // Said once: it is looked at again, as the other half of a change may be under way.
@@ -84,19 +78,6 @@ impl TlsReloader {
                     self.wrong = Some(why);
                 }
             }
-        }
-    }
-
-    /// Tells of a certificate that ends soon, once a day.
-    fn warn(&mut self) {
-        if now() - self.warned < DAY_SECONDS {
-            return;
-        }
-        self.warned = now();
-        let Ok(chain) = certificates(&self.folder.path(NODE)) else { return };
-        let Some(Ok(own)) = chain.first().map(certificate_info) else { return };
-        if own.until - now() < WARN_SECONDS {
-            tracing::warn!("the certificate of this node expires {}: run `regrow key rotate node`", day(own.until));
         }
     }
 }

@@ -18,10 +18,13 @@ use regrow_text::Secret;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 
+/// The header by which an agent says that it cannot reach the store.
+pub const STORE_OUTAGE: &str = "regrow-store-outage";
 /// Time limit for connecting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for the headers of a response.
@@ -32,6 +35,13 @@ const SLOW_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 const HTTPS_PORT: u16 = 443;
 /// Longest line of a stream, in bytes.
 const LINE_BYTES_MAX: usize = 8 << 20;
+
+static CUT_OFF: AtomicBool = AtomicBool::new(false);
+
+/// Whether the last answer that this process got came from an agent that cannot reach the store.
+pub fn last_answer_was_stale() -> bool {
+    CUT_OFF.load(Ordering::Relaxed)
+}
 
 /// The body of a request.
 struct Body {
@@ -214,6 +224,7 @@ impl Client {
         };
         let response = tokio::time::timeout(timeout, exchange).await.map_err(slow)??;
         if response.status().is_success() {
+            CUT_OFF.store(response.headers().contains_key(STORE_OUTAGE), Ordering::Relaxed);
             return Ok(response);
         }
         let status = response.status();

@@ -260,6 +260,9 @@ pub struct StoreMember {
     /// It has been part of the store. Without its data it must not start again: it would have forgotten what it confirmed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_run: bool,
+    /// An operator has asked for its replacement.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_retired: bool,
 }
 
 /// One source of a template.

@@ -66,6 +66,10 @@ pub enum EventKind {
     NodeDraining,
     /// A node takes instances again.
     NodeReady,
+    /// A node's disk is full, or its certificate ends soon.
+    NodeSick,
+    /// That problem is gone.
+    NodeRecovered,
     /// The store gets members, or loses one.
     StoreMembers,
     /// An instance with data is to run on another node.

@@ -19,11 +19,28 @@ pub enum Feature {
     ReplicatedStore,
     /// A token for some jobs or services.
     TokenNames,
+    /// `needs` of a group.
+    Needs,
+    /// `at_most_one` of a group.
+    AtMostOne,
+    /// A gossip key that is distributed through the store.
+    Expulsion,
+    /// Replacing a member of the store by a command.
+    StoreReplace,
 }
 
 impl Feature {
-    const ALL: [Feature; 5] =
-        [Feature::CheckHeaders, Feature::CheckUser, Feature::NodeGoal, Feature::ReplicatedStore, Feature::TokenNames];
+    const ALL: [Feature; 9] = [
+        Feature::CheckHeaders,
+        Feature::CheckUser,
+        Feature::NodeGoal,
+        Feature::ReplicatedStore,
+        Feature::TokenNames,
+        Feature::Needs,
+        Feature::AtMostOne,
+        Feature::Expulsion,
+        Feature::StoreReplace,
+    ];
 
     /// Its name in records and messages.
     pub fn as_str(self) -> &'static str {
@@ -33,13 +50,23 @@ impl Feature {
             Feature::NodeGoal => "node drain",
             Feature::ReplicatedStore => "store replicate",
             Feature::TokenNames => "token create --job, --service",
+            Feature::Needs => "needs",
+            Feature::AtMostOne => "at_most_one",
+            Feature::Expulsion => "node expulsion",
+            Feature::StoreReplace => "store replace",
         }
     }
 
     /// Whether the agent of a node has it.
     pub fn is_known_to(self, node: &observed::Node) -> bool {
         match self {
-            Feature::CheckHeaders | Feature::CheckUser | Feature::TokenNames => node.features.contains(self.as_str()),
+            Feature::CheckHeaders
+            | Feature::CheckUser
+            | Feature::TokenNames
+            | Feature::Needs
+            | Feature::AtMostOne
+            | Feature::Expulsion
+            | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
         }
@@ -53,28 +80,36 @@ impl Feature {
     /// What an agent must know to read a record.
     pub fn used_by(record: &Record) -> BTreeSet<Feature> {
         match record {
-            Record::DesiredService(_, service) => Feature::of_service(&service.spec).collect(),
+            Record::DesiredService(_, service) => Feature::of_service(&service.spec),
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
             Record::StoreMembers(..) => [Feature::ReplicatedStore].into(),
+            Record::DesiredGroup(_, group) => Feature::of_group(&group.spec),
             Record::Release(_, _, release) => {
-                let services = release.objects.values().filter_map(|object| match &object.definition {
-                    Definition::Service(service) => Some(service),
-                    _ => None,
+                let used = release.objects.values().flat_map(|object| match &object.definition {
+                    Definition::Service(service) => Feature::of_service(service),
+                    Definition::Group { spec, .. } => Feature::of_group(spec),
+                    _ => BTreeSet::new(),
                 });
-                services.flat_map(Feature::of_service).collect()
+                used.collect()
             }
             _ => BTreeSet::new(),
         }
     }
 
-    fn of_service(service: &spec::Service) -> impl Iterator<Item = Feature> {
-        Feature::ALL.into_iter().filter(|feature| {
-            service.checks.iter().any(|check| match feature {
-                Feature::CheckHeaders => !check.headers.is_empty(),
-                Feature::CheckUser => check.user.is_some(),
-                Feature::NodeGoal | Feature::ReplicatedStore | Feature::TokenNames => false,
-            })
-        })
+    fn of_service(service: &spec::Service) -> BTreeSet<Feature> {
+        let used = service.checks.iter().flat_map(|check| {
+            [
+                (!check.headers.is_empty()).then_some(Feature::CheckHeaders),
+                check.user.as_ref().map(|_| Feature::CheckUser),
+            ]
+        });
+        used.flatten().collect()
+    }
+
+    fn of_group(group: &spec::Group) -> BTreeSet<Feature> {
+        let used =
+            [(!group.needs.is_empty()).then_some(Feature::Needs), group.at_most_one.then_some(Feature::AtMostOne)];
+        used.into_iter().flatten().collect()
     }
 }
 

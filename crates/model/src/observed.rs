@@ -1,7 +1,7 @@
 //! The half of the store that outcomes write.
 
 use crate::process::Exit;
-use crate::{CauseId, Digest, Handle, InstanceId, Name, Revision, Standing, Time, desired};
+use crate::{CauseId, Digest, Handle, InstanceId, Name, Resources, Revision, Standing, Time, desired};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -36,6 +36,9 @@ pub struct Node {
     /// The public keys of its SSH server when its agent started, each as `TYPE BASE64`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub host_keys: Vec<String>,
+    /// Its memory and processors; `None`: unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capacity: Option<Resources>,
 }
 
 /// What the cluster takes a member of gossip for: `/regrow/observed/member/<name>`.
@@ -157,9 +160,12 @@ pub struct StoreMember {
     /// Why it does not run; `None`: its process runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// Its data is gone, so it never runs again.
+    /// Its data is gone or damaged, so it never runs again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_lost: bool,
+    /// It has run since before the last revocation, so a revoked node can still have a connection to it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_restart: bool,
 }
 
 /// When a job accompanies an instance's life.

@@ -94,6 +94,13 @@ pub enum Observation {
         /// Which run, and why it failed; for people.
         why: String,
     },
+    /// This node has checked a part of itself.
+    Examined {
+        /// The part.
+        subject: crate::condition::Subject,
+        /// `None`: it is in order.
+        problem: Option<String>,
+    },
     /// This node has tried to back up the store.
     BackedUp {
         /// When it began.

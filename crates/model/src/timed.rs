@@ -161,6 +161,7 @@ impl View {
         self.images.values_mut().for_each(|entry| shift(entry, by));
         self.backups.values_mut().for_each(|entry| shift(entry, by));
         self.deploy_states.values_mut().for_each(|entry| shift(entry, by));
+        self.local.lease_ends.values_mut().chain([&mut self.local.started]).for_each(|at| *at = at.shifted(by));
         self.local.peers.by_name.values_mut().for_each(|peer| peer.since = peer.since.shifted(by));
     }
 

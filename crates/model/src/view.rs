@@ -3,7 +3,7 @@
 use crate::key::{BadRecord, Key, Record};
 use crate::observed::{EndpointState, Phase};
 use crate::records::Unknown;
-use crate::{InstanceId, Name, Peers, Revision, Standing, desired, observed};
+use crate::{InstanceId, Name, Peers, Revision, Standing, Time, desired, observed};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -58,6 +58,12 @@ pub struct Local {
     pub unread: BTreeSet<String>,
     /// What DNS and the disk have answered to templates.
     pub lookups: Arc<crate::lookup::Answers>,
+    /// When this agent started.
+    pub started: Time,
+    /// When this agent saw the leases of nodes end that are still absent.
+    pub lease_ends: BTreeMap<Name, Time>,
+    /// Changes of this node's registrations that the store does not have yet.
+    pub unsaved: Arc<crate::registry::Unsaved>,
 }
 
 /// The contents of a rendered set.

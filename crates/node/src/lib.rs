@@ -20,6 +20,7 @@ pub mod doctor;
 pub mod durable;
 pub mod error;
 pub mod exec;
+pub mod fence;
 pub mod files;
 mod handler;
 mod haproxy;

@@ -17,6 +17,11 @@ use std::time::Duration;
 /// The group of a fleet that has one instance on each node.
 pub(crate) const PER_NODE: &str = "edge";
 
+/// The group of one instance with `at_most_one`.
+pub(crate) const SINGLETON: &str = "cron";
+/// The memory that a backend with `needs` reserves.
+pub(crate) const NEEDS_MIB: u64 = 500;
+
 /// One spec as its user thinks of it.
 #[derive(Clone, Debug)]
 pub struct SpecGenerator {
@@ -41,6 +46,10 @@ pub struct SpecGenerator {
     data: bool,
     /// The backends are containers.
     docker: bool,
+    /// Each backend needs [`NEEDS_MIB`] of memory.
+    needs: bool,
+    /// The group [`SINGLETON`] is there.
+    singleton: bool,
 }
 
 /// One group.
@@ -77,6 +86,8 @@ impl SpecGenerator {
             flaw: None,
             option: 0,
             notes: rng.chance(500),
+            needs: false,
+            singleton: false,
         }
     }
 
@@ -98,6 +109,8 @@ impl SpecGenerator {
             per_node: true,
             data,
             docker,
+            needs: rng.chance(500),
+            singleton: rng.chance(500),
         }
     }
 
@@ -143,6 +156,16 @@ impl SpecGenerator {
         self.docker
     }
 
+    /// Whether the backends have `needs`.
+    pub(crate) fn has_needs(&self) -> bool {
+        self.needs
+    }
+
+    /// Whether there is a group with `at_most_one`.
+    pub(crate) fn has_singleton(&self) -> bool {
+        self.singleton
+    }
+
     /// The names of its groups.
     pub fn groups(&self) -> Vec<Name> {
         let parts = [("web", true), ("jobs", self.jobs.is_some()), ("proxy", self.proxy.is_some())];
@@ -160,6 +183,7 @@ impl SpecGenerator {
                 web.image = Some(format!("web:{}", self.web.version));
                 web.host_port = Some(std::mem::replace(&mut web.port, Ports { first: 80, last: 80 }));
             }
+            web.needs.memory_mib = self.needs.then_some(NEEDS_MIB);
             match (self.data, self.docker) {
                 (true, true) => web.volumes = vec!["data-${SLOT}:/data".parse().expect("a volume")],
                 (true, false) => web.data = vec!["data/${SLOT}".to_owned()],
@@ -170,6 +194,11 @@ impl SpecGenerator {
             let mut group = self.web.group(None, (23_000, 23_000));
             (group.size, group.placement.per_node) = (1, Some(1));
             spec.groups.insert(name(PER_NODE), group);
+        }
+        if self.singleton {
+            let mut group = self.web.group(None, (24_000, 24_040));
+            (group.size, group.at_most_one) = (1, true);
+            spec.groups.insert(name(SINGLETON), group);
         }
         let mut sources = BTreeMap::new();
         if let Some(jobs) = &self.jobs {

@@ -30,12 +30,15 @@ fn every_rule_holds() {
                 all.returns += tally.returns;
                 all.superseded += tally.superseded;
                 all.frozen += tally.frozen;
+                all.fenced += tally.fenced;
+                all.crowded += tally.crowded;
             }
             Err(broken) => panic!("{broken}"),
         }
     }
-    let each = [all.verdicts, all.deaths, all.relocations, all.returns, all.superseded, all.frozen];
+    let each = [all.verdicts, all.deaths, all.relocations, all.returns, all.superseded, all.frozen, all.fenced];
     assert!(each.iter().all(|count| u64::from(*count) > seeds() / 10), "what never happens shows nothing: {all:?}");
+    assert!(all.crowded > 0, "there was always room: {all:?}");
 }
 
 /// The seed that `SEED` names, or the first one: what a failure tells to run.
@@ -102,25 +105,6 @@ impl Seam for Unstopped {
     }
 }
 
-/// The planners hear nothing of data.
-struct Forgetful;
-
-impl Seam for Forgetful {
-    fn commit(&mut self, _: &View, mut transaction: Transaction) -> Transaction {
-        for change in &mut transaction.changes {
-            if let Change::Put(Record::DesiredGroup(_, group)) = change {
-                group.spec.data.clear();
-            }
-        }
-        transaction
-    }
-}
-
-#[test]
-fn a_start_without_its_data_is_found() {
-    finds(Rule::Data, || Forgetful);
-}
-
 /// The slots of a lost node are removed with the verdict.
 struct Impatient;
 
@@ -140,5 +124,55 @@ fn a_proxy_that_is_stopped_after_a_partition_is_found() {
 
 #[test]
 fn twins_that_nobody_stops_are_found() {
-    finds(Rule::Whole, || Unstopped);
+    // With a singleton, its rule breaks first.
+    let mut broken = (0..PLANTED).filter_map(|seed| judge(seed, &mut Unstopped).err());
+    assert_eq!(broken.find(|rule| *rule != Rule::AtMostOne), Some(Rule::Whole));
+}
+
+/// The planners get the groups with a change.
+struct Altered(fn(&mut regrow_model::spec::Group));
+
+impl Seam for Altered {
+    fn commit(&mut self, _: &View, mut transaction: Transaction) -> Transaction {
+        for change in &mut transaction.changes {
+            if let Change::Put(Record::DesiredGroup(_, group)) = change {
+                self.0(&mut group.spec);
+            }
+        }
+        transaction
+    }
+}
+
+#[test]
+fn a_start_without_its_data_is_found() {
+    finds(Rule::Data, || Altered(|group| group.data.clear()));
+}
+
+#[test]
+fn an_overbooked_node_is_found() {
+    finds(Rule::Room, || Altered(|group| group.needs.memory_mib = None));
+}
+
+#[test]
+fn a_singleton_that_runs_twice_is_found() {
+    finds(Rule::AtMostOne, || Altered(|group| group.at_most_one = false));
+}
+
+/// Failed starts are not recorded.
+struct Oblivious;
+
+impl Seam for Oblivious {
+    fn commit(&mut self, _: &View, mut transaction: Transaction) -> Transaction {
+        for change in &mut transaction.changes {
+            if let Change::Put(Record::Condition(_, condition)) = change {
+                condition.failed_starts.clear();
+            }
+        }
+        transaction
+    }
+}
+
+#[test]
+fn a_sick_node_that_keeps_its_instances_is_found() {
+    finds(Rule::Size, || Oblivious);
 }

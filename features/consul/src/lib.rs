@@ -6,6 +6,7 @@ mod dns;
 pub mod registrations;
 mod registry;
 mod tasks;
+mod unsaved;
 
 use api::{Consul, ConsulBackend};
 use futures_util::FutureExt;
@@ -27,10 +28,13 @@ const QUICK_START: Duration = Duration::from_secs(2);
 pub async fn start(setup: &mut Setup) -> Feature {
     let (agent, settings) = (&setup.agent, &setup.settings.registry);
     let (registry, events) = (RegistryApi::new(agent.clone(), settings.folder.clone()), api::Events::default());
+    // It fails only when the agent ends.
+    let _ = agent.set_unsaved(registry.unsaved.lock().await.clone()).await;
     registry.until_listed().await;
     let mut tasks = vec![
         Task::new("registered-checks", registry.clone(), tasks::checks::run),
         Task::new("service-files", registry.clone(), tasks::files::follow),
+        Task::new("unsaved-registrations", registry.clone(), unsaved::save),
         Task::new("consul-sessions", registry.clone(), reap_sessions).on_leader(),
     ];
     tasks.extend(agent.gossip.clone().map(|gossip| {

@@ -2,13 +2,14 @@
 
 use crate::registrations::Catalogs;
 use crate::tasks::files;
+use crate::unsaved;
 use regrow_agent::Agent;
 use regrow_agent::agent::order;
 use regrow_api::AgentError;
 use regrow_control::features::registry::{Operation, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::key::LEADER;
-use regrow_model::registry::Id;
+use regrow_model::registry::{Id, Unsaved};
 use regrow_model::{CauseId, Revision};
 use regrow_node::clock::now;
 use regrow_store::RangeRequest;
@@ -31,11 +32,13 @@ pub struct RegistryApi {
     /// The folder of service files.
     pub(super) folder: Option<PathBuf>,
     heartbeats: Mutex<BTreeMap<Id, Weak<Heartbeat>>>,
+    pub(super) unsaved: tokio::sync::Mutex<Unsaved>,
 }
 
 impl RegistryApi {
     pub(crate) fn new(agent: Agent, folder: Option<PathBuf>) -> Arc<RegistryApi> {
-        Arc::new(RegistryApi { agent, folder, heartbeats: Mutex::default() })
+        let unsaved = unsaved::read(&agent.data).into();
+        Arc::new(RegistryApi { agent, folder, heartbeats: Mutex::default(), unsaved })
     }
 
     /// That of a check, for as long as it is held.
@@ -49,8 +52,21 @@ impl RegistryApi {
         })
     }
 
-    /// Works a request out against the view as it is, and commits it.
+    /// Works a request out against the view as it is, and commits it. Without the store, this node keeps its own changes.
     pub(super) async fn commit(&self, request: Request) -> Result<(), AgentError> {
+        if request.node != self.node() {
+            return self.commit_to_store(request).await;
+        }
+        if self.unsaved.lock().await.is_empty() {
+            match self.commit_to_store(request.clone()).await {
+                Err(AgentError::Unavailable(_)) if self.agent.check_store().is_err() => {}
+                result => return result,
+            }
+        }
+        unsaved::add(self, &mut *self.unsaved.lock().await, request).await
+    }
+
+    pub(super) async fn commit_to_store(&self, request: Request) -> Result<(), AgentError> {
         if let Some(revision) = self.agent.command(Command::Registry(Box::new(request))).await?.revision {
             // It is committed, however late the catalog is.
             let _ = timeout(CATCH_UP_MAX, self.reach(revision)).await;
@@ -74,7 +90,7 @@ impl RegistryApi {
         (&self.agent.node).into()
     }
 
-    /// The catalog. It stays as it is while the store does not answer.
+    /// The catalog. While the store does not answer, only this node's part of it changes.
     pub(crate) fn catalogs(&self) -> Catalogs {
         self.agent.published.catalogs.clone()
     }
@@ -82,7 +98,7 @@ impl RegistryApi {
     /// Commits a change, and returns when this agent's catalog has it.
     pub(crate) async fn change(&self, request: Request) -> Result<(), AgentError> {
         let Operation::Heartbeat { check, .. } = &request.operation else {
-            self.catch_up().await?;
+            self.catch_up_for(&request).await?;
             return self.commit(request).await;
         };
         // It counts even if the store is down, so that no service expires when the store is back.
@@ -97,6 +113,14 @@ impl RegistryApi {
         let recorded = self.agent.inspect(move |it| request.work_out(it.view(), &CauseId::new(now(), 0))).await?;
         let recorded = recorded.map_err(|error| order(&error.into()))?;
         Ok(recorded.events.iter().map(|event| format!("{}: {}", event.object, event.message)).collect())
+    }
+
+    /// The same as [`RegistryApi::catch_up`], except that a change of this node goes on without the store.
+    pub(crate) async fn catch_up_for(&self, request: &Request) -> Result<(), AgentError> {
+        match self.catch_up().await {
+            Err(_) if request.node == self.node() && self.agent.check_store().is_err() => Ok(()),
+            result => result.map(drop),
+        }
     }
 
     /// Waits until the catalog has all that was committed before the call. Returns the store's revision.

@@ -15,6 +15,7 @@
 //! | `POST /api/nodes/{name}/drain` of a [`NodeOrder`], `…/leave`, `…/stop`, `…/ready` | [`Applied`] |
 //! | `POST /api/store/members` of a [`Replicate`] | [`Applied`] |
 //! | `POST /api/store/members/plan` of a [`Replicate`] | the members that it would order: a list of [`StoreMember`] |
+//! | `POST /api/store/members/{node}/replace` | [`Applied`] |
 //! | `POST /api/pause` of a [`Pause`], `/api/resume`, `/api/halt` | [`Applied`] |
 //! | `GET /api/explain/{kind}/{name}` | [`regrow_control::explain::Explanation`] |
 //! | `GET /api/templates/{name}` | [`regrow_api::wire::RenderedTemplate`] |
@@ -65,7 +66,7 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/pause", |request| Asked::Objects(request.access(), Kind::Cluster)),
     ("/api/resume", |request| Asked::Objects(request.access(), Kind::Cluster)),
     ("/api/halt", |request| Asked::Objects(request.access(), Kind::Cluster)),
-    ("/api/store/members", |_| Asked::Maintenance("change the members of the store")),
+    ("/api/store/members/*", |_| Asked::Maintenance("change the members of the store")),
     ("/api/store/members/plan", |_| Asked::Store),
     ("/api/groups/*", |request| Asked::Objects(request.access(), Kind::Group)),
     ("/api/nodes/*", |request| Asked::Objects(request.access(), Kind::Node)),
@@ -119,6 +120,7 @@ pub fn api(agent: Agent) -> Api {
         .route("/api/nodes/{name}/ready", post(ready))
         .route("/api/store/members", post(replicate))
         .route("/api/store/members/plan", post(plan_members))
+        .route("/api/store/members/{node}/replace", post(replace_member))
         .route("/api/pause", post(pause))
         .route("/api/resume", post(resume))
         .route("/api/halt", post(halt))
@@ -244,6 +246,15 @@ async fn replicate(State(agent): State<Agent>, body: Bytes) -> Changed {
 
 async fn plan_members(State(agent): State<Agent>, body: Bytes) -> Answered<Vec<StoreMember>> {
     Ok(Json(agent.store_members(replication(read(body)?)).await?))
+}
+
+async fn replace_member(State(agent): State<Agent>, Path(node): Path<String>) -> Changed {
+    let node = name(&node)?;
+    agent.require(regrow_model::feature::Feature::StoreReplace).await?;
+    let why = format!("the store's member on {node} is to be replaced");
+    let record = agent.inspect(move |it| regrow_control::features::store::retire(it.view(), &node)).await?;
+    let record = record.map_err(|why| regrow_api::AgentError::Refused(format!("the member is not replaced: {why}")))?;
+    command(&agent, Command::StoreMembers { record: Some(Box::new(record)), why }).await
 }
 
 fn replication(wanted: Replicate) -> Replication {

@@ -74,6 +74,7 @@ impl DoctorApi {
         findings.extend(names);
         findings.extend((!all.is_empty()).then(|| clock::skew(Offset::median(&ahead_ms))));
         findings.extend(host);
+        findings.extend(self.agent.report(|it| regrow_control::doctor::node::judge(&it.view, &it.node, now())).await?);
         findings.extend(join_all(self.features.iter().map(|findings| findings())).await.into_iter().flatten());
         findings.extend(self.check_tasks());
         findings.extend(docker?);

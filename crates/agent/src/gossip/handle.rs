@@ -5,6 +5,7 @@ use super::history::MemberHistory;
 use super::node::Ask;
 use super::ping::Pinger;
 use crate::api::membership::{JoinResult, MemberList, MembershipError, QueryAnswer, TimedEvent};
+use regrow_gossip::wire::Key;
 use regrow_gossip::{Coordinate, Gossip, Input, KeyOp, KeyReport, QueryRequest};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -62,6 +63,20 @@ impl GossipHandle {
         let Some(file) = &self.key_file else { return Ok(()) };
         let ring = super::keys::read(file).map_err(|failure| failure.message)?;
         self.command(Input::SetKeys(ring)).await.map_err(|error| error.to_string())
+    }
+
+    /// The key that seals its messages; `None`: gossip is not encrypted.
+    pub(crate) fn primary_key(&self) -> Result<Option<Key>, String> {
+        let ring = self.key_file.as_deref().map(super::keys::read).transpose().map_err(|failure| failure.message)?;
+        Ok(ring.and_then(|ring| ring.keys().first().cloned()))
+    }
+
+    /// Makes one key its only one.
+    pub(crate) async fn replace_keys(&self, key: &Key) -> Result<(), String> {
+        let Some(file) = &self.key_file else { return Ok(()) };
+        super::keys::write(file, &[key.to_base64()])
+            .map_err(|error| format!("cannot write {}: {error}", file.display()))?;
+        self.rekey().await
     }
 
     /// Ends the threads, without a leave; returns when all is on disk.

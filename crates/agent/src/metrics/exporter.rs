@@ -2,6 +2,7 @@
 
 use crate::agent::Agent;
 use regrow_api::AgentError;
+use regrow_client::keys::{Folder, NODE};
 
 use regrow_control::metrics::MetricKind::{Counter, Gauge};
 use regrow_control::metrics::{self, Known, Page};
@@ -41,6 +42,10 @@ impl Agent {
         if let Some(offset) = *self.clock_offset.borrow() {
             let help = "How far this node's clock is ahead of the median of the cluster's clocks.";
             page.single("regrow_clock_offset_seconds", Gauge, help, offset.ahead_ms as f64 / 1_000.0);
+        }
+        if let Ok((_, own)) = Folder::of(&self.data).certificate(NODE) {
+            let help = "When this node's certificate ends.";
+            page.single("regrow_certificate_expiry_timestamp_seconds", Gauge, help, own.until as f64);
         }
         self.tasks.write(&mut page);
         for metrics in self.feature_metrics.get().into_iter().flatten() {

@@ -19,6 +19,8 @@ const MEMBER: &str = "member.json";
 const BEFORE: &str = "before";
 /// In [`FOLDER`]: the certificates of the authorities that the process has read.
 const AUTHORITIES: &str = "ca.pem";
+/// In [`FOLDER`]: the number of revoked certificates when the process started.
+const REVOKED: &str = "revoked";
 /// The program; its folder is found through `PATH`.
 const PROGRAM: &str = "etcd";
 /// Every node's certificate has this name, and no client's: etcd itself has no roles.
@@ -43,11 +45,18 @@ pub(super) fn noted(data: &Path) -> Result<Option<MemberOrder>, Failure> {
     text.map(|text| serde_json::from_slice(&text)).transpose().map_err(|error| refuse(error.to_string()))
 }
 
-/// Whether `keys/ca.pem` is another one than etcd has read.
+/// Whether etcd must restart: it reads `keys/ca.pem` only at its start, and keeps the connections of revoked nodes open.
 pub(super) fn has_old_authorities(data: &Path) -> bool {
     let read = |path: PathBuf| std::fs::read(path).ok();
-    let now = Folder::found(data).and_then(|keys| read(keys.path(CA)));
-    now.is_some() && read(data.join(FOLDER).join(AUTHORITIES)) != now
+    let Some(keys) = Folder::found(data) else { return false };
+    let (now, folder) = (read(keys.path(CA)), data.join(FOLDER));
+    // A member that an earlier release started has no note.
+    let revoked_before = read(folder.join(REVOKED)).unwrap_or_else(|| b"0".to_vec());
+    now.is_some() && read(folder.join(AUTHORITIES)) != now || revoked(&keys).is_some_and(|now| now != revoked_before)
+}
+
+fn revoked(keys: &Folder) -> Option<Vec<u8>> {
+    Some(regrow_client::keys::revoked_serials(&keys.path(CRL)).ok()?.0.len().to_string().into_bytes())
 }
 
 /// The etcd process. Only nodes of the cluster can connect: both ports require their certificates.
@@ -73,6 +82,8 @@ pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Resul
     let authorities = folder.join(AUTHORITIES);
     std::fs::copy(keys.path(CA), &authorities)
         .map_err(|error| format!("cannot write {}: {error}", authorities.display()))?;
+    std::fs::write(folder.join(REVOKED), revoked(&keys).unwrap_or_default())
+        .map_err(|error| format!("cannot write to {}: {error}", folder.display()))?;
     for prefix in ["", "peer-"] {
         for (name, path) in [
             ("cert-file", keys.path(NODE)),

@@ -8,12 +8,16 @@
 //! **Guarantees.** A member goes on while its agent is restarted, as instances do. It stops only when the record gives its
 //! place to another node, or when the store was moved away.
 
+mod defragment;
 mod etcd;
 mod process;
+mod recovery;
 mod replace;
 mod space;
 
 pub(super) use process::MemberProcess;
+pub use recovery::REQUEST as RECOVERY_REQUEST;
+pub(super) use recovery::task as recovery_task;
 pub(super) use space::task as space_task;
 
 use super::Agent;
@@ -59,9 +63,10 @@ pub(super) struct MemberSupervisor {
 }
 
 impl MemberSupervisor {
-    pub(super) fn tasks(self) -> [Task; 2] {
+    pub(super) fn tasks(self) -> [Task; 3] {
         let replacement = replace::MemberReplacement::new(self.agent.clone(), self.switch.clone(), self.access.clone());
         [
+            defragment::task(self.agent.clone(), self.access.clone()),
             Task::new("store-replace", Arc::new(replacement), async |it, ticker| it.run(ticker).await)
                 .on_leader()
                 .every(replace::PERIOD),
@@ -104,6 +109,7 @@ impl MemberSupervisor {
             match record.filter(|record| record.in_use) {
                 Some(record) if self.process.has_old_authorities().await => {
                     let since = *outdated_since.get_or_insert_with(Instant::now);
+                    let _ = self.record(self.process.status().await).await;
                     self.restart_in_turn(&record, since.elapsed() > TURN_MAX).await;
                 }
                 _ => outdated_since = None,
@@ -136,7 +142,7 @@ impl MemberSupervisor {
         if !is_late && !tokio::time::timeout(ANSWER_MAX, taken).await.unwrap_or(false) {
             return;
         }
-        tracing::info!("restarting the store's member on this node: keys/ca.pem has changed");
+        tracing::info!("restarting the store's member on this node: keys/ca.pem or keys/ca.crl has changed");
         self.process.restart().await;
         let start = Instant::now();
         loop {

@@ -24,6 +24,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// A process that has run for so long was not broken from the start.
 const STEADY: Duration = Duration::from_secs(60);
 
+/// A member that has ended so often in a row, each time right after its start, is damaged. That takes 15 s.
+const CRASHES_MAX: u32 = 5;
+
 /// How long the store may take to answer: somewhat longer than etcd takes to find that it has no majority.
 const ANSWER_MAX: Duration = Duration::from_secs(8);
 
@@ -48,6 +51,10 @@ struct Inner {
     error: Option<String>,
     /// Its data is gone.
     is_lost: bool,
+    /// Ends in a row, each before it was steady.
+    crashes: u32,
+    /// The next start drops all other members.
+    starts_alone: bool,
     pause: Duration,
     retry_at: Instant,
 }
@@ -86,6 +93,8 @@ impl MemberProcess {
             started: None,
             error: None,
             is_lost: false,
+            crashes: 0,
+            starts_alone: false,
             pause: PAUSE,
             retry_at: Instant::now(),
         };
@@ -103,7 +112,7 @@ impl MemberProcess {
         inner.look().await;
     }
 
-    /// Whether it runs, and `keys/ca.pem` has changed since it started.
+    /// Whether it runs, and `keys/ca.pem` or `keys/ca.crl` has changed since it started.
     pub(super) async fn has_old_authorities(&self) -> bool {
         let inner = self.0.lock().await;
         inner.started.is_some() && etcd::has_old_authorities(&inner.data)
@@ -112,6 +121,15 @@ impl MemberProcess {
     /// Stops it; the next look starts it.
     pub(super) async fn restart(&self) {
         self.0.lock().await.stop().await;
+    }
+
+    /// Restarts it as the only member, with all that it has.
+    pub(super) async fn go_on_alone(&self) {
+        let mut inner = self.0.lock().await;
+        inner.stop().await;
+        (inner.starts_alone, inner.retry_at) = (true, Instant::now());
+        inner.look().await;
+        inner.starts_alone = false;
     }
 
     /// Whether it has been part of the store.
@@ -133,7 +151,10 @@ impl MemberProcess {
     pub(super) async fn status(&self) -> Option<observed::StoreMember> {
         let inner = self.0.lock().await;
         let MemberOrder { member, token } = inner.ordered.clone()?;
-        Some(observed::StoreMember { member, token, error: inner.error.clone(), is_lost: inner.is_lost })
+        let is_damaged = member.has_run && inner.crashes >= CRASHES_MAX && inner.started.is_none();
+        let awaits_restart = inner.started.is_some() && etcd::has_old_authorities(&inner.data);
+        let (error, is_lost) = (inner.error.clone(), inner.is_lost || is_damaged);
+        Some(observed::StoreMember { member, token, error, is_lost, awaits_restart })
     }
 
     /// For an agent that ends.
@@ -191,8 +212,9 @@ impl Inner {
         }
         if let Some(exit) = ended {
             if self.started.take().is_some_and(|started| started.elapsed() > STEADY) {
-                self.pause = PAUSE;
+                (self.pause, self.crashes) = (PAUSE, 0);
             }
+            self.crashes = self.crashes.saturating_add(1);
             let why = etcd::last_error(&exit.tail).map(|why| format!(": {why}")).unwrap_or_default();
             let logs = world.log_files(&instance()).pop().map(|path| format!("; see {}", path.display()));
             return self.failed(format!("etcd {exit}{why}{}", logs.unwrap_or_default()));
@@ -206,10 +228,11 @@ impl Inner {
         if self.is_lost {
             return self.failed(format!("its data is gone: there is no {}", data.display()));
         }
-        let process = match etcd::process(&self.data, self.quota, &ordered) {
+        let mut process = match etcd::process(&self.data, self.quota, &ordered) {
             Ok(process) => process,
             Err(error) => return self.failed(error),
         };
+        process.command.extend(self.starts_alone.then(|| "--force-new-cluster".to_owned()));
         let Some((world, _)) = &self.world else { return };
         let start = Action::Start {
             instance: instance(),
@@ -281,7 +304,7 @@ impl Inner {
             return self.failed(format!("cannot write to {}: {error}", folder.display()));
         }
         (self.ordered, self.error, self.is_lost) = (wanted, None, false);
-        (self.pause, self.retry_at) = (PAUSE, Instant::now());
+        (self.pause, self.retry_at, self.crashes) = (PAUSE, Instant::now(), 0);
     }
 
     async fn stop(&mut self) {

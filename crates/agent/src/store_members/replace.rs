@@ -73,11 +73,12 @@ impl MemberReplacement {
                     None => Ok(()),
                 }
             }
-            Some(Step::Add { peer, record, why }) => {
-                remote.member_add(&peer).await.map_err(text)?;
+            Some(Step::Add { peer, as_learner, record, why }) => {
+                remote.member_add(&peer, as_learner).await.map_err(text)?;
                 tracing::info!("{why}");
                 self.write(Some(record), why).await
             }
+            Some(Step::Promote(id)) => remote.member_promote(id).await.map_err(text),
             Some(Step::Write { record, why }) => self.write(Some(record), why).await,
             Some(Step::End) => {
                 self.write(None, "the store was moved away from its members: they stop".to_owned()).await
@@ -109,6 +110,7 @@ async fn list(remote: &Remote) -> Result<Vec<Listed>, String> {
         id: member.id,
         name: member.name,
         peers: member.peer_urls,
+        is_learner: member.is_learner,
         answers: answers.contains(&member.id),
     });
     Ok(listed.collect())

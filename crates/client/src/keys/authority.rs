@@ -17,12 +17,10 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-/// Validity of an authority's certificate, in days.
-const CA_DAYS: u32 = 3650;
+/// Validity of an authority's certificate.
+pub const CA_LIFETIME: Duration = Duration::from_secs(3650 * 86_400);
 /// Certificates are valid from this long ago, because clocks of other machines may be slow.
-const EARLIER: Duration = Duration::from_secs(3600);
-/// Seconds of a day.
-const DAY: u64 = 86_400;
+pub(super) const EARLIER: Duration = Duration::from_secs(3600);
 
 /// The organizational unit of an authority's own certificate.
 pub const AUTHORITY: &str = "authority";
@@ -62,7 +60,7 @@ pub struct CertificateRequest {
     /// The host names and addresses that it is valid for.
     pub names: Names,
     /// How long it is valid.
-    pub days: u32,
+    pub lifetime: Duration,
 }
 
 /// A certificate and its private key, as PEM.
@@ -90,7 +88,7 @@ impl Authority {
         params.distinguished_name = name(&format!("Regrow CA {mark}"), AUTHORITY);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        valid(&mut params, CA_DAYS);
+        valid(&mut params, CA_LIFETIME);
         let made = params.self_signed(&key).map_err(unsigned)?;
         let signed = IssuedCertificate {
             certificate: made.pem(),
@@ -140,6 +138,25 @@ impl Authority {
     /// Creates a key and issues a certificate for it.
     pub fn sign(&self, wanted: &CertificateRequest) -> Result<IssuedCertificate, Failure> {
         let key = KeyPair::generate().map_err(unsigned)?;
+        let made = self.certify(wanted, &key)?;
+        Ok(IssuedCertificate { certificate: made.pem(), key: key.serialize_pem(), info: certificate_info(made.der())? })
+    }
+
+    /// Whether it has signed a certificate.
+    pub fn has_signed(&self, certificate: &CertificateDer<'_>) -> bool {
+        let parsed = x509_parser::parse_x509_certificate(certificate).ok();
+        let own = x509_parser::parse_x509_certificate(&self.certificate).ok();
+        parsed.zip(own).is_some_and(|((_, it), (_, own))| it.verify_signature(Some(own.public_key())).is_ok())
+    }
+
+    /// Issues a node's next certificate: for the same key and names, and valid for as long.
+    pub fn renew(&self, old: &CertificateInfo) -> Result<CertificateDer<'static>, Failure> {
+        let key = rcgen::SubjectPublicKeyInfo::from_der(&old.public_key).map_err(unsigned)?;
+        let (subject, names) = (old.subject.clone(), old.names.clone());
+        Ok(self.certify(&CertificateRequest { subject, role: None, names, lifetime: old.lifetime() }, &key)?.into())
+    }
+
+    fn certify(&self, wanted: &CertificateRequest, key: &impl PublicKeyData) -> Result<rcgen::Certificate, Failure> {
         let mut params = CertificateParams::new(wanted.names.clone())
             .map_err(|error| Failure::usage(format!("--address: {error}")))?;
         params.distinguished_name = name(&wanted.subject, wanted.role.map_or(NODE, Role::as_str));
@@ -149,9 +166,12 @@ impl Authority {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         }
         params.use_authority_key_identifier_extension = true;
-        valid(&mut params, wanted.days);
-        let made = params.signed_by(&key, &self.issuer).map_err(unsigned)?;
-        Ok(IssuedCertificate { certificate: made.pem(), key: key.serialize_pem(), info: certificate_info(made.der())? })
+        // The default is a hash of the key, which a renewal keeps. The first byte makes the number positive and of full length.
+        let mut serial = regrow_sys::random::random_bytes::<20>();
+        serial[0] = serial[0] & 0x3f | 0x40;
+        params.serial_number = Some(SerialNumber::from_slice(&serial));
+        valid(&mut params, wanted.lifetime);
+        params.signed_by(key, &self.issuer).map_err(unsigned)
     }
 
     /// Issues a revocation list, as PEM.
@@ -165,7 +185,7 @@ impl Authority {
         });
         let list = CertificateRevocationListParams {
             this_update: time - EARLIER,
-            next_update: time + Duration::from_secs(u64::from(CA_DAYS) * DAY),
+            next_update: time + CA_LIFETIME,
             crl_number: SerialNumber::from(number),
             issuing_distribution_point: None,
             revoked_certs: revoked.collect(),
@@ -215,10 +235,10 @@ fn name(common: &str, unit: &str) -> DistinguishedName {
     name
 }
 
-fn valid(params: &mut CertificateParams, days: u32) {
+fn valid(params: &mut CertificateParams, lifetime: Duration) {
     let time = date_time_ymd(1970, 1, 1) + Duration::from_secs(u64::try_from(now()).unwrap_or(0));
     params.not_before = time - EARLIER;
-    params.not_after = time + Duration::from_secs(u64::from(days) * DAY);
+    params.not_after = time + lifetime;
 }
 
 fn unsigned(error: rcgen::Error) -> Failure {

@@ -5,6 +5,7 @@ use regrow_api::access::{Certificate, CertificateKind};
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, pem::PemObject};
 use std::net::IpAddr;
 use std::path::Path;
+use std::time::Duration;
 use x509_parser::extensions::GeneralName;
 use x509_parser::revocation_list::CertificateRevocationList;
 
@@ -56,6 +57,21 @@ impl State {
 }
 
 impl CertificateInfo {
+    /// The time from its issue to its end.
+    pub fn lifetime(&self) -> Duration {
+        Duration::from_secs(self.until.abs_diff(self.from)).saturating_sub(super::authority::EARLIER)
+    }
+
+    /// The time until it ends; zero if it has.
+    pub fn left(&self, now: i64) -> Duration {
+        Duration::from_secs(u64::try_from(self.until.saturating_sub(now)).unwrap_or(0))
+    }
+
+    /// Whether half of its life is over.
+    pub fn is_due(&self, now: i64) -> bool {
+        self.left(now) <= self.lifetime() / 2
+    }
+
     /// The state at a time, given the revoked serial numbers.
     pub fn state(&self, now: i64, revoked: &[Vec<u8>]) -> State {
         if revoked.contains(&self.raw_serial) {

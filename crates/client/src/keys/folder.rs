@@ -1,9 +1,11 @@
 //! The files in `keys/`.
 
+use super::{CertificateInfo, certificate_info, certificates};
 use crate::exit::Failure;
 use regrow_api::access::Material;
 use regrow_store::tls::Tls;
 use regrow_text::pem::{self, PemError};
+use rustls::pki_types::CertificateDer;
 use std::fs::DirBuilder;
 
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
@@ -105,6 +107,23 @@ impl Folder {
             entries.map(|entry| entry.path()).filter(|path| path.extension().is_some_and(|end| end == "pem")).collect();
         paths.sort();
         paths
+    }
+
+    /// The first certificate of a file.
+    pub fn certificate(&self, file: &str) -> Result<(CertificateDer<'static>, CertificateInfo), Failure> {
+        let path = self.path(file);
+        let first = certificates(&path)?.into_iter().next();
+        let first = first.ok_or_else(|| Failure::failed(format!("there is no certificate in {}", path.display())))?;
+        certificate_info(&first).map(|info| (first, info))
+    }
+
+    /// The certificates of nodes that were issued here, the oldest first. Files that cannot be read are left out.
+    pub fn issued_to_nodes(&self) -> Vec<(CertificateDer<'static>, CertificateInfo)> {
+        let all = self.issued().into_iter().filter_map(|file| certificates(&file).ok()).flatten();
+        let all = all.filter_map(|der| certificate_info(&der).ok().map(|info| (der, info)));
+        let mut nodes: Vec<_> = all.filter(|(_, info)| info.unit == regrow_api::access::NODE).collect();
+        nodes.sort_by_key(|(_, info)| info.from);
+        nodes
     }
 
     /// The text of a file, if it exists.

@@ -15,9 +15,11 @@
 mod authority;
 mod certificate_info;
 mod folder;
+pub mod renewal;
 
 pub use authority::AUTHORITY;
 pub use authority::Authority;
+pub use authority::CA_LIFETIME;
 pub use authority::CertificateRequest;
 pub use authority::IssuedCertificate;
 pub use authority::Role;

@@ -1,7 +1,7 @@
 //! Orders for nodes: drain, leave, stop, ready; and moving an instance away from its data.
 
 use super::error::OrderError;
-use crate::features::store;
+use crate::features::{condition, store};
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -37,8 +37,9 @@ pub fn node_goal(
         return Err(OrderError::KeepsStore { node: node.clone() });
     }
     let before = view.node_goals.get(node);
+    let forgotten = condition::forget_failures(view, node, None).filter(|_| goal.is_none());
     if before.map(|before| before.goal) == goal {
-        return Ok(Recorded::default());
+        return Ok(Recorded { changes: forgotten.into_iter().collect(), events: Vec::new() });
     }
     let (change, kind, mut message) = match goal {
         None => {
@@ -59,7 +60,7 @@ pub fn node_goal(
         message = format!("{message} ({why})");
     }
     let events = vec![Draft::new(kind, Ref::new(Kind::Node, node), message, cause)];
-    Ok(Recorded { changes: vec![change], events })
+    Ok(Recorded { changes: [change].into_iter().chain(forgotten).collect(), events })
 }
 
 /// Records that a node which has failed does not return: it counts as one that has left.

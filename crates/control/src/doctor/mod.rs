@@ -9,6 +9,7 @@ mod docker;
 mod finding;
 pub mod links;
 pub mod names;
+pub mod node;
 pub mod peers;
 pub mod resources;
 #[cfg(test)]

@@ -98,6 +98,19 @@ pub fn disk(folder: &str, disk: Reading<Disk>) -> Finding {
     }
 }
 
+/// Why instances cannot start on a disk, if they cannot. `was_full`: it then needs twice the room, so that it does not flap.
+pub fn disk_problem(disk: Disk, was_full: bool) -> Option<&'static str> {
+    let Disk { bytes, inodes, is_read_only } = disk;
+    let is_short = |it: Capacity, min: u64| it.free < min.min(it.total / 50) * if was_full { 2 } else { 1 };
+    if is_read_only {
+        Some("its data folder is on a read-only file system, so it gets no new instances")
+    } else if is_short(bytes, DISK_BYTES_MIN / 8) || is_short(inodes, INODES_MIN / 8) {
+        Some("the disk of its data folder is full, so it gets no new instances")
+    } else {
+        None
+    }
+}
+
 /// Judges the machine's memory.
 pub fn memory(bytes: Reading<Capacity>) -> Finding {
     let bytes = match bytes {

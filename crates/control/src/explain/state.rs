@@ -4,7 +4,7 @@ use super::cloud;
 use super::text::ago;
 use crate::features::deploy::{Deploy, owner};
 use crate::features::member::{OTHER_STORE, on_other_store};
-use crate::features::{Member, Roster, backup, ending, image};
+use crate::features::{Member, Roster, backup, condition, ending, image};
 use crate::status::RegisteredStatus;
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::{EndpointState, Phase};
@@ -372,6 +372,7 @@ fn node(view: &View, name: &Name, now: Time) -> Option<State> {
         let why = wanted.why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
         lines.push(format!("{} for {}{why}", goal(wanted.goal), ago(wanted.at, now)));
     }
+    lines.extend(condition::problems(view, name, now));
     lines.extend(backup::on_node(view, name, now));
     let parts = mine.iter().map(|(id, _)| Ref::instance(id)).collect();
     let known = member(view, name, now);

@@ -15,7 +15,7 @@ pub use page::{CONTENT_TYPE, Metric, MetricKind, Page};
 pub use tally::Tally;
 
 use crate::features::deploy::{Deploy, Progress};
-use crate::features::{backup, store};
+use crate::features::{backup, condition, store};
 use crate::status::{instance_state, leaving, template_state};
 use MetricKind::{Counter, Gauge};
 use regrow_model::desired::NodeGoal;
@@ -44,6 +44,13 @@ pub struct Known<'a> {
 /// Writes all that the view tells.
 pub fn write(page: &mut Page, known: Known<'_>) {
     page.single("regrow_leader", Gauge, "Whether this agent leads the cluster.", f64::from(u8::from(known.leads)));
+    let problems = condition::problems(known.view, known.node, known.now).len() as f64;
+    page.single(
+        "regrow_node_problems",
+        Gauge,
+        "Problems of this node, such as a full disk or failing starts.",
+        problems,
+    );
     instances(page, known);
     checks(page, known);
     templates(page, known);

@@ -14,6 +14,7 @@
 //!   it is computed again from the newer view, when the store is unreachable it is tried again until it is in.
 //! - An action whose outcome does not come back in [`limits::ACTION_TIME_MAX`] beyond its own bounds is planned again:
 //!   actions are idempotent.
+//! - An instance whose exit cannot be recorded is started again in the same incarnation, which the store learns later.
 //! - A failure that changes no record is slowed by a backoff of its object.
 //! - A process whose slot has got its next life on another node while this one could not know is stopped as soon as it does.
 //! - What the cluster planners decide is committed only while this node leads, and only if the store agrees that it does
@@ -35,7 +36,7 @@ mod snapshot;
 mod tests;
 
 pub use command::{Answer, Command, CommandError, Restart};
-pub use machine::Reconciler;
+pub use machine::{Overlay, Reconciler};
 pub use snapshot::Snapshot;
 
 use regrow_model::key::Change;
@@ -98,6 +99,8 @@ pub enum Input {
     Unread(BTreeSet<String>),
     /// The answers to [`crate::features::template::lookups`].
     LookedUp(Arc<regrow_model::lookup::Answers>),
+    /// The changes of this node's registrations that wait for the store.
+    Unsaved(Arc<regrow_model::registry::Unsaved>),
     /// Somebody wants something changed.
     Asked {
         /// For the answer.

@@ -158,6 +158,8 @@ mod tests {
             tags: BTreeMap::new(),
             goal: None,
             leaving: Vec::new(),
+            hosts_store: false,
+            problems: Vec::new(),
         }
     }
 

@@ -9,7 +9,7 @@ use crate::features::instance::status::{InstanceStatus, instance};
 use crate::features::machines::{self, MachineGroupStatus};
 use crate::features::pool::{self, PoolStatus};
 use crate::features::secret::{self, KeyProblem};
-use crate::features::{Roster, group, member};
+use crate::features::{Roster, condition, group, member};
 use regrow_model::observed::{Inputs, Phase};
 use regrow_model::{Digest, Entry, Held, InstanceId, Key, Name, Revision, Standing, Time, View, desired, observed};
 use serde::{Deserialize, Serialize};
@@ -126,6 +126,12 @@ pub struct NodeStatus {
     /// Instances that must still move or stop, because of `goal`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub leaving: Vec<InstanceId>,
+    /// It alone has the store.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hosts_store: bool,
+    /// Its problems, for people: a full disk, failing starts, a certificate that ends soon.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<String>,
 }
 
 /// A member of gossip.
@@ -244,7 +250,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         health,
         paused: view.pause.as_ref().map(|pause| pause.why.clone()),
         halting: view.halt.is_some(),
-        nodes: nodes(view),
+        nodes: nodes(view, now),
         members: members(view, now),
         deploys: Deploy::all(view).map(|deploy| deploy.status(now)).collect(),
         services,
@@ -311,7 +317,7 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
     }
 }
 
-fn nodes(view: &View) -> Vec<NodeStatus> {
+fn nodes(view: &View, now: Time) -> Vec<NodeStatus> {
     view.nodes
         .iter()
         .map(|(name, node)| NodeStatus {
@@ -323,6 +329,8 @@ fn nodes(view: &View) -> Vec<NodeStatus> {
             tags: view.tags(name).cloned().unwrap_or_default(),
             goal: view.node_goals.get(name).map(|wanted| wanted.goal),
             leaving: view.node_goals.get(name).map(|wanted| leaving(view, name, wanted.goal)).unwrap_or_default(),
+            hosts_store: node.hosts_store,
+            problems: condition::problems(view, name, now),
         })
         .collect()
 }

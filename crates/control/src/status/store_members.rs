@@ -13,6 +13,9 @@ pub struct StoreMemberStatus {
     pub name: String,
     /// Why it does not run; `None`: it runs.
     pub problem: Option<String>,
+    /// It has been part of the store.
+    #[serde(default)]
+    pub has_joined: bool,
 }
 
 /// The members that the store uses.
@@ -23,6 +26,7 @@ pub(super) fn store_members(view: &View) -> Vec<StoreMemberStatus> {
         node: member.node.clone(),
         name: member.name.clone(),
         problem: problem(view, member),
+        has_joined: member.has_run,
     });
     status.collect()
 }

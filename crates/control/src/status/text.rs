@@ -107,7 +107,10 @@ fn store_outage(out: &mut String, status: &Status, paint: &Paint) {
     let since = span(status.at.since(outage.since));
     let text = format!("STORE UNREACHABLE for {since}: {}", outage.reason);
     let _ = writeln!(out, "{}", paint.paint("1;31", &text));
-    let _ = writeln!(out, "This status is from before. Instances keep running, and nothing is changed.\n");
+    let _ = writeln!(
+        out,
+        "This status is from before. This node restarts its instances if they crash, and changes nothing else.\n"
+    );
 }
 
 fn unknown_records(out: &mut String, status: &Status, paint: &Paint) {
@@ -153,6 +156,9 @@ fn members(out: &mut String, status: &Status, paint: &Paint) {
             (_, left) => format!("leaving the cluster, {left} left"),
         };
         let _ = writeln!(out, "node/{}  {}", node.name, paint.paint("33", &state));
+    }
+    for node in &status.nodes {
+        out.extend(node.problems.iter().map(|it| format!("node/{}  {}: {it}\n", node.name, paint.paint("31", "sick"))));
     }
     for member in &status.store_members {
         if let Some(problem) = &member.problem {

@@ -14,6 +14,7 @@ mod unknown;
 
 pub use unknown::Unknown;
 
+use crate::condition::Condition;
 use crate::deploy::{Checkout, DeployState, Release};
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::machines::{MachineGroupState, Notice};
@@ -95,6 +96,8 @@ records! {
     /// A node.
     Node(name: Name) = "observed/node", observed::Node,
         nodes: BTreeMap<Name, Entry<observed::Node>>;
+    /// The problems of a node.
+    Condition(node: Name) = "observed/condition", Condition, conditions: BTreeMap<Name, Entry<Condition>>;
     /// The member of the store on a node.
     StoreMember(node: Name) = "observed/store-member", observed::StoreMember,
         store_member_status: BTreeMap<Name, Entry<observed::StoreMember>>;

@@ -88,3 +88,19 @@ pub struct Host {
     /// Labels with values.
     pub meta: BTreeMap<String, String>,
 }
+
+/// Changes of a node's own registrations that it took while the store did not answer.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Unsaved {
+    /// The node's record, if it has changed.
+    pub node: Option<RegisteredNode>,
+    /// The endpoints that have changed; `None`: removed.
+    pub endpoints: std::collections::BTreeMap<Id, Option<Registration>>,
+}
+
+impl Unsaved {
+    /// Whether the store has everything.
+    pub fn is_empty(&self) -> bool {
+        self.node.is_none() && self.endpoints.is_empty()
+    }
+}

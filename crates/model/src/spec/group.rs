@@ -1,6 +1,6 @@
 //! `groups:` — instances kept at a size.
 
-use super::{EnvironmentValue, ExtraPort, Placement, Secret, Volume};
+use super::{EnvironmentValue, ExtraPort, Needs, Placement, Secret, Volume};
 use crate::duration::Span;
 use crate::workload::Provider;
 use crate::{Name, Ref, limits};
@@ -24,6 +24,13 @@ pub struct Group {
     /// On which nodes they run.
     #[serde(default, skip_serializing_if = "Placement::is_default")]
     pub placement: Placement,
+    /// Memory and processors that are reserved for each instance.
+    #[serde(default, skip_serializing_if = "Needs::is_empty")]
+    pub needs: Needs,
+    /// No instance ever runs twice: a node that loses the store stops it before another node starts it. Default false: it
+    /// keeps running, and can run twice during a partition.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub at_most_one: bool,
     /// Folders with the data of an instance. They tie it to the node where it started first: if that node fails or is
     /// drained, the instance waits for it instead of starting without its data elsewhere. `${SLOT}` and the other names are
     /// those of `command`.

@@ -17,6 +17,7 @@ mod group;
 mod job;
 mod logs;
 mod machines;
+mod needs;
 mod notify;
 mod placement;
 mod pool;
@@ -48,6 +49,7 @@ pub use job::{
 };
 pub use logs::{LogProtocol, LogTarget};
 pub use machines::{Capacity, Cloud, Ec2, Join, MachineGroup, MachineHooks, Package, Spot, Strategy};
+pub use needs::Needs;
 pub use notify::{
     Destination, Email, MattermostChannel, NotifyTarget, SlackChannel, SmtpLogin, SmtpTls, TeamsWorkflow, Topic,
     Webhook,

@@ -38,6 +38,14 @@ pub fn memory() -> Reading<Capacity> {
     Ok(Capacity { free: bytes("MemAvailable")?, total: bytes("MemTotal")? })
 }
 
+/// The memory and processors that instances can use on this machine.
+pub fn capacity() -> Option<regrow_model::Resources> {
+    // Not `available_parallelism`: it follows the affinity and the quota of the agent, which instances need not share.
+    let processors =
+        fs::read_to_string("/proc/stat").ok()?.lines().filter(|line| line.starts_with("cpu")).skip(1).count();
+    Some(regrow_model::Resources { memory_mib: memory().ok()?.total >> 20, millicpus: processors as u64 * 1_000 })
+}
+
 fn system_files() -> Option<Capacity> {
     let text = fs::read_to_string("/proc/sys/fs/file-nr").ok()?;
     let numbers: Vec<u64> = text.split_whitespace().map_while(|number| number.parse().ok()).collect();

@@ -32,9 +32,13 @@ pub(crate) const LAUNCH: &str = "launch";
 ///
 /// Call it before anything else in `main`, before a runtime or a thread is started.
 pub fn shim_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    match args.into_iter().next().as_ref().and_then(|role| role.to_str()) {
+    let mut args = args.into_iter();
+    match args.next().as_ref().and_then(|role| role.to_str()) {
         Some(HOLD) => hold::hold(),
         Some(LAUNCH) => launch::launch(),
+        Some(crate::fence::WATCHDOG) => {
+            args.next().map_or(ExitCode::from(2), |data| crate::fence::watchdog(data.as_ref()))
+        }
         _ => ExitCode::from(2),
     }
 }

@@ -97,6 +97,7 @@ async fn requests_ask() {
         (Method::POST, "/api/chat/slack", Some(Asked::Signed)),
         (Method::POST, "/api/notify/ops/test", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/hooks/nightly", Some(Asked::Signed)),
+        (Method::POST, "/api/certificates/renew", Some(Asked::Signed)),
         (Method::GET, "/api/tokens", Some(Asked::Credentials(Read))),
         (Method::POST, "/api/tokens/ci/revoke", Some(Asked::Credentials(Write))),
         (Method::GET, "/api/unknown", None),

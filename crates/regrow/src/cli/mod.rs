@@ -27,7 +27,7 @@ mod up;
 
 use crate::features;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use regrow_client::exit::{Failure, print, report};
+use regrow_client::exit::{Failure, print, report, say};
 use regrow_client::target::Target;
 use std::process::ExitCode;
 
@@ -103,7 +103,12 @@ pub(crate) fn main() -> ExitCode {
     };
     let code = match cli.command {
         Command::Redis(command) => runtime.block_on(command.run(&cli.target)),
-        _ => report(runtime.block_on(run(cli))),
+        Command::Agent(_) | Command::Up(_) => report(runtime.block_on(run(cli))),
+        _ => report(runtime.block_on(run(cli)).inspect(|()| {
+            if regrow_client::connection::last_answer_was_stale() {
+                say("warning: this node cannot reach the store, so its answer may be out of date");
+            }
+        })),
     };
     // Background tasks only read sockets and files, so there is no need to wait for them.
     runtime.shutdown_background();

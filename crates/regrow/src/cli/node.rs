@@ -77,17 +77,25 @@ enum Verb {
 /// How long the record of a failed node that is removed may take.
 const RECORDED_MAX: Duration = Duration::from_secs(10);
 
+const CUT_OFF: &str =
+    "this node cannot reach the store, so the list may be out of date\n  `regrow status` says since when and why";
+
 impl Node {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {
             Verb::Ls { json } => {
                 let status: Status = client.get("/api/status").await?;
-                if json { print_json(&status.nodes) } else { print(&list(&status)) }
+                if json { print_json(&status.nodes) } else { print(&list(&status)) }?;
+                match status.store_outage {
+                    Some(_) => Err(Failure::new(Code::Unreachable, CUT_OFF)),
+                    None => Ok(()),
+                }
             }
             Verb::Drain { name, dry_run: true, .. } => {
                 let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
                 print(&effects(&name, &drained, false))?;
+                say_irreplaceable(&client, &name).await;
                 say_registered(&client, &name).await;
                 Ok(())
             }
@@ -95,6 +103,7 @@ impl Node {
                 let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
                 let since = order(&client, &name, "drain", why).await?;
                 say(effects(&name, &drained, false).trim_end());
+                say_irreplaceable(&client, &name).await;
                 say_registered(&client, &name).await;
                 match wait {
                     Some(wait) => {
@@ -194,6 +203,17 @@ fn effects(node: &Name, drained: &[Drained], removed: bool) -> String {
     drained.iter().map(line).collect()
 }
 
+/// Warns if the cluster cannot do without a node.
+async fn say_irreplaceable(client: &Client, name: &Name) {
+    let Ok(status) = client.get::<Status>("/api/status").await else { return };
+    if status.nodes.len() > 1 && status.nodes.iter().any(|node| node.name == *name && node.hosts_store) {
+        say(format!(
+            "Only {name} has the store. While its agent is down, nothing can be changed or moved on any node. \
+             `regrow store replicate` keeps the store on three nodes."
+        ));
+    }
+}
+
 /// Names the registered endpoints of a node, which a drain cannot move.
 async fn say_registered(client: &Client, node: &Name) {
     let Ok(status) = client.get::<Status>("/api/status").await else { return };
@@ -231,12 +251,16 @@ fn list(status: &Status) -> String {
         let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
         format!("{}\n", cells.join("  ").trim_end())
     };
-    rows.iter().map(line).collect()
+    let problems = status.nodes.iter().flat_map(|node| {
+        node.problems.iter().map(|problem| format!("\n{}: {}\n", node.name, regrow_client::exit::plain(problem)))
+    });
+    rows.iter().map(line).chain(problems).collect()
 }
 
 fn state(node: &NodeStatus) -> &'static str {
     use regrow_model::desired::NodeGoal;
     match (node.goal, node.leaving.is_empty()) {
+        (None, _) if !node.problems.is_empty() => "sick",
         (None, _) => "ready",
         (Some(NodeGoal::Drain), true) => "drained",
         (Some(NodeGoal::Drain), false) => "draining",

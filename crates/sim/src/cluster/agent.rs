@@ -213,6 +213,7 @@ impl Cluster<'_> {
 
 fn told(input: &Input) -> String {
     match input {
+        Input::Unsaved(_) => "registrations that the store lacks".to_owned(),
         Input::Changed { revision, changes } => format!("told: {} changes up to {revision}", changes.len()),
         Input::Ended { ticket, outcome } => format!("told: {ticket:?} ended: {outcome:?}"),
         Input::Seen(observation) => format!("told: {observation:?}"),

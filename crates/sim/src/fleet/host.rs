@@ -1,16 +1,19 @@
 //! A node: its agent, and the processes that it runs.
 
 use super::network::Opinion;
+use super::sickness::Sickness;
+use super::watchdog::Watchdog;
 use super::{BEAT, CHECKS, Fleet, LEASE, Step};
 use crate::seam::Operation;
 use crate::spec_generator::name;
+use regrow_control::features::group::at_most_one;
 use regrow_control::reconcile::{CommitError, Input, Output, Reconciler, StoreChange, Ticket, Transaction};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Node;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::plan::CheckTarget;
 use regrow_model::process::{Exit, ProcessId};
-use regrow_model::{Action, Found, Handle, InstanceId, Name, Observation, Outcome, Peers, Revision, Time};
+use regrow_model::{Action, Found, Handle, InstanceId, Name, Observation, Outcome, Peers, Resources, Revision, Time};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -33,6 +36,9 @@ pub(super) struct Host {
     pub(super) docker: bool,
     /// It reaches the registry.
     pub(super) registry: bool,
+    pub(super) memory_mib: u64,
+    pub(super) sickness: Option<Sickness>,
+    pub(super) watchdog: Watchdog,
     pub(super) agent: Option<Reconciler>,
     /// Which of its agents this is.
     pub(super) life: u64,
@@ -51,13 +57,16 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(number: usize) -> Host {
+    pub(super) fn new(number: usize, memory_mib: u64) -> Host {
         Host {
             name: name(&format!("n{}", number + 1)),
             up: true,
             paused: false,
             docker: true,
             registry: true,
+            memory_mib,
+            sickness: None,
+            watchdog: Watchdog::default(),
             agent: None,
             life: 0,
             started: Time(0),
@@ -73,6 +82,13 @@ impl Host {
             targets: Vec::new(),
             pids: 0,
         }
+    }
+
+    /// The record that its agent writes.
+    fn record(&self, number: usize) -> Node {
+        let capacity = Some(Resources { memory_mib: self.memory_mib, millicpus: 2_000 });
+        let (address, features) = (format!("10.0.0.{}", number + 1), regrow_model::feature::Feature::known());
+        Node { address, version: "1".to_owned(), since: self.started, capacity, features, ..Node::default() }
     }
 
     /// Whether it answers gossip.
@@ -99,8 +115,8 @@ impl Fleet<'_> {
         one.opinions.clear();
         one.incarnation += 1;
         one.lease = Some(now.after(LEASE));
-        let record =
-            Node { address: format!("10.0.0.{}", host + 1), version: "1".to_owned(), since: now, ..Node::default() };
+        one.watchdog.deadline = now.after(LEASE);
+        let record = one.record(host);
         let mut reconciler = Reconciler::new(one.name.clone(), record, BTreeMap::new());
         reconciler.input(Input::Changed { changes, revision }, now);
         let found = one.slots.iter().map(|(instance, life)| Found {
@@ -150,7 +166,8 @@ impl Fleet<'_> {
 
     fn poll(&mut self, host: usize) {
         let now = self.timeline.now();
-        let Some(agent) = &mut self.hosts[host].agent else { return };
+        let Host { agent: Some(agent), watchdog, name, .. } = &mut self.hosts[host] else { return };
+        watchdog.instances = at_most_one::on_node(agent.view(), name);
         let outputs = agent.poll(now);
         let frozen = agent.held().iter().any(|held| held.rule == regrow_model::plan::Rule::Freeze);
         self.tally.frozen += u32::from(frozen);
@@ -260,15 +277,16 @@ impl Fleet<'_> {
             return;
         }
         self.timeline.plan(BEAT, Step::Beat { host, life });
+        self.examine_disk(host, life);
         if !self.network.store[host] {
             return;
         }
         let now = self.timeline.now();
         let lost = self.hosts[host].lease.is_none();
         self.hosts[host].lease = Some(now.after(LEASE));
+        self.hosts[host].watchdog.deadline = now.after(LEASE);
         if lost {
-            let address = format!("10.0.0.{}", host + 1);
-            let node = Node { address, version: "1".to_owned(), since: self.hosts[host].started, ..Node::default() };
+            let node = self.hosts[host].record(host);
             let changes = vec![Change::Put(Record::Node(self.hosts[host].name.clone(), node))];
             self.write(Transaction { changes, ..Transaction::default() });
         }
@@ -301,6 +319,8 @@ impl Fleet<'_> {
             Action::Start { .. } | Action::FindDocker { .. } | Action::Pull { .. } if !one.docker => {
                 failed(WorldErrorKind::Unavailable)
             }
+            Action::Start { .. } if one.sickness == Some(Sickness::DiskFull) => failed(WorldErrorKind::DiskFull),
+            Action::Start { .. } if one.sickness == Some(Sickness::NoProgram) => failed(WorldErrorKind::NotFound),
             Action::Pull { .. } if !one.registry => failed(WorldErrorKind::Timeout),
             Action::Start { instance, incarnation, .. } => {
                 let there = one.slots.get(instance).filter(|slot| slot.alive && slot.incarnation == *incarnation);

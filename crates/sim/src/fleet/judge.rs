@@ -1,13 +1,16 @@
 //! What must hold in a fleet, on the truth of the store and the machines.
 
 use super::Fleet;
-use crate::spec_generator::PER_NODE;
+use super::host::Host;
+use crate::spec_generator::{NEEDS_MIB, PER_NODE, SINGLETON};
 use regrow_control::reconcile::Transaction;
 use regrow_model::desired::Goal;
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::{InstanceId, Standing};
 use std::collections::BTreeMap;
+
+const BACKENDS: &str = "web";
 
 /// The rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +28,14 @@ pub enum Rule {
     Data,
     /// The process of a `per_node` group is never stopped, however long its node was cut off.
     Stays,
-    /// In the end every slot has one healthy process, where it is assigned, and nothing else runs; every member is alive
+    /// The `needs` of the instances that are assigned to a node fit into its memory.
+    Room,
+    /// The instance of a group with `at_most_one` never runs on two machines, unless one of them is paused as a whole.
+    AtMostOne,
+    /// While a node is sick, no group stays below its size if a healthy node has room. Slots whose data is on the sick
+    /// node wait for it.
+    Size,
+    /// In the end every slot that fits has one healthy process, where it is assigned, and nothing else runs; every member is alive
     /// and listed.
     Whole,
 }
@@ -59,7 +69,7 @@ impl Fleet<'_> {
     /// Looks at the start of an instance.
     pub(super) fn judge_start(&mut self, host: usize, id: &InstanceId) {
         let first = *self.data.entry(id.clone()).or_insert(host);
-        if self.generator.has_data() && id.group.as_str() != PER_NODE && first != host {
+        if self.generator.has_data() && is_backend(id) && first != host {
             let (first, host) = (&self.hosts[first].name, &self.hosts[host].name);
             let what = format!("{id} starts on {host}, and its data is on {first}");
             self.breaks(Rule::Data, what);
@@ -86,6 +96,7 @@ impl Fleet<'_> {
                         self.breaks(Rule::OneRemoval, format!("{key} is removed, and is not there"));
                     }
                 }
+                Change::Put(Record::Assignment(id, next)) if is_backend(id) => self.judge_room(id, &next.node),
                 Change::Put(Record::Listing(key, _)) => drop(self.listed.insert(key.clone())),
                 Change::Put(Record::Member(name, next)) => {
                     let before = self.store.truth().members.get(name).map(|before| (**before).clone());
@@ -104,6 +115,59 @@ impl Fleet<'_> {
                 }
                 _ => {}
             }
+        }
+    }
+
+    fn judge_room(&mut self, id: &InstanceId, node: &regrow_model::Name) {
+        let there = self.store.truth().assignments.iter().filter(|(_, assignment)| assignment.node == *node);
+        let others = there.filter(|(other, _)| is_backend(other) && *other != id).count();
+        if self.hosts.iter().any(|host| host.name == *node && others >= self.room_of(host)) {
+            self.breaks(Rule::Room, format!("{id} goes to {node}, which {others} instances fill"));
+        }
+    }
+
+    pub(super) fn judge_singleton(&mut self) {
+        // A watchdog needs a moment after a pause.
+        let can_stop = |host: &&Host| self.timeline.now().since(host.watchdog.paused_at) > 2 * super::TICK;
+        let runs_it = |host: &&Host| host.slots.iter().any(|(id, slot)| id.group.as_str() == SINGLETON && slot.alive);
+        let nodes: Vec<&str> = self.hosts.iter().filter(can_stop).filter(runs_it).map(|it| it.name.as_str()).collect();
+        if nodes.len() > 1 {
+            self.breaks(Rule::AtMostOne, format!("{SINGLETON} runs on {}", nodes.join(" and ")));
+        }
+    }
+
+    /// How many backends fit on a node.
+    fn room_of(&self, host: &Host) -> usize {
+        if self.generator.has_needs() { (host.memory_mib / NEEDS_MIB) as usize } else { usize::from(u16::MAX) }
+    }
+
+    /// How many of the wanted backends fit on all nodes.
+    pub(super) fn backends_with_room(&self) -> usize {
+        self.hosts.iter().map(|host| self.room_of(host)).sum::<usize>().min(self.size as usize)
+    }
+
+    /// See [`Rule::Size`].
+    pub(super) fn is_full(&self) -> Result<(), String> {
+        let truth = self.store.truth();
+        let running = |host: &Host, group: &str| {
+            let alive = host.slots.iter().filter(|(id, slot)| id.group.as_str() == group && slot.alive);
+            alive.filter(|(id, _)| truth.is_healthy(id)).count()
+        };
+        let total = |group: &str| self.hosts.iter().map(|host| running(host, group)).sum::<usize>();
+        let is_bound = |(id, host): (&InstanceId, &usize)| {
+            let host = &self.hosts[*host];
+            is_backend(id) && host.sickness.is_some() && !host.slots.get(id).is_some_and(|slot| slot.alive)
+        };
+        let waiting = if self.generator.has_data() { self.data.iter().filter(|it| is_bound(*it)).count() } else { 0 };
+        let mut healthy = self.hosts.iter().filter(|host| host.sickness.is_none());
+        if let Some(host) = healthy.find(|host| running(host, BACKENDS) < self.room_of(host))
+            && total(BACKENDS) + waiting < self.size as usize
+        {
+            return Err(format!("{} of {} backends run, and {} has room", total(BACKENDS), self.size, host.name));
+        }
+        match self.generator.has_singleton() && total(SINGLETON) == 0 {
+            true => Err(format!("{SINGLETON} does not run")),
+            false => Ok(()),
         }
     }
 
@@ -152,7 +216,7 @@ impl Fleet<'_> {
             }
         }
         let wanted: Vec<_> = truth.assignments.iter().filter(|(_, wanted)| wanted.goal == Goal::Run).collect();
-        let slots = self.size as usize + self.hosts.len();
+        let slots = self.backends_with_room() + self.hosts.len() + usize::from(self.generator.has_singleton());
         if wanted.len() != slots || truth.assignments.len() != wanted.len() {
             return Err(format!("{} of {slots} slots are assigned", wanted.len()));
         }
@@ -173,4 +237,8 @@ impl Fleet<'_> {
             None => Ok(()),
         }
     }
+}
+
+fn is_backend(id: &InstanceId) -> bool {
+    id.group.as_str() == BACKENDS
 }

@@ -2,14 +2,17 @@
 //!
 //! Each node runs the real `Reconciler`. Its gossip is a model of one ([`network`]): who gets no answer from a member, direct
 //! or through others, calls it dead after a while of its own; so verdicts come at different times, some are wrong, and
-//! some never come. Leases, the leader and its fence are etcd's. Processes start at once and are healthy.
+//! some never come. Leases, the leader and its fence are etcd's. Processes start at once and are healthy,
+//! unless their node is sick. Nodes have different amounts of memory.
 //!
 //! What must hold is in [`Rule`]; a run is its seed.
 
 mod host;
 pub mod judge;
 mod network;
+mod sickness;
 mod trouble;
+mod watchdog;
 
 pub use judge::Rule;
 
@@ -40,6 +43,8 @@ const BEAT: Duration = Duration::from_millis(3_333);
 const TICK: Duration = Duration::from_millis(200);
 /// Between two runs of all checks of a node.
 const CHECKS: Duration = Duration::from_millis(300);
+/// The sizes of nodes. Small ones are frequent, so that room is often short.
+const MEMORY_MIB: [u64; 4] = [512, 512, 1_024, 2_048];
 /// The ticket of orders to drain a node.
 const DRAIN: Ticket = Ticket(2);
 /// Lines of a trace that are shown.
@@ -83,6 +88,10 @@ pub struct Tally {
     pub superseded: u32,
     /// Times that something was held because too much looked dead.
     pub frozen: u32,
+    /// Instances that a watchdog killed.
+    pub fenced: u32,
+    /// Runs that ended with more instances than room.
+    pub crowded: u32,
 }
 
 /// Something that is to happen.
@@ -154,7 +163,8 @@ impl<'s> Fleet<'s> {
         let count = usize::try_from(rng.between(2, 6)).unwrap_or(3);
         let size = u32::try_from(rng.between(1, 8)).unwrap_or(3);
         let generator = SpecGenerator::fleet(&mut rng, size);
-        let hosts = (0..count).map(Host::new).collect();
+        let mut memory_mib = || rng.pick(&MEMORY_MIB).copied().unwrap_or_default();
+        let hosts = (0..count).map(|number| Host::new(number, memory_mib())).collect();
         let mut fleet = Fleet {
             timeline: Timeline::new(),
             network: Network::whole(count),
@@ -190,6 +200,20 @@ impl<'s> Fleet<'s> {
         self.tell(first, life, Input::Asked { ticket: Ticket(1), command });
         self.until(BEGIN.after(trouble))?;
         self.clear_up();
+        if self.rng.chance(500) {
+            let (host, sickness) = (self.rng.between(1, self.hosts.len() as u64) as usize - 1, self.draw_sickness());
+            self.note(|| format!("--- n{} is sick until the others have taken over: {sickness:?}", host + 1));
+            self.sicken(host, sickness);
+            self.until_holds(Rule::Size, Fleet::is_full)?;
+            self.note(|| format!("--- n{} is well again", host + 1));
+            self.hosts[host].sickness = None;
+        }
+        self.tally.crowded += u32::from(self.backends_with_room() < self.size as usize);
+        self.until_holds(Rule::Whole, Fleet::is_whole)
+    }
+
+    /// Runs until a condition has held for ten seconds.
+    fn until_holds(&mut self, rule: Rule, holds: fn(&Self) -> Result<(), String>) -> Result<(), (Rule, String)> {
         let cleared = self.timeline.now();
         let mut since: Option<Time> = None;
         loop {
@@ -199,14 +223,14 @@ impl<'s> Fleet<'s> {
                     self.drain(host, false);
                 }
             }
-            match self.is_whole() {
+            match holds(self) {
                 Ok(()) => {
                     let since = *since.get_or_insert(self.timeline.now());
                     if self.timeline.now().since(since) >= Duration::from_secs(10) {
                         return Ok(());
                     }
                 }
-                Err(what) if self.timeline.now().since(cleared) > WHOLE_MAX => return Err((Rule::Whole, what)),
+                Err(what) if self.timeline.now().since(cleared) > WHOLE_MAX => return Err((rule, what)),
                 Err(_) => since = None,
             }
         }

@@ -50,7 +50,9 @@ impl Fleet<'_> {
             if self.hosts[host].lease.is_some_and(|until| until <= now) {
                 self.lease_ends(host);
             }
+            self.run_watchdog(host);
         }
+        self.judge_singleton();
         for host in 0..self.hosts.len() {
             if !self.hosts[host].gossips() {
                 continue;

@@ -1,10 +1,11 @@
 //! What goes wrong in a fleet, and for how long.
 
+use super::sickness::Sickness;
 use super::{Fleet, Step};
 use regrow_control::reconcile::{Command, Input};
 use regrow_model::desired::NodeGoal;
 use regrow_model::process::Exit;
-use regrow_model::{Handle, Observation, Standing};
+use regrow_model::{Handle, InstanceId, Observation, Standing};
 use std::time::Duration;
 
 /// Trouble that lasts; its end undoes it.
@@ -32,6 +33,8 @@ pub(super) enum Trouble {
     NoDocker { host: usize },
     /// A node cannot pull images.
     NoRegistry { host: usize },
+    /// A node cannot start anything.
+    Sick { host: usize, sickness: Sickness },
     /// An operator drains a node.
     Drained { host: usize },
 }
@@ -47,7 +50,7 @@ impl Fleet<'_> {
         let host = usize::try_from(self.rng.between(0, count as u64 - 1)).unwrap_or(0);
         let other = usize::try_from(self.rng.between(0, count as u64 - 1)).unwrap_or(0);
         let mut length = self.rng.millis(500, 45_000);
-        let trouble = match self.rng.between(0, if self.generator.has_containers() { 20 } else { 14 }) {
+        let trouble = match self.rng.between(0, if self.generator.has_containers() { 22 } else { 16 }) {
             0 => Trouble::Link { from: host, to: other },
             1 => Trouble::HalfOpen { host, sends: true },
             2 => Trouble::HalfOpen { host, sends: false },
@@ -63,8 +66,9 @@ impl Fleet<'_> {
             10 => Trouble::AgentDead { host },
             11 => return self.kill_process(host),
             12 | 13 => Trouble::Drained { host },
-            15..=17 => Trouble::NoDocker { host },
-            18..=20 => Trouble::NoRegistry { host },
+            15 | 16 => Trouble::Sick { host, sickness: self.draw_sickness() },
+            17..=19 => Trouble::NoDocker { host },
+            20..=22 => Trouble::NoRegistry { host },
             _ => return self.misjudge(host, other),
         };
         self.note(|| format!("--- {trouble:?} for {length:?}"));
@@ -83,6 +87,7 @@ impl Fleet<'_> {
         self.troubled = false;
         for host in 0..self.hosts.len() {
             (self.hosts[host].docker, self.hosts[host].registry) = (true, true);
+            self.hosts[host].sickness = None;
             for trouble in [Trouble::Alone { host }, Trouble::Paused { host }, Trouble::Off { host }] {
                 self.apply(&trouble, true);
             }
@@ -145,6 +150,10 @@ impl Fleet<'_> {
                 }
             }
             Trouble::NoRegistry { host } => self.hosts[*host].registry = well,
+            // After the trouble, the run decides who is sick.
+            Trouble::Sick { .. } if !self.troubled => {}
+            Trouble::Sick { host, .. } if well => self.hosts[*host].sickness = None,
+            Trouble::Sick { host, sickness } => self.sicken(*host, *sickness),
             Trouble::Drained { host } => self.drain(*host, !well),
         }
     }
@@ -166,11 +175,16 @@ impl Fleet<'_> {
     }
 
     /// Somebody kills an instance.
-    fn kill_process(&mut self, host: usize) {
-        let (now, life) = (self.timeline.now(), self.hosts[host].life);
+    pub(super) fn kill_process(&mut self, host: usize) {
         let alive: Vec<_> =
             self.hosts[host].slots.iter().filter(|(_, slot)| slot.alive).map(|(id, _)| id.clone()).collect();
-        let Some(instance) = self.rng.pick(&alive).cloned() else { return };
+        if let Some(instance) = self.rng.pick(&alive).cloned() {
+            self.kill(host, instance);
+        }
+    }
+
+    pub(super) fn kill(&mut self, host: usize, instance: InstanceId) {
+        let (now, life) = (self.timeline.now(), self.hosts[host].life);
         let Some(slot) = self.hosts[host].slots.get_mut(&instance) else { return };
         let exit = Exit { code: None, signal: Some(9), at: now, reason: None, tail: String::new() };
         (slot.alive, slot.exit) = (false, Some(exit.clone()));

@@ -186,6 +186,14 @@ fn placement(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
         let message = "`update.max_surge` has no place with `placement.per_node`";
         wrong.key(&at.get("update").get("max_surge"), message, "leave it out: each node has its number of instances");
     }
+    if group.at_most_one && group.update.max_surge > 0 {
+        let message = "`update.max_surge` and `at_most_one` exclude each other";
+        wrong.key(&at.get("update").get("max_surge"), message, "leave it out: the old instance stops first");
+    }
+    if group.at_most_one && group.placement.per_node.is_some() {
+        let message = "`at_most_one` has no effect with `placement.per_node`";
+        wrong.key(&at.get("at_most_one"), message, "leave it out: no other node takes over such an instance");
+    }
     if group.placement.spread.as_ref().is_some_and(|tag| tag.trim().is_empty() || tag.contains('=')) {
         let help = "name a tag, as `spread: zone`, or write `spread: node`";
         wrong.value(&placement.get("spread"), "`spread` is not the name of a tag", help);

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::{
     Code, ConnectError, Request, Response, Status,
     metadata::{Ascii, MetadataValue, errors::InvalidMetadataValue},
@@ -43,6 +43,9 @@ const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often all endpoints are tried before a request is given up. With the pauses this is about 3 s beyond what the
 /// endpoints take to refuse: an election of etcd takes 1 s to 2 s.
 const ROUNDS_MAX: usize = 6;
+
+/// No further round begins after this time, so that a caller who is cut off hears of it within seconds.
+const RETRIES_MAX: Duration = Duration::from_secs(5);
 
 /// The pause after the first round; it doubles with each.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -157,7 +160,7 @@ impl Endpoints {
     where
         F: Future<Output = std::result::Result<Response<T>, Status>>,
     {
-        let mut tries = 0;
+        let (mut tries, start) = (0, Instant::now());
         loop {
             let (at, channel) = self.current();
             let status = match timeout(ANSWER_TIMEOUT, call(channel)).await {
@@ -179,7 +182,8 @@ impl Endpoints {
                 return Err(error);
             }
             self.leave(at, status.message());
-            if tries >= ROUNDS_MAX * self.all.len() || (kind == Kind::Write && !never_sent(&status)) {
+            let is_late = tries >= self.all.len() && start.elapsed() > RETRIES_MAX;
+            if is_late || tries >= ROUNDS_MAX * self.all.len() || (kind == Kind::Write && !never_sent(&status)) {
                 return Err(error);
             }
             if tries % self.all.len() == 0 {

@@ -23,6 +23,8 @@ pub struct ListedMember {
     pub peer_urls: Vec<String>,
     /// Where clients reach it; empty until it has started.
     pub client_urls: Vec<String>,
+    /// It does not vote.
+    pub is_learner: bool,
 }
 
 impl Remote {
@@ -40,13 +42,22 @@ impl Remote {
     ///
     /// # Errors
     /// `Unavailable`: it may be done or not. etcd refuses a change that would leave too few members that answer.
-    pub async fn member_add(&self, peer_url: &str) -> Result<Vec<ListedMember>> {
+    pub async fn member_add(&self, peer_url: &str, is_learner: bool) -> Result<Vec<ListedMember>> {
         let call = |way| async move {
-            let request = pb::MemberAddRequest { peer_ur_ls: vec![peer_url.to_owned()], ..Default::default() };
+            let request = pb::MemberAddRequest { peer_ur_ls: vec![peer_url.to_owned()], is_learner };
             cluster(way).member_add(request).await
         };
         let answer = self.0.call(Kind::Write, RequestInfo::default(), call).await?;
         Ok(answer.members.into_iter().map(read).collect())
+    }
+
+    /// Lets a learner vote.
+    ///
+    /// # Errors
+    /// As for [`Remote::member_add`]. etcd refuses a learner that has not caught up.
+    pub async fn member_promote(&self, id: u64) -> Result<()> {
+        let call = |way| async move { cluster(way).member_promote(pb::MemberPromoteRequest { id }).await };
+        self.0.call(Kind::Write, RequestInfo::default(), call).await.map(drop)
     }
 
     /// Removes a member for good: its process ends, and its data is of no more use.
@@ -64,5 +75,11 @@ fn cluster(way: Way) -> ClusterClient<Way> {
 }
 
 fn read(member: pb::Member) -> ListedMember {
-    ListedMember { id: member.id, name: member.name, peer_urls: member.peer_ur_ls, client_urls: member.client_ur_ls }
+    ListedMember {
+        id: member.id,
+        name: member.name,
+        peer_urls: member.peer_ur_ls,
+        client_urls: member.client_ur_ls,
+        is_learner: member.is_learner,
+    }
 }

@@ -27,9 +27,8 @@ pub struct Init {
     /// IP address or DNS name at which others reach this node; can be repeated
     #[arg(long, value_name = "IP|DNS")]
     address: Vec<String>,
-    /// Days until the node's certificate expires
-    #[arg(long, value_name = "N", default_value_t = super::key::DAYS, value_parser = super::key::days())]
-    days: u32,
+    #[command(flatten)]
+    validity: super::key::Validity,
 }
 
 impl Init {
@@ -41,8 +40,12 @@ impl Init {
         let folder = Folder::of(&data);
         refuse_what_is_there(&folder)?;
         let (authority, own) = Authority::create()?;
-        let signed =
-            authority.sign(&CertificateRequest { subject: node.to_string(), role: None, names, days: self.days })?;
+        let signed = authority.sign(&CertificateRequest {
+            subject: node.to_string(),
+            role: None,
+            names,
+            lifetime: self.validity.lifetime(),
+        })?;
         folder.create()?;
         if !folder.path(keys::GOSSIP).exists() {
             let key = base64::prelude::BASE64_STANDARD.encode(regrow_sys::random::random_bytes::<32>());

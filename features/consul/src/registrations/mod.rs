@@ -32,7 +32,7 @@ pub(crate) async fn authorize(
     if context.caller().may(&REGISTER).is_err() {
         // A heartbeat counts while the store is down.
         if !matches!(request.operation, Operation::Heartbeat { .. }) {
-            registry.catch_up().await?;
+            registry.catch_up_for(request).await?;
         }
         let reach = request.reach(&registry.catalogs().borrow());
         match reach.map_err(|unknown| not_found(unknown.to_string()))? {

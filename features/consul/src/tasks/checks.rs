@@ -24,7 +24,7 @@ pub(crate) async fn run(registry: Arc<RegistryApi>, mut ticker: Ticker) {
     let prober = Prober::new(registry.agent.world.clone());
     let (prober, mut catalogs, mut tasks) = (Arc::new(prober), registry.catalogs(), TaskSet::new());
     let mut running: BTreeMap<CheckRef, (Definition, AbortHandle)> = BTreeMap::new();
-    while let Ok(wanted) = registry.agent.inspect(|it| targets(it.view(), it.node())).await {
+    while let Ok(wanted) = registry.agent.inspect(|it| targets(&it.local_view(), it.node())).await {
         let outdated = running.extract_if(.., |check, (definition, _)| wanted.get(check) != Some(definition));
         outdated.for_each(|(_, (_, task))| task.abort());
         for (check, definition) in wanted {

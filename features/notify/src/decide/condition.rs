@@ -112,6 +112,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
         Kind::Node => {
             let docker = view.images.get(name).and_then(|images| images.no_docker.as_ref());
             view.backups.get(name).is_some_and(|backup| backup.failure.is_some())
+                || view.conditions.get(name).is_some_and(|it| it.disk.is_some() || it.certificate.is_some())
                 || docker.is_some_and(|error| error.kind != WorldErrorKind::NotFound)
                 || view.registered_nodes.iter().any(|(id, node)| id.to_name() == *name && fail(&node.checks))
         }

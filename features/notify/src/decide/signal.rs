@@ -48,7 +48,7 @@ fn topic(kind: EventKind) -> Option<Topic> {
     use EventKind::*;
     match kind {
         Exited | StartFailed | Failing | Refused | PullFailed | DockerFailed | BackupFailed => Some(Topic::Failed),
-        DeployFailed | FetchFailed | MachineFailed | CloudFailed | PoolEmpty => Some(Topic::Failed),
+        DeployFailed | FetchFailed | MachineFailed | CloudFailed | PoolEmpty | NodeSick => Some(Topic::Failed),
         Drifted => Some(Topic::Drift),
         RolledBack | Restored => Some(Topic::RolledBack),
         Held => Some(Topic::Held),
@@ -58,6 +58,7 @@ fn topic(kind: EventKind) -> Option<Topic> {
         | Adopted | Hooked | BackingOff | Registered | Deregistered | Passing | Draining | Stopping | Stopped
         | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered
         | DeployStarted | Deployed | FetchRecovered | DriftEnded | SecretSet | KeyRotated | Launched
-        | LaunchRefused | MachineNotice | Terminated | CloudRecovered | Claimed | Released | Unknown => None,
+        | LaunchRefused | MachineNotice | Terminated | CloudRecovered | Claimed | Released | NodeRecovered
+        | Unknown => None,
     }
 }

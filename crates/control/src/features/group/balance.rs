@@ -4,9 +4,9 @@
 //! Each move makes a group more even over the parts of the cluster, or else over the nodes, or else the nodes as a whole. So
 //! moves come to an end.
 
-use super::placement::Placements;
-use crate::features::{Member, image};
-use regrow_model::{Name, Time, View, spec};
+use super::placement::{Demand, Placements};
+use crate::features::Member;
+use regrow_model::{Name, Time, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -17,8 +17,7 @@ pub(super) const SETTLED: Duration = Duration::from_secs(30);
 pub(super) struct Balance<'b, 'a> {
     view: &'a View,
     places: &'b Placements<'a>,
-    group: &'b spec::Group,
-    image: Option<&'b str>,
+    demand: Demand<'b>,
     now: Time,
     parts: BTreeMap<Option<&'a str>, u32>,
     nodes: BTreeMap<&'a Name, u32>,
@@ -28,12 +27,11 @@ impl<'b, 'a> Balance<'b, 'a> {
     pub(super) fn of(
         view: &'a View,
         places: &'b Placements<'a>,
-        group: &'b spec::Group,
-        image: Option<&'b str>,
+        demand: Demand<'b>,
         members: &[Member<'a>],
         now: Time,
     ) -> Balance<'b, 'a> {
-        let mut balance = Balance { view, places, group, image, now, parts: BTreeMap::new(), nodes: BTreeMap::new() };
+        let mut balance = Balance { view, places, demand, now, parts: BTreeMap::new(), nodes: BTreeMap::new() };
         for member in members {
             let node = &member.assignment.value.node;
             *balance.parts.entry(balance.part(node)).or_default() += 1;
@@ -43,7 +41,7 @@ impl<'b, 'a> Balance<'b, 'a> {
     }
 
     fn part(&self, node: &Name) -> Option<&'a str> {
-        self.view.tags(node).and_then(|tags| self.group.placement.part(tags))
+        self.view.tags(node).and_then(|tags| self.demand.group.placement.part(tags))
     }
 
     /// The instances of the group in a node's part of the cluster and on the node, and those of all groups there.
@@ -57,12 +55,8 @@ impl<'b, 'a> Balance<'b, 'a> {
         let (part, group, all) = self.weight(node);
         let is_settled =
             |other: &&&Name| self.view.nodes.get(**other).is_some_and(|other| other.since.after(SETTLED) <= self.now);
-        // Without a free port there, the instance would start where it was, and be chosen again.
-        let is_open = |other: &&&Name| {
-            self.places.allows(self.group, other)
-                && self.places.has_port(other, self.group.node_ports())
-                && image::cannot_start(self.view, other, self.image).is_none()
-        };
+        // Otherwise the instance would start where it was, and be chosen again.
+        let is_open = |other: &&&Name| self.places.is_inviting(self.demand, other);
         let others = self.places.lightest().iter().filter(|other| **other != node);
         let mut others = others.filter(is_settled).filter(is_open);
         others.any(|other| {

@@ -3,7 +3,7 @@
 use super::balance::Balance;
 use super::turn::Turn;
 use super::{balance, home, leave, status};
-use crate::features::{Member, image, span};
+use crate::features::{Member, condition, image, span};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::EndpointState;
 use regrow_model::plan::{Held, Rule};
@@ -15,7 +15,8 @@ impl<'a> Turn<'_, 'a> {
     pub(super) fn surge(&self, changing: bool, moving: bool) -> usize {
         let max_surge = self.wanted.spec.max_surge();
         // An instance that takes requests is replaced before it stops. Of others there is never one too many.
-        let for_moves = moving && self.wanted.spec.service.is_some() && !self.wanted.spec.has_data();
+        let spec = &self.wanted.spec;
+        let for_moves = moving && spec.service.is_some() && !spec.has_data() && !spec.at_most_one;
         let surge = match (changing, for_moves) {
             (true, _) => max_surge,
             (false, true) => max_surge.max(1),
@@ -60,7 +61,13 @@ impl<'a> Turn<'_, 'a> {
             let runs = member.assignment.goal == Goal::Run && member.is_live();
             let current = member.assignment.version == self.target.version;
             available += u32::from(member.is_available());
-            if let Some(why) = self.overdue(member).filter(|_| runs) {
+            if self.is_stuck(member) {
+                // It could not start again, so it stays as it is, and the others do not wait for it.
+                if changing && !current {
+                    let (what, node) = (format!("replace {}", member.id), &member.assignment.node);
+                    self.hold(member.id, Rule::Placement, what, format!("the disk of its node {node} is full"), None);
+                }
+            } else if let Some(why) = self.overdue(member).filter(|_| runs) {
                 overdue.push((member, why));
             } else if runs && !current {
                 old.push((member, changing));
@@ -113,11 +120,21 @@ impl<'a> Turn<'_, 'a> {
         retired
     }
 
+    /// Whether an instance is to run on a node with a full disk, and cannot go to another one.
+    fn is_stuck(&self, member: &Member<'a>) -> bool {
+        let node = &member.assignment.node;
+        member.assignment.goal == Goal::Run
+            && condition::has_full_disk(self.cluster.view, node)
+            && !self.flees_full_disk(node)
+            && !self.is_displaced(member)
+    }
+
     /// Whether a node with instances of the group does not have the new version's image yet. Until all have it, nothing is
     /// stopped for it: half of a group could be left that cannot change.
     fn awaits_image(&mut self, kept: &[Member<'a>]) -> bool {
-        let mut reachable = kept.iter().filter(|member| !member.lost && !member.unreachable);
         let view = self.cluster.view;
+        let can_pull = |member: &&Member<'a>| !condition::has_full_disk(view, &member.assignment.node);
+        let mut reachable = kept.iter().filter(|member| !member.lost && !member.unreachable).filter(can_pull);
         let Some((image, group)) = self.target.group.image().zip(view.groups.get(self.name)) else { return false };
         let unchecked = |node| {
             (!image::is_checked(view, node, image, group.revision))
@@ -145,8 +162,7 @@ impl<'a> Turn<'_, 'a> {
         if let Some(settled) = arrivals.filter(|settled| *settled > now).min() {
             self.cluster.plan.recheck(settled);
         }
-        Balance::of(self.cluster.view, &self.cluster.places, spec, self.target.group.image(), self.members, now)
-            .surplus(kept)
+        Balance::of(self.cluster.view, &self.cluster.places, self.demand(), self.members, now).surplus(kept)
     }
 
     /// Tells an instance to go that is to run on another node.

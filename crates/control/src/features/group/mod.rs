@@ -17,6 +17,7 @@
 //! its slot starts afresh.
 
 mod assign;
+pub mod at_most_one;
 mod balance;
 mod cluster;
 mod crash;
@@ -28,6 +29,7 @@ mod leave;
 mod placement;
 mod pool;
 mod ready;
+pub(crate) mod room;
 mod status;
 mod substitute;
 pub(crate) mod target;
@@ -66,7 +68,7 @@ pub fn plan(view: &View, now: Time) -> Plan {
         view,
         now,
         roster: &roster,
-        places: Placements::of(view),
+        places: Placements::of(view, now),
         pools: Pools::of(view),
         ready: Ready::of(view, &roster),
         paused: view.pause.as_ref().filter(|pause| pause.until.is_none_or(|until| until > now)).is_some(),

@@ -1,13 +1,17 @@
 //! Where instances go: nodes and ports.
 //!
 //! The instances of a group are spread evenly over the values of the tag in `placement.spread`, then over the nodes. Among
-//! equals the node with the fewest instances of all groups comes first.
+//! equals the node with the fewest instances of all groups comes first. Nodes without room for a group's `needs` are left
+//! out. Those without room for its `limits`, and sick ones, come last.
 
+use super::room::Bookings;
+use super::target::Target;
+use crate::features::condition::{self, Fitness};
 use crate::features::{Member, image};
 use regrow_model::desired::{Assignment, Goal, NodeGoal};
 use regrow_model::observed::Phase;
 use regrow_model::spec::{self, Ports};
-use regrow_model::{Name, View};
+use regrow_model::{Digest, Name, Time, View};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Nodes that are looked at when instances move to where there are fewer.
@@ -16,6 +20,8 @@ const LIGHTEST: usize = 32;
 /// Load and taken ports of each node.
 pub(super) struct Placements<'a> {
     view: &'a View,
+    now: Time,
+    room: Bookings<'a>,
     /// How many instances each node has that can take more.
     load: BTreeMap<&'a Name, u32>,
     /// Those with the fewest instances.
@@ -29,6 +35,24 @@ pub(super) struct Placements<'a> {
     searched: BTreeMap<(&'a str, u16), u16>,
     /// Of the group whose turn it is; made when its first instance needs a node.
     spread: Option<Spread<'a>>,
+}
+
+/// The instance that needs a place.
+#[derive(Clone, Copy)]
+pub(super) struct Demand<'d> {
+    pub(super) name: &'d Name,
+    /// The newest spec of its group, which has the rules of placement.
+    pub(super) group: &'d spec::Group,
+    pub(super) version: Digest,
+    pub(super) image: Option<&'d str>,
+    pub(super) ports: Ports,
+}
+
+impl<'d> Demand<'d> {
+    pub(super) fn of(name: &'d Name, group: &'d spec::Group, target: &'d Target<'_>) -> Demand<'d> {
+        let (image, ports) = (target.group.image(), target.group.spec.node_ports());
+        Demand { name, group, version: target.version, image, ports }
+    }
 }
 
 /// A place for one instance.
@@ -55,7 +79,7 @@ struct Part<'a> {
 }
 
 impl<'a> Placements<'a> {
-    pub(super) fn of(view: &'a View) -> Placements<'a> {
+    pub(super) fn of(view: &'a View, now: Time) -> Placements<'a> {
         // No instance goes to a node that gossip reports as failed, or whose agent has stopped.
         let fit = view.nodes.iter().filter(|(name, node)| !view.is_unreachable(name) && !node.away);
         let mut load: BTreeMap<&Name, u32> = fit.map(|(node, _)| (node, 0)).collect();
@@ -81,7 +105,17 @@ impl<'a> Placements<'a> {
         let mut lightest: Vec<&Name> = load.keys().copied().collect();
         lightest.sort_by_key(|node| load.get(node));
         lightest.truncate(LIGHTEST);
-        Placements { view, load, lightest, occupied, taken, searched: BTreeMap::new(), spread: None }
+        Placements {
+            view,
+            now,
+            room: Bookings::of(view),
+            load,
+            lightest,
+            occupied,
+            taken,
+            searched: BTreeMap::new(),
+            spread: None,
+        }
     }
 
     /// Begins the turn of another group.
@@ -112,11 +146,40 @@ impl<'a> Placements<'a> {
         group.image.as_ref().and_then(|_| image::no_docker(self.view, node))
     }
 
-    /// Whether a node cannot start containers of an image now, and another node could take the instance.
-    pub(super) fn avoids(&self, group: &spec::Group, node: &Name, image: Option<&str>, ports: Ports) -> bool {
-        let can_start = |node: &Name| image::cannot_start(self.view, node, image).is_none();
-        let is_better = |other: &&Name| can_start(other) && self.allows(group, other) && self.has_port(other, ports);
-        !can_start(node) && group.placement.per_node.is_none() && self.load.keys().any(is_better)
+    /// How likely a node is to start an instance now; smaller is better.
+    fn rank(&self, demand: Demand<'_>, node: &Name) -> (bool, Fitness) {
+        let lacks_image = image::cannot_start(self.view, node, demand.image).is_some();
+        (lacks_image, condition::fitness(self.view, node, demand.name, demand.version, self.now))
+    }
+
+    fn can_start(&self, demand: Demand<'_>, node: &Name) -> bool {
+        self.rank(demand, node) == (false, Fitness::Fit)
+    }
+
+    fn can_take(&self, demand: Demand<'_>, node: &Name) -> bool {
+        self.allows(demand.group, node) && self.has_port(node, demand.ports) && self.room.has_room(node, demand.group)
+    }
+
+    /// Whether it is worth moving a healthy instance to a node.
+    pub(super) fn is_inviting(&self, demand: Demand<'_>, node: &Name) -> bool {
+        self.can_take(demand, node) && self.can_start(demand, node) && self.room.has_ample_room(node, demand.group)
+    }
+
+    /// Whether a node cannot start an instance now, and another one can.
+    pub(super) fn avoids(&self, demand: Demand<'_>, node: &Name) -> bool {
+        !self.can_start(demand, node) && self.any_other(demand, |other| self.can_start(demand, other))
+    }
+
+    /// Whether the next incarnation of a slot should leave its node. If all nodes have failed, they are tried in turn.
+    pub(super) fn should_leave(&self, demand: Demand<'_>, node: &Name) -> bool {
+        let own = self.rank(demand, node);
+        self.room.is_overbooked(node, demand.group)
+            || !self.can_start(demand, node) && self.any_other(demand, |other| self.rank(demand, other) < own)
+    }
+
+    fn any_other(&self, demand: Demand<'_>, is_better: impl Fn(&Name) -> bool) -> bool {
+        demand.group.placement.per_node.is_none()
+            && self.load.keys().any(|other| is_better(other) && self.can_take(demand, other))
     }
 
     /// Whether a node can take instances now.
@@ -141,60 +204,64 @@ impl<'a> Placements<'a> {
         &self.lightest
     }
 
-    /// A place for an instance on the node that has the fewest, with the lowest free port. Nodes that cannot start `image`
-    /// now come last.
-    pub(super) fn draw(
-        &mut self,
-        group: &spec::Group,
-        members: &[Member<'a>],
-        image: Option<&str>,
-        ports: Ports,
-    ) -> Result<Placement, String> {
+    /// A place for an instance on the best node, with the lowest free port.
+    pub(super) fn draw(&mut self, demand: Demand<'_>, members: &[Member<'a>]) -> Result<Placement, String> {
         let mut spread = match self.spread.take() {
             Some(spread) => spread,
-            None => self.spread(group, members),
+            None => self.spread(demand.group, members),
         };
-        let found = match self.search(group, &spread, image, ports) {
-            Err(_) if image.is_some() => self.search(group, &spread, None, ports),
-            found => found,
-        };
+        let found = self.search(demand, &spread);
         if let Ok((node, _)) = &found {
             let load = self.load.entry(node).or_default();
             spread.add(node, *load);
             *load += 1;
+            self.room.add(node, demand.group);
         }
         self.spread = Some(spread);
         found.map(|(node, port)| self.take(node, port))
     }
 
-    fn search(
-        &mut self,
-        group: &spec::Group,
-        spread: &Spread<'a>,
-        image: Option<&str>,
-        ports: Ports,
-    ) -> Result<(&'a Name, u16), String> {
+    fn search(&mut self, demand: Demand<'_>, spread: &Spread<'a>) -> Result<(&'a Name, u16), String> {
+        let Demand { group, ports, .. } = demand;
         let mut parts: Vec<&Part<'_>> = spread.parts.iter().collect();
         parts.sort_by_key(|part| (part.count, part.nodes.first().map(|(count, load, _)| (*count, *load))));
         let most = group.placement.per_node.unwrap_or(u32::MAX);
-        let open = parts.iter().flat_map(|part| &part.nodes).filter(|(count, ..)| *count < most);
-        let mut is_open = false;
-        let view = self.view;
-        for (_, _, node) in open.filter(|(_, _, node)| image::cannot_start(view, node, image).is_none()) {
-            is_open = true;
-            let address = address(self.view, node);
-            let taken = self.taken.entry(address).or_default();
-            let from = *self.searched.get(&(address, ports.first)).unwrap_or(&ports.first);
-            if let Some(port) = (from..=ports.last).find(|port| !taken.contains(port)) {
-                self.searched.insert((address, ports.first), port);
+        let open =
+            parts.iter().flat_map(|part| &part.nodes).filter(|(count, ..)| *count < most).map(|(.., node)| *node);
+        let mut second_choices = Vec::new();
+        for node in open.clone() {
+            if !self.room.has_room(node, group) {
+                continue;
+            }
+            if !self.can_start(demand, node) || !self.room.has_ample_room(node, group) {
+                second_choices.push(node);
+            } else if let Some(port) = self.free_port(node, ports) {
                 return Ok((node, port));
             }
         }
-        Err(match (is_open, ports.fixed()) {
-            (true, Some(port)) => format!("port {port} is taken on every node"),
-            (true, None) => format!("no port of {ports} is free on any node"),
-            (false, _) => self.why_no_node(group),
+        second_choices.sort_by_key(|node| self.rank(demand, node));
+        if let Some(found) = second_choices.into_iter().find_map(|node| Some((node, self.free_port(node, ports)?))) {
+            return Ok(found);
+        }
+        let roomiest = open.clone().max_by_key(|node| self.room.free(node).memory_mib);
+        Err(match (roomiest, ports.fixed()) {
+            (None, _) => self.why_no_node(group),
+            (Some(node), _) if !open.clone().any(|node| self.room.has_room(node, group)) => {
+                let (needs, free) = (group.reserved(), self.room.free(node));
+                format!("no node has room for its `needs` of {needs}: {node} has {free} left")
+            }
+            (Some(_), Some(port)) => format!("port {port} is taken on every node"),
+            (Some(_), None) => format!("no port of {ports} is free on any node"),
         })
+    }
+
+    fn free_port(&mut self, node: &Name, ports: Ports) -> Option<u16> {
+        let address = address(self.view, node);
+        let taken = self.taken.entry(address).or_default();
+        let from = *self.searched.get(&(address, ports.first)).unwrap_or(&ports.first);
+        let port = (from..=ports.last).find(|port| !taken.contains(port))?;
+        self.searched.insert((address, ports.first), port);
+        Some(port)
     }
 
     fn why_no_node(&self, group: &spec::Group) -> String {
@@ -261,8 +328,9 @@ impl<'a> Placements<'a> {
         Some(found.map(|port| self.take(node, port)))
     }
 
-    /// Gives back the port of an instance that has ended: its slot may go to another node of the same machine.
-    pub(super) fn release(&mut self, assignment: &'a Assignment) {
+    /// Gives back the port and the room of an instance that has ended: its slot may go to another node of the same machine.
+    pub(super) fn release(&mut self, assignment: &'a Assignment, group: &spec::Group) {
+        self.room.remove(&assignment.node, group);
         if let Some(taken) = self.taken.get_mut(assignment.address.as_str()) {
             taken.remove(&assignment.port);
         }

@@ -1,5 +1,6 @@
 //! Who still sends traffic to an endpoint: the loaded sets of files that were rendered with it.
 
+use crate::features::condition;
 use regrow_model::observed::Stage;
 use regrow_model::{Name, Revision, View};
 use std::collections::BTreeMap;
@@ -31,7 +32,8 @@ pub(super) enum DrainState {
 }
 
 impl<'a> Pools<'a> {
-    /// Only templates that are wanted, on nodes that are there: what nobody updates any more is not waited for.
+    /// Only templates that are wanted, on nodes that are there and can write files: what nobody updates any more is not
+    /// waited for.
     pub(super) fn of(view: &'a View) -> Pools<'a> {
         let mut readers: BTreeMap<&Name, Vec<Reader<'_>>> = BTreeMap::new();
         for ((template, node), status) in &view.template_status {
@@ -41,7 +43,10 @@ impl<'a> Pools<'a> {
                 (None, Some(written)) => (written, false),
                 (None, None) => continue,
             };
-            if !view.templates.contains_key(template) || !view.nodes.contains_key(node) {
+            if !view.templates.contains_key(template)
+                || !view.nodes.contains_key(node)
+                || condition::has_full_disk(view, node)
+            {
                 continue;
             }
             let problem = status.value.problem.as_ref().filter(|problem| problem.stage == Stage::Guard);

@@ -5,7 +5,7 @@ use super::crash::{CRASHES_MAX, crashed, ending};
 use super::target::Target;
 use super::{home, trial};
 use crate::features::service::checks::has_checks;
-use crate::features::{Member, Roster, image, record, span};
+use crate::features::{Member, Roster, condition, image, record, span};
 use regrow_model::desired::{self, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -193,9 +193,10 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
 /// Why the target version has failed, when it has, and the chain that showed it.
 fn failure(cluster: &mut Cluster<'_>, target: &Target<'_>, all: &[Member<'_>]) -> Option<(String, CauseId)> {
     let within = target.group.spec.update.health_within.0;
+    let view = cluster.view;
     let coming = all.iter().filter(|member| {
-        // That its node is gone says nothing of the version.
-        !(member.lost || member.unreachable)
+        // That its node is gone or full says nothing of the version.
+        !(member.lost || member.unreachable || condition::has_full_disk(view, &member.assignment.node))
             && member.assignment.version == target.version
             && member.assignment.goal == Goal::Run
             && !member.is_healthy()

@@ -3,11 +3,11 @@
 use super::assign::{Life, assignment, end, wait};
 use super::balance::Balance;
 use super::cluster::Cluster;
-use super::placement::Placement;
+use super::placement::{Demand, Placement};
 use super::target::Target;
-use super::{home, leave, status, trial};
+use super::{at_most_one, home, leave, status, trial};
 use crate::features::service::endpoint;
-use crate::features::{Member, ending, image, record, span};
+use crate::features::{Member, condition, ending, image, record, span};
 use regrow_model::desired::{self, Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
@@ -142,6 +142,30 @@ impl<'t, 'a> Turn<'t, 'a> {
         }
     }
 
+    /// An instance of the target version.
+    pub(super) fn demand(&self) -> Demand<'_> {
+        Demand::of(self.name, &self.wanted.spec, &self.target)
+    }
+
+    /// Whether a node's disk is full, and the group's instances start on another node instead.
+    pub(super) fn flees_full_disk(&self, node: &Name) -> bool {
+        condition::has_full_disk(self.cluster.view, node)
+            && !self.wanted.spec.has_data()
+            && self.cluster.places.avoids(self.demand(), node)
+    }
+
+    /// Whether a failed start was the node's fault, and the slot moves. That is no crash of its version.
+    fn flees_failed_start(&self, member: &Member<'a>, seen: &observed::Instance) -> bool {
+        let version = member.assignment.version;
+        let is_good = self.status.and_then(|status| status.good.as_ref()).is_some_and(|good| good.version == version);
+        let runs = |other: &Member<'_>| other.assignment.version == version && other.running_since().is_some();
+        seen.error.as_ref().is_some_and(|error| {
+            (error.kind == observed::WorldErrorKind::DiskFull || is_good || self.members.iter().any(runs))
+                && !self.wanted.spec.has_data()
+                && self.cluster.places.avoids(self.demand(), &member.assignment.node)
+        })
+    }
+
     /// The recorded change to the target version.
     fn rollout(&self) -> Option<&'a observed::Rollout> {
         let rollout = self.status.and_then(|status| status.rollout.as_ref());
@@ -196,9 +220,9 @@ impl<'t, 'a> Turn<'t, 'a> {
         let good = self.status.and_then(|status| status.good.as_ref());
         let good = good.filter(|good| good.version == member.assignment.version);
         let version = good.map_or(&*self.target.group, |good| &good.group);
-        is_gone
-            || view.nodes.contains_key(node) && !places.allows(group, node)
-            || places.avoids(group, node, version.image(), version.spec.node_ports())
+        let (image, ports) = (version.image(), version.spec.node_ports());
+        let demand = Demand { version: member.assignment.version, image, ports, ..self.demand() };
+        is_gone || view.nodes.contains_key(node) && !places.allows(group, node) || places.avoids(demand, node)
     }
 
     /// Fills a slot again whose instance was stopped on purpose.
@@ -259,7 +283,7 @@ impl<'t, 'a> Turn<'t, 'a> {
 
     /// Why a node does not have the image of the target version, if that has one.
     pub(super) fn missing_image(&self, node: &Name) -> Option<String> {
-        image::missing(self.cluster.view, node, self.target.group.image())
+        image::missing(self.cluster.view, node, self.target.group.image()).filter(|_| !self.flees_full_disk(node))
     }
 
     /// Gives a slot its next life after the end of the one before.
@@ -272,8 +296,13 @@ impl<'t, 'a> Turn<'t, 'a> {
         let backoff = &self.target.group.spec.backoff;
         let same = member.assignment.version == self.target.version;
         let end = end(seen, member.assignment, self.target.group.spec.node_ports());
-        let crashes = if same { end.crashes } else { 0 };
-        let waits = if end.port_refused && crashes == member.assignment.crashes {
+        let flees = self.flees_failed_start(member, seen);
+        let crashes = match (same, flees) {
+            (false, _) => 0,
+            (true, true) => member.assignment.crashes,
+            (true, false) => end.crashes,
+        };
+        let waits = if flees || end.port_refused && crashes == member.assignment.crashes {
             std::time::Duration::ZERO
         } else {
             wait(backoff, crashes, member.id, member.assignment.incarnation)
@@ -321,6 +350,14 @@ impl<'t, 'a> Turn<'t, 'a> {
         events: Vec<Draft>,
         gated: bool,
     ) -> bool {
+        let (view, earlier) = (self.cluster.view, before.map(|(member, _)| member));
+        if let Some((node, until)) = at_most_one::awaited(view, &self.wanted.spec, earlier, self.cluster.now) {
+            let why =
+                format!("`at_most_one`: the lease of {node} has ended, and it may still be stopping the instance");
+            self.hold(id, Rule::SecondSource, format!("start {id}"), why, Some(until));
+            self.cluster.plan.recheck(until);
+            return false;
+        }
         let place = match self.place(id, before) {
             Ok(place) => place,
             Err((rule, why)) => {
@@ -359,6 +396,9 @@ impl<'t, 'a> Turn<'t, 'a> {
         let mut planned = record(object.clone(), changes, why, &cause);
         // What was decided because a node is dead does not hold when it is back in this moment.
         let dead = before.filter(|(member, _)| member.lost).map(|(member, _)| member.assignment.node.clone());
+        if self.wanted.spec.at_most_one {
+            planned.given.extend(dead.clone().map(Key::Node).into_iter().chain([Key::Instance(id.clone())]));
+        }
         planned.given.extend(dead.map(Key::Member));
         planned.events = events;
         planned.events.push(Draft::new(EventKind::Assigned, object, message, &cause));
@@ -372,8 +412,8 @@ impl<'t, 'a> Turn<'t, 'a> {
     /// The place for a slot's next life: the one that it had, while the node is there and the group may use it.
     fn place(&mut self, id: &InstanceId, before: Option<(&Member<'a>, bool)>) -> Result<Placement, (Rule, String)> {
         let (view, wanted) = (self.cluster.view, self.wanted);
-        let ports = self.target.group.spec.node_ports();
-        let image = self.target.group.image();
+        let demand = Demand::of(self.name, &wanted.spec, &self.target);
+        let ports = demand.ports;
         let places = &mut self.cluster.places;
         let home = home::of(view, &wanted.spec, id, before.map(|(member, _)| member));
         if let Some(home) = home
@@ -389,9 +429,9 @@ impl<'t, 'a> Turn<'t, 'a> {
             (None, Some(home)) => places.again(home, 0, ports, false),
             (Some((member, refused)), None) if places.allows(&wanted.spec, &member.assignment.node) => {
                 let node = &member.assignment.node;
-                let balance = || Balance::of(view, places, &wanted.spec, image, self.members, self.cluster.now);
+                let balance = || Balance::of(view, places, demand, self.members, self.cluster.now);
                 let is_crowded = member.assignment.goal != Goal::Run && balance().is_crowded(node);
-                match is_crowded || places.avoids(&wanted.spec, node, image, ports) {
+                match is_crowded || places.should_leave(demand, node) {
                     true => None,
                     false => places.again(node, member.assignment.port, ports, refused),
                 }
@@ -402,9 +442,9 @@ impl<'t, 'a> Turn<'t, 'a> {
             // One more than the group's size goes again: the others are spread without it.
             let stays = if before.is_some() { wanted.spec.size as usize } else { usize::MAX };
             if let Some((member, _)) = before.filter(|(member, _)| !member.is_live()) {
-                places.release(&member.assignment.value);
+                places.release(&member.assignment.value, &wanted.spec);
             }
-            places.draw(&wanted.spec, &self.members[..self.members.len().min(stays)], image, ports)
+            places.draw(demand, &self.members[..self.members.len().min(stays)])
         });
         place.map_err(|why| (Rule::Placement, why))
     }
@@ -431,7 +471,7 @@ impl<'t, 'a> Turn<'t, 'a> {
         self.cluster.plan.actions.push(leave::put(member, next, why));
     }
 
-    fn hold(&mut self, id: &InstanceId, rule: Rule, what: String, why: String, until: Option<Time>) {
+    pub(super) fn hold(&mut self, id: &InstanceId, rule: Rule, what: String, why: String, until: Option<Time>) {
         // One line for the group where every slot would say the same.
         let object = match rule {
             Rule::Backoff => Ref::instance(id),

@@ -3,7 +3,7 @@
 use super::stop::down;
 use crate::features::service::checks::has_checks;
 use crate::features::service::endpoint;
-use crate::features::{hint, image, span, unasked};
+use crate::features::{condition, hint, image, span, unasked};
 use regrow_model::desired::Goal;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -22,12 +22,29 @@ pub fn outcome(view: &View, node: &Name, planned: &Planned, outcome: &Outcome, n
     let Some(instance) = recorded(view, node, id, incarnation) else { return Recorded::default() };
     match outcome {
         Outcome::Started { handle, adopted } if start && instance.phase == Phase::Starting => {
-            started(view, id, instance, *handle, *adopted, now)
+            let mut recorded = started(view, id, instance, *handle, *adopted, now);
+            recorded.changes.extend(condition::forget_failures(view, node, Some(&id.group)));
+            recorded
+        }
+        // The node has restarted it without the store: see `restart_alone`.
+        Outcome::Started { handle, .. }
+            if start && instance.phase == Phase::Running && instance.handle != Some(*handle) =>
+        {
+            let next = Instance { handle: Some(*handle), since: now, cause: planned.cause.clone(), ..instance.clone() };
+            let message = format!("{}; restarted as {handle}", planned.why);
+            Recorded {
+                changes: vec![Change::Put(Record::Instance(id.clone(), Box::new(next)))],
+                events: vec![Draft::new(EventKind::Exited, Ref::instance(id), message, &planned.cause)],
+            }
+        }
+        Outcome::Failed { error, .. } if start && instance.phase == Phase::Running && planned.intent.is_empty() => {
+            start_failed(view, id, instance, error, now, true)
         }
         Outcome::Failed { error, .. } if start && instance.phase == Phase::Starting => {
             // Done again because the outcome of the first attempt was lost: that one may have gone through.
             let perhaps_there = planned.intent.is_empty();
             let mut recorded = start_failed(view, id, instance, error, now, perhaps_there);
+            recorded.changes.extend(condition::start_failed(view, node, (&id.group, instance.version), error, now));
             if let Action::Start { workload, .. } = &planned.action
                 && let Some(image) = workload.image()
             {

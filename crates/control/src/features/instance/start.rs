@@ -1,11 +1,11 @@
 //! Starting a life.
 
-use crate::features::Member;
-use crate::features::group::uses_port;
+use crate::features::group::{at_most_one, uses_port};
 use crate::features::service::endpoint;
+use crate::features::{Member, Roster};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Data, Endpoint, EndpointState, HookState, Instance, Moment, Phase};
-use regrow_model::{Action, Name, Planned, Ref, Time, View, Workload, desired};
+use regrow_model::{Action, CauseId, InstanceId, Key, Name, Planned, Ref, Time, View, Workload, desired};
 use std::collections::BTreeMap;
 
 /// Starts the assigned life, with its intent. An intent that is written already is not written again.
@@ -76,10 +76,33 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
         },
         cause: cause.clone(),
         disrupts: None,
-        given: Vec::new(),
+        // A node that was cut off may not have seen yet that the instance went to another one.
+        given: at_most_one::is_set(view, &id.group).then(|| Key::Assignment(id.clone())).into_iter().collect(),
         intent,
         events: Vec::new(),
     })
+}
+
+/// Starts the same incarnation again after its exit could not be recorded. This needs no write: the store has the intent.
+///
+/// `None`: the instance must wait for the store. Another node may run it by now, or its `on_boot` job cannot run.
+pub(crate) fn restart_alone(
+    view: &View,
+    node: &Name,
+    id: &InstanceId,
+    why: String,
+    cause: &CauseId,
+    now: Time,
+) -> Option<Planned> {
+    let roster = Roster::of(view);
+    let member = roster.members(&id.group).iter().find(|member| member.id == id)?;
+    let is_wanted =
+        member.assignment.goal == desired::Goal::Run && member.assignment.node == *node && view.halt.is_none();
+    let life = member.life().filter(|life| life.phase == Phase::Running && life.node == *node)?;
+    if !is_wanted || at_most_one::is_set(view, &id.group) || life.hooks.contains_key(&Moment::OnBoot) {
+        return None;
+    }
+    Some(Planned { why, cause: cause.clone(), ..assigned(view, member, now)? })
 }
 
 /// Whether the slot has no data on its node yet: nothing of it has run there. The record of the data is written with the

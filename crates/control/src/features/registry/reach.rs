@@ -64,6 +64,7 @@ impl Request {
             | Operation::Files { .. }
             | Operation::Checked { .. }
             | Operation::Coordinate(_) => {}
+            Operation::Save(_) => return Ok(Reach::Node),
         }
         let services: BTreeSet<String> = services.iter().map(|name| name.as_str().to_ascii_lowercase()).collect();
         Ok(if services.is_empty() { Reach::Node } else { Reach::Services(services) })

@@ -5,7 +5,7 @@ use super::error::RegistryError;
 use super::node::{AGENT_CHECK, Node, has_agent};
 use super::{CheckRef, Streak};
 use regrow_model::limits::truncated_output;
-use regrow_model::registry::{Check, Checks, Definition, ENTRIES_MAX, Health, Host, Id, Probe, Registration};
+use regrow_model::registry::{Check, Checks, Definition, ENTRIES_MAX, Health, Host, Id, Probe, Registration, Unsaved};
 use regrow_model::{CauseId, Recorded, View};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,6 +81,8 @@ pub enum Operation {
     },
     /// Sets the node's network coordinate.
     Coordinate(serde_json::Value),
+    /// Writes the changes that a node took while the store did not answer.
+    Save(Unsaved),
 }
 
 /// Endpoints and checks that are registered together.
@@ -129,6 +131,10 @@ impl Request {
                 if let Some(check) = check.filter(|check| check.definition.as_ref() == Some(definition)) {
                     checked(check, definition, *streak, output);
                 }
+            }
+            Operation::Save(Unsaved { node, endpoints }) => {
+                edit.node = node.clone().unwrap_or(edit.node);
+                endpoints.iter().for_each(|(id, endpoint)| edit.endpoint(id).clone_from(endpoint));
             }
             Operation::Coordinate(coordinate) => {
                 place(&mut edit, None)?;

@@ -9,12 +9,16 @@
 #[cfg(test)]
 mod tests;
 
+use super::condition;
 use regrow_model::desired::{NodeGoal, StoreMember, StoreMembers};
 use regrow_model::{CauseId, Name, Standing, Time, View, observed};
 use std::time::Duration;
 
 /// A failed node may come back with its member for so long. A new member has to copy the whole store.
 pub const REPLACED_AFTER: Duration = Duration::from_secs(600);
+
+/// So much unused space in a member's file is never reclaimed: etcd uses it again.
+const FREE_BYTES_KEPT: u64 = 32 << 20;
 
 /// A member as etcd lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +31,8 @@ pub struct Listed {
     pub peers: Vec<String>,
     /// It answers.
     pub answers: bool,
+    /// It gets the data, and does not vote yet.
+    pub is_learner: bool,
 }
 
 /// What is to be done.
@@ -45,11 +51,15 @@ pub enum Step {
     Add {
         /// The member.
         peer: String,
+        /// It must not vote yet: a single member would lose its majority before the new one runs.
+        as_learner: bool,
         /// The record with it.
         record: StoreMembers,
         /// Why, for people.
         why: String,
     },
+    /// Let the learner with this id vote. etcd refuses until it has caught up.
+    Promote(u64),
     /// Write the record.
     Write {
         /// The record.
@@ -102,9 +112,15 @@ pub fn next(view: &View, listed: &[Listed], announced: &[String], now: Time) -> 
         return Some(Step::Write { record, why });
     }
     let answers = |member: &StoreMember| of(member).is_some_and(|listed| listed.answers);
-    let spare = candidates(view).into_iter().find(|node| !record.members.iter().any(|member| member.node == *node));
-    if record.members.len() < record.size {
-        if !record.members.iter().all(answers) {
+    if let Some(learner) = listed.iter().find(|listed| listed.is_learner && listed.answers) {
+        return Some(Step::Promote(learner.id));
+    }
+    let mut spares = candidates(view).into_iter().filter(|node| !record.members.iter().any(|it| it.node == *node));
+    let spare = spares.next();
+    if record.members.len() < record.size && record.members.iter().all(answers) {
+        // Two members are less safe than one: both are needed.
+        let is_single = record.members.len() == 1;
+        if is_single && spares.next().is_none() {
             return None;
         }
         let (client_port, peer_port) = ports(record)?;
@@ -116,7 +132,7 @@ pub fn next(view: &View, listed: &[Listed], announced: &[String], now: Time) -> 
         added.initial = initial(&record.members);
         *record.members.last_mut()? = added.clone();
         let why = format!("a member of the store starts on {}", added.node);
-        return Some(Step::Add { peer: added.peer, record, why });
+        return Some(Step::Add { peer: added.peer, as_learner: is_single, record, why });
     }
     // The node of a member that has lost its data can have the next one.
     if let Some((lost, why)) = record.members.iter().find_map(|member| Some((member, gone(view, member, now)?)))
@@ -177,7 +193,13 @@ fn gone(view: &View, member: &StoreMember, now: Time) -> Option<String> {
     let node = &member.node;
     let status = view.store_member_status.get(node).filter(|status| status.member.name == member.name);
     if status.is_some_and(|status| status.is_lost) {
-        return Some("its data is gone".to_owned());
+        return Some("its data is gone or damaged".to_owned());
+    }
+    if member.is_retired {
+        return Some("an operator has asked for it".to_owned());
+    }
+    if view.nodes.contains_key(node) && !member.peer.starts_with(&format!("https://{}:", host(view, node))) {
+        return Some(format!("the node has the new address {}", host(view, node)));
     }
     if view.node_goals.get(node).is_some_and(|wanted| wanted.goal != NodeGoal::Drain) {
         return Some("the node leaves the cluster".to_owned());
@@ -196,14 +218,15 @@ fn gone(view: &View, member: &StoreMember, now: Time) -> Option<String> {
 
 /// Nodes that can run a member, by name.
 pub fn candidates(view: &View) -> Vec<Name> {
-    let is_ready = |node: &&Name| !view.node_goals.contains_key(*node) && !view.is_unreachable(node);
+    let is_ready = |node: &&Name| {
+        !view.node_goals.contains_key(*node) && !view.is_unreachable(node) && !condition::has_full_disk(view, node)
+    };
     view.nodes.iter().filter(|(_, record)| !record.away).map(|(name, _)| name).filter(is_ready).cloned().collect()
 }
 
 /// A new member on a node. Its `initial` is empty.
 pub fn member(view: &View, node: &Name, number: u64, client_port: u16, peer_port: u16) -> StoreMember {
-    let address = view.nodes.get(node).map_or("", |record| &record.address);
-    let host = if address.contains(':') { format!("[{address}]") } else { address.to_owned() };
+    let host = host(view, node);
     StoreMember {
         node: node.clone(),
         name: format!("{node}-{number}"),
@@ -212,7 +235,36 @@ pub fn member(view: &View, node: &Name, number: u64, client_port: u16, peer_port
         initial: String::new(),
         joins: false,
         has_run: false,
+        is_retired: false,
     }
+}
+
+/// The address of a node as the host of a URL.
+fn host(view: &View, node: &Name) -> String {
+    let address = view.nodes.get(node).map_or("", |record| &record.address);
+    if address.contains(':') { format!("[{address}]") } else { address.to_owned() }
+}
+
+/// The record in which the member on a node is to be replaced. The error says why that cannot be done now.
+pub fn retire(view: &View, node: &Name) -> Result<StoreMembers, String> {
+    let record = view.store_members.as_ref().filter(|record| record.in_use);
+    let mut record = StoreMembers::clone(record.ok_or("the store is not replicated")?);
+    let member = record.members.iter_mut().find(|member| member.node == *node);
+    member.ok_or_else(|| format!("node {node} has no member: `regrow store status` lists them"))?.is_retired = true;
+    if let Some((other, why)) =
+        record.members.iter().filter(|it| it.node != *node).find_map(|it| Some((&it.node, problem(view, it)?)))
+    {
+        return Err(format!("the member on {other} {why}, so the store needs this one"));
+    }
+    if !candidates(view).iter().any(|free| free == node || !record.members.iter().any(|it| it.node == *free)) {
+        return Err("no node can take the new member: add a node first".to_owned());
+    }
+    Ok(record)
+}
+
+/// Whether a member's file, of which `in_use` bytes are used, is worth the pause that defragmenting it takes.
+pub fn is_fragmented(bytes: u64, in_use: u64) -> bool {
+    bytes.saturating_sub(in_use) > in_use.max(FREE_BYTES_KEPT)
 }
 
 /// etcd's `--initial-cluster` for these members.

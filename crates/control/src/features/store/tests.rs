@@ -1,7 +1,7 @@
 //! Shows that a lost member is replaced in steps that never make the store less safe, and that a step that was cut short is
 //! found.
 
-use super::{Listed, REPLACED_AFTER, Step, next, restored};
+use super::{Listed, REPLACED_AFTER, Step, is_fragmented, next, restored, retire};
 use crate::apply::{self, OrderError, Replication};
 use crate::world::name;
 use regrow_model::desired::{NodeGoal, StoreMembers};
@@ -33,6 +33,7 @@ impl Bench {
                 name: member.name.clone(),
                 peers: vec![member.peer.clone()],
                 answers: true,
+                is_learner: false,
             });
             bench.next_id += 1;
         }
@@ -98,12 +99,16 @@ impl Bench {
                 self.etcd.retain(|listed| listed.id != id);
                 record
             }
-            Step::Add { peer, record, .. } => {
+            Step::Add { peer, as_learner, record, .. } => {
                 self.add(&peer);
                 let added = record.members.last().expect("it was added").clone();
                 let listed = self.etcd.last_mut().expect("it was added");
-                (listed.name, listed.answers) = (added.name, true);
+                (listed.name, listed.answers, listed.is_learner) = (added.name, true, as_learner);
                 Some(record)
+            }
+            Step::Promote(id) => {
+                self.etcd.iter_mut().filter(|listed| listed.id == id).for_each(|listed| listed.is_learner = false);
+                None
             }
             Step::Write { record, .. } => Some(record),
             Step::Announce(urls) => {
@@ -123,7 +128,13 @@ impl Bench {
     }
 
     fn add(&mut self, peer: &str) {
-        self.etcd.push(Listed { id: self.next_id, name: String::new(), peers: vec![peer.to_owned()], answers: false });
+        self.etcd.push(Listed {
+            id: self.next_id,
+            name: String::new(),
+            peers: vec![peer.to_owned()],
+            answers: false,
+            is_learner: false,
+        });
         self.next_id += 1;
     }
 
@@ -170,12 +181,64 @@ fn a_member_without_its_data_is_replaced() {
     let mut bench = Bench::new(3);
     let member = bench.record().members[1].clone();
     assert!(member.has_run);
-    let status = observed::StoreMember { member, token: String::new(), error: Some("gone".to_owned()), is_lost: true };
+    let status = observed::StoreMember {
+        member,
+        token: String::new(),
+        error: Some("gone".to_owned()),
+        is_lost: true,
+        awaits_restart: false,
+    };
     bench.view.put(Record::StoreMember(name("n2"), status), Revision(1));
     bench.answers("n2", false);
     while bench.step().is_some() {}
     let names: Vec<&str> = bench.record().members.iter().map(|member| member.name.as_str()).collect();
     assert_eq!(names, ["n1-1", "n3-3", "n2-4"]);
+}
+
+#[test]
+fn a_member_follows_the_new_address_of_its_node() {
+    let mut bench = Bench::new(3);
+    let moved = observed::Node { address: "10.0.0.22".to_owned(), ..observed::Node::default() };
+    bench.view.put(Record::Node(name("n2"), moved), Revision(1));
+    bench.answers("n2", false);
+    while bench.step().is_some() {}
+    assert_eq!(bench.announced, ["https://10.0.0.1:2389", "https://10.0.0.22:2389", "https://10.0.0.3:2389"]);
+}
+
+#[test]
+fn a_member_is_replaced_on_request_unless_the_store_needs_it() {
+    let mut bench = Bench::new(3);
+    assert!(retire(&bench.view, &name("n9")).expect_err("no member").contains("n9 has no member"));
+    let retired = retire(&bench.view, &name("n2")).expect("the others run");
+    bench.view.put(Record::StoreMembers(retired), Revision(1));
+    while bench.step().is_some() {}
+    assert_eq!(bench.record().members.last().map(|member| member.name.as_str()), Some("n2-4"));
+    bench.lose(3, Standing::Failed);
+    assert!(retire(&bench.view, &name("n2")).expect_err("n3 is down").contains("the store needs this one"));
+}
+
+/// After a recovery, one member is left.
+#[test]
+fn a_single_member_grows_by_a_learner_once_two_nodes_are_free() {
+    let mut bench = Bench::new(3);
+    bench.etcd.truncate(1);
+    bench.lose(2, Standing::Failed);
+    bench.lose(3, Standing::Failed);
+    bench.boot(4);
+    while bench.step().is_some() {}
+    assert_eq!(bench.nodes(), ["n1"], "two members are less safe than one");
+    bench.boot(5);
+    assert!(matches!(bench.step(), Some(Step::Add { as_learner: true, .. })));
+    while bench.step().is_some() {}
+    assert_eq!(bench.nodes(), ["n1", "n4", "n5"]);
+    assert!(bench.etcd.iter().all(|listed| !listed.is_learner));
+}
+
+#[test]
+fn only_a_large_file_that_is_mostly_unused_is_defragmented() {
+    assert!(is_fragmented(200 << 20, 50 << 20));
+    assert!(!is_fragmented(200 << 20, 150 << 20));
+    assert!(!is_fragmented(30 << 20, 1 << 20));
 }
 
 /// A member stays if no node can take its place, or if another member does not answer.
@@ -264,8 +327,13 @@ fn a_missing_record_is_restored() {
     bench.view.delete(&Key::StoreMembers);
     assert_eq!(restored(&bench.view, &bench.announced), None, "no node has told yet");
     for member in &before.members {
-        let status =
-            observed::StoreMember { member: member.clone(), token: before.token.clone(), error: None, is_lost: false };
+        let status = observed::StoreMember {
+            member: member.clone(),
+            token: before.token.clone(),
+            error: None,
+            is_lost: false,
+            awaits_restart: false,
+        };
         bench.view.put(Record::StoreMember(member.node.clone(), status), Revision(1));
     }
     let refused = apply::members(&bench.view, &three()).expect_err("they are in use");

@@ -54,6 +54,11 @@ pub(crate) fn is_over(folder: &Folder) -> bool {
     read(folder).is_ok_and(|state| state.is_none_or(|state| state.alive().is_none()))
 }
 
+/// The first process of the slot's container, if it runs.
+pub(crate) fn process(folder: &Folder) -> Option<regrow_model::process::ProcessId> {
+    Some(read(folder).ok()??.alive()?.process)
+}
+
 fn file(folder: &Folder) -> PathBuf {
     folder.path().join("container.json")
 }

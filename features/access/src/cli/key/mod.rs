@@ -5,19 +5,38 @@ mod revoke;
 mod rotate;
 mod sign;
 
-use clap::builder::RangedI64ValueParser;
 use clap::{Args, Subcommand};
 use regrow_client::exit::Failure;
+use regrow_client::keys::CA_LIFETIME;
 use regrow_client::target::Target;
+use std::time::Duration;
 
-/// Default validity of a certificate in days.
-pub(super) const DAYS: u32 = 365;
-/// Longest validity: that of the authority.
-const DAYS_MAX: i64 = 3650;
+/// The longest `--days`: the authority's own.
+const DAYS_MAX: i64 = (CA_LIFETIME.as_secs() / DAY_SECONDS) as i64;
+const DAY_SECONDS: u64 = 86_400;
+/// The shortest `--lifetime`. A renewal needs several tries within half of it.
+const LIFETIME_MIN: Duration = Duration::from_secs(60);
 
-/// Parses `--days`.
-pub(super) fn days() -> RangedI64ValueParser<u32> {
-    clap::value_parser!(u32).range(1..=DAYS_MAX)
+#[derive(Args, Clone, Copy)]
+pub(super) struct Validity {
+    /// Days until the certificate expires
+    #[arg(long, value_name = "N", default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX))]
+    days: u32,
+    /// The same as a time, such as 12h
+    #[arg(long, value_name = "TIME", value_parser = parse_lifetime, conflicts_with = "days")]
+    lifetime: Option<Duration>,
+}
+
+impl Validity {
+    pub(super) fn lifetime(self) -> Duration {
+        self.lifetime.unwrap_or(Duration::from_secs(u64::from(self.days) * DAY_SECONDS))
+    }
+}
+
+fn parse_lifetime(text: &str) -> Result<Duration, String> {
+    let lifetime = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let fits = (LIFETIME_MIN..=CA_LIFETIME).contains(&lifetime);
+    fits.then_some(lifetime).ok_or_else(|| format!("give a time from one minute to {DAYS_MAX} days"))
 }
 
 /// Issue, list, rotate and revoke TLS certificates

@@ -7,6 +7,7 @@ use regrow_client::target::Target;
 ///
 /// Agents refuse revoked certificates and close connections that use them. The agent
 /// on this machine reads the new ca.crl by itself; the others get it from the store.
+/// When a node has no valid certificate left, the other nodes also change the gossip key.
 ///
 /// Examples:
 ///   regrow key revoke 4f5c1e0b…
@@ -50,15 +51,17 @@ fn chosen(folder: &Folder, which: &str) -> Result<Vec<CertificateInfo>, Failure>
     let serial: String = which.chars().filter(|c| *c != ':').collect::<String>().to_ascii_lowercase();
     // One serial number in 256 begins with a zero byte, which openssl leaves out.
     let is_serial = |known: &str| known.trim_start_matches('0') == serial.trim_start_matches('0');
-    let mut found = Vec::new();
+    let mut all = Vec::new();
     for file in folder.issued() {
         for certificate in certificates(&file)? {
-            let info = certificate_info(&certificate)?;
-            if is_serial(&info.serial) || info.subject == which {
-                found.push(info);
-            }
+            all.push(certificate_info(&certificate)?);
         }
     }
+    // A renewal keeps the key, so the other certificates of a key are as dangerous.
+    let named = all.iter().filter(|info| is_serial(&info.serial) || info.subject == which);
+    let public_keys: Vec<&Vec<u8>> = named.map(|info| &info.public_key).collect();
+    let found: Vec<CertificateInfo> =
+        all.iter().filter(|info| public_keys.contains(&&info.public_key)).cloned().collect();
     if found.is_empty() {
         let hint = "`regrow key ls` lists all certificates";
         return Err(Failure::new(

@@ -1,5 +1,5 @@
+use super::Validity;
 use super::revoke::authorities;
-use super::{DAYS, days};
 use clap::{Args, Subcommand};
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::keys::{
@@ -32,9 +32,8 @@ enum What {
         /// Additional IP address or DNS name of the node; can be repeated
         #[arg(long, value_name = "IP|DNS")]
         address: Vec<String>,
-        /// Days until the certificate expires
-        #[arg(long, value_name = "N", default_value_t = DAYS, value_parser = days())]
-        days: u32,
+        #[command(flatten)]
+        validity: Validity,
     },
     /// Create a new authority. The old one stays trusted until --finish
     Ca {
@@ -48,23 +47,24 @@ impl Rotate {
     pub(super) fn run(self, target: &Target) -> Result<(), Failure> {
         let folder = super::folder(target)?;
         match self.what {
-            What::Node { address, days } => node(&folder, &address, days),
+            What::Node { address, validity } => node(&folder, &address, validity),
             What::Ca { finish: false } => begin(&folder),
             What::Ca { finish: true } => finish(&folder),
         }
     }
 }
 
-fn node(folder: &Folder, more: &[String], days: u32) -> Result<(), Failure> {
+fn node(folder: &Folder, more: &[String], validity: Validity) -> Result<(), Failure> {
     let authority = Authority::open(folder)?;
-    let own = certificates(&folder.path(keys::NODE))?;
-    let own = own
-        .first()
-        .ok_or_else(|| Failure::failed(format!("there is no certificate in {}", folder.path(keys::NODE).display())))?;
-    let old = certificate_info(own)?;
+    let (_, old) = folder.certificate(keys::NODE)?;
     let given: Vec<String> = old.names.iter().chain(more).cloned().collect();
     let names = keys::names(&old.subject, &given)?;
-    let signed = authority.sign(&CertificateRequest { subject: old.subject.clone(), role: None, names, days })?;
+    let signed = authority.sign(&CertificateRequest {
+        subject: old.subject.clone(),
+        role: None,
+        names,
+        lifetime: validity.lifetime(),
+    })?;
     folder.keep(&signed.info.serial, &signed.certificate)?;
     // An agent that finds only one of them changed keeps its old pair and retries.
     folder.write(keys::NODE_KEY, &signed.key)?;

@@ -1,4 +1,4 @@
-use super::{DAYS, days};
+use super::Validity;
 use clap::Args;
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::keys::{self, Authority, CertificateRequest, Folder, IssuedCertificate, Role, day};
@@ -28,9 +28,8 @@ pub(super) struct Node {
     /// Folder to create. Default: NAME-keys
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Days until the certificate expires
-    #[arg(long, value_name = "N", default_value_t = DAYS, value_parser = days())]
-    days: u32,
+    #[command(flatten)]
+    validity: Validity,
 }
 
 /// Issue a client certificate for a user or a program
@@ -53,9 +52,8 @@ pub(super) struct Client {
     /// Folder to create. Default: NAME-keys
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Days until the certificate expires
-    #[arg(long, value_name = "N", default_value_t = DAYS, value_parser = days())]
-    days: u32,
+    #[command(flatten)]
+    validity: Validity,
 }
 
 impl Node {
@@ -64,7 +62,8 @@ impl Node {
         let names = keys::names(name.as_str(), &self.address)?;
         let out = out(self.out, &self.name)?;
         let folder = super::folder(target)?;
-        let wanted = CertificateRequest { subject: self.name.clone(), role: None, names, days: self.days };
+        let wanted =
+            CertificateRequest { subject: self.name.clone(), role: None, names, lifetime: self.validity.lifetime() };
         let signed = Authority::open(&folder)?.sign(&wanted)?;
         hand_out(&folder, &out, &signed, (keys::NODE, keys::NODE_KEY), &[keys::GOSSIP])?;
         let CertificateRequest { subject, names, .. } = wanted;
@@ -98,8 +97,12 @@ impl Client {
         }
         let out = out(self.out, &self.name)?;
         let folder = super::folder(target)?;
-        let wanted =
-            CertificateRequest { subject: self.name, role: Some(self.role), names: Vec::new(), days: self.days };
+        let wanted = CertificateRequest {
+            subject: self.name,
+            role: Some(self.role),
+            names: Vec::new(),
+            lifetime: self.validity.lifetime(),
+        };
         let signed = Authority::open(&folder)?.sign(&wanted)?;
         hand_out(&folder, &out, &signed, (keys::CLIENT, keys::CLIENT_KEY), &[])?;
         let path = out.as_path().display();

@@ -2,6 +2,7 @@
 
 mod compact;
 mod relocate;
+mod repair;
 mod replicate;
 mod restore;
 mod snapshot;
@@ -11,7 +12,7 @@ use clap::{Args, Subcommand};
 use regrow_client::exit::Failure;
 use regrow_client::target::Target;
 
-/// Show, back up, restore, compact, move and replicate the store
+/// Show, back up, restore, move, replicate and repair the store
 #[derive(Args)]
 pub struct Store {
     #[command(subcommand)]
@@ -26,6 +27,8 @@ enum Verb {
     Compact(compact::Compact),
     Move(relocate::Move),
     Replicate(replicate::Replicate),
+    Replace(repair::Replace),
+    Recover(repair::Recover),
 }
 
 impl Store {
@@ -38,6 +41,8 @@ impl Store {
                 let source = verb.store.open(data)?;
                 verb.run(&source, target).await
             }
+            Verb::Replace(verb) => verb.run(target).await,
+            Verb::Recover(verb) => verb.run(target).await,
             Verb::Snapshot(verb) => verb.run(&verb.store.open(data)?).await,
             Verb::Restore(verb) => verb.run(target).await,
             Verb::Move(verb) => verb.run(&verb.store.open(data)?, data).await,

@@ -162,10 +162,10 @@ impl Move {
                  with --etcd IP:PORT",
             ));
         };
-        if door.parse::<SocketAddr>().is_ok_and(|at| at.ip().is_unspecified()) {
-            return Err(missing(
-                "its etcd listener has no specific address: start it with --etcd IP:PORT, with an address that other nodes reach",
-            ));
+        let mut door: SocketAddr = door.parse().map_err(|error| missing(&format!("doors.json: {error}")))?;
+        if door.ip().is_unspecified() {
+            let own = doors["address"].as_str().and_then(|address| address.parse().ok());
+            door.set_ip(own.ok_or_else(|| missing("it is older, and does not tell its address: restart it"))?);
         }
         let scheme = if doors["tls"] == true { "https" } else { "http" };
         let target = Remote::new([format!("unix:{}", path.display())]).map_err(failed)?;

@@ -4,5 +4,7 @@ mod change;
 mod heal;
 mod place;
 mod property;
+mod room;
+mod sick;
 mod size;
 mod trial;

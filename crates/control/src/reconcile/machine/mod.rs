@@ -1,12 +1,16 @@
 //! The reconciler itself.
 
+mod alone;
+
+pub use alone::Overlay;
+
 use super::busy::{Busy, Cooling, Origin, Stage, backoff, own_time};
 use super::command::{Answer, Command, CommandError};
 use super::plans::Plans;
 use super::recorder::Recorder;
 use super::{CommitError, Input, Output, Snapshot, StoreChange, Ticket, Transaction, boot, limits};
 use crate::apply::Difference;
-use crate::features::{backup, image, instance, service, template};
+use crate::features::{backup, condition, image, instance, service, template};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Node, Phase};
@@ -17,7 +21,7 @@ use regrow_model::{
     Action, CauseId, Found, Handle, Held, InstanceId, Key, Kind, Name, Observation, Outcome, Plan, Planned, Recorded,
     Ref, Revision, Time, View, desired, observed,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The rules of the runtime; see the module's documentation.
@@ -46,6 +50,8 @@ pub struct Reconciler {
     /// Processes of this node whose records another node has taken over, and the chains in which that happened: to be
     /// stopped.
     superseded: BTreeMap<(InstanceId, u64), CauseId>,
+    /// Instances whose newest state the store has refused.
+    unrecorded: BTreeSet<InstanceId>,
     pruning: Option<Revision>,
     dirty: bool,
     recheck_at: Option<Time>,
@@ -100,6 +106,7 @@ impl Reconciler {
             lead: None,
             arrival: None,
             superseded: BTreeMap::new(),
+            unrecorded: BTreeSet::new(),
             pruning: None,
             dirty: false,
             recheck_at: None,
@@ -188,6 +195,7 @@ impl Reconciler {
             Input::ClockSet { by } => self.clock_set(by),
             Input::Adopted { found, loaded, written } => {
                 (self.view.local.loaded, self.view.local.written) = (loaded, written);
+                self.view.local.started = now;
                 self.booted(&found, now);
             }
             Input::Ended { ticket, outcome } => self.ended(ticket, outcome, now),
@@ -205,6 +213,7 @@ impl Reconciler {
                 self.dirty |= answers != self.view.local.lookups;
                 self.view.local.lookups = answers;
             }
+            Input::Unsaved(unsaved) => self.view.local.unsaved = unsaved,
             Input::Led(lead) => {
                 self.dirty |= lead != self.lead;
                 self.lead = lead;
@@ -289,8 +298,13 @@ impl Reconciler {
             }
             if let Some(key) = Key::parse(&change.key) {
                 self.view.arrived(&key, now);
-                if let Key::Data(id) = &key {
-                    instance::remember_data(&mut self.view, &self.node, id);
+                match (key, &change.value) {
+                    (Key::Data(id), _) => instance::remember_data(&mut self.view, &self.node, &id),
+                    (Key::Node(node), None) => _ = self.view.local.lease_ends.insert(node, now),
+                    (Key::Node(node), Some(_)) | (Key::Member(node), None) => {
+                        self.view.local.lease_ends.remove(&node);
+                    }
+                    _ => {}
                 }
             }
             if let Some((id, incarnation, cause)) = ours {
@@ -415,7 +429,7 @@ impl Reconciler {
             | Observation::Hooked { instance, .. }
             | Observation::Checked { instance, .. } => Ref::instance(instance),
             Observation::ImagePushed => Ref::images(),
-            Observation::BackedUp { .. } => Ref::new(Kind::Node, &self.node),
+            Observation::BackedUp { .. } | Observation::Examined { .. } => Ref::new(Kind::Node, &self.node),
         }
     }
 
@@ -461,11 +475,15 @@ impl Reconciler {
             (Origin::Seen(Observation::BackedUp { at, result }, cause), _) => {
                 backup::attempted(&self.view, &self.node, *at, result, cause)
             }
+            (Origin::Seen(Observation::Examined { subject, problem }, cause), _) => {
+                condition::examined(&self.view, &self.node, *subject, problem.as_deref(), cause)
+            }
             (Origin::Seen(Observation::ImagePushed, _), _) => image::pushed(&self.view, &self.node),
             (Origin::Outcome(_), None) => Recorded::default(),
         };
         if recorded.changes.is_empty() && recorded.events.is_empty() {
             self.dirty |= matches!(origin, Origin::Outcome(_));
+            self.supersede_if_unrecorded(object, &origin);
             self.free(object, now);
             return;
         }
@@ -541,11 +559,15 @@ impl Reconciler {
             }
             (Stage::Recording { .. }, Ok(revision)) => busy.stage = Stage::Settling { revision },
             (Stage::Recording { origin, failures }, Err(error)) => {
+                let is_cut_off = error != CommitError::Conflict;
                 let (revision, at) = match error {
                     CommitError::Conflict => (Revision(busy.base.0 + 1), now.after(limits::RETRY_MAX)),
                     CommitError::Unavailable(_) => (Revision(i64::MAX), now.after(backoff(failures))),
                 };
                 busy.stage = Stage::Waiting { origin, failures: failures.saturating_add(1), revision, at };
+                if is_cut_off {
+                    self.go_on_alone(object, now);
+                }
             }
             (stage @ (Stage::Acting { .. } | Stage::Waiting { .. } | Stage::Settling { .. }), _) => busy.stage = stage,
         }
@@ -599,6 +621,9 @@ impl Reconciler {
     /// The object can be worked on again; what was seen meanwhile comes first.
     fn free(&mut self, object: &Ref, now: Time) {
         self.busy.remove(object);
+        if let Some(id) = object.instance_id().filter(|_| !self.unrecorded.is_empty()) {
+            self.unrecorded.remove(&id);
+        }
         for observation in self.waiting.remove(object).unwrap_or_default() {
             self.seen(observation, now);
         }
@@ -617,8 +642,13 @@ impl Reconciler {
         // The governor weighed this plan against the view; a disruption that the view does not show yet would be
         // weighed twice.
         let unsettled = self.busy.values().any(|busy| busy.planned.as_ref().is_some_and(|p| p.disrupts.is_some()));
+        // In the same way, the room that an assignment in flight takes would be given away twice.
+        let is_assigning = |planned: &Planned| planned.action.assigned_node().is_some();
+        let is_booking = self.busy.values().any(|busy| busy.planned.as_ref().is_some_and(is_assigning))
+            && self.view.groups.values().any(|group| !group.spec.needs.is_empty());
         for (planned, fence) in actions {
-            if self.busy.contains_key(&planned.object) || unsettled && planned.disrupts.is_some() {
+            let waits = unsettled && planned.disrupts.is_some() || is_booking && is_assigning(&planned);
+            if waits || self.busy.contains_key(&planned.object) {
                 continue;
             }
             if let Some(until) = self.cooling.until(&planned.object, now) {
@@ -731,6 +761,7 @@ fn same_question(old: &Observation, new: &Observation) -> bool {
         (Observation::Checked { check: a, service: s, .. }, Observation::Checked { check: b, service: t, .. }) => {
             a == b && s == t
         }
+        (Observation::Examined { subject: a, .. }, Observation::Examined { subject: b, .. }) => a == b,
         (Observation::Exited { incarnation: a, .. }, Observation::Exited { incarnation: b, .. }) => a == b,
         (
             Observation::Hooked { incarnation: a, moment: m, .. },

@@ -1,0 +1,31 @@
+//! A node's part in the cluster: the room for its instances, its starts, its certificate, and whether it alone has the store.
+
+use super::finding::Finding;
+use crate::features::condition;
+use crate::features::group::room::{Booked, Bookings};
+use regrow_model::{Name, Time, View};
+
+/// Judges the records of a node.
+pub fn judge(view: &View, node: &Name, now: Time) -> Vec<Finding> {
+    let Some(record) = view.nodes.get(node) else { return Vec::new() };
+    let retry = format!("remove the cause, then: regrow node ready {node}");
+    let starts = condition::failing_starts(view, node, now).into_iter();
+    let mut findings: Vec<Finding> = starts.map(|text| Finding::problem(text).with_fix(&retry)).collect();
+    if let Some(problem) = view.conditions.get(node).and_then(|condition| condition.certificate.clone()) {
+        let fix = "start the agent that has keys/ca.key with --http 0.0.0.0:8500, or issue new keys: regrow key node";
+        findings.push(Finding::problem(problem).with_fix(fix));
+    }
+    let Booked { reserved, expected } = Bookings::of(view).on(node);
+    // Processors are shared when they are short, so limits may exceed them. Memory is not.
+    if let Some(capacity) =
+        record.capacity.filter(|it| expected.memory_mib > it.memory_mib || reserved.millicpus > it.millicpus)
+    {
+        let text = format!("overbooked: its instances need or may use {expected}, and it has {capacity}");
+        findings.push(Finding::problem(text).with_fix("add a node, or give the groups `needs` that fit"));
+    }
+    if record.hosts_store && view.nodes.len() > 1 {
+        let text = "this node alone has the store: while it is down, nothing is changed or moved";
+        findings.push(Finding::note(text).with_fix("with three nodes: regrow store replicate"));
+    }
+    findings
+}

@@ -1,0 +1,41 @@
+//! A cluster that is left alone. Each test is a script in this folder, which says at its top what it shows.
+
+use crate::support::needs::SCRIPT;
+use crate::support::script::run;
+use regrow_testing::needs;
+
+#[test]
+fn certificates_renew_themselves() {
+    needs!(SCRIPT, "busybox", "etcd", "openssl");
+    run("cluster/renewal.sh", 3, &[], &[]);
+}
+
+#[test]
+fn a_certificate_that_is_not_renewed_is_reported() {
+    needs!(SCRIPT, "openssl");
+    run("cluster/unrenewed.sh", 2, &[], &[]);
+}
+
+#[test]
+fn a_revoked_node_is_expelled() {
+    needs!(SCRIPT);
+    run("cluster/expulsion.sh", 3, &[], &[]);
+}
+
+#[test]
+fn a_node_without_the_store() {
+    needs!(SCRIPT, "busybox");
+    run("cluster/cut_off.sh", 2, &[], &[]);
+}
+
+#[test]
+fn a_sick_node() {
+    needs!(SCRIPT, "busybox");
+    run("cluster/sick.sh", 2, &[], &[]);
+}
+
+#[test]
+fn the_store_is_repaired() {
+    needs!(SCRIPT, "etcd");
+    run("cluster/store.sh", 5, &[], &[]);
+}

@@ -1,0 +1,58 @@
+#!/bin/bash
+# Three nodes with a replicated store and certificates of one minute live through three renewals. Requests to a service,
+# writes to the store and requests to an agent never fail. n3 is off until its certificate has ended, and comes back by itself.
+# shellcheck source=tests/cluster/lib.sh
+. "$REPOSITORY/tests/cluster/lib.sh"
+
+for host in 1 2 3; do keys $host --lifetime 1m; node $host; done
+regrow store replicate --members 3
+regrow key client reader --role reader >/dev/null 2>&1
+echo hello >index.html
+cat >regrow.yaml <<END
+cluster: shop
+groups:
+  web:
+    command: [busybox, httpd, -f, -p, "8080", -h, $PWD]
+    placement: {per_node: 1}
+END
+regrow apply
+soon curl -fs http://10.77.0.2:8080/
+
+load() {
+    local round=0 keys=(--cacert reader-keys/ca.pem --cert reader-keys/client.pem --key reader-keys/client.key)
+    until [ -e stop ]; do
+        round=$((round + 1))
+        is hello curl -fsSm 10 http://10.77.0.2:8080/
+        has '"nodes"' curl -fsSm 10 "${keys[@]}" https://10.77.0.2:8500/api/status
+        at 2 kv put round $round >/dev/null
+        is $round regrow kv get round
+        sleep 0.1
+    done
+}
+has_changed() { [ "$(serial "$1")" != "$2" ]; }
+renewal() { # HOST…
+    local host before=()
+    for host in "$@"; do before[host]=$(serial "$host"); done
+    for host in "$@"; do soon has_changed "$host" "${before[host]}"; done
+}
+
+key=$(<n2/keys/node.key)
+soon grep -q 10.77.0.1 n3/agents
+# The load starts when the store has a leader again: a write during an election has no certain outcome.
+power_off 3
+soon regrow kv put round 0
+load &
+load=$!
+renewal 1 2
+renewal 1 2
+soon exits 1 openssl x509 -in n3/keys/node.pem -noout -checkend 0
+node 3
+soon has '"can_lose": *1' regrow store status --json
+renewal 1 2
+touch stop
+wait $load
+
+is "$key" cat n2/keys/node.key
+for host in 1 2 3; do openssl x509 -in n$host/keys/node.pem -noout -checkend 10; done
+[ "$(regrow kv get round)" -gt 30 ]
+exits 1 grep 'is not renewed' <(regrow events)

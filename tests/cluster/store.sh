@@ -1,0 +1,26 @@
+#!/bin/bash
+# A member of the store is replaced on request. After two of three machines are lost for good, the last one goes on with all
+# that was written, and the store gets three members again when nodes are added.
+# shellcheck source=tests/cluster/lib.sh
+. "$REPOSITORY/tests/cluster/lib.sh"
+
+for host in 1 2 3; do keys $host; node $host; done
+has 'Only n1 has the store' regrow node drain n1 --dry-run
+regrow store replicate --members 3
+regrow kv put greeting hello
+soon has 'the store has its majority' exits 3 regrow store recover --yes
+has 'has no member' exits 3 regrow store replace n9
+
+has 'The new member runs on n2' regrow store replace n2
+soon has '"can_lose": *1' regrow store status --json
+has n2-4 regrow store status
+
+power_off 2
+power_off 3
+has 'add --yes' exits 3 regrow store recover
+has 'answers again' regrow store recover --yes
+soon is hello regrow kv get greeting
+for host in 2 3; do soon regrow node remove n$host; done
+for host in 4 5; do keys $host; node $host; done
+soon has '"can_lose": *1' regrow store status --json
+is hello at 5 kv get greeting
