@@ -1,5 +1,5 @@
 #!/bin/bash
-# A node that is cut off says so, restarts what crashes, and stops its instance of a group with `at_most_one` before another
+# A node that is cut off says so, restarts what crashes, takes registrations, and stops its instance of a group with `at_most_one` before another
 # node starts it. That also holds when its agent is killed.
 # shellcheck source=tests/cluster/lib.sh
 . "$REPOSITORY/tests/cluster/lib.sh"
@@ -33,12 +33,16 @@ soon is_restarted
 restarted=$(pids 2 worker)
 soon has 'cannot reach the store' exits 5 at 2 node ls
 has 'cannot reach the store' at 2 group ls
+consul() { on 2 curl -fsS --unix-socket n2/regrow.sock "http://localhost/v1/$1" "${@:2}"; }
+consul agent/service/register -X PUT -d '{"Name": "late", "Port": 1}'
+has '"Service": *"late"' consul health/service/late
 soon is 1 count 1 single
 is 0 count 2 single
+grep 'single-0 .*stopped for .at_most_one' n2.log
 
 on 2 ip link set eth0 up
 soon has 'n2 +ready' regrow node ls
-soon regrow status
+soon has late regrow service ls
 is "$restarted" pids 2 worker
 
 regrow node drain n1 --wait 30s

@@ -24,14 +24,20 @@ fn a_revoked_node_is_expelled() {
 
 #[test]
 fn a_node_without_the_store() {
-    needs!(SCRIPT, "busybox");
+    needs!(SCRIPT);
     run("cluster/cut_off.sh", 2, &[], &[]);
 }
 
 #[test]
 fn a_sick_node() {
-    needs!(SCRIPT, "busybox");
+    needs!(SCRIPT);
     run("cluster/sick.sh", 2, &[], &[]);
+}
+
+#[test]
+fn one_member_of_the_store_hangs_or_is_revoked() {
+    needs!(SCRIPT, "etcd");
+    run("cluster/member.sh", 3, &[], &[]);
 }
 
 #[test]

@@ -54,5 +54,6 @@ wait $load
 
 is "$key" cat n2/keys/node.key
 for host in 1 2 3; do openssl x509 -in n$host/keys/node.pem -noout -checkend 10; done
+is 3 grep -c ^node <(regrow key ls)
 [ "$(regrow kv get round)" -gt 30 ]
 exits 1 grep 'is not renewed' <(regrow events)

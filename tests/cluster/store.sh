@@ -1,6 +1,6 @@
 #!/bin/bash
 # A member of the store is replaced on request. After two of three machines are lost for good, the last one goes on with all
-# that was written, and the store gets three members again when nodes are added.
+# that was written, and the store gets three members again when nodes are added. Then it moves back to one node.
 # shellcheck source=tests/cluster/lib.sh
 . "$REPOSITORY/tests/cluster/lib.sh"
 
@@ -24,3 +24,6 @@ for host in 2 3; do soon regrow node remove n$host; done
 for host in 4 5; do keys $host; node $host; done
 soon has '"can_lose": *1' regrow store status --json
 is hello at 5 kv get greeting
+
+regrow store move --to hosted
+soon is hello at 5 kv get greeting

@@ -12,6 +12,7 @@ use crate::secrets::Secrets;
 use regrow_control::features::{group::at_most_one, template};
 use regrow_control::reconcile::{Answer, CommandError, Input, Output, Reconciler, StoreChange, Ticket};
 use regrow_model::key::ROOT;
+use regrow_model::process::ExitReason;
 use regrow_model::view::SetContents;
 use regrow_model::{Action, Name, Observation, Revision, Time, View};
 use regrow_node::LocalNode;
@@ -114,9 +115,15 @@ impl Driver {
             next: Revision(self.reconciler.view().revision.0 + 1),
         };
         spawn_essential(&self.inbox, follower.run(watch));
-        let inbox = self.inbox.clone();
+        let (inbox, fence) = (self.inbox.clone(), self.fence.clone());
         spawn(async move {
-            while let Some(observation) = seen.recv().await {
+            while let Some(mut observation) = seen.recv().await {
+                if let Observation::Exited { instance, exit, .. } = &mut observation
+                    && fence.is_stopping(instance)
+                {
+                    exit.reason = Some(ExitReason::LeaseLost);
+                    tracing::warn!("{instance} {exit}");
+                }
                 if inbox.send(Message::Input(Input::Seen(observation))).await.is_err() {
                     return;
                 }
@@ -243,8 +250,17 @@ impl Driver {
             }
             Output::Act { ticket, action, cause } => {
                 let (world, secrets, inbox) = (self.world.clone(), self.secrets.clone(), self.inbox.clone());
+                let guarded = match &action {
+                    Action::Start { instance, workload, .. }
+                        if at_most_one::is_set(self.reconciler.view(), &instance.group) =>
+                    {
+                        self.fence.check(instance, workload.image().is_some())
+                    }
+                    _ => Ok(()),
+                };
                 spawn(async move {
                     let outcome = match &action {
+                        _ if guarded.is_err() => guarded.into(),
                         Action::Pull { image, name, registry: Some(registry), .. } => world
                             .containers()
                             .pull(image, name, super::docker::login(&secrets, Some(registry)))

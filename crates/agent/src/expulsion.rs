@@ -10,6 +10,7 @@ use crate::Agent;
 use crate::api::membership::MembershipError;
 use crate::background::{Task, Ticker};
 use crate::gossip::GossipHandle;
+use regrow_client::credentials::Access;
 use regrow_client::keys::{CRL, CertificateInfo, Folder, revoked_serials};
 use regrow_gossip::wire::Key;
 use regrow_gossip::{Input, Status};
@@ -59,10 +60,11 @@ fn newest_key(key: Key, rotations: &[Rotation]) -> Key {
     rotations.iter().fold(key, |key, rotation| rotation.apply(&key).unwrap_or(key))
 }
 
-pub(crate) fn tasks(agent: &Agent, gossip: &GossipHandle, folder: &Folder) -> [Task; 2] {
+pub(crate) fn tasks(agent: &Agent, gossip: &GossipHandle, folder: &Folder, access: &Access) -> [Task; 2] {
     [
         Task::new("gossip-key", (agent.store.clone(), gossip.clone()), follow).every(Duration::from_secs(1)),
-        Task::new("expulsion", (agent.clone(), gossip.clone(), folder.clone()), watch_revocations).every(POLL),
+        Task::new("expulsion", (agent.clone(), gossip.clone(), folder.clone(), access.clone()), watch_revocations)
+            .every(POLL),
     ]
 }
 
@@ -96,12 +98,12 @@ async fn follow((store, gossip): (Arc<dyn Store>, GossipHandle), mut ticker: Tic
     }
 }
 
-async fn watch_revocations((agent, gossip, folder): (Agent, GossipHandle, Folder), mut ticker: Ticker) {
+async fn watch_revocations((agent, gossip, folder, access): (Agent, GossipHandle, Folder, Access), mut ticker: Ticker) {
     let mut done = None;
     loop {
         let changed = std::fs::metadata(folder.path(CRL)).and_then(|file| file.modified()).ok();
         if let Some(at) = changed.filter(|_| changed != done) {
-            let result = expel(&agent, &gossip, &folder, at.elapsed().unwrap_or(SETTLE)).await;
+            let result = expel(&agent, &gossip, &folder, &access, at.elapsed().unwrap_or(SETTLE)).await;
             if let Some(why) = ticker.report(&result) {
                 tracing::warn!("a revoked node is still a member of gossip: {why}");
             }
@@ -116,7 +118,13 @@ async fn watch_revocations((agent, gossip, folder): (Agent, GossipHandle, Folder
 }
 
 /// Rotates the key for the revoked nodes that need it. `false`: it is too early.
-async fn expel(agent: &Agent, gossip: &GossipHandle, folder: &Folder, age: Duration) -> Result<bool, String> {
+async fn expel(
+    agent: &Agent,
+    gossip: &GossipHandle,
+    folder: &Folder,
+    access: &Access,
+    age: Duration,
+) -> Result<bool, String> {
     let (serials, number) = revoked_serials(&folder.path(CRL)).map_err(|failure| failure.message)?;
     let issued: Vec<CertificateInfo> = folder.issued_to_nodes().into_iter().map(|(_, info)| info).collect();
     let mut revoked = revoked_nodes(&issued, &serials);
@@ -127,6 +135,10 @@ async fn expel(agent: &Agent, gossip: &GossipHandle, folder: &Folder, age: Durat
         return Ok(true);
     }
     let names: BTreeSet<String> = revoked.keys().cloned().collect();
+    // A member would get the salt with all other keys.
+    for node in names.iter().filter_map(|name| name.parse().ok()) {
+        crate::store_members::expel_member(agent, access, &node).await?;
+    }
     let is_ready = agent.inspect(move |it| is_ready(it.view(), it.node(), &names, age));
     if !is_ready.await.map_err(|error| error.to_string())??
         || !crate::revocation::is_spread(&*agent.store, number).await?

@@ -85,6 +85,24 @@ pub(super) struct Leadership {
     lead: Option<Revision>,
 }
 
+/// The store has renewed the lease, no earlier than it was `asked`.
+fn renewed(fence: &Fence, asked: Instant) {
+    if let Err(error) = fence.extend(Duration::from_secs(LEASE_SECONDS as u64).saturating_sub(asked.elapsed())) {
+        tracing::error!("cannot guard the instances of groups with `at_most_one`: {error}");
+    }
+}
+
+/// Renews the lease while a beat waits, as for a transaction that was sent to a member just before it failed.
+async fn keep_alive(store: Arc<dyn Store>, lease: Lease, fence: Fence) -> std::convert::Infallible {
+    loop {
+        tokio::time::sleep(BEAT / 2).await;
+        let asked = Instant::now();
+        if store.lease_keep_alive(lease.get()).await.is_ok() {
+            renewed(&fence, asked);
+        }
+    }
+}
+
 impl Leadership {
     /// `lease`: where whoever writes the node's record finds the lease.
     pub(super) fn new(
@@ -113,17 +131,9 @@ impl Leadership {
             Leadership::end(&*self.store, &self.lease).await;
             return Err(LeadershipError::NameTaken(self.node.clone()));
         }
-        self.renewed(asked);
+        renewed(&self.fence, asked);
         self.lead = self.take(LEADER, true).await?;
         Ok(self.lead)
-    }
-
-    /// The store has renewed the lease, no earlier than it was `asked`.
-    fn renewed(&self, asked: Instant) {
-        if let Err(error) = self.fence.extend(Duration::from_secs(LEASE_SECONDS as u64).saturating_sub(asked.elapsed()))
-        {
-            tracing::error!("cannot guard the instances of groups with `at_most_one`: {error}");
-        }
     }
 
     /// Until the inbox is gone. `contact` is told whether the store answers.
@@ -134,7 +144,7 @@ impl Leadership {
         loop {
             let next = Instant::now() + BEAT;
             if watch.is_none() {
-                watch = self.store.watch(WatchRequest::key(LEADER)).await.ok();
+                watch = timeout(BEAT, self.store.watch(WatchRequest::key(LEADER))).await.ok().and_then(Result::ok);
             }
             tokio::select! {
                 () = sleep_until(next) => {}
@@ -156,8 +166,10 @@ impl Leadership {
                 }
             }
             let before = self.lead;
+            let meanwhile = keep_alive(self.store.clone(), self.lease.clone(), self.fence.clone());
             let result = tokio::select! {
                 result = self.beat() => result,
+                never = meanwhile => match never {},
                 () = inbox.closed() => return,
             };
             match &result {
@@ -214,7 +226,7 @@ impl Leadership {
         let asked = Instant::now();
         match self.store.lease_keep_alive(self.lease.get()).await {
             Ok(_) => {
-                self.renewed(asked);
+                renewed(&self.fence, asked);
                 if self.take(&format!("{AGENTS}{}", self.node), false).await?.is_none() {
                     return Err(LeadershipError::NameTaken(self.node.clone()));
                 }

@@ -80,7 +80,7 @@ async fn renew(data: &Path, folder: &Folder, old: String) -> Result<(), Failure>
         Err(failure) if failure.code == Code::NotFound => ask_others(data, folder, Certificate { pem: old }).await,
         issued => issued,
     };
-    renewal::install(folder, &new?)?;
+    renewal::install(folder, &new?, now())?;
     tracing::info!("renewed this node's certificate until {}", day(folder.certificate(NODE)?.1.until));
     Ok(())
 }

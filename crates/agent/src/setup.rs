@@ -13,7 +13,7 @@ use crate::store_location::HostedStore;
 use crate::store_members::MemberSupervisor;
 use crate::{backups, lookups, member_keys, peers, secrets, split_store, tidy, usage};
 use axum::extract::State as Extracted;
-use axum::http::HeaderValue;
+use axum::http::{HeaderValue, Uri};
 use axum::middleware::map_response_with_state;
 use axum::response::Response;
 use regrow_api::access::Guard;
@@ -100,7 +100,7 @@ impl Setup {
         ];
         tasks.extend(members.tasks());
         if let Some((gossip, folder)) = agent.gossip.as_ref().zip(self.settings.keys.as_ref()) {
-            tasks.extend(crate::expulsion::tasks(agent, gossip, folder));
+            tasks.extend(crate::expulsion::tasks(agent, gossip, folder, &self.settings.access));
         }
         if let Some(gossip) = &agent.gossip {
             tasks.extend([
@@ -115,8 +115,9 @@ impl Setup {
 }
 
 /// Tells the client of any request that this node is cut off from the store.
-async fn mark_outage(Extracted(agent): Extracted<Agent>, mut response: Response) -> Response {
-    if agent.store_outage().is_some() {
+async fn mark_outage(Extracted(agent): Extracted<Agent>, uri: Uri, mut response: Response) -> Response {
+    let is_of_gossip = ["/api/gossip", "/api/members", "/api/join"].iter().any(|path| uri.path().starts_with(path));
+    if !is_of_gossip && agent.store_outage().is_some() {
         response.headers_mut().insert(regrow_client::connection::STORE_OUTAGE, HeaderValue::from_static("true"));
     }
     response

@@ -132,6 +132,11 @@ fn write(data: &Path, name: &str, bytes: &[u8]) -> std::io::Result<()> {
     file::replace(&data.join(name), bytes, file::PRIVATE)
 }
 
+/// The addresses to which the store was moved, as the agent of a data folder last knew them.
+pub fn known_urls(data: &Path) -> Result<Vec<String>, Failure> {
+    Ok(read(&data.join(STANDING))?.map(|standing| standing.place.urls).unwrap_or_default())
+}
+
 /// The store: where it was moved to, else where `store` says, which says it too afterwards; `None`: hosted here.
 pub async fn find(
     data: &Path,

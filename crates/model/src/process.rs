@@ -73,7 +73,7 @@ pub struct Exit {
     pub tail: String,
 }
 
-/// Why a container has ended.
+/// Why a process or a container has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ExitReason {
@@ -81,6 +81,8 @@ pub enum ExitReason {
     OutOfMemory,
     /// By `docker stop` or the like, or because Docker itself was stopped.
     StoppedByDocker,
+    /// Its group has `at_most_one`, and its node had lost its lease.
+    LeaseLost,
 }
 
 impl std::fmt::Display for Exit {
@@ -95,6 +97,7 @@ impl std::fmt::Display for Exit {
         f.write_str(match self.reason {
             Some(ExitReason::OutOfMemory) => " (out of memory)",
             Some(ExitReason::StoppedByDocker) => " (stopped through Docker)",
+            Some(ExitReason::LeaseLost) => " (stopped for `at_most_one`: its node could not reach the store)",
             None => "",
         })
     }

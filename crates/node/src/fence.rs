@@ -5,14 +5,14 @@
 //! | file | content |
 //! |---|---|
 //! | `instances.json` | the instances, and how each is stopped |
-//! | `deadline` | the end of the lease: milliseconds of the monotonic clock, 8 bytes. Overwritten in place, which a full disk allows |
+//! | `deadline` | the end of the lease: milliseconds since the boot, 8 bytes. Overwritten in place, which a full disk allows |
 //! | `lock` | locked by the watchdog |
 
 use crate::provider::docker;
 use crate::provider::process::record::Folder;
-use crate::supervisor::monotonic_millis;
 use crate::{ShimCommand, durable, signal};
 use nix::sys::signal::Signal;
+use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::process::ProcessId;
 use regrow_model::{InstanceId, spec};
 use regrow_sys::lock;
@@ -75,10 +75,29 @@ impl Fence {
         Ok(())
     }
 
+    /// Refuses the start of an instance with `at_most_one` that the watchdog could not stop.
+    pub fn check(&self, id: &InstanceId, is_container: bool) -> Result<(), WorldError> {
+        let (kind, text) = if !lock(&self.0).instances.as_ref().is_some_and(|covered| covered.contains_key(id)) {
+            (WorldErrorKind::Other, "`at_most_one`: cannot start the watchdog; the agent's log says why")
+        } else if is_container && !rustix::process::geteuid().is_root() {
+            (WorldErrorKind::Permission, "`at_most_one` needs an agent that runs as root to stop containers")
+        } else {
+            return Ok(());
+        };
+        Err(WorldError { kind, text: text.to_owned() })
+    }
+
+    /// Whether the watchdog is to stop an instance now.
+    pub fn is_stopping(&self, id: &InstanceId) -> bool {
+        let state = lock(&self.0);
+        state.instances.as_ref().is_some_and(|covered| covered.contains_key(id))
+            && state.deadline_ms <= millis_since_boot()
+    }
+
     /// The lease lasts at least `left` from now on.
     pub fn extend(&self, left: Duration) -> io::Result<()> {
         let mut state = lock(&self.0);
-        state.deadline_ms = monotonic_millis().saturating_add(u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
+        state.deadline_ms = millis_since_boot().saturating_add(u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
         if state.data.join(INSTANCES).exists() {
             state.write_deadline()?;
             state.start_watchdog()?;
@@ -115,7 +134,8 @@ pub(crate) fn watchdog(data: &Path) -> ExitCode {
     let mut asked = BTreeSet::new();
     while let Some(instances) = durable::read_json::<Fenced>(&data.join(INSTANCES)) {
         let deadline = std::fs::read(data.join(DEADLINE)).ok().and_then(|bytes| bytes.try_into().ok());
-        let overdue = monotonic_millis().checked_sub(deadline.map_or(0, u64::from_le_bytes)).map(Duration::from_millis);
+        let overdue =
+            millis_since_boot().checked_sub(deadline.map_or(0, u64::from_le_bytes)).map(Duration::from_millis);
         if let Some(overdue) = overdue {
             for (process, stop) in instances.iter().filter_map(|(id, stop)| Some((running(data, id)?, stop))) {
                 if overdue >= stop.grace.0 {
@@ -131,6 +151,12 @@ pub(crate) fn watchdog(data: &Path) -> ExitCode {
         std::thread::sleep(POLL);
     }
     ExitCode::SUCCESS
+}
+
+/// Unlike the monotonic clock, it goes on while the machine is suspended.
+fn millis_since_boot() -> u64 {
+    let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    u64::try_from(now.tv_sec * 1_000 + now.tv_nsec / 1_000_000).unwrap_or(0)
 }
 
 /// The first process of an instance, if it runs.

@@ -3,7 +3,10 @@
 use crate::Agent;
 use crate::background::{Task, Ticker};
 use regrow_client::credentials::{Access, Endpoints};
+use regrow_control::features::condition::has_full_disk;
 use regrow_control::features::store::is_fragmented;
+use regrow_control::reconcile::Reconciler;
+use regrow_model::desired::StoreMember;
 use std::time::Duration;
 
 /// A member does not answer while it is defragmented, so at most one is in this time.
@@ -14,8 +17,13 @@ pub(super) fn task(agent: Agent, access: Access) -> Task {
 }
 
 async fn run((agent, access): (Agent, Access), mut ticker: Ticker) {
-    while let Ok(record) = agent.inspect(|it| it.view().store_members.clone()).await {
-        if let Some(record) = record.filter(|record| record.in_use) {
+    // Defragmenting writes a second file, and older versions of etcd crash if it does not fit.
+    let members_with_room = |it: &Reconciler| {
+        let has_room = |member: &StoreMember| !has_full_disk(it.view(), &member.node);
+        it.view().store_members.clone().filter(|record| record.in_use && record.members.iter().all(has_room))
+    };
+    while let Ok(record) = agent.inspect(members_with_room).await {
+        if let Some(record) = record {
             let urls = record.members.iter().map(|member| member.client.clone()).collect();
             if let Some(why) = ticker.report(&defragment_one(&access, urls).await) {
                 tracing::warn!("cannot defragment the store: {why}");

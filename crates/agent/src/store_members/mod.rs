@@ -18,6 +18,7 @@ mod space;
 pub(super) use process::MemberProcess;
 pub use recovery::REQUEST as RECOVERY_REQUEST;
 pub(super) use recovery::task as recovery_task;
+pub(crate) use replace::expel_member;
 pub(super) use space::task as space_task;
 
 use super::Agent;

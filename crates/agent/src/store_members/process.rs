@@ -126,6 +126,8 @@ impl MemberProcess {
     /// Restarts it as the only member, with all that it has.
     pub(super) async fn go_on_alone(&self) {
         let mut inner = self.0.lock().await;
+        // An exit that waits there would keep the next look from starting it.
+        inner.look().await;
         inner.stop().await;
         (inner.starts_alone, inner.retry_at) = (true, Instant::now());
         inner.look().await;

@@ -2,6 +2,8 @@
 
 use super::super::Agent;
 use crate::background::Ticker;
+use regrow_model::Name;
+use regrow_model::desired::NodeGoal;
 
 use regrow_client::credentials::{Access, Endpoints};
 use regrow_control::features::store::{Listed, Step, next, restored};
@@ -99,6 +101,35 @@ impl MemberReplacement {
         let command = Command::StoreMembers { record: record.map(Box::new), why };
         self.agent.command(command).await.map(drop).map_err(|error| error.to_string())
     }
+}
+
+/// Takes the member of a revoked node out of the store at once, also if no other node can take its place. The leader cannot be
+/// left to do it: it may be that node.
+pub(crate) async fn expel_member(agent: &Agent, access: &Access, node: &Name) -> Result<(), String> {
+    let text = |error: regrow_api::AgentError| error.to_string();
+    let record = agent.inspect(|it| it.view().store_members.clone()).await.map_err(text)?;
+    let Some(mut record) = record.filter(|record| record.in_use).map(|record| StoreMembers::clone(&record)) else {
+        return Ok(());
+    };
+    let Some(member) = record.members.extract_if(.., |member| member.node == *node).next() else { return Ok(()) };
+    let urls = record.members.iter().map(|member| member.client.clone()).collect();
+    let remote = access.open(&Endpoints(urls), "--store").map_err(|failure| failure.message)?;
+    let (its, others): (Vec<_>, Vec<_>) =
+        list(&remote).await?.into_iter().partition(|it| it.peers.contains(&member.peer));
+    if others.iter().filter(|other| other.answers).count() <= others.len() / 2 {
+        return Err(format!("the store would have no majority without its member on {node}"));
+    }
+    let why = format!("the store's member on {node} is removed: the node is revoked");
+    // A node that is to stop gets no new member.
+    let stop = Command::NodeGoal { node: node.clone(), goal: Some(NodeGoal::Stop), why: Some("revoked".to_owned()) };
+    if let Err(error) = agent.command(stop).await {
+        tracing::debug!("cannot stop the revoked node {node}: {error}");
+    }
+    for listed in its {
+        remote.member_remove(listed.id).await.map_err(|error| error.to_string())?;
+    }
+    tracing::warn!("{why}");
+    agent.command(Command::StoreMembers { record: Some(Box::new(record)), why }).await.map(drop).map_err(text)
 }
 
 /// The members as etcd lists them, and which of them answer.

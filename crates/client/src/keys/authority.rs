@@ -1,5 +1,6 @@
 //! The certificate authority: issues and revokes certificates.
 
+use super::certificate_info::EARLIER;
 use super::folder::{CA, CA_KEY, Folder};
 use super::{CertificateInfo, certificate_info, now};
 use crate::exit::{Code, Failure};
@@ -19,8 +20,6 @@ use std::time::Duration;
 
 /// Validity of an authority's certificate.
 pub const CA_LIFETIME: Duration = Duration::from_secs(3650 * 86_400);
-/// Certificates are valid from this long ago, because clocks of other machines may be slow.
-pub(super) const EARLIER: Duration = Duration::from_secs(3600);
 
 /// The organizational unit of an authority's own certificate.
 pub const AUTHORITY: &str = "authority";
@@ -142,13 +141,6 @@ impl Authority {
         Ok(IssuedCertificate { certificate: made.pem(), key: key.serialize_pem(), info: certificate_info(made.der())? })
     }
 
-    /// Whether it has signed a certificate.
-    pub fn has_signed(&self, certificate: &CertificateDer<'_>) -> bool {
-        let parsed = x509_parser::parse_x509_certificate(certificate).ok();
-        let own = x509_parser::parse_x509_certificate(&self.certificate).ok();
-        parsed.zip(own).is_some_and(|((_, it), (_, own))| it.verify_signature(Some(own.public_key())).is_ok())
-    }
-
     /// Issues a node's next certificate: for the same key and names, and valid for as long.
     pub fn renew(&self, old: &CertificateInfo) -> Result<CertificateDer<'static>, Failure> {
         let key = rcgen::SubjectPublicKeyInfo::from_der(&old.public_key).map_err(unsigned)?;
@@ -193,6 +185,12 @@ impl Authority {
         };
         list.signed_by(&self.issuer).and_then(|list| list.pem()).map_err(unsigned)
     }
+}
+
+/// Whether an authority has signed a certificate.
+pub(super) fn has_signed(authority: &CertificateDer<'_>, certificate: &CertificateDer<'_>) -> bool {
+    let [authority, certificate] = [authority, certificate].map(|der| x509_parser::parse_x509_certificate(der).ok());
+    authority.zip(certificate).is_some_and(|((_, by), (_, it))| it.verify_signature(Some(by.public_key())).is_ok())
 }
 
 /// The certificates of a PEM file; at least one.

@@ -11,6 +11,8 @@ use x509_parser::revocation_list::CertificateRevocationList;
 
 /// Certificates that expire within this time are listed as ending soon: a month.
 const SOON_SECONDS: i64 = 30 * 86_400;
+/// Certificates are valid from this long ago, because clocks of other machines may be slow.
+pub(super) const EARLIER: Duration = Duration::from_secs(3600);
 
 /// The fields of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,15 +61,16 @@ impl State {
 impl CertificateInfo {
     /// The time from its issue to its end.
     pub fn lifetime(&self) -> Duration {
-        Duration::from_secs(self.until.abs_diff(self.from)).saturating_sub(super::authority::EARLIER)
+        Duration::from_secs(self.until.abs_diff(self.from)).saturating_sub(EARLIER)
     }
 
-    /// The time until it ends; zero if it has.
+    /// The time until it ends; zero if it is not valid now.
     pub fn left(&self, now: i64) -> Duration {
-        Duration::from_secs(u64::try_from(self.until.saturating_sub(now)).unwrap_or(0))
+        let left = if now < self.from { 0 } else { self.until.saturating_sub(now) };
+        Duration::from_secs(u64::try_from(left).unwrap_or(0))
     }
 
-    /// Whether half of its life is over.
+    /// Whether half of its life is over. One that a fast clock has dated into the future is due as well.
     pub fn is_due(&self, now: i64) -> bool {
         self.left(now) <= self.lifetime() / 2
     }

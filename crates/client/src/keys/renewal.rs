@@ -3,7 +3,10 @@
 //! The new certificate is for the key of the old one. It is useless without that key, so whoever asks need not prove
 //! anything, and a node whose certificate has ended can still ask.
 
-use super::{Authority, CA_KEY, CA_OLD_KEY, CRL, Folder, NODE, certificate_info, day, pem, revoked_serials};
+use super::authority::has_signed;
+use super::{
+    Authority, CA, CA_KEY, CA_OLD_KEY, CRL, Folder, NODE, certificate_info, certificates, day, pem, revoked_serials,
+};
 use crate::exit::{Code, Failure};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 
@@ -17,12 +20,15 @@ pub fn issue(folder: &Folder, certificate: &str, now: i64) -> Result<String, Fai
     let der = parse(certificate)?;
     // While the authority is being replaced, other nodes may trust only the old one.
     let authorities = [Authority::of(folder, CA_KEY)?, Authority::of(folder, CA_OLD_KEY)?];
-    let authority = authorities.into_iter().flatten().find(|authority| authority.has_signed(&der));
+    let authority = authorities.into_iter().flatten().find(|authority| has_signed(authority.certificate(), &der));
     let authority = authority.ok_or_else(|| Failure::new(Code::NotFound, "it does not have the authority's key"))?;
     let old = certificate_info(&der)?;
     let refuse = |why: &str| Err(Failure::new(Code::Refused, format!("the certificate of {} {why}", old.subject)));
     if old.unit != regrow_api::access::NODE {
         return refuse("is not that of a node");
+    }
+    if now < certificate_info(authority.certificate())?.from {
+        return refuse("is not renewed while the clock of the node with the authority's key is wrong");
     }
     if !old.is_due(now) {
         return refuse("has more than half of its life left, by the clock of the node with the authority's key");
@@ -53,14 +59,16 @@ pub fn issue(folder: &Folder, certificate: &str, now: i64) -> Result<String, Fai
 }
 
 /// Makes a renewed certificate the node's own. Refuses one that the node could not use, or that does not last longer.
-pub fn install(folder: &Folder, certificate: &str) -> Result<(), Failure> {
+pub fn install(folder: &Folder, certificate: &str, now: i64) -> Result<(), Failure> {
     let (der, (_, old)) = (parse(certificate)?, folder.certificate(NODE)?);
     let new = certificate_info(&der)?;
-    if new.public_key != old.public_key
-        || new.subject != old.subject
-        || new.issuer != old.issuer
-        || new.until <= old.until
-    {
+    if new.left(now) <= old.left(now) {
+        return Err(Failure::failed(
+            "the new certificate would not last longer: compare the clocks with `regrow doctor`",
+        ));
+    }
+    let is_trusted = certificates(&folder.path(CA))?.iter().any(|authority| has_signed(authority, &der));
+    if !is_trusted || (&new.public_key, &new.subject, &new.names) != (&old.public_key, &old.subject, &old.names) {
         return Err(Failure::failed("the answer is no successor of this node's certificate"));
     }
     folder.write(NODE, &pem("CERTIFICATE", &der))
@@ -72,7 +80,7 @@ fn parse(certificate: &str) -> Result<CertificateDer<'static>, Failure> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{CA, CertificateRequest, IssuedCertificate, Role, now};
+    use super::super::{CertificateRequest, IssuedCertificate, Role, now};
     use super::*;
     use std::time::Duration;
 
@@ -106,6 +114,33 @@ mod tests {
     }
 
     #[test]
+    fn only_a_longer_certificate_for_the_own_key_is_installed() {
+        let (_place, folder, own) = authority();
+        let (_other_place, _, other) = authority();
+        let short = CertificateRequest {
+            subject: "n2".to_owned(),
+            role: None,
+            names: vec![],
+            lifetime: Duration::from_secs(60),
+        };
+        let old = own.sign(&short).expect("signed");
+        folder.write(NODE, &old.certificate).expect("written");
+        let longer = super::super::CertificateInfo { until: old.info.until + LIFETIME, ..old.info.clone() };
+        let by = |authority: &Authority| pem("CERTIFICATE", &authority.renew(&longer).expect("signed"));
+        for wrong in [old.certificate.clone(), by(&other), sign(&folder, &own, None).certificate] {
+            assert!(install(&folder, &wrong, now()).is_err());
+        }
+        install(&folder, &by(&own), now()).expect("it fits");
+    }
+
+    #[test]
+    fn a_certificate_from_the_future_is_due() {
+        let (_place, folder, own) = authority();
+        let info = sign(&folder, &own, None).info;
+        assert!(!info.is_due(info.from) && info.is_due(info.from - 1));
+    }
+
+    #[test]
     fn refusals() {
         let (_place, folder, own) = authority();
         let (_other_place, other_folder, other) = authority();
@@ -115,6 +150,7 @@ mod tests {
         assert!(refusal("nonsense", 0).contains("no certificate"));
         assert!(refusal(&sign(&other_folder, &other, None).certificate, LIFETIME).contains("authority's key"));
         assert!(refusal(&sign(&folder, &own, Some(Role::Admin)).certificate, LIFETIME).contains("not that of a node"));
+        assert!(refusal(&node.certificate, -LATE_SECONDS_MAX).contains("clock"));
         assert!(refusal(&node.certificate, 0).contains("more than half"));
         assert!(refusal(&node.certificate, 2 * LATE_SECONDS_MAX).contains("more than a year ago"));
         let renewed = issue(&folder, &node.certificate, now() + LIFETIME).expect("it is due");

@@ -1,5 +1,6 @@
 //! What draining a node does to the instances there.
 
+use crate::features::group::room::Bookings;
 use regrow_model::{InstanceId, Name, View, spec};
 use serde::{Deserialize, Serialize};
 
@@ -29,14 +30,18 @@ pub enum Effect {
 /// What draining a node does to each instance there.
 pub fn drained(view: &View, node: &Name) -> Vec<Drained> {
     let here = view.assignments.iter().filter(|(_, assignment)| assignment.node == *node);
-    let is_open = |spec: &spec::Group| {
+    let mut room = Bookings::of(view);
+    // Takes room on the first node that has it, so that the next instance does not count on the same.
+    let mut finds_place = |spec: &spec::Group| {
         let mut others = view.nodes.keys().filter(|other| *other != node && !view.node_goals.contains_key(*other));
-        others.any(|other| spec.placement.allows(other, view.tags(other).unwrap_or(&Default::default())))
+        let is_allowed = |other| spec.placement.allows(other, view.tags(other).unwrap_or(&Default::default()));
+        let found = others.find(|other| is_allowed(other) && room.has_room(other, spec));
+        found.inspect(|other| room.add(other, spec)).is_some()
     };
-    let effect = |id: &InstanceId| match view.groups.get(&id.group).map(|group| &group.spec) {
+    let mut effect = |id: &InstanceId| match view.groups.get(&id.group).map(|group| &group.spec) {
         Some(spec) if spec.placement.per_node.is_some() => Effect::Stays,
         Some(spec) if spec.has_data() => Effect::Stops,
-        Some(spec) if !is_open(spec) => Effect::Waits,
+        Some(spec) if !finds_place(spec) => Effect::Waits,
         _ => Effect::Moves,
     };
     here.map(|(id, _)| Drained { instance: id.clone(), effect: effect(id) }).collect()

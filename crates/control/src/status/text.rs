@@ -109,7 +109,7 @@ fn store_outage(out: &mut String, status: &Status, paint: &Paint) {
     let _ = writeln!(out, "{}", paint.paint("1;31", &text));
     let _ = writeln!(
         out,
-        "This status is from before. This node restarts its instances if they crash, and changes nothing else.\n"
+        "This status is from before. This node restarts instances that crash, and stops those with `at_most_one`.\n"
     );
 }
 

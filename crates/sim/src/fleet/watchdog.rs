@@ -4,7 +4,7 @@ use super::Fleet;
 use regrow_model::{InstanceId, Time, spec};
 use std::collections::BTreeMap;
 
-/// What the agent has left for it on the disk.
+/// The files that the agent keeps for the watchdog.
 #[derive(Debug, Default)]
 pub(super) struct Watchdog {
     pub(super) instances: BTreeMap<InstanceId, spec::Stop>,

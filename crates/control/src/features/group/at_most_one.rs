@@ -13,7 +13,7 @@ use std::time::Duration;
 const MARGIN: Duration = Duration::from_secs(3);
 
 /// Whether a group has `at_most_one`.
-pub(crate) fn is_set(view: &View, group: &Name) -> bool {
+pub fn is_set(view: &View, group: &Name) -> bool {
     view.groups.get(group).is_some_and(|group| group.spec.at_most_one)
 }
 

@@ -170,10 +170,10 @@ impl<'a> Placements<'a> {
         !self.can_start(demand, node) && self.any_other(demand, |other| self.can_start(demand, other))
     }
 
-    /// Whether the next incarnation of a slot should leave its node. If all nodes have failed, they are tried in turn.
+    /// Whether the next incarnation of a slot should leave its node. It stays unless another one has room. If all nodes have failed, they are tried in turn.
     pub(super) fn should_leave(&self, demand: Demand<'_>, node: &Name) -> bool {
         let own = self.rank(demand, node);
-        self.room.is_overbooked(node, demand.group)
+        self.room.is_overbooked(node, demand.group) && self.any_other(demand, |_| true)
             || !self.can_start(demand, node) && self.any_other(demand, |other| self.rank(demand, other) < own)
     }
 

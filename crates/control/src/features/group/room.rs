@@ -33,7 +33,7 @@ impl<'a> Bookings<'a> {
         self.nodes.get(node).copied().unwrap_or_default()
     }
 
-    pub(super) fn add(&mut self, node: &'a Name, group: &spec::Group) {
+    pub(crate) fn add(&mut self, node: &'a Name, group: &spec::Group) {
         let Booked { reserved, expected } = self.nodes.entry(node).or_default();
         (*reserved, *expected) = (reserved.plus(group.reserved()), expected.plus(group.expected()));
     }
@@ -44,7 +44,7 @@ impl<'a> Bookings<'a> {
     }
 
     /// Whether the `needs` of one more instance fit. Without that, it does not go there.
-    pub(super) fn has_room(&self, node: &Name, group: &spec::Group) -> bool {
+    pub(crate) fn has_room(&self, node: &Name, group: &spec::Group) -> bool {
         self.is_within(node, self.on(node).reserved.plus(group.reserved()), group.reserved())
     }
 

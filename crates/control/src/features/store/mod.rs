@@ -104,7 +104,9 @@ pub fn next(view: &View, listed: &[Listed], announced: &[String], now: Time) -> 
         let why = format!("the store has no member on {} any more", removed.node);
         return Some(Step::Write { record: without(removed), why });
     }
-    let has_begun = |member: &StoreMember| !member.has_run && of(member).is_some_and(|listed| !listed.name.is_empty());
+    let has_begun = |member: &StoreMember| {
+        !member.has_run && of(member).is_some_and(|listed| !listed.name.is_empty() && !listed.is_learner)
+    };
     if let Some(begun) = record.members.iter().position(has_begun) {
         let mut record = (*record.value).clone();
         record.members[begun].has_run = true;
@@ -117,14 +119,14 @@ pub fn next(view: &View, listed: &[Listed], announced: &[String], now: Time) -> 
     }
     let mut spares = candidates(view).into_iter().filter(|node| !record.members.iter().any(|it| it.node == *node));
     let spare = spares.next();
-    if record.members.len() < record.size && record.members.iter().all(answers) {
-        // Two members are less safe than one: both are needed.
-        let is_single = record.members.len() == 1;
-        if is_single && spares.next().is_none() {
-            return None;
-        }
+    // Two members are less safe than one: both are needed.
+    let is_single = record.members.len() == 1;
+    if let Some(spare) = spare.as_ref().filter(|_| !is_single || spares.next().is_some())
+        && record.members.len() < record.size
+        && record.members.iter().all(answers)
+    {
         let (client_port, peer_port) = ports(record)?;
-        let mut added = member(view, &spare?, record.next, client_port, peer_port);
+        let mut added = member(view, spare, record.next, client_port, peer_port);
         added.joins = true;
         let mut record = (*record.value).clone();
         record.next += 1;
@@ -136,6 +138,7 @@ pub fn next(view: &View, listed: &[Listed], announced: &[String], now: Time) -> 
     }
     // The node of a member that has lost its data can have the next one.
     if let Some((lost, why)) = record.members.iter().find_map(|member| Some((member, gone(view, member, now)?)))
+        && !is_single
         && (spare.is_some() || candidates(view).contains(&lost.node))
         && record.members.iter().filter(|member| *member != lost).all(answers)
     {

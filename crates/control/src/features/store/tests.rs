@@ -227,6 +227,7 @@ fn a_single_member_grows_by_a_learner_once_two_nodes_are_free() {
     bench.boot(4);
     while bench.step().is_some() {}
     assert_eq!(bench.nodes(), ["n1"], "two members are less safe than one");
+    assert_eq!(bench.announced, ["https://10.0.0.1:2389"], "the lost members could return as a second store");
     bench.boot(5);
     assert!(matches!(bench.step(), Some(Step::Add { as_learner: true, .. })));
     while bench.step().is_some() {}

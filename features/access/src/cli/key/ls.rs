@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 /// List certificates with their expiry dates
 ///
-/// Lists the certificates of this data folder, and all that were issued here.
+/// Lists the certificates of this data folder, and all that were issued here, except
+/// those that were renewed.
 ///
 /// Examples:
 ///   regrow key ls
@@ -76,6 +77,11 @@ fn lines(folder: &Folder) -> Result<Vec<Line>, Failure> {
             }
         }
     }
+    // Of the certificates of one key, only the newest matters.
+    let ends: Vec<(Vec<u8>, i64)> = found.iter().map(|(_, info)| (info.public_key.clone(), info.until)).collect();
+    found.retain(|(current, info)| {
+        *current || !ends.iter().any(|(key, end)| *key == info.public_key && *end > info.until)
+    });
     // Authorities first, then nodes, then clients, each by name and expiry date.
     found.sort_by_key(|(current, info)| {
         let rank = match info.unit.as_str() {

@@ -1,6 +1,7 @@
 //! `store replace` and `store recover`.
 
 use clap::Args;
+use futures_util::future::{join_all, select_all};
 use regrow_agent::RECOVERY_REQUEST;
 use regrow_api::wire::Applied;
 use regrow_client::confirm::{can_ask, confirm};
@@ -98,19 +99,25 @@ impl Recover {
                 data.display()
             )));
         };
-        let own = target.access.clone().or_of(&data).open(&Endpoints(vec![member.client]), "--store")?;
+        let access = target.access.clone().or_of(&data);
+        let open = |url: &String| access.open(&Endpoints(vec![url.clone()]), "--store");
+        let own = open(&member.client)?;
+        // This node's member may be the only one that is broken, and then it names no others.
+        let mut urls = regrow_agent::store_location::known_urls(&data)?;
+        urls.retain(|url| *url != member.client);
+        let others = urls.iter().map(open).collect::<Result<Vec<_>, _>>()?;
         say("Checking that the store has no majority");
-        if timeout(ANSWER_MAX, until_it_answers(&own)).await.is_ok() {
+        let any_answer = select_all(others.iter().chain([&own]).map(|member| Box::pin(until_it_answers(member))));
+        if timeout(ANSWER_MAX, any_answer).await.is_ok() {
             return Err(refused(
                 "the store has its majority; `regrow store replace NODE` replaces one member".to_owned(),
             ));
         }
-        let answering = own.members().await.into_iter().filter_map(|member| member.answer.ok());
-        let (ours, others): (Vec<_>, Vec<_>) = answering.partition(|status| status.name == member.name);
-        if let Some(ahead) =
-            others.iter().find(|other| ours.iter().all(|own| other.revision > own.revision) && !other.name.is_empty())
-        {
-            return Err(refused(format!("the member {} has more of the store: run this on its node", ahead.name)));
+        let revision =
+            async |member: &Remote| member.members().await.into_iter().next()?.answer.ok().map(|it| it.revision);
+        let (own_revision, revisions) = tokio::join!(revision(&own), join_all(others.iter().map(revision)));
+        if let Some((url, _)) = urls.iter().zip(revisions).find(|(_, revision)| *revision > own_revision) {
+            return Err(refused(format!("the member at {url} may have more of the store: run this on its node")));
         }
         match (self.yes, can_ask()) {
             (true, _) => {}

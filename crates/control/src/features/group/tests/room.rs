@@ -1,6 +1,7 @@
 //! Shows that `needs` decide where an instance fits, and that `limits` only steer.
 
 use crate::doctor;
+use crate::status::{Effect, drained};
 use crate::world::{World, id, lines, name};
 use regrow_model::key::Record;
 use regrow_model::{Resources, observed};
@@ -57,6 +58,30 @@ fn a_crashed_instance_keeps_its_room() {
     world.kill(&id("web-0"));
     world.settle();
     assert_eq!(world.processes.keys().collect::<Vec<_>>(), [&id("web-0")]);
+}
+
+#[test]
+fn raised_needs_move_instances_only_where_there_is_room() {
+    let mut world = nodes_of(&[512]);
+    world.group("web", json!({"size": 2, "needs": {"memory_mib": 100}}));
+    world.settle();
+    world.group("web", json!({"size": 2, "needs": {"memory_mib": 1_000}, "command": ["new"]}));
+    world.settle();
+    assert_eq!(world.serving().iter().filter(|line| line.contains("new")).count(), 2, "none is left without a place");
+    add(&mut world, "n2", 1_024);
+    world.group("web", json!({"size": 2, "needs": {"memory_mib": 1_000}, "command": ["newer"]}));
+    world.settle();
+    assert_eq!((count_on(&world, "n1"), count_on(&world, "n2")), (1, 1));
+}
+
+#[test]
+fn a_drain_promises_only_the_moves_that_fit() {
+    let mut world = nodes_of(&[1_024]);
+    world.group("web", json!({"size": 2, "needs": {"memory_mib": 500}}));
+    world.settle();
+    add(&mut world, "n2", 512);
+    let effects: Vec<Effect> = drained(&world.view, &name("n1")).into_iter().map(|it| it.effect).collect();
+    assert_eq!(effects, [Effect::Moves, Effect::Waits]);
 }
 
 #[test]
