@@ -41,6 +41,14 @@ fn every_rule_holds() {
     assert!(all.crowded > 0, "there was always room: {all:?}");
 }
 
+/// An instance on a sick node is planned to move, and a waiting one is planned in the same pass.
+#[test]
+fn room_is_free_only_when_a_move_is_recorded() {
+    if let Err(broken) = run(848, || Faithful) {
+        panic!("{broken}");
+    }
+}
+
 /// The seed that `SEED` names, or the first one: what a failure tells to run.
 #[test]
 fn one_seed() {

@@ -154,7 +154,9 @@ mod tests {
         assert!(refusal(&node.certificate, 0).contains("more than half"));
         assert!(refusal(&node.certificate, 2 * LATE_SECONDS_MAX).contains("more than a year ago"));
         let renewed = issue(&folder, &node.certificate, now() + LIFETIME).expect("it is due");
-        folder.write(CRL, &own.revoke(&[node.info.raw_serial.clone()], 1).expect("signed")).expect("written");
+        folder
+            .write(CRL, &own.revoke(std::slice::from_ref(&node.info.raw_serial), 1).expect("signed"))
+            .expect("written");
         assert!(refusal(&renewed, LIFETIME).contains("is revoked"), "an earlier certificate of its key is");
     }
 }

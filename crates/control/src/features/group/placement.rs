@@ -328,12 +328,23 @@ impl<'a> Placements<'a> {
         Some(found.map(|port| self.take(node, port)))
     }
 
-    /// Gives back the port and the room of an instance that has ended: its slot may go to another node of the same machine.
-    pub(super) fn release(&mut self, assignment: &'a Assignment, group: &spec::Group) {
-        self.room.remove(&assignment.node, group);
-        if let Some(taken) = self.taken.get_mut(assignment.address.as_str()) {
-            taken.remove(&assignment.port);
+    /// A place for the slot of an instance that has ended. It may get that one's room, or its port on another node of the machine.
+    pub(super) fn draw_instead(
+        &mut self,
+        ended: &'a Assignment,
+        demand: Demand<'_>,
+        members: &[Member<'a>],
+    ) -> Result<Placement, String> {
+        self.room.remove(&ended.node, demand.group);
+        if let Some(taken) = self.taken.get_mut(ended.address.as_str()) {
+            taken.remove(&ended.port);
         }
+        let place = self.draw(demand, members);
+        // Other slots get the room only when the move is recorded: it may fail, or be held back.
+        if !place.as_ref().is_ok_and(|place| place.node == ended.node) {
+            self.room.add(&ended.node, demand.group);
+        }
+        place
     }
 
     fn take(&mut self, node: &'a Name, port: u16) -> Placement {

@@ -441,10 +441,11 @@ impl<'t, 'a> Turn<'t, 'a> {
         let place = again.unwrap_or_else(|| {
             // One more than the group's size goes again: the others are spread without it.
             let stays = if before.is_some() { wanted.spec.size as usize } else { usize::MAX };
-            if let Some((member, _)) = before.filter(|(member, _)| !member.is_live()) {
-                places.release(&member.assignment.value, &wanted.spec);
+            let members = &self.members[..self.members.len().min(stays)];
+            match before.filter(|(member, _)| !member.is_live()) {
+                Some((ended, _)) => places.draw_instead(&ended.assignment.value, demand, members),
+                None => places.draw(demand, members),
             }
-            places.draw(demand, &self.members[..self.members.len().min(stays)])
         });
         place.map_err(|why| (Rule::Placement, why))
     }
