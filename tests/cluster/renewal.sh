@@ -31,9 +31,12 @@ load() {
 }
 has_changed() { [ "$(serial "$1")" != "$2" ]; }
 renewal() { # HOST…
-    local host before=()
+    local host before=() round
+    round=$(regrow kv get round)
     for host in "$@"; do before[host]=$(serial "$host"); done
     for host in "$@"; do soon has_changed "$host" "${before[host]}"; done
+    # The load went on.
+    [ "$(regrow kv get round)" -gt "$round" ]
 }
 
 key=$(<n2/keys/node.key)
@@ -55,5 +58,4 @@ wait $load
 is "$key" cat n2/keys/node.key
 for host in 1 2 3; do openssl x509 -in n$host/keys/node.pem -noout -checkend 10; done
 is 3 grep -c ^node <(regrow key ls)
-[ "$(regrow kv get round)" -gt 30 ]
 exits 1 grep 'is not renewed' <(regrow events)

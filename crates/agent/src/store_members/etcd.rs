@@ -100,6 +100,8 @@ pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Resul
         add("client-crl-file", &keys.path(CRL).to_string_lossy());
         add("peer-crl-file", &keys.path(CRL).to_string_lossy());
     }
+    // Otherwise a member of etcd 3.4 that was away deposes the leader when it returns.
+    add("pre-vote", "true");
     add("auto-compaction-mode", "revision");
     add("auto-compaction-retention", &HISTORY.to_string());
     add("quota-backend-bytes", &quota.0.to_string());
