@@ -5,7 +5,7 @@ use crate::features::service::endpoint;
 use crate::features::{Member, Roster};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Data, Endpoint, EndpointState, HookState, Instance, Moment, Phase};
-use regrow_model::{Action, CauseId, InstanceId, Key, Name, Planned, Ref, Time, View, Workload, desired};
+use regrow_model::{Action, InstanceId, Key, Name, Planned, Ref, Time, View, Workload, desired};
 use std::collections::BTreeMap;
 
 /// Starts the assigned life, with its intent. An intent that is written already is not written again.
@@ -84,16 +84,10 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
 }
 
 /// Starts the same incarnation again after its exit could not be recorded. This needs no write: the store has the intent.
+/// The restart has the cause of that intent, because the exit has no event yet.
 ///
 /// `None`: the instance must wait for the store. Another node may run it by now, or its `on_boot` job cannot run.
-pub(crate) fn restart_alone(
-    view: &View,
-    node: &Name,
-    id: &InstanceId,
-    why: String,
-    cause: &CauseId,
-    now: Time,
-) -> Option<Planned> {
+pub(crate) fn restart_alone(view: &View, node: &Name, id: &InstanceId, why: String, now: Time) -> Option<Planned> {
     let roster = Roster::of(view);
     let member = roster.members(&id.group).iter().find(|member| member.id == id)?;
     let is_wanted =
@@ -102,7 +96,7 @@ pub(crate) fn restart_alone(
     if !is_wanted || at_most_one::is_set(view, &id.group) || life.hooks.contains_key(&Moment::OnBoot) {
         return None;
     }
-    Some(Planned { why, cause: cause.clone(), ..assigned(view, member, now)? })
+    Some(Planned { why, ..assigned(view, member, now)? })
 }
 
 /// Whether the slot has no data on its node yet: nothing of it has run there. The record of the data is written with the

@@ -93,9 +93,9 @@ impl Reconciler {
             Observation::Exited { incarnation, exit, .. } if Some(*incarnation) == life => Some(exit.clone()),
             _ => None,
         };
-        let (exit, cause) = match origin {
-            Origin::Seen(seen, cause) => (exit_of(seen), Some(cause)),
-            Origin::Outcome(_) => (None, busy.planned.as_ref().map(|planned| &planned.cause)),
+        let exit = match origin {
+            Origin::Seen(seen, _) => exit_of(seen),
+            Origin::Outcome(_) => None,
         };
         let exit = self.waiting.get(object).into_iter().flatten().find_map(exit_of).or(exit);
         let why = match (exit, origin, &busy.planned) {
@@ -109,8 +109,7 @@ impl Reconciler {
             }
             _ => return,
         };
-        let planned = cause.and_then(|cause| instance::restart_alone(&self.view, &self.node, &id, why, cause, now));
-        if let Some(planned) = planned {
+        if let Some(planned) = instance::restart_alone(&self.view, &self.node, &id, why, now) {
             // They are about the process that has ended.
             self.waiting.remove(object);
             self.dispatch(planned, None, now);
