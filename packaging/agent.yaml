@@ -54,6 +54,8 @@
 #quota-backend-bytes: 2GiB
 # The master key of secrets: a file, command:COMMAND or credential:NAME; empty: /etc/regrow/master.key.
 #master-key:
+# Whether nodes exchange keys: all get the master key, and three the key of the certificate authority.
+#share-keys: false
 # Certificate authority of the store's server, a PEM file; empty: keys/ca.pem in /var/lib/regrow.
 #tls-ca:
 # Client certificate for the store, a PEM file; empty: keys/node.pem in /var/lib/regrow.

@@ -25,12 +25,15 @@ for needed in debootstrap systemd-nspawn rpmbuild dpkg-deb; do
 done
 
 # The Debian is made once, and each run uses a copy.
-if ! [ -e "$folder/base.done" ]; then
+packages=systemd,systemd-sysv,dbus,haproxy,python3,curl,procps,wrk,rpm,man-db,openssh-server,etcd-server
+if ! grep -qsx $packages "$folder/base.done"; then
     say "making a Debian in $folder/base"
     rm -rf "$folder/base"
-    debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,haproxy,python3,curl,procps,wrk,rpm,man-db \
+    debootstrap --variant=minbase --include=$packages \
         bookworm "$folder/base" >"$folder/debootstrap.log" || { tail "$folder/debootstrap.log" >&2; exit 1; }
-    touch "$folder/base.done"
+    # Its package stays in apt's cache, from where `regrow node add` installs it without a network.
+    chroot "$folder/base" dpkg --purge etcd-server >>"$folder/debootstrap.log"
+    echo $packages >"$folder/base.done"
 fi
 rm -rf "$tree"
 cp -a --reflink=auto "$folder/base" "$tree"
@@ -227,5 +230,8 @@ inside systemctl daemon-reload
 inside systemctl enable --now regrow
 regrow status --wait 1m
 regrow down
+
+shut_down
+packaging/try-cluster.sh "$program" "$folder"
 
 say "all went well"

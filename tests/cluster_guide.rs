@@ -1,4 +1,4 @@
-//! The page `cluster.md` of the guide, from three bare machines to their end, on hosts that are network namespaces. Each has
+//! The two guides to clusters, from three bare machines to their end, on hosts that are network namespaces. Each has
 //! folders of its own, an sshd, and a shell that runs the page's commands as they stand.
 
 use crate::support;
@@ -8,19 +8,15 @@ use crate::support::{guide, until};
 use regrow_testing::needs;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
-use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Instant;
 
-const PAGE: &str = "cluster.md";
-
 /// The machines of the page: n1, n2 …
-const HOSTS: u8 = 4;
+const HOSTS: u8 = 5;
 
-/// Folders that each machine has for itself.
-const OWN: [(&str, &str); 5] =
-    [("root", "/root"), ("lib", "/var/lib"), ("backups", "/var/backups"), ("bin", "/usr/local/bin"), ("srv", "/srv")];
+/// The host that the page calls `laptop`.
+const LAPTOP: u8 = HOSTS;
 
 /// What a shell prints after each command.
 const MARK: &str = "----- the next one -----";
@@ -39,10 +35,9 @@ struct Shell {
 }
 
 impl Machines {
-    fn make() -> Machines {
+    /// `installed`: the hosts that have Regrow.
+    fn make(installed: &[u8]) -> Machines {
         let hosts = Hosts::make(HOSTS);
-        // What sshd drops its rights in; Debian's service makes it.
-        std::fs::create_dir_all("/run/sshd").expect("/run/sshd");
         let folder = tempfile::Builder::new().prefix("regrow-guide-").tempdir().expect("a folder");
         let mut machines = Machines { shells: BTreeMap::new(), hosts, folder };
         for key in ["host", "user"] {
@@ -50,7 +45,7 @@ impl Machines {
             let made = Command::new("ssh-keygen").args(words).arg(machines.path(key)).status();
             assert!(made.expect("ssh-keygen runs").success());
         }
-        (1..=HOSTS).for_each(|host| machines.install(host));
+        installed.iter().for_each(|host| machines.install(*host));
         (1..=HOSTS).for_each(|host| machines.boot(host));
         machines
     }
@@ -59,46 +54,32 @@ impl Machines {
         self.folder.path().join(name)
     }
 
-    /// A machine as the page expects it: root may use ssh to the others, and Regrow is installed. Its next version is in
-    /// root's home.
+    /// Installs Regrow, and puts its next version into root's home.
     fn install(&self, host: u8) {
-        let own = |name: &str| self.path(&format!("n{host}")).join(name);
-        for (name, _) in OWN {
-            std::fs::create_dir_all(own(name)).expect("a folder");
-        }
-        let ssh = own("root/.ssh");
-        std::fs::create_dir(&ssh).expect("a folder");
-        for path in [&own("root"), &ssh] {
-            std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o700)).expect("closed");
-        }
-        std::fs::copy(self.path("user"), ssh.join("id_ed25519")).expect("a key");
-        std::fs::copy(self.path("user.pub"), ssh.join("authorized_keys")).expect("a key");
-        let public = std::fs::read_to_string(self.path("host.pub")).expect("a key");
-        std::fs::write(ssh.join("known_hosts"), format!("10.77.0.* {public}")).expect("written");
         let program = self.path("regrow");
         if !program.exists() {
-            std::fs::copy(support::program(), &program).expect("a copy");
+            let stripped = Command::new("strip").arg("-o").arg(&program).arg(support::program()).status();
+            assert!(stripped.expect("strip runs").success());
         }
-        for to in ["bin/regrow", "root/regrow"] {
-            std::fs::hard_link(&program, own(to)).expect("a link");
+        for folder in ["usr/local/bin", "root"].map(|name| self.path(&format!("n{host}/{name}"))) {
+            std::fs::create_dir_all(&folder).expect("a folder");
+            std::fs::hard_link(&program, folder.join("regrow")).expect("a link");
         }
     }
 
     /// Starts sshd and a shell.
     fn boot(&mut self, host: u8) {
-        let own = self.path(&format!("n{host}"));
         // What is mounted there, nobody else sees (ip-netns(8)).
-        let mounts = OWN.map(|(name, at)| format!("mount --bind {} {at}", own.join(name).display())).join(" && ");
-        let options = "-o Subsystem='sftp internal-sftp' -o StrictModes=no -o UsePAM=no -o PermitRootLogin=yes";
-        let sshd = format!("/usr/sbin/sshd -f /dev/null -h {} -o PidFile=none {options}", self.path("host").display());
-        let mut command = self.hosts.command(host, "sh");
-        command.arg("-c").arg(format!("{mounts} && {sshd} && cd /root && exec sh 2>&1"));
+        let mut command = self.hosts.command(host, "unshare");
+        command.args(["--uts", "sh", "-c", r#"bash "$0" "$@" && cd /root && exec sh 2>&1"#]);
+        command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/cluster/boot.sh"));
+        command.arg(self.path(&format!("n{host}"))).arg(format!("n{host}"));
         command.env_clear().env("HOME", "/root").env("LANG", "C.UTF-8").env("NO_COLOR", "1");
         command.env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("a shell runs");
         let input = process.stdin.take().expect("piped");
         let output = BufReader::new(process.stdout.take().expect("piped"));
-        self.shells.insert(host, Shell { process, input, output });
+        self.shells.entry(host).insert_entry(Shell { process, input, output }).get_mut().run("true");
     }
 
     /// Everything on a machine ends at once, and the others notice it.
@@ -143,7 +124,8 @@ impl Machines {
 
     /// The logs of all agents.
     fn logs(&self) -> String {
-        let log = |host| std::fs::read_to_string(self.path(&format!("n{host}/root/agent.log"))).unwrap_or_default();
+        let read = |host, folder| std::fs::read_to_string(self.path(&format!("n{host}/{folder}/agent.log")));
+        let log = |host| read(host, "root").or_else(|_| read(host, "var/lib/regrow")).unwrap_or_default();
         (1..=HOSTS).map(|host| format!("n{host}:\n{}\n", log(host))).collect()
     }
 }
@@ -172,17 +154,26 @@ impl Drop for Machines {
 }
 
 #[test]
-fn three_machines_become_a_cluster() {
-    needs!(SSHD, NAMESPACES, WEB, "curl", "etcd");
-    let mut machines = Machines::make();
-    let examples = guide::examples(PAGE);
-    for example in &examples {
+fn one_command_makes_a_cluster() {
+    needs!(SSHD, NAMESPACES, WEB, "curl", "etcd", "strip", "sudo");
+    follow("cluster.md", Machines::make(&[LAPTOP]));
+}
+
+#[test]
+fn a_cluster_by_hand() {
+    needs!(SSHD, NAMESPACES, WEB, "curl", "etcd", "strip", "sudo");
+    follow("cluster-by-hand.md", Machines::make(&[1, 2, 3, 4]));
+}
+
+fn follow(page: &str, mut machines: Machines) {
+    for example in &guide::examples(page) {
         let host = example.host.strip_prefix('n').and_then(|number| number.parse().ok());
+        let host = host.or((example.host == "laptop").then_some(LAPTOP));
         let host = host.unwrap_or_else(|| panic!("on which machine? {example:?}"));
         let start = Instant::now();
         let answer = machines.run(host, &example.command);
-        eprintln!("{:>6} ms  n{host}$ {}\n{answer}", start.elapsed().as_millis(), example.command);
-        example.check(PAGE, &answer);
+        eprintln!("{:>6} ms  {}$ {}\n{answer}", start.elapsed().as_millis(), example.host, example.command);
+        example.check(page, &answer);
     }
     until("no agent runs at the end of the page", || machines.agents().is_empty().then_some(()));
 }

@@ -1,8 +1,26 @@
 //! A cluster that is left alone. Each test is a script in this folder, which says at its top what it shows.
 
-use crate::support::needs::SCRIPT;
+use crate::support::needs::{SCRIPT, SSHD};
 use crate::support::script::run;
 use regrow_testing::needs;
+
+#[test]
+fn machines_are_added_over_ssh() {
+    needs!(SCRIPT, SSHD, "busybox", "etcd", "haproxy", "iptables", "strip", "sudo");
+    run("cluster/add.sh", 4, &[], &[]);
+}
+
+#[test]
+fn machines_are_upgraded_over_ssh() {
+    needs!(SCRIPT, SSHD, "busybox", "cc", "etcd", "haproxy", "strip", "sudo");
+    run("cluster/upgrade.sh", 3, &[], &[]);
+}
+
+#[test]
+fn machines_join_by_token() {
+    needs!(SCRIPT, "etcd");
+    run("cluster/join.sh", 4, &[], &[]);
+}
 
 #[test]
 fn certificates_renew_themselves() {

@@ -12,6 +12,12 @@ fn spot_machines_join_and_are_replaced_without_a_failed_request() {
 }
 
 #[test]
+fn machines_get_their_keys_from_a_job() {
+    needs!(SCRIPT, Installed("moto"), "dpkg-deb", "haproxy");
+    run("ec2/nodes.sh", 3, &["moto"], &[("BY_JOB", "yes".as_ref())]);
+}
+
+#[test]
 fn kills_and_refusals_leak_no_machine() {
     needs!(SCRIPT, Installed("moto"));
     run("ec2/faults.sh", 1, &["moto"], &[]);

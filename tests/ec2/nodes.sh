@@ -1,6 +1,7 @@
 #!/bin/bash
-# Spot machines install a package, get their keys from a job, join with TLS and run a service. A rebalance hint only adds a
+# Spot machines install a package, join by token and run a service. A rebalance hint only adds a
 # spare. After a notice the replacement serves before the old machine is drained, and no request fails.
+# With BY_JOB they get their keys from a job, and the script ends when they serve.
 # shellcheck source=tests/ec2/lib.sh
 . "$REPOSITORY/tests/ec2/lib.sh"
 
@@ -27,6 +28,12 @@ backend web
     server {{ endpoint.id }} {{ endpoint.address }}:{{ endpoint.port }}
 {% endfor %}
 END
+script=true store='' hooks=''
+if [ -n "${BY_JOB:-}" ]; then
+    script="mkdir /var/lib/regrow && ln -s '$PWD'/keys/\$REGROW_NODE /var/lib/regrow/keys"
+    store='store: ["https://10.77.0.1:2379"]'
+    hooks="hooks: {on_boot: {job: keys, parameters: {node: '\${NODE}', address: '\${ADDRESS}'}}}"
+fi
 cat >regrow.yaml <<END
 cluster: shop
 services:
@@ -34,13 +41,12 @@ services:
 groups:
   workers:
     provider: ec2
-    ec2: {$where, image: $image, user_data: "#!/bin/sh\r\nmkdir /var/lib/regrow && ln -s '$PWD'/keys/\$REGROW_NODE /var/lib/regrow/keys\r\n"}
+    ec2: {$where, image: $image, user_data: "#!/bin/sh\r\n$script\r\n"}
     capacity: {target: 2, spot: {strategy: diversified}}
     join:
-      store: ["https://10.77.0.1:2379"]
+      $store
       package: {url: "http://10.77.0.1:8000/marker.deb", sha256: $(sha256sum <marker.deb | cut -c-64)}
-    hooks:
-      on_boot: {job: keys, parameters: {node: "\${NODE}", address: "\${ADDRESS}"}}
+    $hooks
   web: {service: web, size: 2, command: [python3, server.py], placement: {nodes: ["group=workers"]}}
   proxy:
     placement: {nodes: [n1]}
@@ -63,6 +69,12 @@ regrow apply --wait 3m
 agrees 2 0
 has 'ready .* group=workers.*market=spot' regrow node ls
 regrow status
+[ -z "${BY_JOB:-}" ] || exit 0
+
+echo "--- the token in the user data is used up"
+grep -ohm 1 'rgwj_[A-Za-z0-9_-]*' ./*.user-data | sed -n 1p >token
+has 'is for the node workers-' exits 3 regrow node join token --no-service --data other --config other.yaml
+is '[]' regrow node token --list --json
 
 requests() { while [ ! -e enough ]; do curl -fsS -o /dev/null 10.77.0.1:8080 && echo ok; sleep 0.05; done; }
 requests >answers 2>&1 &

@@ -12,6 +12,8 @@ use crate::samples::History;
 use crate::secrets::{Keychain, Secrets};
 use crate::store_contact::StoreContact;
 use regrow_api::AgentError;
+use regrow_api::access::Caller;
+use regrow_control::access::Identity;
 use regrow_control::doctor::clock::Offset;
 use regrow_control::features::deploy::DeployError;
 use regrow_control::features::pool::PoolError;
@@ -57,6 +59,8 @@ pub struct Shared {
     pub gossip: Option<GossipHandle>,
     /// The catalog and the revision, which can be read without asking the loop.
     pub published: Published,
+    /// See `--share-keys`.
+    pub shares_keys: bool,
     /// The figures of the last hour.
     pub samples: History,
     pub(crate) inbox: mpsc::Sender<Message>,
@@ -129,6 +133,20 @@ impl Agent {
     /// How far the shutdown is.
     pub fn phases(&self) -> watch::Receiver<Phase> {
         self.phase.subscribe()
+    }
+
+    /// The node that a caller acts for: another agent's, or this one for its root.
+    pub fn node_of(&self, caller: &Caller) -> Option<Name> {
+        match caller.identity()? {
+            Identity::Owner => Some(self.node.clone()),
+            Identity::Node { name } => name.parse().ok(),
+            _ => None,
+        }
+    }
+
+    /// The master keys of this node.
+    pub fn master_keys(&self) -> Arc<regrow_encryption::MasterKeys> {
+        self.keychain().masters.clone()
     }
 
     pub(super) fn keychain(&self) -> &Keychain {

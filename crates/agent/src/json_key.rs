@@ -57,3 +57,13 @@ pub async fn list(store: &dyn Store, prefix: &'static str) -> Result<Vec<String>
     all.sort_by_key(|kv| kv.create_revision);
     Ok(all.iter().map(|kv| String::from_utf8_lossy(&kv.key[prefix.len()..]).into_owned()).collect())
 }
+
+/// The values under a prefix, by the rest of their keys. Those that do not fit are left out.
+pub async fn read_all<T: DeserializeOwned>(store: &dyn Store, prefix: &'static str) -> Result<Vec<(String, T)>, Error> {
+    let (mut pages, mut all) = (regrow_store::Pages::of(store, prefix, Revision(0)), Vec::new());
+    while let Some(kv) = pages.next().await? {
+        let name = String::from_utf8_lossy(&kv.key[prefix.len()..]).into_owned();
+        all.extend(serde_json::from_slice(&kv.value).ok().map(|value| (name, value)));
+    }
+    Ok(all)
+}

@@ -22,6 +22,10 @@ impl OtherAgents {
 
     /// A client for the agent at this URL.
     pub fn client(&self, url: &str) -> Result<Client, AgentError> {
+        // The URL is from the store, and must not make this node log in somewhere.
+        if url.starts_with("ssh:") {
+            return Err(AgentError::Refused("agents do not reach each other by ssh".to_owned()));
+        }
         Client::find(Some(url), &self.data, &Access::default()).map_err(refused)
     }
 }

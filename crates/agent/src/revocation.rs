@@ -4,12 +4,14 @@
 //! TLS reloader finds the changed file. So `regrow key revoke` needs no agent and no network, and yet reaches all.
 //!
 //! **Guarantees.** A list is taken only if an authority that this node believes has signed it, and only if its number is
-//! higher than that of the node's own: who can write to the store can neither revoke nor bring back.
+//! higher than that of the node's own: who can write to the store can neither revoke nor bring back. If two nodes
+//! revoke at the same time, a node with the authority's key signs a list with the entries of both.
 
 use crate::background::{Task, Ticker};
 use regrow_client::exit::Failure;
-use regrow_client::keys::{CA, CRL, Folder, RevocationLists};
+use regrow_client::keys::{CA, CA_KEY, CRL, Folder, RevocationLists, revocation};
 use regrow_store::{PutRequest, RangeRequest, Store, WatchRequest};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,12 +42,8 @@ async fn run((folder, store): (Folder, Arc<dyn Store>), mut ticker: Ticker) {
 async fn spread(folder: &Folder, store: &dyn Store, ticker: &mut Ticker) -> Result<(), String> {
     let text = |error: regrow_store::Error| error.to_string();
     let mut watch = store.watch(WatchRequest::key(KEY)).await.map_err(text)?;
-    let found = store.range(RangeRequest::key(KEY)).await.map_err(text)?;
-    let theirs = found.kvs.first().map_or(&b""[..], |kv| &kv.value);
     let stamp = folder.stamp();
-    if let Some(ours) = compare(folder, theirs).map_err(|failure| failure.message)? {
-        store.put(PutRequest::new(KEY, ours)).await.map_err(text)?;
-    }
+    exchange(folder, store).await?;
     ticker.report(&Ok::<_, String>(()));
     loop {
         tokio::select! {
@@ -59,6 +57,16 @@ async fn spread(folder: &Folder, store: &dyn Store, ticker: &mut Ticker) -> Resu
     }
 }
 
+/// Gives the store this node's revocation list, or takes the store's, whichever is newer.
+pub async fn exchange(folder: &Folder, store: &dyn Store) -> Result<(), String> {
+    let found = store.range(RangeRequest::key(KEY)).await.map_err(|error| error.to_string())?;
+    let theirs = found.kvs.first().map_or(&b""[..], |kv| &kv.value);
+    if let Some(ours) = compare(folder, theirs).map_err(|failure| failure.message)? {
+        store.put(PutRequest::new(KEY, ours)).await.map_err(|error| error.to_string())?;
+    }
+    Ok(())
+}
+
 /// Whether the store has the list with this number, or a later one.
 pub(super) async fn is_spread(store: &dyn Store, number: u64) -> Result<bool, String> {
     let found = store.range(RangeRequest::key(KEY)).await.map_err(|error| error.to_string())?;
@@ -67,9 +75,15 @@ pub(super) async fn is_spread(store: &dyn Store, number: u64) -> Result<bool, St
 
 /// Takes what the store has, if it is newer; returns our own if that is.
 fn compare(folder: &Folder, theirs: &[u8]) -> Result<Option<String>, Failure> {
+    let lock = folder.lock()?;
     let ours = folder.read_if_there(CRL)?.unwrap_or_default();
     let believed = regrow_client::keys::certificates(&folder.path(CA))?;
-    let own = RevocationLists::read(ours.as_bytes()).map(|lists| lists.number()).unwrap_or(0);
+    let (own, serials) =
+        RevocationLists::read(ours.as_bytes()).map(|it| (it.number(), it.serials())).unwrap_or_default();
+    let would_lose = |other: &RevocationLists| {
+        let [ours, theirs] = [serials.clone(), other.serials()].map(BTreeSet::from_iter);
+        own >= other.number() && !ours.is_superset(&theirs) || own <= other.number() && !theirs.is_superset(&ours)
+    };
     let new = if theirs.len() > LIST_BYTES_MAX { None } else { RevocationLists::read(theirs).ok() };
     let new = new.filter(|lists| !lists.is_empty()).map(|lists| lists.signed_by(&believed));
     match new {
@@ -80,6 +94,11 @@ fn compare(folder: &Folder, theirs: &[u8]) -> Result<Option<String>, Failure> {
                 "the revocation list at {KEY} was issued by an authority that is not in this node's ca.pem: {hint}"
             )))
         }
+        Some(lists) if folder.path(CA_KEY).exists() && would_lose(&lists) => {
+            drop(lock);
+            revocation::extend(folder, lists.serials(), lists.number())?;
+            folder.read_if_there(CRL)
+        }
         Some(lists) if lists.number() > own => {
             folder.write(CRL, &lists.pem())?;
             tracing::info!("certificates were revoked: installed revocation list {}", lists.number());
@@ -87,5 +106,26 @@ fn compare(folder: &Folder, theirs: &[u8]) -> Result<Option<String>, Failure> {
         }
         Some(lists) if lists.number() == own => Ok(None),
         _ => Ok(Some(ours).filter(|_| own > 0)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use regrow_client::keys::{Authority, revoked_serials};
+
+    #[test]
+    fn revocations_on_two_nodes_are_merged() {
+        let place = tempfile::tempdir().expect("a folder");
+        let folder = Folder::at(place.path().to_owned());
+        let (authority, own) = Authority::create().expect("made");
+        folder.write(CA, &own.certificate).and(folder.write(CA_KEY, &own.key)).expect("written");
+        for number in [4, 5, 6] {
+            folder.write(CRL, &authority.revoke(&[vec![1]], 5).expect("signed")).expect("written");
+            let theirs = authority.revoke(&[vec![2]], number).expect("signed");
+            let merged = compare(&folder, theirs.as_bytes()).expect("compared").expect("the store gets it");
+            assert_eq!(revoked_serials(&folder.path(CRL)), Ok((vec![vec![1], vec![2]], number.max(5) + 1)));
+            assert_eq!(compare(&folder, merged.as_bytes()), Ok(None));
+        }
     }
 }

@@ -99,6 +99,7 @@ impl Setup {
             secrets::keyring_task(agent, &self.hosted),
         ];
         tasks.extend(members.tasks());
+        tasks.extend(agent.shares_keys.then(|| crate::issued::task(agent)));
         if let Some((gossip, folder)) = agent.gossip.as_ref().zip(self.settings.keys.as_ref()) {
             tasks.extend(crate::expulsion::tasks(agent, gossip, folder, &self.settings.access));
         }

@@ -231,6 +231,7 @@ impl ListeningAgent {
         let agent = Agent::new(Shared {
             node,
             data: settings.data.clone(),
+            shares_keys: settings.share_keys,
             others: OtherAgents::new(settings.data.clone()),
             store,
             queue,

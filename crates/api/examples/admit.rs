@@ -48,6 +48,7 @@ async fn main() {
         expires: None,
         revoked: None,
         login: None,
+        node: None,
     };
     closed.set_token("bench", Some(token), 1);
     // As the agent's writer does, but for the disk.

@@ -11,6 +11,9 @@ use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
+/// The data folder of the system's agent.
+pub const SYSTEM_DATA: &str = "/var/lib/regrow";
+
 /// Credentials for an external store or another agent.
 // Not `deny_unknown_fields`: these are keys among those of `Flags`, which refuses what neither knows.
 #[derive(Args, Clone, Debug, Default, Deserialize)]
@@ -43,10 +46,15 @@ impl Access {
         let Some(folder) = Folder::found(data).filter(|_| self.tls_ca.is_none()) else { return self };
         let tls = folder.tls();
         self.tls_ca = tls.ca;
-        if self.tls_cert.is_none() && self.tls_key.is_none() && self.token_file.is_none() {
+        if !self.has_credentials() {
             (self.tls_cert, self.tls_key) = (tls.cert, tls.key);
         }
         self
+    }
+
+    /// Whether it has a certificate or a token.
+    pub fn has_credentials(&self) -> bool {
+        self.tls_cert.is_some() || self.tls_key.is_some() || self.token_file.is_some()
     }
 
     /// The files for TLS.
@@ -107,6 +115,6 @@ pub fn data_folder(given: Option<&Path>, starting: bool) -> PathBuf {
     match given {
         Some(path) => path.to_path_buf(),
         None if starting || here.exists() => here.to_path_buf(),
-        None => PathBuf::from("/var/lib/regrow"),
+        None => PathBuf::from(SYSTEM_DATA),
     }
 }

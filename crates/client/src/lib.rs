@@ -5,6 +5,7 @@
 pub mod bundle;
 pub mod confirm;
 pub mod connection;
+pub mod context;
 pub mod credentials;
 pub mod each_node;
 pub mod exit;
@@ -17,5 +18,6 @@ pub mod progress;
 pub mod run_log;
 pub mod saved_login;
 pub mod snapshot_file;
+pub mod ssh;
 pub mod store_target;
 pub mod target;

@@ -2,6 +2,7 @@
 
 use crate::credentials::{Access, Endpoints, data_folder};
 use crate::exit::{Code, Failure};
+use crate::target::Target;
 use clap::Args;
 use regrow_store::{Error, Remote};
 use std::net::SocketAddr;
@@ -19,6 +20,28 @@ pub struct StoreTarget {
 }
 
 impl StoreTarget {
+    /// Connects to the store of the target's context, through its agents; else as [`StoreTarget::open`].
+    pub fn open_for(&self, target: &Target, command: &str) -> Result<Remote, Failure> {
+        if self.store.is_none() {
+            if let Some(context) = target.context()? {
+                let urls: Vec<String> = context.routes.agents.values().filter_map(|urls| urls.etcd.clone()).collect();
+                if !urls.is_empty() {
+                    return context.access(&self.access).open(&Endpoints(urls), "--context");
+                }
+            }
+            target.require_node(command)?;
+        }
+        self.open(target.data.as_deref())
+    }
+
+    /// The same for a command that writes: it names the cluster of a context.
+    pub fn open_to_change(&self, target: &Target, command: &str) -> Result<Remote, Failure> {
+        if self.store.is_none() {
+            target.context()?.iter().for_each(crate::context::Context::announce);
+        }
+        self.open_for(target, command)
+    }
+
     /// Connects to the store: `--store`, else the one in the agent's `doors.json`.
     pub fn open(&self, data: Option<&Path>) -> Result<Remote, Failure> {
         let data = data_folder(data, false);

@@ -1,10 +1,13 @@
 //! The flags that every command has.
 
 use crate::connection::Client;
-use crate::credentials::{Access, data_folder};
+use crate::context::{Context, LOCAL};
+use crate::credentials::{Access, SYSTEM_DATA, data_folder};
 use crate::exit::Failure;
+use crate::keys::{CA, Folder};
 use clap::Args;
-use std::path::PathBuf;
+use regrow_model::Name;
+use std::path::{Path, PathBuf};
 
 /// The agent that a command talks to, and the credentials for it.
 #[derive(Args, Clone, Debug)]
@@ -13,9 +16,12 @@ pub struct Target {
     /// The agent's data folder. Default: ./.regrow. If it does not exist, `up`, `agent`, `init` and `worker` create it; other commands use /var/lib/regrow
     #[arg(long, env = "REGROW_DATA", value_name = "DIR", global = true)]
     pub data: Option<PathBuf>,
-    /// URL of the agent: https://10.0.0.11:8500, http://127.0.0.1:8500 or unix:PATH. Default: the socket in the data folder
+    /// URL of the agent: https://10.0.0.11:8500, http://127.0.0.1:8500, ssh://root@HOST or unix:PATH. Default: the socket in the data folder
     #[arg(long, env = "REGROW_AGENT", value_name = "URL", global = true)]
     pub agent: Option<String>,
+    /// The cluster, as `regrow context ls` names it; goes before the command. Default: the current one, unless ./.regrow exists
+    #[arg(long, env = "REGROW_CONTEXT", value_name = "NAME")]
+    pub context: Option<Name>,
     /// The credentials.
     #[command(flatten)]
     pub access: Access,
@@ -24,6 +30,9 @@ pub struct Target {
 impl Target {
     /// The client for that agent. Without other credentials it uses the saved login.
     pub fn client(&self) -> Result<Client, Failure> {
+        if let Some(context) = self.context()? {
+            return Client::of_context(context, &self.access);
+        }
         let mut client = Client::find(self.agent.as_deref(), &data_folder(self.data.as_deref(), false), &self.access)?;
         if let Client::Tcp { address, tls: Some(_), token: token @ None } = &mut client
             && self.access.tls_cert.is_none()
@@ -31,5 +40,36 @@ impl Target {
             *token = crate::saved_login::token(address);
         }
         Ok(client)
+    }
+
+    /// The context that the command uses; `None`: it talks to one agent.
+    pub fn context(&self) -> Result<Option<Context>, Failure> {
+        let names_agent = self.agent.is_some() || self.data.is_some();
+        match &self.context {
+            Some(name) if name.as_str() == LOCAL => Ok(None),
+            Some(_) if names_agent => Err(Failure::usage(
+                "a context cannot be combined with --agent or --data\n  REGROW_CONTEXT, REGROW_AGENT and REGROW_DATA count too",
+            )),
+            Some(name) => Context::open(name).map(Some),
+            None if names_agent || data_folder(None, false) != Path::new(SYSTEM_DATA) => Ok(None),
+            None => {
+                let current = Context::current()?.filter(|name| name.as_str() != LOCAL);
+                // A node of that cluster asks its own agent.
+                let own = Folder::of(Path::new(SYSTEM_DATA)).read_if_there(CA).ok().flatten().unwrap_or_default();
+                Ok(current.as_ref().map(Context::open).transpose()?.filter(|context| !context.trusts(&own)))
+            }
+        }
+    }
+
+    /// Refuses a command that works only on a node, if it is aimed at a context or through ssh.
+    pub fn require_node(&self, command: &str) -> Result<(), Failure> {
+        let place = match (self.context()?, &self.agent) {
+            (Some(context), _) => format!("the context {}", context.name),
+            (None, Some(url)) if url.starts_with("ssh://") => "ssh://".to_owned(),
+            (None, _) => return Ok(()),
+        };
+        Err(Failure::usage(format!(
+            "`regrow {command}` does not work through {place}\n  run it on a node; for the agent on this machine, write `regrow --context {LOCAL} {command}`"
+        )))
     }
 }

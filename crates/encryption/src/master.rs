@@ -7,7 +7,8 @@ use crate::{Key, WrappedKey, invalid};
 use regrow_text::Secret;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt;
+use std::io::Write;
+use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
@@ -96,6 +97,31 @@ impl MasterKeys {
             .unwrap_or_else(PoisonError::into_inner)
             .extend(keys.iter().map(|key| (key.id(), key.clone())));
         Ok(keys)
+    }
+
+    /// Adds those of `keys` that the source lacks at its top. Only a file can take them; an existing one keeps its owner and mode.
+    pub fn prepend(&self, keys: &[Key], note: &str) -> io::Result<()> {
+        let MasterKeySource::File(path) = &self.source else {
+            return Err(invalid(format!("cannot add a master key to {}", self.source)));
+        };
+        let path = &path.canonicalize().unwrap_or_else(|_| path.clone());
+        let existing = path.metadata().ok().filter(|found| found.len() > 0 || !found.is_file());
+        let (known, old) = match existing {
+            Some(_) => (self.read()?, from_file(path).map_err(invalid)?),
+            None => (Vec::new(), Secret::new("")),
+        };
+        let new = keys.iter().filter(|key| !known.iter().any(|it| it.id() == key.id()));
+        let text: String = new.map(|key| format!("# {}, {note}\n{}\n", key.id(), key.to_text().expose())).collect();
+        let written = std::fs::create_dir_all(regrow_sys::file::folder_of(path)).and_then(|()| {
+            regrow_sys::file::replace_with(path, |file| {
+                if let Some(existing) = existing {
+                    fchown(&file, Some(existing.uid()), Some(existing.gid()))?;
+                    file.set_permissions(existing.permissions())?;
+                }
+                writeln!(file, "{}", (text + old.expose()).trim_end())
+            })
+        });
+        written.map_err(|error| io::Error::other(format!("cannot write {}: {error}", self.source)))
     }
 
     /// The key with this id, which the source must still have: what is sealed with it must open after a restart.

@@ -1,12 +1,16 @@
 //! Who may enter: the records of tokens, `/regrow/access/token/<id>`.
 
-use crate::{Kind, Time};
+use crate::{Digest, Kind, Name, Time};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
 /// What the keys of tokens begin with.
 pub const TOKENS: &str = "/regrow/access/token/";
+
+/// The prefix of the keys of join tokens.
+pub const JOIN_TOKENS: &str = "/regrow/access/join-token/";
 
 /// What every token begins with, so that people and scanners recognise one.
 pub const TOKEN_MARK: &str = "rgw_";
@@ -283,6 +287,9 @@ pub struct Token {
     pub created: Time,
     /// By whom.
     pub created_by: String,
+    /// The node whose root or agent made it. It is revoked with that node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<Name>,
     /// From when on it is refused; `None`: never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<Time>,
@@ -292,6 +299,28 @@ pub struct Token {
     /// Whose session it is; `None`: it is from `regrow token create`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<Login>,
+}
+
+/// A token that lets machines become nodes.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JoinToken {
+    /// The hash of its secret.
+    pub seal: Seal,
+    /// The caller that made it.
+    pub created_by: String,
+    /// See [`Token::node`].
+    pub node: Option<Name>,
+    /// From when on it is refused.
+    pub expires: Time,
+    /// How many machines can join with it.
+    pub uses: usize,
+    /// The only name that it admits; `None`: any.
+    pub only_for: Option<Name>,
+    /// The nodes that it has admitted, with the digests of their public keys.
+    pub admitted: BTreeMap<Name, Digest>,
+    /// The token itself, only for a cloud machine: a repeated launch must have the same user data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub text: Option<String>,
 }
 
 /// How a session began.
@@ -385,6 +414,7 @@ mod tests {
             expires: Some(Time(9)),
             revoked: None,
             login: None,
+            node: None,
         };
         let json = serde_json::to_string(&token).expect("serialises");
         assert_eq!(serde_json::from_str::<Token>(&json).expect("reads"), token);

@@ -27,10 +27,12 @@ pub enum Feature {
     Expulsion,
     /// Replacing a member of the store by a command.
     StoreReplace,
+    /// `join` of a group of machines without `store`.
+    JoinByToken,
 }
 
 impl Feature {
-    const ALL: [Feature; 9] = [
+    const ALL: [Feature; 10] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -40,6 +42,7 @@ impl Feature {
         Feature::AtMostOne,
         Feature::Expulsion,
         Feature::StoreReplace,
+        Feature::JoinByToken,
     ];
 
     /// Its name in records and messages.
@@ -54,6 +57,7 @@ impl Feature {
             Feature::AtMostOne => "at_most_one",
             Feature::Expulsion => "node expulsion",
             Feature::StoreReplace => "store replace",
+            Feature::JoinByToken => "join without store",
         }
     }
 
@@ -66,6 +70,7 @@ impl Feature {
             | Feature::Needs
             | Feature::AtMostOne
             | Feature::Expulsion
+            | Feature::JoinByToken
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
@@ -84,10 +89,12 @@ impl Feature {
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
             Record::StoreMembers(..) => [Feature::ReplicatedStore].into(),
             Record::DesiredGroup(_, group) => Feature::of_group(&group.spec),
+            Record::DesiredMachines(_, group) => Feature::of_machines(&group.spec),
             Record::Release(_, _, release) => {
                 let used = release.objects.values().flat_map(|object| match &object.definition {
                     Definition::Service(service) => Feature::of_service(service),
                     Definition::Group { spec, .. } => Feature::of_group(spec),
+                    Definition::Machines { spec, .. } => Feature::of_machines(spec),
                     _ => BTreeSet::new(),
                 });
                 used.collect()
@@ -104,6 +111,10 @@ impl Feature {
             ]
         });
         used.flatten().collect()
+    }
+
+    fn of_machines(group: &spec::MachineGroup) -> BTreeSet<Feature> {
+        group.join.iter().filter(|join| join.is_by_token()).map(|_| Feature::JoinByToken).collect()
     }
 
     fn of_group(group: &spec::Group) -> BTreeSet<Feature> {

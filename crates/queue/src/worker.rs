@@ -34,6 +34,8 @@ pub enum Call {
     /// To take runs.
     #[default]
     Work,
+    /// To take no more, and end when all runs have ended, however long they take.
+    Finish,
     /// To take no more, and end when what runs has ended, or the drain is over.
     Drain,
     /// To end what runs, and itself.
@@ -45,9 +47,6 @@ type Settling = (Claim, Run);
 
 /// Runs settled in one go.
 const SETTLED_AT_ONCE: usize = 256;
-
-/// As good as never.
-const FOR_EVER: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// A claim that was under way when the drain began is waited for so long: what it brings must not be lost.
 const LAST_CLAIM: Duration = Duration::from_millis(500);
@@ -135,7 +134,11 @@ impl WorkerLease {
         let mut lost = self.lost.subscribe();
         let mut draining = *call.borrow_and_update() != Call::Work;
         let mut stopped = call.clone();
-        let mut patience = std::pin::pin!(tokio::time::sleep(FOR_EVER));
+        let mut drained = call.clone();
+        let mut patience = std::pin::pin!(async {
+            until(&mut drained, |call| *call >= Call::Drain).await;
+            tokio::time::sleep(settings.drain).await;
+        });
         let session = self.session.clone();
         // Kept from turn to turn: a claim that is given up half way would be found again only later.
         let mut claiming: Option<BoxFuture<'_, Result<Vec<Claim>, Error>>> = None;
@@ -158,7 +161,6 @@ impl WorkerLease {
                 () = until(&mut stopped, |call| *call == Call::Stop) => break,
                 () = until(&mut call, |call| *call != Call::Work), if !draining => {
                     draining = true;
-                    patience.as_mut().reset(tokio::time::Instant::now() + settings.drain);
                     if let Err(error) = self.session.drain().await {
                         tracing::debug!(%error, "cannot tell the queue that this worker is draining");
                     }

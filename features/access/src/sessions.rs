@@ -40,6 +40,7 @@ impl Tokens {
             expires: Some(expires),
             revoked: None,
             login: Some(login),
+            node: None,
         };
         match self.store_session(&id, &token).await {
             Err(AgentError::Unavailable(why)) => {

@@ -53,7 +53,13 @@ impl Tokens {
         Ok(all)
     }
 
-    async fn make(&self, request: TokenRequest, by: String) -> Result<CreatedToken, AgentError> {
+    /// Creates a token. `by`: the caller's name. `node`: see [`Token::node`].
+    pub async fn create(
+        &self,
+        request: TokenRequest,
+        by: String,
+        node: Option<Name>,
+    ) -> Result<CreatedToken, AgentError> {
         check(&request)?;
         let mut all = self.all().await.map_err(unavailable)?;
         all.retain(|record| record.token.login.is_none());
@@ -71,6 +77,7 @@ impl Tokens {
             expires: request.seconds.map(|seconds| created.after(Duration::from_secs(seconds))),
             revoked: None,
             login: None,
+            node,
         };
         match self.write(&request.id, &token, Revision(0)).await.map_err(unavailable)? {
             Some(_) => Ok(CreatedToken {
@@ -144,11 +151,6 @@ impl Tokens {
         let at = now();
         let all = self.all().await.map_err(unavailable)?;
         Ok(all.iter().map(|kept| line(&kept.id, &kept.token, at)).collect())
-    }
-
-    /// Creates a token. `by`: the caller's name.
-    pub async fn create(&self, request: TokenRequest, by: String) -> Result<CreatedToken, AgentError> {
-        self.make(request, by).await
     }
 
     /// Revokes a token for good. `by`: the caller's name.

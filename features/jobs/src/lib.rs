@@ -14,6 +14,7 @@ pub mod api;
 mod backend;
 pub mod cli;
 pub mod client;
+mod hold;
 mod runner;
 mod standalone;
 mod tasks;
@@ -25,14 +26,13 @@ pub use standalone::{Standalone, work_alone};
 use client::Runs;
 use futures_util::FutureExt;
 use regrow_agent::config::jobs::JobSettings;
-use regrow_agent::{Feature, OWN_PROGRAM, Phase, Setup, Task};
+use regrow_agent::{Feature, OWN_PROGRAM, Setup, Task};
 use regrow_client::exit::Failure;
 use regrow_logs::tasks::LogArchive;
 use regrow_queue::worker;
 use runner::JobRunner;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 use workers::Worker;
 
 /// Starts the job server, and this node's worker if it has one. What runs of an earlier agent have left is ended first.
@@ -41,10 +41,12 @@ pub async fn start(setup: &Setup, logs: LogArchive) -> Result<Feature, Failure> 
     let runs = Runs::open(agent.data.join("runs"), OWN_PROGRAM.into()).map_err(Failure::failed)?;
     runs.clean().await;
     let JobSettings { room, labels, drain, .. } = setup.settings.jobs.clone();
+    let hold = hold::Hold::default();
     let drained = (room > 0).then(|| {
         let settings = worker::Settings { node: agent.node.clone(), labels, room, drain };
-        let runner = JobRunner::new(runs, agent.secrets.clone(), Some(logs));
-        work(Worker::start(&agent.queue, settings, runner), agent.phases()).boxed()
+        let (queue, runner) = (agent.queue.clone(), Arc::new(JobRunner::new(runs, agent.secrets.clone(), Some(logs))));
+        let start = move || Worker::start(&queue, settings.clone(), runner.clone());
+        regrow_agent::task::spawn(hold.clone().work(start, agent.phases())).map(drop).boxed()
     });
     let tasks = vec![
         Task::new("job-queue", agent.clone(), tasks::cluster::tend),
@@ -52,19 +54,7 @@ pub async fn start(setup: &Setup, logs: LogArchive) -> Result<Feature, Failure> 
             .every(Duration::from_secs(10))
             .on_change(tasks::hooks::POLL),
     ];
-    let apis = api::apis(Arc::new(JobsApi::new(agent.clone())), Some(agent.clone()));
+    let mut apis = api::apis(Arc::new(JobsApi::new(agent.clone())), Some(agent.clone()));
+    apis.push(hold.api());
     Ok(Feature { tasks, apis, drained, ..Feature::default() })
-}
-
-async fn work(mut worker: Worker, mut phases: watch::Receiver<Phase>) {
-    loop {
-        tokio::select! {
-            () = worker.ended() => return,
-            Ok(()) = phases.changed() => match *phases.borrow_and_update() {
-                Phase::Running => {}
-                Phase::Draining => worker.drain(),
-                Phase::Stopping => worker.stop(),
-            },
-        }
-    }
 }

@@ -70,7 +70,7 @@ pub async fn work_alone(settings: Standalone) -> Result<(), Failure> {
     let runner = JobRunner::new(runs, Secrets::of_worker(store, keychain), None);
     let JobSettings { room, labels, drain, .. } = settings.jobs;
     let of_worker = worker::Settings { node: settings.node, labels, room, drain };
-    let (mut worker, (_until_the_end, end)) = (Worker::start(&queue, of_worker, runner), watch::channel(false));
+    let (mut worker, (_until_the_end, end)) = (Worker::start(&queue, of_worker, runner.into()), watch::channel(false));
     regrow_agent::task::spawn(regrow_queue::tend::tend(queue, Arc::new(Nothing), regrow_agent::queue::clock(), end));
     say(format!("Running up to {room} runs at a time. Ctrl-C waits for current runs, then exits."));
     let mut asked = false;

@@ -23,8 +23,8 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    pub(crate) fn start(queue: &Arc<dyn Queue>, settings: worker::Settings, runner: JobRunner) -> Worker {
-        let ((call, called), runner, drain) = (watch::channel(Call::Work), Arc::new(runner), Span(settings.drain));
+    pub(crate) fn start(queue: &Arc<dyn Queue>, settings: worker::Settings, runner: Arc<JobRunner>) -> Worker {
+        let ((call, called), drain) = (watch::channel(Call::Work), Span(settings.drain));
         Worker {
             call,
             task: spawn(worker::work(queue.clone(), runner.clone(), settings, clock(), called)),
@@ -46,6 +46,11 @@ impl Worker {
             let (drain, lines) = (self.drain, lines.join("\n  "));
             say(format!("Waiting up to {drain} for these runs. Press Ctrl-C again to stop them now.\n  {lines}"));
         }
+    }
+
+    /// Takes no more runs, and ends with the last one.
+    pub(crate) fn finish(&self) {
+        self.call.send_replace(Call::Finish);
     }
 
     /// Stops the runs.

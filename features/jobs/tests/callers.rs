@@ -99,6 +99,7 @@ async fn roles() {
             expires: None,
             revoked: None,
             login: None,
+            node: None,
         };
         guard.set_token(name, Some(token), 1);
     }

@@ -16,7 +16,6 @@ use regrow_model::access::{FIRST_TOKEN, Grant, Role, Seal, TOKENS, Token, is_tok
 use regrow_node::clock::now;
 use regrow_store::{Compare, CompareOp, CompareTarget, Error, Op, PutRequest, Revision, Store, TxnRequest};
 use regrow_text::Secret;
-use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 
@@ -34,7 +33,7 @@ pub(super) async fn open(
     }
     let guard = Guard::by_credentials(owner, audit).with_rates(settings.rates);
     let unavailable = |error: Error| Failure::failed(format!("cannot read the tokens in the store: {error}"));
-    record_first_token(&settings.data, &*store).await.map_err(unavailable)?;
+    record_first_token(settings, &*store).await.map_err(unavailable)?;
     let follower = follow::Follower::begin(store, guard.clone()).await.map_err(unavailable)?;
     tasks.start(Task::new("tokens", Arc::new(Mutex::new(follower)), async |it, ticker| {
         it.lock().await.run(ticker).await
@@ -44,8 +43,8 @@ pub(super) async fn open(
 
 /// Writes a record of the first administrator's token, which `regrow init` left in the data folder. An existing record
 /// stays: the token may have been revoked.
-async fn record_first_token(data: &Path, store: &dyn Store) -> Result<(), Error> {
-    let path = data.join("keys").join(ADMIN_TOKEN);
+async fn record_first_token(settings: &Settings, store: &dyn Store) -> Result<(), Error> {
+    let path = settings.data.join("keys").join(ADMIN_TOKEN);
     let secret = match Secret::read(&path) {
         Ok(secret) => secret.trimmed(),
         Err(error) if error.is_missing() => return Ok(()),
@@ -67,6 +66,7 @@ async fn record_first_token(data: &Path, store: &dyn Store) -> Result<(), Error>
         expires: None,
         revoked: None,
         login: None,
+        node: Some(settings.node.clone()),
     };
     let key = format!("{TOKENS}{FIRST_TOKEN}");
     let absent = Compare::new(key.clone(), CompareOp::Equal, CompareTarget::CreateRevision(Revision(0)));

@@ -84,6 +84,9 @@ pub struct Flags {
     #[arg(long, env = "REGROW_MASTER_KEY_FROM", value_name = "SOURCE", hide_env_values = true)]
     #[serde(rename = "master-key")]
     pub master_key: Option<MasterKeySource>,
+    /// Exchange keys with other nodes: all get the master key, and three the key of the certificate authority
+    #[arg(long, env = "REGROW_SHARE_KEYS")]
+    pub share_keys: bool,
     /// Address for gossip as IP:PORT, UDP and TCP, or `off`. Port 0 picks a free port. Default: 127.0.0.1:7946
     #[arg(long, env = "REGROW_GOSSIP", value_name = "IP:PORT")]
     pub gossip: Option<ListenAddress>,
@@ -165,6 +168,7 @@ pub struct Settings {
     /// Size limit of the store that this agent hosts, or could host.
     pub quota: Quota,
     pub(crate) master_key: MasterKeySource,
+    pub(crate) share_keys: bool,
     /// The credentials for a store elsewhere.
     pub access: Access,
     pub(crate) gossip: Option<GossipSettings>,
@@ -241,6 +245,7 @@ impl Flags {
             local_users != LocalUsers::Nothing && http.is_some_and(|it| it.port() == HTTP_DEFAULT.port());
         Ok(Settings {
             master_key: self.master_key.or(file.master_key).unwrap_or_default(),
+            share_keys: keys.is_some() && (self.share_keys || file.share_keys),
             quota: self.quota_backend_bytes.or(file.quota_backend_bytes).unwrap_or_default(),
             node,
             address: self.address.or(file.address),
@@ -288,7 +293,8 @@ fn member_prefix(said: Option<String>) -> Result<Option<String>, Failure> {
     Ok(Some(prefix))
 }
 
-pub(crate) fn read(path: &Path) -> Result<Flags, Failure> {
+/// Reads a settings file.
+pub fn read(path: &Path) -> Result<Flags, Failure> {
     let text = regrow_text::read(path).map_err(|error| Failure::usage(format!("--config: {error}")))?;
     // The message does not quote the lines around the error, because they can contain secrets.
     serde_saphyr::from_str(&text)

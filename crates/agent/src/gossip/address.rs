@@ -42,7 +42,7 @@ pub(super) fn advertised(bound: SocketAddr, said: Option<SocketAddr>) -> Result<
 }
 
 /// The address from which this machine reaches another one; `None`: any other one, by the default route.
-pub(crate) fn source_address(to: Option<SocketAddr>) -> std::io::Result<IpAddr> {
+pub fn source_address(to: Option<SocketAddr>) -> std::io::Result<IpAddr> {
     let Some(to) = to else { return source_address(Some(NOBODY)).or_else(|_| source_address(Some(NOBODY_V6))) };
     // Nothing is sent: connecting a datagram socket only looks the route up.
     let socket = UdpSocket::bind(if to.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" })?;

@@ -66,7 +66,7 @@ impl GossipHandle {
     }
 
     /// The key that seals its messages; `None`: gossip is not encrypted.
-    pub(crate) fn primary_key(&self) -> Result<Option<Key>, String> {
+    pub fn primary_key(&self) -> Result<Option<Key>, String> {
         let ring = self.key_file.as_deref().map(super::keys::read).transpose().map_err(|failure| failure.message)?;
         Ok(ring.and_then(|ring| ring.keys().first().cloned()))
     }

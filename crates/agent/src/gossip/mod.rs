@@ -21,7 +21,7 @@ mod settings;
 mod start;
 mod stream;
 
-pub(super) use address::source_address;
+pub use address::source_address;
 pub use handle::GossipHandle;
 pub(crate) use history::{MemberHistory, reason};
 pub(super) use ping::Pinger;

@@ -22,6 +22,11 @@ pub(super) async fn rotate(agent: &Agent, Rotate { data_key, dry_run }: Rotate) 
     submit(agent, Request::Reread).await?;
     wait_while(agent, rotation::not_answered).await?;
     let (from, to) = (old.master.clone(), new.master.clone());
+    if agent.shares_keys {
+        // The others are fetching the key. The check below names a node that has not.
+        let master = to.clone();
+        let _ = wait_while(agent, move |view| rotation::check(view, &master).err()).await;
+    }
     let master = to.clone();
     let absent = agent.inspect(move |it| rotation::check(it.view(), &master)).await?.map_err(AgentError::Refused)?;
     if !dry_run {

@@ -18,6 +18,7 @@ mod space;
 pub(super) use process::MemberProcess;
 pub use recovery::REQUEST as RECOVERY_REQUEST;
 pub(super) use recovery::task as recovery_task;
+pub use replace::addresses;
 pub(crate) use replace::expel_member;
 pub(super) use space::task as space_task;
 
@@ -33,7 +34,6 @@ use regrow_store::relocate::Switch;
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Op, PutRequest, Revision, Store, TxnRequest,
 };
-use replace::addresses;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -99,7 +99,7 @@ impl MemberSupervisor {
                     self.process.run_as(own.map(|member| (member, record.token.as_str()))).await;
                 }
                 // Somebody may have emptied the store. As long as it is here, its members are needed.
-                None if self.process.client().await.is_some_and(|client| self.is_at(&client)) => absent_since = None,
+                None if self.may_have_store().await => absent_since = None,
                 // It was never used.
                 None if !self.process.has_run().await => self.process.run_as(None).await,
                 None if absent_since.get_or_insert_with(Instant::now).elapsed() > AFTER_MOVE => {
@@ -123,9 +123,10 @@ impl MemberSupervisor {
         }
     }
 
-    /// Whether the store is at the member with this address.
-    fn is_at(&self, client: &str) -> bool {
-        addresses(&self.switch).iter().any(|url| url == client)
+    /// Whether the store is at this node's member, or that is not known.
+    async fn may_have_store(&self) -> bool {
+        let Some(client) = self.process.client().await else { return false };
+        addresses(&self.switch).await.map_or(true, |urls| urls.contains(&client))
     }
 
     /// Restarts the member if all of them run, and holds the turn until it answers again: only one is away at a time. If that

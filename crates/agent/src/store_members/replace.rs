@@ -10,8 +10,8 @@ use regrow_control::features::store::{Listed, Step, next, restored};
 use regrow_control::reconcile::Command;
 use regrow_model::desired::StoreMembers;
 use regrow_node::clock::now;
-use regrow_store::Remote;
-use regrow_store::relocate::{Mover, StoreAddress, Switch};
+use regrow_store::relocate::{Mover, PLACE, StoreAddress, Switch};
+use regrow_store::{RangeRequest, Remote, Store};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ impl MemberReplacement {
     pub(super) async fn run(&self, mut ticker: Ticker) {
         loop {
             ticker.tick().await;
-            let announced = addresses(&self.switch);
+            let Ok(announced) = addresses(&self.switch).await else { continue };
             let told = self.agent.inspect(move |reconciler| {
                 let view = reconciler.view();
                 let record = view.store_members.as_ref().map(|record| (*record.value).clone());
@@ -55,7 +55,7 @@ impl MemberReplacement {
     }
 
     async fn step(&self, record: &StoreMembers) -> Result<(), String> {
-        let announced = addresses(&self.switch);
+        let announced = addresses(&self.switch).await.map_err(|error| error.to_string())?;
         let urls: Vec<String> = record.members.iter().map(|member| member.client.clone()).collect();
         let remote = self.access.open(&Endpoints(urls.clone()), "--store").map_err(|failure| failure.message)?;
         let is_here = urls.iter().any(|url| announced.contains(url));
@@ -116,6 +116,10 @@ pub(crate) async fn expel_member(agent: &Agent, access: &Access, node: &Name) ->
     let remote = access.open(&Endpoints(urls), "--store").map_err(|failure| failure.message)?;
     let (its, others): (Vec<_>, Vec<_>) =
         list(&remote).await?.into_iter().partition(|it| it.peers.contains(&member.peer));
+    // Another node with the authority's key was quicker.
+    if its.is_empty() {
+        return Ok(());
+    }
     if others.iter().filter(|other| other.answers).count() <= others.len() / 2 {
         return Err(format!("the store would have no majority without its member on {node}"));
     }
@@ -148,7 +152,15 @@ async fn list(remote: &Remote) -> Result<Vec<Listed>, String> {
 }
 
 /// Where all agents reach the store; empty if one of them hosts it.
-pub(crate) fn addresses(switch: &Switch) -> Vec<String> {
-    let standing = switch.standing().map(|standing| standing.recorded.unwrap_or(standing.place));
-    standing.filter(|place| place.host.is_none()).map(|place| place.urls).unwrap_or_default()
+pub async fn addresses(switch: &Switch) -> Result<Vec<String>, regrow_store::Error> {
+    let standing = match switch.standing() {
+        // This node has joined after the last move.
+        None if !switch.is_hosted() => {
+            let found = switch.range(RangeRequest::key(PLACE)).await?;
+            found.kvs.first().and_then(|kv| serde_json::from_slice(&kv.value).ok())
+        }
+        known => known,
+    };
+    let place = standing.map(|standing| standing.recorded.unwrap_or(standing.place));
+    Ok(place.filter(|place| place.host.is_none()).map(|place| place.urls).unwrap_or_default())
 }

@@ -300,6 +300,7 @@ mod tests {
             expires: None,
             revoked: None,
             login: None,
+            node: None,
         }
     }
 

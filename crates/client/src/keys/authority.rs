@@ -1,7 +1,7 @@
 //! The certificate authority: issues and revokes certificates.
 
 use super::certificate_info::EARLIER;
-use super::folder::{CA, CA_KEY, Folder};
+use super::folder::{CA, CA_KEY, CA_OLD_KEY, Folder};
 use super::{CertificateInfo, certificate_info, now};
 use crate::exit::{Code, Failure};
 use base64::Engine as _;
@@ -13,7 +13,7 @@ use rcgen::{
 };
 use regrow_api::access::NODE;
 use regrow_text::pem;
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, pem::PemObject};
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -102,13 +102,18 @@ impl Authority {
     /// Opens the authority that currently issues certificates.
     pub fn open(folder: &Folder) -> Result<Authority, Failure> {
         Authority::of(folder, CA_KEY)?.ok_or_else(|| {
-            let hint = "run this command where `regrow init` was run, or give that data folder with --data";
+            let hint = "run this command where `regrow init` was run or on a node of the store, or give that data folder with --data";
             let path = folder.path(CA_KEY);
             Failure::new(
                 Code::NotFound,
                 format!("the private key of the certificate authority is missing: {}\n  {hint}", path.display()),
             )
         })
+    }
+
+    /// All authorities whose keys are here. Each one's list has all revoked serial numbers, which are unique across them.
+    pub fn all(folder: &Folder) -> Result<Vec<Authority>, Failure> {
+        Ok([Authority::open(folder)?].into_iter().chain(Authority::of(folder, CA_OLD_KEY)?).collect())
     }
 
     /// Opens the authority of a private key file, if the file exists.
@@ -143,9 +148,19 @@ impl Authority {
 
     /// Issues a node's next certificate: for the same key and names, and valid for as long.
     pub fn renew(&self, old: &CertificateInfo) -> Result<CertificateDer<'static>, Failure> {
-        let key = rcgen::SubjectPublicKeyInfo::from_der(&old.public_key).map_err(unsigned)?;
         let (subject, names) = (old.subject.clone(), old.names.clone());
-        Ok(self.certify(&CertificateRequest { subject, role: None, names, lifetime: old.lifetime() }, &key)?.into())
+        self.issue(&CertificateRequest { subject, role: None, names, lifetime: old.lifetime() }, &old.public_key)
+    }
+
+    /// Issues a certificate for a key that was made elsewhere, by the authority in `folder`, and keeps a copy. Returns PEM.
+    pub fn issue_and_keep(folder: &Folder, wanted: &CertificateRequest, public_key: &[u8]) -> Result<String, Failure> {
+        let der = Authority::open(folder)?.issue(wanted, public_key)?;
+        let text = pem("CERTIFICATE", &der);
+        folder.keep(&certificate_info(&der)?.serial, &text).map(|()| text)
+    }
+
+    fn issue(&self, wanted: &CertificateRequest, public_key: &[u8]) -> Result<CertificateDer<'static>, Failure> {
+        Ok(self.certify(wanted, &rcgen::SubjectPublicKeyInfo::from_der(public_key).map_err(unsigned)?)?.into())
     }
 
     fn certify(&self, wanted: &CertificateRequest, key: &impl PublicKeyData) -> Result<rcgen::Certificate, Failure> {
@@ -188,7 +203,7 @@ impl Authority {
 }
 
 /// Whether an authority has signed a certificate.
-pub(super) fn has_signed(authority: &CertificateDer<'_>, certificate: &CertificateDer<'_>) -> bool {
+pub fn has_signed(authority: &CertificateDer<'_>, certificate: &CertificateDer<'_>) -> bool {
     let [authority, certificate] = [authority, certificate].map(|der| x509_parser::parse_x509_certificate(der).ok());
     authority.zip(certificate).is_some_and(|((_, by), (_, it))| it.verify_signature(Some(by.public_key())).is_ok())
 }
@@ -196,6 +211,11 @@ pub(super) fn has_signed(authority: &CertificateDer<'_>, certificate: &Certifica
 /// The certificates of a PEM file; at least one.
 pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Failure> {
     pem::certificates(path).map_err(Failure::failed)
+}
+
+/// The certificates of a PEM text, without those that cannot be read.
+pub fn parse_certificates(text: &str) -> Vec<CertificateDer<'static>> {
+    CertificateDer::pem_slice_iter(text.as_bytes()).map_while(Result::ok).collect()
 }
 
 /// A certificate or revocation list as PEM. Source: RFC 7468.

@@ -149,7 +149,7 @@ impl RevocationLists {
     }
 
     /// All revoked serial numbers.
-    pub(crate) fn serials(&self) -> Vec<Vec<u8>> {
+    pub fn serials(&self) -> Vec<Vec<u8>> {
         let mut serials = Vec::new();
         for list in self.parsed() {
             for revoked in list.iter_revoked_certificates() {

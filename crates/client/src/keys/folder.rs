@@ -86,6 +86,18 @@ impl Folder {
             .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))
     }
 
+    /// Keeps other processes that ask for it waiting while the result lives.
+    pub fn lock(&self) -> Result<std::fs::File, Failure> {
+        let locked = std::fs::File::open(&self.0).and_then(|folder| folder.lock().map(|()| folder));
+        locked.map_err(|error| Failure::failed(format!("cannot lock {}: {error}", self.0.display())))
+    }
+
+    /// Whether the text of another `ca.pem` has an authority in common with the one here.
+    pub fn trusts(&self, authorities: &str) -> bool {
+        let own = certificates(&self.path(CA)).unwrap_or_default();
+        super::parse_certificates(authorities).iter().any(|authority| own.contains(authority))
+    }
+
     /// Removes a file.
     pub fn remove(&self, file: &str) -> Result<(), Failure> {
         let path = self.path(file);
@@ -97,7 +109,13 @@ impl Folder {
     pub fn keep(&self, serial: &str, certificate: &str) -> Result<(), Failure> {
         let kept = Folder(self.path(ISSUED));
         kept.create()?;
+        let _lock = kept.lock()?;
         kept.write(&format!("{serial}.pem"), certificate)
+    }
+
+    /// The time at which the last copy of a certificate was saved.
+    pub fn last_issued(&self) -> Option<std::time::SystemTime> {
+        self.path(ISSUED).metadata().and_then(|folder| folder.modified()).ok()
     }
 
     /// The files of all certificates issued here.

@@ -3,8 +3,8 @@
 //! | file | contents | on |
 //! |---|---|---|
 //! | `ca.pem` | certificate of the cluster's authority; while it is being replaced, the new one and then the old one | every node |
-//! | `ca.key`, `ca-old.key` | private key of the authority, and of the previous one while it is being replaced | where `regrow init` ran |
-//! | `issued/SERIAL.pem` | copies of all issued certificates | where `regrow init` ran |
+//! | `ca.key`, `ca-old.key` | private key of the authority, and of the previous one while it is being replaced | where `regrow init` ran; three nodes with `--share-keys` |
+//! | `issued/SERIAL.pem` | copies of all issued certificates | the same nodes |
 //! | `node.pem`, `node.key` | certificate and private key of the node | every node |
 //! | `ca.crl` | revocation list | every node |
 //! | `gossip.key` | encrypts gossip | every node |
@@ -13,9 +13,13 @@
 //! The folder has mode 0700 and the files 0600. `ca.pem` is written last: an agent that finds it asks for credentials.
 
 mod authority;
+pub mod authority_keys;
 mod certificate_info;
 mod folder;
+mod founding;
 pub mod renewal;
+pub mod revocation;
+pub mod signing_request;
 
 pub use authority::AUTHORITY;
 pub use authority::Authority;
@@ -24,7 +28,9 @@ pub use authority::CertificateRequest;
 pub use authority::IssuedCertificate;
 pub use authority::Role;
 pub use authority::certificates;
+pub use authority::has_signed;
 pub use authority::names;
+pub use authority::parse_certificates;
 pub use authority::pem;
 pub use certificate_info::CertificateInfo;
 pub use certificate_info::RevocationLists;
@@ -43,6 +49,7 @@ pub use folder::NODE;
 pub use folder::NODE_KEY;
 pub use folder::Stamp;
 pub use folder::token;
+pub use founding::found;
 
 use std::time::UNIX_EPOCH;
 

@@ -11,7 +11,7 @@ use crate::exit::{Code, Failure};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 
 /// A certificate is still renewed so long after its end: a year.
-const LATE_SECONDS_MAX: i64 = 365 * 86_400;
+pub const LATE_SECONDS_MAX: i64 = 365 * 86_400;
 
 /// The successor of a certificate, both as PEM, from the authority in `folder`. Asking twice gives the same one.
 ///

@@ -171,14 +171,22 @@ pub enum Strategy {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Join {
-    /// URLs of the cluster's store, as the machines reach it.
-    pub store: Vec<String>,
+    /// URLs of the cluster's store, for machines that get their keys in another way. Without it they join by token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store: Option<Vec<String>>,
     /// The package to install. Without it the image must have Regrow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package: Option<Package>,
     /// More settings for `/etc/regrow/agent.yaml`. Every user of the machine can read them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, serde_json::Value>,
+}
+
+impl Join {
+    /// Whether each machine gets a join token.
+    pub fn is_by_token(&self) -> bool {
+        self.store.is_none()
+    }
 }
 
 /// A package of Regrow.

@@ -44,6 +44,7 @@ pub(crate) fn callers() -> Vec<(&'static str, Option<Token>)> {
         expires: None,
         revoked: None,
         login: None,
+        node: None,
     };
     let hour = 3_600_000;
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("after 1970").as_millis() as u64;

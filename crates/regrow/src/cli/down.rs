@@ -37,10 +37,15 @@ impl Down {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let start = Instant::now();
         let wait = self.wait;
+        let has_context = target.context()?.is_some();
+        // A context has no node that is "this" one.
+        if has_context && self.cluster.is_none() {
+            target.require_node("down")?;
+        }
         self.stop(target).await?;
         // An agent that still ends would refuse the next one. That of another machine cannot be seen from here.
         let data = data_folder(target.data.as_deref(), false);
-        while target.agent.is_none() && is_in_use(&data) && start.elapsed() < wait {
+        while target.agent.is_none() && !has_context && is_in_use(&data) && start.elapsed() < wait {
             tokio::time::sleep(LOOK).await;
         }
         Ok(())

@@ -5,14 +5,17 @@ pub(crate) use regrow_client::node::order;
 pub(crate) use regrow_client::node::until_empty;
 pub(crate) use regrow_client::node::until_gone;
 use regrow_client::target::Target;
+use regrow_cluster::cli::NodeCommand;
+use regrow_cluster::cli::removal::{Expulsion, say_if_only_holder};
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};
 use regrow_model::Name;
 use regrow_model::registry::Health;
 use std::time::Duration;
 
-/// List nodes, and drain or remove them for maintenance
+/// Add, list, upgrade, drain and remove nodes
 ///
 /// Examples:
+///   regrow node add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3
 ///   regrow node ls
 ///   regrow node drain n2 --why "new kernel" --wait 10m
 ///   regrow node ready n2
@@ -26,6 +29,8 @@ pub(super) struct Node {
 
 #[derive(Subcommand)]
 enum Verb {
+    #[command(flatten)]
+    Setup(Box<NodeCommand>),
     /// List nodes
     Ls {
         /// Print JSON instead of text
@@ -60,7 +65,9 @@ enum Verb {
     /// Remove a node from the cluster
     ///
     /// A running node is drained first, and then its agent ends. If the node has
-    /// failed, the other nodes stop trying to reach it.
+    /// failed, the other nodes stop trying to reach it. Then its certificate and the
+    /// tokens that it made are revoked, its registered endpoints are removed, and the
+    /// gossip key changes. To return, it must join again.
     #[command(verbatim_doc_comment)]
     Remove {
         /// The node
@@ -68,6 +75,9 @@ enum Verb {
         /// Remove it even if it has the data of instances
         #[arg(long)]
         yes: bool,
+        /// Revoke nothing, so that the node returns when its agent starts
+        #[arg(long)]
+        keep_keys: bool,
         /// How long to wait until its instances have moved
         #[arg(long, value_name = "TIME", default_value = "10m", value_parser = humantime::parse_duration)]
         wait: Duration,
@@ -82,8 +92,13 @@ const CUT_OFF: &str =
 
 impl Node {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        // These can run before there is a cluster.
+        if let Verb::Setup(verb) = self.verb {
+            return verb.run(target).await;
+        }
         let client = target.client()?;
         match self.verb {
+            Verb::Setup(_) => unreachable!("handled before"),
             Verb::Ls { json } => {
                 let status: Status = client.get("/api/status").await?;
                 if json { print_json(&status.nodes) } else { print(&list(&status)) }?;
@@ -119,13 +134,29 @@ impl Node {
                 say(format!("Node {name} can run instances again."));
                 Ok(())
             }
-            Verb::Remove { name, yes, wait } => remove(&client, &name, yes, wait).await,
+            Verb::Remove { name, yes, keep_keys, wait } => {
+                let drained = check_data(&client, &name, yes).await;
+                if let Err(failure) = &drained
+                    && failure.code != Code::NotFound
+                {
+                    return Err(failure.clone());
+                }
+                let expulsion = if keep_keys { None } else { Expulsion::prepare(target, &client, &name).await? };
+                match (async { remove(&client, &name, &drained?, wait).await }.await, expulsion) {
+                    (Ok(()), Some(expulsion)) => expulsion.finish(target).await.map(drop),
+                    // A machine can have a certificate although its agent never ran, or has left long ago.
+                    (Err(unknown), Some(expulsion)) if unknown.code == Code::NotFound => {
+                        expulsion.finish(target).await?.then_some(()).ok_or(unknown)
+                    }
+                    (result, _) => result,
+                }
+            }
         }
     }
 }
 
-async fn remove(client: &Client, name: &Name, yes: bool, wait: Duration) -> Result<(), Failure> {
-    let status: Status = client.get("/api/status").await?;
+/// The effects of a removal. Refuses a node with the data of instances, unless `yes`.
+async fn check_data(client: &Client, name: &Name, yes: bool) -> Result<Vec<Drained>, Failure> {
     let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
     let with_data = drained.iter().filter(|drained| drained.effect == Effect::Stops);
     let with_data: Vec<String> = with_data.map(|drained| drained.instance.to_string()).collect();
@@ -138,13 +169,18 @@ async fn remove(client: &Client, name: &Name, yes: bool, wait: Duration) -> Resu
         );
         return Err(Failure::new(Code::Refused, message));
     }
+    Ok(drained)
+}
+
+async fn remove(client: &Client, name: &Name, drained: &[Drained], wait: Duration) -> Result<(), Failure> {
+    let status: Status = client.get("/api/status").await?;
     if !status.nodes.iter().any(|node| node.name == *name) {
         remove_failed(client, name, wait).await?;
         say(format!("Node {name} is removed from the cluster."));
         return Ok(());
     }
     order(client, name, "stop", None).await?;
-    say(effects(name, &drained, true).trim_end());
+    say(effects(name, drained, true).trim_end());
     let here = status.node.as_ref() == Some(name);
     until_gone(client, name, here, wait).await?;
     if !here {
@@ -206,6 +242,9 @@ fn effects(node: &Name, drained: &[Drained], removed: bool) -> String {
 /// Warns if the cluster cannot do without a node.
 async fn say_irreplaceable(client: &Client, name: &Name) {
     let Ok(status) = client.get::<Status>("/api/status").await else { return };
+    if status.nodes.len() > 1 {
+        say_if_only_holder(client, name).await;
+    }
     if status.nodes.len() > 1 && status.nodes.iter().any(|node| node.name == *name && node.hosts_store) {
         say(format!(
             "Only {name} has the store. While its agent is down, nothing can be changed or moved on any node. \

@@ -118,10 +118,10 @@ fn user_data(group: &MachineGroup, at: &At<'_>, wrong: &mut Wrongs) {
 }
 
 fn join(join: &Join, at: &At<'_>, wrong: &mut Wrongs) {
-    if join.store.is_empty() {
+    if join.store.as_ref().is_some_and(Vec::is_empty) {
         wrong.key(&at.get("store"), "`store` is empty", "for example `store: [\"https://10.0.0.11:2379\"]`");
     }
-    for (index, url) in join.store.iter().enumerate() {
+    for (index, url) in join.store.iter().flatten().enumerate() {
         field::url(&at.get("store").index(index), url, "not the URL of a store", "https://10.0.0.11:2379", wrong);
     }
     for key in ["node", "store"].into_iter().filter(|key| join.settings.contains_key(*key)) {

@@ -55,7 +55,8 @@ async fn create(
     if request.grant.kinds.iter().any(|scope| scope.names.is_some()) {
         agent.require(Feature::TokenNames).await?;
     }
-    Ok(Json(registry.create(request, context.caller().name().to_owned()).await?))
+    let caller = context.caller();
+    Ok(Json(registry.create(request, caller.name().to_owned(), agent.node_of(caller)).await?))
 }
 
 async fn show(State(registry): State<Shared>, Path(id): Path<String>) -> Answered<TokenLine> {

@@ -1,9 +1,8 @@
-use base64::Engine as _;
 use clap::Args;
 use regrow_agent::config::node_name;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, print, say};
-use regrow_client::keys::{self, Authority, CertificateRequest, Folder, day};
+use regrow_client::keys::{self, CertificateRequest, Folder, day};
 use regrow_client::target::Target;
 use std::net::IpAddr;
 
@@ -13,7 +12,7 @@ use std::net::IpAddr;
 /// token with the role admin, in keys/ in the data folder. An agent that finds them
 /// there serves TLS and asks clients for credentials, and can then listen on
 /// addresses other than loopback. Run this once, on one machine. For the other
-/// machines, run `regrow key node` here.
+/// machines, run `regrow key node` here. `regrow node add` does all this over ssh.
 ///
 /// Examples:
 ///   regrow init --data /var/lib/regrow --address 10.0.0.11
@@ -39,27 +38,12 @@ impl Init {
         let names = keys::names(node.as_str(), &self.address)?;
         let folder = Folder::of(&data);
         refuse_what_is_there(&folder)?;
-        let (authority, own) = Authority::create()?;
-        let signed = authority.sign(&CertificateRequest {
-            subject: node.to_string(),
-            role: None,
-            names,
-            lifetime: self.validity.lifetime(),
-        })?;
         folder.create()?;
-        if !folder.path(keys::GOSSIP).exists() {
-            let key = base64::prelude::BASE64_STANDARD.encode(regrow_sys::random::random_bytes::<32>());
-            folder.write(keys::GOSSIP, &format!("{key}\n"))?;
-        }
-        folder.write(keys::CA_KEY, &own.key)?;
-        folder.write(keys::NODE_KEY, &signed.key)?;
-        folder.write(keys::NODE, &signed.certificate)?;
-        folder.keep(&signed.info.serial, &signed.certificate)?;
-        folder.write(keys::CRL, &authority.revoke(&[], 1)?)?;
         folder.write(keys::ADMIN_TOKEN, &format!("{}\n", keys::token()?))?;
-        // Last, because agents ask for credentials as soon as this file exists.
-        folder.write(keys::CA, &own.certificate)?;
-        let reached = signed.info.names.join(", ");
+        let wanted =
+            CertificateRequest { subject: node.to_string(), role: None, names, lifetime: self.validity.lifetime() };
+        let (authority, signed) = keys::found(&folder, &wanted)?;
+        let reached = signed.names.join(", ");
         print(&format!(
             "{}\n  \
              ca.pem       certificate of the authority, valid until {}; every client needs it\n  \
@@ -69,8 +53,8 @@ impl Init {
              gossip.key   encrypts gossip; the same on all nodes\n  \
              admin.token  token with the role admin\n",
             folder.as_path().display(),
-            day(own.info.until),
-            day(signed.info.until),
+            day(authority.until),
+            day(signed.until),
         ))?;
         if self.address.is_empty() {
             say(

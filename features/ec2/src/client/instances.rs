@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use regrow_control::features::machines::{CloudError, Instance, InstanceState, user_data};
 use regrow_model::Name;
 use regrow_model::machines::{MachineGroupState, Market};
+use regrow_text::Secret;
 
 /// The tags by which a group finds its machines.
 const CLUSTER_TAG: &str = "regrow:cluster";
@@ -17,8 +18,14 @@ const PAGE: u32 = 1_000;
 
 impl Ec2 {
     /// RunInstances for a machine of the state, with its name as the client token. Returns the id of the instance.
-    pub async fn launch(&self, group: &Name, state: &MachineGroupState, name: &Name) -> Result<String, CloudError> {
-        let answer = self.call(Service::Ec2, "RunInstances", launch_parameters(group, state, name)).await?;
+    pub async fn launch(
+        &self,
+        group: &Name,
+        state: &MachineGroupState,
+        name: &Name,
+        join_token: Option<&Secret>,
+    ) -> Result<String, CloudError> {
+        let answer = self.call(Service::Ec2, "RunInstances", launch_parameters(group, state, name, join_token)).await?;
         let id = answer.items("instancesSet").find_map(|instance| instance.text("instanceId"));
         id.map(str::to_owned).ok_or_else(|| incomplete("instance"))
     }
@@ -53,7 +60,7 @@ impl Ec2 {
     }
 }
 
-fn launch_parameters(group: &Name, state: &MachineGroupState, name: &Name) -> Parameters {
+fn launch_parameters(group: &Name, state: &MachineGroupState, name: &Name, join_token: Option<&Secret>) -> Parameters {
     let machine = &state.machines[name];
     let (spec, ec2) = (state.spec_of(machine), &state.spec_of(machine).ec2);
     let mut parameters = (Parameters::default().with("ClientToken", name).with("MinCount", 1).with("MaxCount", 1))
@@ -62,7 +69,7 @@ fn launch_parameters(group: &Name, state: &MachineGroupState, name: &Name) -> Pa
         .with_some("ImageId", ec2.image.as_ref())
         .with_some("KeyName", ec2.key_pair.as_ref())
         .with_some("IamInstanceProfile.Name", ec2.instance_profile.as_ref())
-        .with_some("UserData", user_data(spec, group, name, machine).map(|text| STANDARD.encode(text)))
+        .with_some("UserData", user_data(spec, group, name, machine, join_token).map(|text| STANDARD.encode(text)))
         .with_list("SecurityGroupId.#", &ec2.security_groups);
     if let Some(template) = &ec2.launch_template {
         let (template, version) =

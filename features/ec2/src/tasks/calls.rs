@@ -9,7 +9,9 @@ use regrow_jobs::api::Jobs;
 use regrow_model::Name;
 use regrow_model::machines::MachineGroupState;
 use regrow_model::run::State;
+use regrow_model::spec::Join;
 use regrow_node::clock::now;
+use regrow_text::Secret;
 use std::sync::Arc;
 
 /// The context of the calls for one committed state.
@@ -28,7 +30,10 @@ impl Caller {
     pub(super) async fn make(&self, call: Call) -> Result<Reply, CloudError> {
         let (Caller { ec2, group, state, .. }, spec) = (self, self.state.spec());
         Ok(match call {
-            Call::Launch(name) => Reply::Launched(ec2.launch(group, state, &name).await?),
+            Call::Launch(name) => {
+                let token = self.join_token(&name).await.map_err(transient)?;
+                Reply::Launched(ec2.launch(group, state, &name, token.as_ref()).await?)
+            }
             Call::Terminate(id) => Reply::Terminated(ec2.terminate(&id).await?),
             Call::Register(target_group, ids) => ec2.register(&target_group, &ids).await.map(|()| Reply::Done)?,
             Call::Deregister(target_group, ids) => ec2.deregister(&target_group, &ids).await.map(|()| Reply::Done)?,
@@ -42,6 +47,14 @@ impl Caller {
             Call::Load => Reply::Load(self.load().await.map_err(transient)?),
             Call::SetUp(name) => Reply::SetUp(self.set_up(&name).await.map_err(transient)?),
         })
+    }
+
+    async fn join_token(&self, name: &Name) -> Result<Option<Secret>, AgentError> {
+        let spec = self.state.spec_of(&self.state.machines[name]);
+        if !spec.join.as_ref().is_some_and(Join::is_by_token) {
+            return Ok(None);
+        }
+        regrow_cluster::token_for_machine(&self.agent, name, spec.boot_within.0).await.map(Some)
     }
 
     async fn load(&self) -> Result<f64, String> {

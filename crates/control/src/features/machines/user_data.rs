@@ -3,11 +3,18 @@
 use regrow_model::Name;
 use regrow_model::machines::Machine;
 use regrow_model::spec::{Join, MachineGroup, Package};
+use regrow_text::Secret;
 use regrow_text::shell::quoted;
 use serde_json::{Map, Value, json};
 
-/// The user data of a machine. It is the same each time, as a repeated launch needs it.
-pub fn user_data(spec: &MachineGroup, group: &Name, name: &Name, machine: &Machine) -> Option<String> {
+/// The user data of a machine. It is the same each time, as a repeated launch needs it. `token`: its join token.
+pub fn user_data(
+    spec: &MachineGroup,
+    group: &Name,
+    name: &Name,
+    machine: &Machine,
+    token: Option<&Secret>,
+) -> Option<String> {
     let Some(join) = &spec.join else { return spec.ec2.user_data.clone() };
     let mut script = "#!/bin/sh\nset -eu\nwork=$(mktemp -d)\n".to_owned();
     // The settings come first: the package starts an agent, which would otherwise create a store of its own.
@@ -22,6 +29,10 @@ pub fn user_data(spec: &MachineGroup, group: &Name, name: &Name, machine: &Machi
         let own = quoted(&own.replace("\r\n", "\n"));
         script += &format!("printf %s {own} >/etc/regrow/user-data\nchmod 700 /etc/regrow/user-data\n");
         script += &format!("REGROW_NODE={name} REGROW_GROUP={group} /etc/regrow/user-data\n");
+    }
+    if let Some(token) = token {
+        let token = quoted(token.expose());
+        script += &format!("systemctl stop regrow\nREGROW_JOIN_TOKEN={token} regrow node join --no-service\n");
     }
     Some(script + "rm -r \"$work\"\nsystemctl enable regrow\nsystemctl restart --no-block regrow\n")
 }
@@ -45,6 +56,10 @@ fn settings(join: &Join, group: &Name, name: &Name, machine: &Machine) -> Map<St
     let mut settings = Map::new();
     settings
         .extend([("http", "0.0.0.0:8500"), ("gossip", "0.0.0.0:7946")].map(|(key, at)| (key.to_owned(), at.into())));
+    if join.is_by_token() {
+        // The machine can vanish at any time.
+        settings.extend([("etcd".to_owned(), json!("off")), ("jobs".to_owned(), json!(0))]);
+    }
     settings.extend(join.settings.clone());
     let mut tags = vec![
         json!(format!("group={group}")),
@@ -56,7 +71,8 @@ fn settings(join: &Join, group: &Name, name: &Name, machine: &Machine) -> Map<St
         Some(Value::Array(more)) => tags.extend(more.iter().cloned()),
         one => tags.extend(one.cloned()),
     }
-    let own = [("node", json!(name)), ("store", json!(join.store.join(","))), ("tag", tags.into())];
-    settings.extend(own.map(|(key, value)| (key.to_owned(), value)));
+    settings.insert("node".to_owned(), json!(name));
+    settings.extend(join.store.iter().map(|urls| ("store".to_owned(), json!(urls.join(",")))));
+    settings.insert("tag".to_owned(), tags.into());
     settings
 }

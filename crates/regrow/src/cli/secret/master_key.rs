@@ -5,9 +5,7 @@ use regrow_agent::secrets::wire::{self, Rotated};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, print_json, say};
 use regrow_encryption::{Key, MasterKeySource, MasterKeys};
-use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, fchown};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Create a master key, or add a new one at the top of its file
 ///
@@ -37,18 +35,18 @@ pub(super) struct Rotate {
 
 impl NewKey {
     pub(super) fn run(self) -> Result<(), Failure> {
-        let (key, path) = (Key::generate(), self.file.canonicalize().unwrap_or_else(|_| self.file.clone()));
-        let (mut old, file) = (String::new(), self.file.display());
-        if path.metadata().is_ok_and(|found| found.len() > 0 || !found.is_file()) {
-            MasterKeys::new(MasterKeySource::File(path.clone())).read().map_err(Failure::usage)?;
-            old = regrow_text::read(&path).map_err(Failure::usage)?;
+        let (key, file) = (Key::generate(), self.file.display());
+        let masters = MasterKeys::new(MasterKeySource::File(self.file.clone()));
+        let is_first = !self.file.metadata().is_ok_and(|found| found.len() > 0 || !found.is_file());
+        if !is_first {
+            masters.read().map_err(Failure::usage)?;
         }
         let (id, at) = (key.id(), regrow_client::format::at(regrow_node::clock::now()));
-        let text = format!("# {id}, created {at}\n{}\n{old}", key.to_text().expose());
-        replace(&path, &text).map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))?;
-        let next =
-            if old.is_empty() { "Without it, no secret can be opened." } else { "Then run `regrow secret rotate`." };
-        say(format!("Wrote the master key {id} to {file}.\nCopy the file to every node and to a safe place. {next}"));
+        masters.prepend(&[key], &format!("created {at}")).map_err(Failure::failed)?;
+        let next = if is_first { "Without it, no secret can be opened." } else { "Then run `regrow secret rotate`." };
+        say(format!(
+            "Wrote the master key {id} to {file}.\nCopy the file to a safe place, and to every node unless they share their keys. {next}"
+        ));
         Ok(())
     }
 }
@@ -74,16 +72,4 @@ impl Rotate {
             .for_each(|node| say(format!("Warning: node {node} is down. Copy the keys there before it returns.")));
         Ok(())
     }
-}
-
-/// Writes a file whole or not at all. A new one is private; an existing one keeps its owner and mode.
-fn replace(path: &Path, text: &str) -> io::Result<()> {
-    std::fs::create_dir_all(regrow_sys::file::folder_of(path))?;
-    regrow_sys::file::replace_with(path, |file| {
-        if let Some(old) = path.metadata().ok().filter(|old| old.len() > 0) {
-            fchown(&file, Some(old.uid()), Some(old.gid()))?;
-            file.set_permissions(old.permissions())?;
-        }
-        file.write_all(text.as_bytes())
-    })
 }

@@ -41,8 +41,8 @@ fn parse_lifetime(text: &str) -> Result<Duration, String> {
 
 /// Issue, list, rotate and revoke TLS certificates
 ///
-/// Run these commands on the machine where `regrow init` was run: only its data
-/// folder has the private key of the certificate authority.
+/// Run these commands on a machine with the private key of the certificate authority:
+/// where `regrow init` was run, or after `regrow node add` on a node of the store.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Key {
@@ -74,6 +74,7 @@ impl Key {
 
 /// The keys of the data folder.
 fn folder(target: &Target) -> Result<regrow_client::keys::Folder, Failure> {
+    target.require_node("key")?;
     let data = regrow_client::credentials::data_folder(target.data.as_deref(), false);
     regrow_client::keys::Folder::found(&data).ok_or_else(|| {
         let path = regrow_client::keys::Folder::of(&data).path(regrow_client::keys::CA);

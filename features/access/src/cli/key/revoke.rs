@@ -7,7 +7,8 @@ use regrow_client::target::Target;
 ///
 /// Agents refuse revoked certificates and close connections that use them. The agent
 /// on this machine reads the new ca.crl by itself; the others get it from the store.
-/// When a node has no valid certificate left, the other nodes also change the gossip key.
+/// When a node has no valid certificate left, the other nodes also change the gossip key,
+/// and the tokens that it made are revoked.
 ///
 /// Examples:
 ///   regrow key revoke 4f5c1e0b…
@@ -23,28 +24,19 @@ pub(super) struct Revoke {
 impl Revoke {
     pub(super) fn run(self, target: &Target) -> Result<(), Failure> {
         let folder = super::folder(target)?;
-        let authorities = authorities(&folder)?;
-        let (mut serials, number) = revoked_serials(&folder.path(keys::CRL))?;
+        Authority::open(&folder)?;
+        let (serials, _) = revoked_serials(&folder.path(keys::CRL))?;
         let chosen = chosen(&folder, &self.which)?;
         let new: Vec<&CertificateInfo> = chosen.iter().filter(|info| !serials.contains(&info.raw_serial)).collect();
         if new.is_empty() {
             return print(&format!("{} is revoked already\n", self.which));
         }
-        serials.extend(new.iter().map(|info| info.raw_serial.clone()));
-        let lists = authorities.iter().map(|authority| authority.revoke(&serials, number + 1));
-        folder.write(keys::CRL, &lists.collect::<Result<Vec<_>, _>>()?.concat())?;
+        keys::revocation::extend(&folder, new.iter().map(|info| info.raw_serial.clone()), 0)?;
         for info in new {
             print(&format!("revoked {} of {}\n", info.serial, info.subject))?;
         }
         Ok(())
     }
-}
-
-/// All authorities whose keys are here. Each one's list has all revoked serial numbers, which are unique across them.
-pub(super) fn authorities(folder: &Folder) -> Result<Vec<Authority>, Failure> {
-    let mut all = vec![Authority::open(folder)?];
-    all.extend(Authority::of(folder, keys::CA_OLD_KEY)?);
-    Ok(all)
 }
 
 fn chosen(folder: &Folder, which: &str) -> Result<Vec<CertificateInfo>, Failure> {

@@ -1,5 +1,4 @@
 use super::Validity;
-use super::revoke::authorities;
 use clap::{Args, Subcommand};
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::keys::{
@@ -92,6 +91,7 @@ fn begin(folder: &Folder) -> Result<(), Failure> {
             format!("the last replacement of the authority is not finished\n  {hint}"),
         ));
     }
+    let _lock = folder.lock()?;
     let old_key = folder.read_if_there(keys::CA_KEY)?.unwrap_or_default();
     let (new, own) = Authority::create()?;
     let (revoked, number) = revoked_serials(&folder.path(keys::CRL))?;
@@ -125,11 +125,11 @@ fn finish(folder: &Folder) -> Result<(), Failure> {
         return Err(Failure::new(Code::Refused, text));
     }
     let (revoked, number) = revoked_serials(&folder.path(keys::CRL))?;
+    let lock = folder.lock()?;
     folder.write(keys::CA, &pem("CERTIFICATE", authority.certificate()))?;
     folder.remove(keys::CA_OLD_KEY)?;
-    let lists =
-        authorities(folder)?.iter().map(|one| one.revoke(&revoked, number + 1)).collect::<Result<Vec<_>, _>>()?;
-    folder.write(keys::CRL, &lists.concat())?;
+    drop(lock);
+    keys::revocation::extend(folder, revoked, number)?;
     print(&format!("from now on, only {} is trusted\n", name.subject))?;
     say(format!("Next:\n  copy {} to keys/ of every other node, and to clients", folder.path(keys::CA).display()));
     Ok(())

@@ -38,18 +38,18 @@ enum Verb {
 impl Kv {
     /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
-        let data = target.data.as_deref();
-        let open = |store: &StoreTarget| store.open(data);
+        let open = |store: &StoreTarget| store.open_for(target, "kv");
+        let to_change = |store: &StoreTarget| store.open_to_change(target, "kv");
         match self.verb {
             Verb::Get(verb) => verb.run(&open(&verb.store)?).await,
-            Verb::Put(verb) => verb.run(&open(&verb.store)?).await,
-            Verb::Del(verb) => verb.run(&open(&verb.store)?).await,
+            Verb::Put(verb) => verb.run(&to_change(&verb.store)?).await,
+            Verb::Del(verb) => verb.run(&to_change(&verb.store)?).await,
             Verb::Watch(verb) => verb.run(&open(&verb.store)?).await,
-            Verb::Txn(verb) => verb.run(&open(&verb.store)?).await,
+            Verb::Txn(verb) => verb.run(&to_change(&verb.store)?).await,
             Verb::Ls(verb) => verb.run(&open(&verb.store)?).await,
             Verb::History(verb) => verb.run(&open(&verb.store)?).await,
             Verb::Diff(verb) => verb.run(&open(&verb.store)?).await,
-            Verb::Restore(verb) => verb.run(&open(&verb.store)?).await,
+            Verb::Restore(verb) => verb.run(&to_change(&verb.store)?).await,
         }
     }
 }

@@ -89,6 +89,7 @@ struct Noted {
 
 impl Recover {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        target.require_node("store recover")?;
         let data = data_folder(target.data.as_deref(), false);
         let refused = |why: String| Failure::new(Code::Refused, format!("nothing was changed: {why}"));
         let noted =

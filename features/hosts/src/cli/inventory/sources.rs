@@ -131,7 +131,11 @@ fn cache(source: &Source, target: &Target, with_failed: bool) -> Cache {
     let place = match source {
         Source::Cluster => {
             let data = || std::path::absolute(data_folder(target.data.as_deref(), false)).unwrap_or_default();
-            format!("{} {with_failed}", target.agent.clone().unwrap_or_else(|| data().display().to_string()))
+            let context = target.context().ok().flatten().map(|it| format!("context {}", it.name));
+            format!(
+                "{} {with_failed}",
+                context.or(target.agent.clone()).unwrap_or_else(|| data().display().to_string())
+            )
         }
         Source::Sql(_, query) => {
             format!("{query} {:?}", BTreeMap::from(DATABASE_VARIABLES.map(|it| (it, std::env::var_os(it)))))

@@ -1,14 +1,24 @@
-//! HTTP client for the agent's API, over its Unix socket or TCP.
+//! HTTP client for the agent's API, over its Unix socket, TCP or ssh.
 
-use crate::credentials::Access;
+mod failover;
+mod tunnel;
+
+pub use tunnel::PROXY_READY;
+
+use crate::context::Context;
+use crate::credentials::{Access, SYSTEM_DATA};
+use crate::ssh::Ssh;
+use failover::Failover;
 use regrow_text::url::without_password;
+use tunnel::Tunnel;
 
 use crate::exit::{Code, Failure, plain};
 use bytes::Bytes;
-use futures_util::{Stream, TryStreamExt};
+use futures_util::{FutureExt, Stream, TryStreamExt};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
+use hyper::client::conn::http1;
 use hyper::header::HeaderValue;
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
@@ -18,6 +28,7 @@ use regrow_text::Secret;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -49,6 +60,33 @@ struct Body {
     content_type: &'static str,
 }
 
+impl Body {
+    fn json(bytes: Bytes) -> Body {
+        Body {
+            content: Full::new(bytes).map_err(|never| match never {}).boxed_unsync(),
+            content_type: "application/json",
+        }
+    }
+
+    fn empty() -> Body {
+        Body::json(Bytes::new())
+    }
+}
+
+/// An open connection, and the task that drives it.
+#[derive(Debug)]
+struct Connection {
+    sender: http1::SendRequest<UnsyncBoxBody<Bytes, std::io::Error>>,
+    task: tokio::task::JoinHandle<hyper::Result<()>>,
+}
+
+impl Connection {
+    async fn open(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> hyper::Result<Connection> {
+        let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+        Ok(Connection { sender, task: tokio::spawn(connection) })
+    }
+}
+
 /// The address of an agent, with credentials.
 #[derive(Clone, Debug)]
 pub enum Client {
@@ -63,12 +101,31 @@ pub enum Client {
         /// API token, only for https.
         token: Option<Secret>,
     },
+    /// Its Unix socket on another machine.
+    Ssh(Arc<Tunnel>),
+    /// Any agent of a context.
+    Context(Arc<Failover>),
 }
 
 impl Client {
+    /// The system's agent on another machine.
+    pub fn over_ssh(ssh: Ssh) -> Client {
+        Client::Ssh(Arc::new(Tunnel::new(ssh, SYSTEM_DATA)))
+    }
+
+    /// Any agent of a context, with its credentials unless others are `given`.
+    pub fn of_context(context: Context, given: &Access) -> Result<Client, Failure> {
+        Ok(Client::Context(Arc::new(Failover::new(context, given)?)))
+    }
+
     /// Finds the agent: `--agent` or `REGROW_AGENT`, else the socket of the data folder.
     pub fn find(agent: Option<&str>, data: &std::path::Path, access: &Access) -> Result<Client, Failure> {
         let Some(url) = agent else { return Ok(Client::Unix(data.join("regrow.sock"))) };
+        if let Some(rest) = url.strip_prefix("ssh://").map(|rest| rest.trim_end_matches('/')) {
+            let (host, data) = rest.find('/').map_or((rest, SYSTEM_DATA), |at| rest.split_at(at));
+            let host = host.parse().map_err(|why| Failure::usage(format!("--agent: {why}")))?;
+            return Ok(Client::Ssh(Arc::new(Tunnel::new(Ssh::new(host), data))));
+        }
         let url = without_password(url);
         if let Some(path) = url.strip_prefix("unix:") {
             return Ok(Client::Unix(PathBuf::from(path)));
@@ -110,8 +167,7 @@ impl Client {
 
     /// The same as [`Client::get`] for a response that can take minutes.
     pub async fn get_slow<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
-        let body = Body { content: UnsyncBoxBody::default(), content_type: "application/json" };
-        self.json(self.send_within(SLOW_TIMEOUT, Method::GET, path, body).await?).await
+        self.json(self.send_within(SLOW_TIMEOUT, Method::GET, path, Body::empty()).await?).await
     }
 
     /// Sends a PUT request with a tar archive.
@@ -188,8 +244,17 @@ impl Client {
     }
 
     async fn send(&self, method: Method, path: &str, body: Bytes) -> Result<Response<Incoming>, Failure> {
-        let content = Full::new(body).map_err(|never| match never {}).boxed_unsync();
-        self.send_within(ANSWER_TIMEOUT, method, path, Body { content, content_type: "application/json" }).await
+        let send = || self.send_within(ANSWER_TIMEOUT, method.clone(), path, Body::json(body.clone()));
+        let result = send().await;
+        // Another agent takes over. Only a request that changes nothing is sent twice.
+        if let (Client::Context(failover), Err(Failure { code: Code::Unreachable | Code::TimedOut, .. })) =
+            (self, &result)
+            && failover.forget().await
+            && method == Method::GET
+        {
+            return send().await;
+        }
+        result
     }
 
     async fn send_within(
@@ -199,30 +264,41 @@ impl Client {
         path: &str,
         body: Body,
     ) -> Result<Response<Incoming>, Failure> {
-        let slow = |_| {
-            let hint = "an agent that starts waits for its store: its log says whether it does";
-            Failure::new(Code::TimedOut, format!("{} did not answer in time\n  {hint}", self.place()))
-        };
-        let exchange = async {
-            match self {
-                Client::Unix(socket) => {
-                    let stream = UnixStream::connect(socket).await.map_err(|error| self.unreachable(&error))?;
-                    self.exchange(stream, method, path, body).await
-                }
-                Client::Tcp { address, tls: None, .. } => {
-                    let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address));
-                    let stream = connecting.await.map_err(slow)?.map_err(|error| self.unreachable(&error))?;
-                    self.exchange(stream, method, path, body).await
-                }
-                Client::Tcp { address, tls: Some(tls), .. } => {
-                    let (host, port) = host_and_port(address)?;
-                    let connecting = tokio::time::timeout(CONNECT_TIMEOUT, tls.connect(host, port, &[b"http/1.1"]));
-                    let stream = connecting.await.map_err(slow)?.map_err(|error| self.unreachable(&error))?;
-                    self.exchange(stream, method, path, body).await
-                }
+        let Client::Context(failover) = self else { return self.send_directly(timeout, method, path, body).await };
+        if method != Method::GET {
+            failover.context.announce();
+        }
+        failover.agent().boxed().await?.send_directly(timeout, method, path, body).await
+    }
+
+    async fn connect(&self) -> Result<Connection, Failure> {
+        let (slow, unreachable) = (|_| self.slow(), |error| self.unreachable(&error));
+        let opened = match self {
+            Client::Unix(socket) => Connection::open(UnixStream::connect(socket).await.map_err(unreachable)?).await,
+            Client::Tcp { address, tls: None, .. } => {
+                let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address));
+                Connection::open(connecting.await.map_err(slow)?.map_err(unreachable)?).await
             }
+            Client::Tcp { address, tls: Some(tls), .. } => {
+                let (host, port) = host_and_port(address)?;
+                let connecting = tokio::time::timeout(CONNECT_TIMEOUT, tls.connect(host, port, &[b"http/1.1"]));
+                Connection::open(connecting.await.map_err(slow)?.map_err(unreachable)?).await
+            }
+            Client::Ssh(tunnel) => return tunnel.connect().await,
+            Client::Context(_) => unreachable!("an agent of the context is chosen first"),
         };
-        let response = tokio::time::timeout(timeout, exchange).await.map_err(slow)??;
+        opened.map_err(|error| self.broken(&error))
+    }
+
+    async fn send_directly(
+        &self,
+        timeout: Duration,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<Response<Incoming>, Failure> {
+        let exchange = self.exchange(method, path, body).boxed();
+        let response = tokio::time::timeout(timeout, exchange).await.map_err(|_| self.slow())??;
         if response.status().is_success() {
             CUT_OFF.store(response.headers().contains_key(STORE_OUTAGE), Ordering::Relaxed);
             return Ok(response);
@@ -240,18 +316,10 @@ impl Client {
         Err(Failure::new(code, refusal.error))
     }
 
-    async fn exchange(
-        &self,
-        stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-        method: Method,
-        path: &str,
-        body: Body,
-    ) -> Result<Response<Incoming>, Failure> {
-        let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
-        let (mut sender, connection) = handshake.map_err(|error| self.broken(&error))?;
-        let connection = tokio::spawn(connection);
+    async fn exchange(&self, method: Method, path: &str, body: Body) -> Result<Response<Incoming>, Failure> {
+        let Connection { mut sender, task } = self.connect().await?;
         let host = match self {
-            Client::Unix(_) => "localhost",
+            Client::Unix(_) | Client::Ssh(_) | Client::Context(_) => "localhost",
             Client::Tcp { address, .. } => address,
         };
         let mut request =
@@ -266,12 +334,17 @@ impl Client {
             .body(body.content)
             .map_err(|error| Failure::usage(format!("cannot build a request for `{path}`: {error}")))?;
         let refused = match sender.send_request(request).await {
-            Ok(response) => return Ok(response),
+            Ok(response) => {
+                if let Client::Ssh(tunnel) = self {
+                    tunnel.keep(Connection { sender, task });
+                }
+                return Ok(response);
+            }
             Err(refused) => refused,
         };
         // If the connection was closed, only its task knows the reason.
         drop(sender);
-        let why = connection.await.ok().and_then(Result::err).unwrap_or(refused);
+        let why = task.await.ok().and_then(Result::err).unwrap_or(refused);
         Err(self.broken(&why))
     }
 
@@ -280,7 +353,14 @@ impl Client {
             Client::Unix(socket) => format!("the agent at {}", socket.display()),
             Client::Tcp { address, tls: None, .. } => format!("the agent at http://{address}"),
             Client::Tcp { address, .. } => format!("the agent at https://{address}"),
+            Client::Ssh(tunnel) => format!("the agent at ssh://{}", tunnel.ssh.host),
+            Client::Context(failover) => format!("the cluster {}", failover.context.name),
         }
+    }
+
+    fn slow(&self) -> Failure {
+        let hint = "an agent that starts waits for its store: its log says whether it does";
+        Failure::new(Code::TimedOut, format!("{} did not answer in time\n  {hint}", self.place()))
     }
 
     fn unreachable(&self, error: &std::io::Error) -> Failure {

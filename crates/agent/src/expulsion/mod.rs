@@ -1,22 +1,27 @@
-//! Takes a node out of gossip when all of its certificates are revoked: the other nodes change the gossip key.
+//! Expels a node when all of its certificates are revoked: its tokens end, and the other nodes change the gossip key.
 //!
-//! **Flow.** The node that has issued the certificates waits until the store refuses the revoked node, and adds a
+//! **Flow.** A node with the authority's key waits until the store refuses the revoked node, and adds a
 //! [`Rotation`] to a record there. Each agent whose key it names derives the next key from that key and the rotation's salt.
 //!
 //! **Guarantees.** The store never has a key. The revoked node lacks the salt, and a reader of the store or of a backup lacks
 //! the old key. A node that was off follows all rotations when it is back.
 
+mod tokens;
+
+pub use tokens::revoke_tokens;
+
 use crate::Agent;
 use crate::api::membership::MembershipError;
 use crate::background::{Task, Ticker};
 use crate::gossip::GossipHandle;
+use crate::json_key::JsonKey;
 use regrow_client::credentials::Access;
 use regrow_client::keys::{CRL, CertificateInfo, Folder, revoked_serials};
 use regrow_gossip::wire::Key;
 use regrow_gossip::{Input, Status};
 use regrow_model::feature::Feature;
 use regrow_model::{Digest, Name, Standing, View};
-use regrow_store::{PutRequest, RangeRequest, Store, WatchRequest};
+use regrow_store::{RangeRequest, Store, WatchRequest};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -126,17 +131,27 @@ async fn expel(
     age: Duration,
 ) -> Result<bool, String> {
     let (serials, number) = revoked_serials(&folder.path(CRL)).map_err(|failure| failure.message)?;
+    if serials.is_empty() || folder.last_issued().is_none() {
+        return Ok(true);
+    }
+    // A node of that name may have joined again while this one was off.
+    crate::issued::fetch(&*agent.store, folder).await?;
     let issued: Vec<CertificateInfo> = folder.issued_to_nodes().into_iter().map(|(_, info)| info).collect();
     let mut revoked = revoked_nodes(&issued, &serials);
-    let Some(key) = gossip.primary_key()?.filter(|_| !revoked.is_empty()) else { return Ok(true) };
+    // A revoked node must not choose the salt.
+    let has_work = !revoked.is_empty() && !revoked.contains_key(agent.node.as_str());
+    let Some(key) = gossip.primary_key()?.filter(|_| has_work) else { return Ok(true) };
+    let unchanged = JsonKey::read::<serde::de::IgnoredAny>(&agent.store, ROTATIONS.to_owned());
+    let (mut unchanged, _) = unchanged.await.map_err(|error| error.to_string())?;
     let mut rotations = read(&*agent.store).await?;
     revoked.retain(|_, serial| !rotations.iter().any(|rotation| rotation.serials.contains(serial)));
     if revoked.is_empty() {
         return Ok(true);
     }
     let names: BTreeSet<String> = revoked.keys().cloned().collect();
-    // A member would get the salt with all other keys.
     for node in names.iter().filter_map(|name| name.parse().ok()) {
+        revoke_tokens(&agent.store, &node).await.map_err(|error| error.to_string())?;
+        // A member would get the salt with all other keys.
         crate::store_members::expel_member(agent, access, &node).await?;
     }
     let is_ready = agent.inspect(move |it| is_ready(it.view(), it.node(), &names, age));
@@ -150,11 +165,17 @@ async fn expel(
         salt: regrow_sys::random::random_bytes(),
         serials: revoked.values().cloned().collect(),
     });
-    let value = serde_json::to_vec(&rotations).map_err(|error| error.to_string())?;
-    agent.store.put(PutRequest::new(ROTATIONS, value)).await.map_err(|error| error.to_string())?;
+    if !unchanged.write(&rotations).await.map_err(|error| error.to_string())? {
+        return Ok(false);
+    }
     revoked.keys().for_each(|name| tracing::info!("node {name} is revoked, and is expelled from gossip"));
     let _ = tokio::time::timeout(FAILED_MAX, force_leave(gossip, revoked.into_keys().collect())).await;
     Ok(true)
+}
+
+/// Whether the gossip key was changed because of the certificate with this serial number.
+pub async fn is_finished(store: &dyn Store, serial: &str) -> Result<bool, String> {
+    Ok(read(store).await?.iter().any(|rotation| rotation.serials.contains(serial)))
 }
 
 /// Marks members as left, so that nobody waits for them. Each must have failed first: one that answers would refute it.

@@ -1,0 +1,36 @@
+//! Ends the tokens that a node has made, and those that were made with them.
+
+use crate::json_key::{put, read_all};
+use regrow_model::Name;
+use regrow_model::access::{JOIN_TOKENS, JoinToken, Revoked, TOKENS, Token};
+use regrow_node::clock::now;
+use regrow_store::{DeleteRangeRequest, Error, Store};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Returns the names of the API tokens that were still valid.
+pub async fn revoke_tokens(store: &Arc<dyn Store>, node: &Name) -> Result<Vec<String>, Error> {
+    let mut makers = BTreeSet::from([format!("node/{node}")]);
+    let (mut tokens, mut revoked) = (read_all::<Token>(&**store, TOKENS).await?, Vec::new());
+    while let Some(at) =
+        tokens.iter().position(|(_, token)| token.node.as_ref() == Some(node) || makers.contains(&token.created_by))
+    {
+        let (id, token) = tokens.swap_remove(at);
+        makers.insert(format!("token/{id}"));
+        // A session ends with its token.
+        if token.revoked.is_none() && token.login.is_none() {
+            let by = format!("the removal of node {node}");
+            store
+                .put(put(format!("{TOKENS}{id}"), &Token { revoked: Some(Revoked { at: now(), by }), ..token }))
+                .await?;
+            tracing::info!("revoked token/{id}, because node {node} is revoked");
+            revoked.push(id);
+        }
+    }
+    for (id, token) in read_all::<JoinToken>(&**store, JOIN_TOKENS).await? {
+        if token.node.as_ref() == Some(node) || makers.contains(&token.created_by) {
+            store.delete_range(DeleteRangeRequest::key(format!("{JOIN_TOKENS}{id}"))).await?;
+        }
+    }
+    Ok(revoked)
+}

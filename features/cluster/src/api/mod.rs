@@ -1,0 +1,127 @@
+//! Joining and leaving over HTTP.
+//!
+//! | request below `/api/cluster` | who | response |
+//! |---|---|---|
+//! | `GET` | readers | [`ClusterInfo`] |
+//! | `GET /authority` | anybody | [`PublicAuthority`] |
+//! | `GET /authority/holders` | readers | the running nodes with the authority's key |
+//! | `GET /join-tokens`, `POST` of a [`TokenRequest`], `POST /join-tokens/{id}/revoke` | admins | [`TokenLine`]s, [`CreatedToken`] |
+//! | `POST /join` of a [`wire::JoinRequest`] | holders of a join token | [`wire::Admission`] |
+//! | `POST /keys/master`, `/keys/authority` | nodes | the keys |
+//! | `POST /retire`, `/expel` of a [`wire::Removal`] | admins | whether the node has erased the authority's key, [`wire::Expelled`] |
+
+mod join;
+mod keys;
+mod removal;
+pub(crate) mod wire;
+
+pub(crate) use keys::findings;
+
+use crate::client::agents;
+use crate::tasks::Retired;
+use crate::tokens;
+use axum::body::Bytes;
+use axum::extract::{DefaultBodyLimit, Path, State};
+use axum::routing::{get, post};
+use axum::{Extension, Json};
+use regrow_agent::other_agents::refused;
+use regrow_agent::{Agent, Setup};
+use regrow_api::access::RequestContext;
+use regrow_api::mount::{Api, FORM_BYTES_MAX, Permission, name, read};
+use regrow_api::wire::Refusal;
+use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
+use regrow_client::credentials::Endpoints;
+use regrow_client::keys::{CA, CA_KEY, CRL, Folder};
+use regrow_control::access::{Access, Asked};
+use regrow_model::{Kind, Name};
+use regrow_store::relocate::Switch;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+use wire::{CreatedToken, PublicAuthority, TokenLine, TokenRequest};
+
+const PERMISSIONS: &[Permission] = &[
+    (CLUSTER_INFO, |_| Asked::Overview(Kind::Cluster)),
+    (wire::AUTHORITY, |_| Asked::Public),
+    (wire::HOLDERS, |_| Asked::Objects(Access::Read, Kind::Cluster)),
+    (wire::JOIN, |_| Asked::Signed),
+    ("/api/cluster/join-tokens/*", |request| Asked::Credentials(request.access())),
+    ("/api/cluster/keys/*", |_| Asked::Maintenance("fetch the cluster's keys")),
+    (wire::RETIRE, |_| Asked::Maintenance("take the keys from a node")),
+    (wire::EXPEL, |_| Asked::Maintenance("revoke a node")),
+];
+
+struct ClusterApi {
+    agent: Agent,
+    folder: Folder,
+    switch: Switch,
+    /// The store in this agent's settings.
+    configured_store: Option<Endpoints>,
+    retired: Retired,
+    /// One machine at a time is admitted, so that no two get one name.
+    admitting: Mutex<()>,
+}
+
+type Shared = State<Arc<ClusterApi>>;
+type Answered<T> = Result<Json<T>, Refusal>;
+
+pub(crate) fn api(setup: &Setup, retired: Retired) -> Api {
+    Api::new(CLUSTER_INFO, PERMISSIONS)
+        .route(CLUSTER_INFO, get(info))
+        .route(wire::AUTHORITY, get(authority))
+        .route(wire::HOLDERS, get(holders))
+        .route(wire::TOKENS, get(list_tokens).post(create_token))
+        .route("/api/cluster/join-tokens/{id}/revoke", post(revoke_token))
+        .route(wire::JOIN, post(join::join).layer(DefaultBodyLimit::max(FORM_BYTES_MAX)))
+        .route(wire::MASTER_KEYS, post(keys::master))
+        .route(wire::AUTHORITY_KEYS, post(keys::authority))
+        .route(wire::RETIRE, post(removal::retire))
+        .route(wire::EXPEL, post(removal::expel))
+        .with_state(Arc::new(ClusterApi {
+            agent: setup.agent.clone(),
+            folder: Folder::of(&setup.agent.data),
+            switch: setup.switch.clone(),
+            configured_store: setup.settings.store.clone(),
+            retired,
+            admitting: Mutex::default(),
+        }))
+}
+
+async fn info(State(api): Shared) -> Answered<ClusterInfo> {
+    Ok(Json(ClusterInfo {
+        node: api.agent.node.clone(),
+        authority: public_certificates(&api.folder),
+        has_authority_key: api.retired.try_lock().is_ok() && api.folder.path(CA_KEY).exists(),
+        shares_keys: api.agent.shares_keys,
+        agents: agents::lasting(&api.agent).await?.into_iter().collect(),
+    }))
+}
+
+async fn authority(State(api): Shared) -> Answered<PublicAuthority> {
+    let revocations = api.folder.read_if_there(CRL).map_err(refused)?;
+    Ok(Json(PublicAuthority { certificates: public_certificates(&api.folder), revocations }))
+}
+
+async fn holders(State(api): Shared) -> Answered<Vec<Name>> {
+    Ok(Json(agents::holders(&api.agent).await?))
+}
+
+async fn list_tokens(State(api): Shared) -> Answered<Vec<TokenLine>> {
+    Ok(Json(tokens::list(&api.agent).await?))
+}
+
+async fn create_token(State(api): Shared, context: Extension<RequestContext>, body: Bytes) -> Answered<CreatedToken> {
+    let TokenRequest { seconds, uses } = read(body)?;
+    Ok(Json(tokens::create(&api.agent, context.caller(), Duration::from_secs(seconds), uses).await?))
+}
+
+async fn revoke_token(State(api): Shared, Path(id): Path<String>) -> Answered<()> {
+    tokens::revoke(&api.agent, &name(&id)?).await?;
+    Ok(Json(()))
+}
+
+/// Only the certificates of `ca.pem`: somebody may keep a key in the same file.
+fn public_certificates(folder: &Folder) -> String {
+    let all = regrow_client::keys::certificates(&folder.path(CA)).unwrap_or_default();
+    all.iter().map(|der| regrow_client::keys::pem("CERTIFICATE", der)).collect()
+}

@@ -1,0 +1,89 @@
+//! The routes, requests and responses. Those with keys or tokens have no `Debug`.
+
+use regrow_model::{Name, Time};
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+
+pub(crate) const AUTHORITY: &str = "/api/cluster/authority";
+pub(crate) const HOLDERS: &str = "/api/cluster/authority/holders";
+pub(crate) const JOIN: &str = "/api/cluster/join";
+pub(crate) const TOKENS: &str = "/api/cluster/join-tokens";
+pub(crate) const AUTHORITY_KEYS: &str = "/api/cluster/keys/authority";
+pub(crate) const MASTER_KEYS: &str = "/api/cluster/keys/master";
+pub(crate) const RETIRE: &str = "/api/cluster/retire";
+pub(crate) const EXPEL: &str = "/api/cluster/expel";
+
+/// The public files of the authority: `ca.pem` and `ca.crl`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PublicAuthority {
+    pub(crate) certificates: String,
+    pub(crate) revocations: Option<String>,
+}
+
+/// `ca.key` and `ca-old.key`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct AuthorityKeys {
+    pub(crate) keys: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TokenRequest {
+    pub(crate) seconds: u64,
+    pub(crate) uses: usize,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct CreatedToken {
+    pub(crate) token: String,
+    #[serde(flatten)]
+    pub(crate) line: TokenLine,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct TokenLine {
+    pub(crate) id: Name,
+    pub(crate) expires: Time,
+    pub(crate) uses_left: usize,
+    pub(crate) created_by: String,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct JoinRequest {
+    pub(crate) token: String,
+    pub(crate) node: Name,
+    pub(crate) address: IpAddr,
+    pub(crate) signing_request: String,
+}
+
+/// All that a new node needs beside its private key.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Admission {
+    pub(crate) certificate: String,
+    pub(crate) gossip_key: Option<String>,
+    /// Empty unless the cluster shares its keys.
+    pub(crate) master_keys: Vec<String>,
+    pub(crate) shares_keys: bool,
+    pub(crate) store: Vec<String>,
+}
+
+/// The node that is retired or expelled.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Removal {
+    pub(crate) node: Name,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Expelled {
+    /// The number of its certificates, which are all revoked.
+    pub(crate) certificates: usize,
+    /// The tokens that were revoked now.
+    pub(crate) tokens: Vec<String>,
+}
+
+/// The query of a request that an agent passes on to a node with the authority's key. It is not passed on again.
+#[derive(Deserialize)]
+pub(crate) struct Hop {
+    #[serde(default)]
+    pub(crate) forwarded: bool,
+}

@@ -1,0 +1,177 @@
+//! The cluster that machines are added to, and its context.
+
+use super::Candidate;
+use crate::cli::context::say_if_overridden;
+use crate::client::remote::RemoteMachine;
+use crate::decide::machine::Machine;
+use regrow_client::connection::Client;
+use regrow_client::context::{CLUSTER_INFO, ClusterInfo, Context, LOCAL};
+use regrow_client::credentials::data_folder;
+use regrow_client::exit::{Code, Failure, old, say};
+use regrow_client::keys::{self, CA, CLIENT, CLIENT_KEY, Folder, parse_certificates, signing_request};
+use regrow_client::target::Target;
+use regrow_control::status::{NodeStatus, Status};
+use regrow_model::Name;
+use regrow_text::shell::quoted;
+use std::time::Duration;
+
+/// The name of a user's first context.
+const FIRST: &str = "default";
+const ANSWER_MAX: Duration = Duration::from_secs(15);
+
+pub(super) struct Destination {
+    /// `None`: the command runs on a node, or has `--agent`.
+    context: Option<Context>,
+    /// Its `ca.pem`; `None`: there is no cluster yet.
+    authority: Option<String>,
+    /// `None`: no agent answers yet.
+    pub(super) client: Option<Client>,
+    pub(super) nodes: Vec<NodeStatus>,
+}
+
+impl Destination {
+    /// The cluster that other commands would use; else that of the first machine with keys; else a new one.
+    pub(super) async fn find(
+        target: &Target,
+        name: Option<&Name>,
+        remotes: &[&RemoteMachine],
+    ) -> Result<Destination, Failure> {
+        let context = choose_context(target, name)?;
+        let (authority, own) = match &context {
+            Some(context) if context.routes.logins.is_empty() && context.routes.agents.is_empty() => {
+                (remotes.iter().map(|it| it.machine.authority.clone()).find(|text| !text.is_empty()), None)
+            }
+            Some(context) => {
+                let authority = regrow_text::read(&context.folder.path(CA)).map_err(Failure::usage)?;
+                (Some(authority), Some(Client::of_context(context.clone(), &target.access)?))
+            }
+            None => {
+                let client = target.client()?;
+                (Some(client.get::<ClusterInfo>(CLUSTER_INFO).await?.authority), Some(client))
+            }
+        };
+        let mut destination = Destination { context, authority, client: None, nodes: Vec::new() };
+        let members = remotes.iter().filter(|it| destination.is_cluster_of(&it.machine));
+        let members: Vec<Client> = members.map(|it| it.client()).collect();
+        for client in own.iter().chain(&members) {
+            match nodes(client).await {
+                Ok(nodes) => {
+                    (destination.client, destination.nodes) = (Some(client.clone()), nodes);
+                    break;
+                }
+                Err(failure) if members.is_empty() => {
+                    return Err(Failure::new(
+                        failure.code,
+                        format!("{failure}\n  to found a new cluster, add --cluster NAME"),
+                    ));
+                }
+                Err(_) => {}
+            }
+        }
+        Ok(destination)
+    }
+
+    pub(super) fn is_new(&self) -> bool {
+        self.authority.is_none()
+    }
+
+    pub(super) fn accepts(&self, machine: &Machine) -> Result<(), String> {
+        match (machine.authority.is_empty(), self.is_cluster_of(machine), &machine.node) {
+            (true, ..) | (false, true, Some(_)) => Ok(()),
+            (false, true, None) => {
+                Err("its certificate /var/lib/regrow/keys/node.pem is missing or damaged".to_owned())
+            }
+            (false, false, _) => {
+                Err("it is a node of another cluster\n  to work with that one, add --cluster NAME; to move the \
+                 machine, remove it there, and move its /var/lib/regrow away"
+                    .to_owned())
+            }
+        }
+    }
+
+    pub(super) fn announce(&self) {
+        match &self.context {
+            Some(context) => context.announce(),
+            None => {
+                say(format!("Cluster: the one of node {}", self.nodes.first().map_or("", |node| node.name.as_str())))
+            }
+        }
+    }
+
+    /// Adds a node to the context at once, so that a repeated command finds the cluster even if this node is down then.
+    pub(super) async fn remember(&self, node: &Candidate) -> Result<(), Failure> {
+        let Some(context) = &self.context else { return Ok(()) };
+        let info: ClusterInfo = node.remote.client().get(CLUSTER_INFO).await?;
+        let mut context = Context::find(&context.name)?.unwrap_or_else(|| context.clone());
+        context.folder.create()?;
+        context.folder.write(CA, &info.authority)?;
+        context.routes.agents = info.agents;
+        context.routes.logins.insert(node.plan.node.clone(), node.remote.login.clone());
+        context.save()
+    }
+
+    /// Completes the context with a certificate for this user, and makes it the current one.
+    pub(super) async fn save(&self, nodes: &[&Candidate], target: &Target) -> Result<(), Failure> {
+        let Some(Context { name, folder, .. }) = &self.context else { return Ok(()) };
+        let (authority, _) = folder.certificate(CA)?;
+        let is_certified = || folder.certificate(CLIENT).is_ok_and(|(own, _)| keys::has_signed(&authority, &own));
+        for node in nodes.iter().take_while(|_| !is_certified()) {
+            let (request, user) = (signing_request::create(folder, CLIENT_KEY)?, quoted(&user_name()?));
+            if let Ok(certificate) = node.remote.regrow(&format!("node certify -- {user}"), &request).await {
+                folder.write(CLIENT, &certificate)?;
+            }
+        }
+        if !is_certified() {
+            say(
+                "None of these nodes has the authority's key, so the context has no certificate, and works through ssh.",
+            );
+        }
+        // `--context` is for one command.
+        if target.context.is_none() && Context::current()?.as_ref() != Some(name) {
+            Context::set_current(name.as_str())?;
+            say(format!("Commands on this machine now use the cluster {name}."));
+        }
+        if target.context.is_none() {
+            say_if_overridden(target);
+        }
+        Ok(())
+    }
+
+    fn is_cluster_of(&self, machine: &Machine) -> bool {
+        let own = parse_certificates(self.authority.as_deref().unwrap_or_default());
+        parse_certificates(&machine.authority).iter().any(|authority| own.contains(authority))
+    }
+}
+
+fn choose_context(target: &Target, name: Option<&Name>) -> Result<Option<Context>, Failure> {
+    let name = match name {
+        Some(name) if name.as_str() == LOCAL => {
+            return Err(Failure::usage("--cluster: `local` stands for the agent on this machine"));
+        }
+        Some(name) => name.clone(),
+        None => match target.context()? {
+            Some(context) => return Ok(Some(context)),
+            None if target.agent.is_some() || Folder::found(&data_folder(target.data.as_deref(), false)).is_some() => {
+                return Ok(None);
+            }
+            // An agent without keys, as from `regrow up`, is no cluster to add to.
+            None => Context::current()?
+                .filter(|it| it.as_str() != LOCAL)
+                .unwrap_or_else(|| Name::new(FIRST).expect("a name")),
+        },
+    };
+    Context::find(&name)?.map_or_else(|| Context::new(name), Ok).map(Some)
+}
+
+async fn nodes(client: &Client) -> Result<Vec<NodeStatus>, Failure> {
+    let status = tokio::time::timeout(ANSWER_MAX, client.get::<Status>("/api/status")).await;
+    let status = status.map_err(|_| Failure::new(Code::TimedOut, "the cluster does not answer"))??;
+    status.store_outage.map_or(Ok(status.nodes), |outage| Err(old(&outage.reason)))
+}
+
+/// `USER@HOST`, for the audit log.
+fn user_name() -> Result<String, Failure> {
+    let user = std::env::var("USER").unwrap_or_else(|_| "admin".to_owned());
+    let user = user.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+    Ok(format!("{user}@{}", regrow_agent::config::node_name(None)?))
+}

@@ -1,0 +1,169 @@
+//! `regrow node add`: finds the cluster (`destination`), plans, sets up each machine (`setup`), and then makes the cluster
+//! safe against the loss of one (`redundancy`).
+
+mod destination;
+mod redundancy;
+mod setup;
+
+use super::machines::{MachineFlags, combined, named, parse_tag};
+use crate::client::package::Package;
+use crate::client::remote::RemoteMachine;
+use crate::decide::plan::{Entry, Plan, Planner, is_public};
+use clap::Args;
+use destination::Destination;
+use ipnet::IpNet;
+use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::ssh::{Ssh, SshHost};
+use regrow_client::target::Target;
+use regrow_model::Name;
+use regrow_text::{columns, counted};
+
+/// Make machines nodes of a cluster, over ssh
+///
+/// Checks each machine, shows the plan, installs Regrow, etcd and HAProxy, and joins the
+/// nodes. Without a cluster, the first machine founds one. From three nodes on, the store
+/// is replicated. Afterwards, commands on this machine talk to that cluster.
+///
+/// It uses your own ssh, and sudo where you are not root. After an interruption or a
+/// failure, run the same command again.
+///
+/// Examples:
+///   regrow node add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3
+///   regrow node add db1=admin@10.0.0.4 --tag disk=ssd -J bastion
+///   regrow node add --cluster staging root@10.1.0.1 --package regrow_0.2.0_arm64.deb
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub struct Add {
+    /// The machines, as [NAME=][USER@]HOST[:PORT]. Without NAME, a node gets its host's name
+    #[arg(required = true, value_name = "MACHINE", value_parser = parse_machine)]
+    machines: Vec<(Option<Name>, SshHost)>,
+    /// The context of the cluster; a new name founds a new cluster. Default: the current one, else `default`
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<Name>,
+    /// The network in which the nodes reach each other, such as 10.0.0.0/24. Default: the addresses that ssh connects to
+    #[arg(long, value_name = "CIDR")]
+    network: Option<IpNet>,
+    /// Tag of the new nodes, for placement; can be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_tag)]
+    tag: Vec<String>,
+    #[command(flatten)]
+    flags: MachineFlags,
+}
+
+/// A machine that has passed its checks.
+struct Candidate {
+    remote: RemoteMachine,
+    plan: Plan,
+}
+
+impl Add {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        let package = Package::open(self.flags.package.as_deref())?;
+        let logins: Vec<Ssh> = self.machines.iter().map(|(_, host)| Ssh::new(host.clone())).collect();
+        let remotes = self.flags.open(&logins).await;
+        let reached: Vec<&RemoteMachine> = remotes.iter().flatten().collect();
+        let destination = Destination::find(target, self.cluster.as_ref(), &reached).await?;
+        let (candidates, mut failures) = self.plan(remotes, &destination, &package);
+        if !candidates.is_empty() {
+            show(&candidates, &destination)?;
+            failures
+                .iter()
+                .for_each(|failure| say(format!("Left out: {}", failure.message.lines().next().unwrap_or_default())));
+        }
+        if self.flags.dry_run || candidates.is_empty() {
+            return combined(
+                &format!("{} cannot be added; nothing was changed", counted(failures.len(), "machine")),
+                &failures,
+            );
+        }
+        self.flags.confirm()?;
+
+        let results = setup::all(&candidates, &destination, &package, &self.tag).await;
+        let mut nodes = Vec::new();
+        for (candidate, result) in candidates.iter().zip(results) {
+            match result {
+                Ok(()) => nodes.push(candidate),
+                Err(failure) => failures.push(named(&candidate.remote.login.host, failure)),
+            }
+        }
+        if let Some(first) = nodes.first() {
+            let secured = redundancy::ensure(&first.remote).await;
+            failures.extend(destination.save(&nodes, target).await.err());
+            failures.extend(secured.map(say).err());
+        }
+        combined("not all is done: remove the cause, and run the same command again", &failures)
+    }
+
+    fn plan(
+        &self,
+        remotes: Vec<Result<RemoteMachine, Failure>>,
+        destination: &Destination,
+        package: &Package,
+    ) -> (Vec<Candidate>, Vec<Failure>) {
+        let nodes =
+            destination.nodes.iter().filter_map(|node| Some((node.name.clone(), node.address.parse().ok()?))).collect();
+        let host_names = remotes.iter().flatten().map(|remote| remote.machine.host_name.clone()).collect();
+        let mut planner =
+            Planner { build: &package.build, network: self.network, nodes, host_names, planned: Vec::new() };
+        let (mut candidates, mut failures) = (Vec::new(), Vec::new());
+        for ((name, host), remote) in self.machines.iter().zip(remotes) {
+            let candidate = remote.and_then(|remote| {
+                let plan =
+                    destination.accepts(&remote.machine).and_then(|()| planner.plan(&remote.machine, name.as_ref()));
+                Ok(Candidate { remote, plan: plan.map_err(|why| Failure::new(Code::Refused, why))? })
+            });
+            match candidate {
+                Ok(candidate) => candidates.push(candidate),
+                Err(failure) => failures.push(named(host, failure)),
+            }
+        }
+        (candidates, failures)
+    }
+}
+
+fn show(candidates: &[Candidate], destination: &Destination) -> Result<(), Failure> {
+    destination.announce();
+    let mut rows = vec![["MACHINE", "NODE", "ADDRESS", "INSTALLS", "PLAN"].map(str::to_owned).to_vec()];
+    for (place, Candidate { remote, plan }) in candidates.iter().enumerate() {
+        let installs = Vec::from_iter(plan.installs.then_some("regrow").into_iter().chain(remote.machine.missing()));
+        let entry = match plan.entry {
+            Entry::New if place == 0 && destination.is_new() => "founds the cluster",
+            Entry::New => "joins",
+            Entry::Returning => "returns",
+            Entry::Member => "is a node already",
+        };
+        let installs = if installs.is_empty() { "-".to_owned() } else { installs.join(", ") };
+        rows.push(vec![
+            remote.login.host.to_string(),
+            plan.node.to_string(),
+            plan.address.to_string(),
+            installs,
+            entry.to_owned(),
+        ]);
+    }
+    print(&columns(&rows))?;
+    let added = candidates.iter().filter(|it| !destination.nodes.iter().any(|node| node.name == it.plan.node));
+    let is_hosted = destination.is_new() || destination.nodes.iter().any(|node| node.hosts_store);
+    if is_hosted && destination.nodes.len() + added.count() >= redundancy::MEMBERS {
+        print("Then the store is replicated on three nodes.\n")?;
+    }
+    let warn = |applies: fn(&Candidate) -> bool, text: &str| {
+        let nodes: Vec<&str> = candidates.iter().filter(|it| applies(it)).map(|it| it.plan.node.as_str()).collect();
+        if !nodes.is_empty() {
+            say(format!("Warning for {}: {text}", nodes.join(", ")));
+        }
+    };
+    warn(
+        |it| !it.remote.machine.programs.contains("systemd"),
+        "without systemd, nothing starts the agent after a reboot.",
+    );
+    warn(|it| is_public(it.plan.address), "instances listen on a public address. Use a firewall, or --network.");
+    Ok(())
+}
+
+fn parse_machine(text: &str) -> Result<(Option<Name>, SshHost), String> {
+    match text.split_once('=') {
+        Some((name, host)) => Ok((Some(Name::new(name).map_err(|error| error.to_string())?), host.parse()?)),
+        None => Ok((None, text.parse()?)),
+    }
+}

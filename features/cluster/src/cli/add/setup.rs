@@ -1,0 +1,139 @@
+//! Sets up the machines side by side. Each waits only for the first node of the cluster.
+
+use super::Candidate;
+use super::destination::Destination;
+use crate::api::wire::{CreatedToken, TOKENS, TokenRequest};
+use crate::cli::waiting::{not_yet, retry};
+use crate::client::package::Package;
+use crate::client::remote::AT_ONCE;
+use crate::client::scripts::{PACKAGES, SERVICE};
+use crate::decide::plan::Entry;
+use futures_util::future::join_all;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, say};
+use regrow_control::status::Status;
+use regrow_text::shell::quoted;
+use std::sync::OnceLock;
+use std::time::Duration;
+use tokio::sync::{Mutex, Semaphore};
+
+const TOKEN_SECONDS: u64 = 600;
+const CLUSTER_MAX: Duration = Duration::from_secs(30);
+
+struct Setup<'a> {
+    destination: &'a Destination,
+    package: &'a Package,
+    tags: &'a [String],
+    /// A client of the cluster, once it answers.
+    cluster: OnceLock<Client>,
+    /// Taken in the order of the machines, so that the next one founds the cluster if the first fails.
+    founding: Mutex<()>,
+}
+
+/// The result for each candidate.
+pub(super) async fn all(
+    candidates: &[Candidate],
+    destination: &Destination,
+    package: &Package,
+    tags: &[String],
+) -> Vec<Result<(), Failure>> {
+    let cluster = destination.client.clone().map(OnceLock::from).unwrap_or_default();
+    let setup = Setup { destination, package, tags, cluster, founding: Mutex::default() };
+    if setup.cluster.get().is_none() {
+        // All at once: a store may need several of them.
+        join_all(candidates.iter().filter(|it| it.plan.entry == Entry::Returning).map(|it| setup.restart(it))).await;
+    }
+    let places = Semaphore::new(AT_ONCE);
+    let one = async |candidate: &Candidate| {
+        let _place = places.acquire().await;
+        let result = setup.add(candidate).await;
+        progress(candidate, if result.is_ok() { "ready" } else { "failed" });
+        result
+    };
+    join_all(candidates.iter().map(&one)).await
+}
+
+impl Setup<'_> {
+    async fn restart(&self, candidate: &Candidate) {
+        progress(candidate, "starting the agent");
+        match candidate.remote.script(SERVICE, "start").await {
+            Ok(_) => _ = self.cluster.set(candidate.remote.client()),
+            Err(failure) => progress(candidate, &failure.message),
+        }
+    }
+
+    async fn add(&self, candidate: &Candidate) -> Result<(), Failure> {
+        let turn = async { Some(self.founding.lock().await).filter(|_| self.cluster.get().is_none()) };
+        let (turn, installed) = tokio::join!(biased; turn, self.install(candidate));
+        installed?;
+        match (self.cluster.get(), candidate.plan.entry) {
+            (_, Entry::Member) => {}
+            (Some(cluster), _) => self.join(candidate, cluster).await?,
+            (None, _) if self.destination.is_new() => self.found(candidate).await?,
+            (None, _) => return Err(Failure::new(Code::Unreachable, "no node of the cluster answers")),
+        }
+        self.destination.remember(candidate).await?;
+        drop(turn);
+        until_gossiping(&candidate.remote.client()).await
+    }
+
+    async fn install(&self, candidate: &Candidate) -> Result<(), Failure> {
+        let missing = candidate.remote.machine.missing();
+        if !missing.is_empty() {
+            progress(candidate, &format!("installing {}", missing.join(" and ")));
+            if let Err(failure) = candidate.remote.script(PACKAGES, "").await {
+                progress(candidate, &format!("warning: {failure}"));
+            }
+        }
+        if candidate.plan.installs {
+            progress(candidate, "installing regrow");
+            candidate.remote.install(self.package).await?;
+        }
+        Ok(())
+    }
+
+    async fn found(&self, candidate: &Candidate) -> Result<(), Failure> {
+        progress(candidate, "founding the cluster");
+        let result = candidate.remote.regrow(&format!("node init {}", self.flags(candidate)), "").await;
+        // A machine that may have keys now is the founder, even if its agent does not run: there must not be two clusters.
+        if result.is_ok() || !candidate.remote.inspect().await.is_ok_and(|machine| machine.authority.is_empty()) {
+            let _ = self.cluster.set(candidate.remote.client());
+        }
+        result.map(drop)
+    }
+
+    async fn join(&self, candidate: &Candidate, cluster: &Client) -> Result<(), Failure> {
+        progress(candidate, "joining");
+        let request = TokenRequest { seconds: TOKEN_SECONDS, uses: 1 };
+        let created: CreatedToken = retry(CLUSTER_MAX, async || cluster.post(TOKENS, &request).await).await?;
+        let result =
+            candidate.remote.regrow(&format!("node join --wait 1m {}", self.flags(candidate)), &created.token).await;
+        // Otherwise it expires.
+        let _ = cluster.post::<()>(&format!("{TOKENS}/{}/revoke", created.line.id), &()).await;
+        result.map(drop)
+    }
+
+    fn flags(&self, Candidate { plan, .. }: &Candidate) -> String {
+        let tags: String = self.tags.iter().map(|tag| format!(" --tag={}", quoted(tag))).collect();
+        format!("--node {} --address {}{tags}", plan.node, plan.address)
+    }
+}
+
+/// A node that reaches the store but no other node would be taken for a failed one.
+async fn until_gossiping(client: &Client) -> Result<(), Failure> {
+    let has_met = async || {
+        let status: Status = client.get("/api/status").await?;
+        // An agent without gossip refuses.
+        let Ok(alive) = client.get::<Vec<serde_json::Value>>("/api/members?status=alive").await else { return Ok(()) };
+        let first = status.nodes.iter().min_by_key(|node| node.since).map(|node| &node.name);
+        if first == status.node.as_ref() || alive.len() > 1 {
+            return Ok(());
+        }
+        Err(not_yet("the node reaches no other by gossip: open port 7946, TCP and UDP, between the nodes"))
+    };
+    retry(CLUSTER_MAX, has_met).await
+}
+
+fn progress(candidate: &Candidate, text: &str) {
+    say(format!("{}: {text}", candidate.plan.node));
+}

@@ -1,0 +1,231 @@
+//! `regrow node init` and `regrow node join`, which run on the new machine.
+
+use super::machines::parse_tag;
+use super::waiting::retry;
+use crate::api::wire::{Admission, JOIN, JoinRequest};
+use crate::client::handshake;
+use crate::client::local::LocalMachine;
+use crate::decide::settings::NodeSettings;
+use crate::decide::token::{MARK, Token, fingerprint};
+use clap::Args;
+use regrow_agent::config::node_name;
+use regrow_agent::gossip::source_address;
+use regrow_client::confirm::{ask_hidden, can_ask};
+use regrow_client::credentials::SYSTEM_DATA;
+use regrow_client::exit::{Code, Failure, say};
+use regrow_client::keys::{self, CA, CRL, CertificateRequest, Folder, GOSSIP, NODE, NODE_KEY, signing_request};
+use regrow_client::target::Target;
+use regrow_encryption::Key;
+use regrow_text::Secret;
+use std::io::Read;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const SYSTEM_CONFIG: &str = "/etc/regrow/agent.yaml";
+const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(365 * 86_400);
+
+/// Make this machine the first node of a new cluster
+///
+/// Creates the cluster's keys, writes the agent's settings, installs etcd and HAProxy,
+/// and starts the agent. Other machines then join by `regrow node token`. With ssh,
+/// `regrow node add` does all that for you.
+///
+/// Example:
+///   regrow node init --address 10.0.0.1
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub struct Init {
+    #[command(flatten)]
+    node: NodeFlags,
+}
+
+/// Make this machine a node, with a token from `regrow node token`
+///
+/// Creates this node's private key, gets its certificate and the cluster's keys, writes
+/// the agent's settings, installs etcd and HAProxy, and starts the agent. It can be
+/// repeated: on a node of the token's cluster it only makes sure that the agent runs.
+///
+/// Examples:
+///   regrow node join join.token
+///   REGROW_JOIN_TOKEN=rgwj_… regrow node join --tag zone=b
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub struct Join {
+    /// File with the token. Default: the variable REGROW_JOIN_TOKEN, else standard input
+    file: Option<PathBuf>,
+    /// Ask this agent instead of those that the token names
+    #[arg(long, value_name = "IP:PORT")]
+    via: Option<SocketAddr>,
+    /// How long to try while the cluster does not answer
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = humantime::parse_duration)]
+    wait: Duration,
+    #[command(flatten)]
+    node: NodeFlags,
+}
+
+#[derive(Args)]
+struct NodeFlags {
+    /// Name of this node. Default: the one in the settings, else the host's name
+    #[arg(long, value_name = "NAME")]
+    node: Option<String>,
+    /// IP address at which other nodes reach this one. Default: the one in the settings, else that of the route to them
+    #[arg(long, value_name = "IP")]
+    address: Option<IpAddr>,
+    /// Tag of this node, for placement; can be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_tag)]
+    tag: Vec<String>,
+    /// Only write keys and settings: install nothing, and start no agent
+    #[arg(long)]
+    no_service: bool,
+    /// With --no-service, the agent's settings file
+    #[arg(long, value_name = "FILE", default_value = SYSTEM_CONFIG, requires = "no_service")]
+    config: PathBuf,
+}
+
+impl Init {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        let machine = self.node.open(target)?;
+        let is_new = Folder::found(&machine.data).is_none();
+        if is_new {
+            machine.check_unused().await?;
+            let settings = self.node.settings(&machine, None)?;
+            let names = keys::names(settings.node.as_str(), &[settings.address.to_string()])?;
+            let subject = settings.node.to_string();
+            machine.discard_staged()?;
+            machine.staging.create()?;
+            keys::found(
+                &machine.staging,
+                &CertificateRequest { subject, role: None, names, lifetime: CERTIFICATE_LIFETIME },
+            )?;
+            let master_key = machine.master_keys().read().is_err().then(Key::generate);
+            machine.commit(&settings, master_key.as_slice()).await?;
+        }
+        finish(&machine, is_new).await?;
+        if is_new {
+            let (master, keys) = (machine.master_keys(), Folder::of(&machine.data));
+            say(format!("Keep a copy of {} and {} in a safe place.", master.source(), keys.path("ca.*").display()));
+        }
+        Ok(())
+    }
+}
+
+impl Join {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        let token = Token::parse(self.read_token().await?.expose()).map_err(Failure::usage)?;
+        let machine = self.node.open(target)?;
+        match Folder::found(&machine.data) {
+            None => machine.check_unused().await?,
+            Some(own) if fingerprint(&keys::certificates(&own.path(CA))?) == token.authority => {}
+            Some(_) => {
+                let hint = format!("to move it, remove it there, and move {} away", machine.data.display());
+                return Err(Failure::new(
+                    Code::Refused,
+                    format!("this machine is a node of another cluster than the token's\n  {hint}"),
+                ));
+            }
+        }
+        let admitted = retry(self.wait, async || self.ask_any(&token, &machine).await).await?;
+        let Some((settings, admission)) = admitted else { return finish(&machine, false).await };
+        machine.staging.write(NODE, &admission.certificate)?;
+        admission.gossip_key.iter().try_for_each(|key| machine.staging.write(GOSSIP, &format!("{key}\n")))?;
+        let master_keys: Vec<Key> = admission.master_keys.iter().filter_map(|text| Key::parse(text)).collect();
+        let settings =
+            NodeSettings { store: Some(admission.store.join(",")), shares_keys: admission.shares_keys, ..settings };
+        machine.commit(&settings, &master_keys).await?;
+        finish(&machine, true).await
+    }
+
+    async fn read_token(&self) -> Result<Secret, Failure> {
+        match (self.file.as_deref().filter(|file| *file != Path::new("-")), std::env::var("REGROW_JOIN_TOKEN")) {
+            (Some(file), _) if file.to_string_lossy().contains(MARK) => Err(Failure::usage(
+                "other users can see a command's arguments: give the token in a file, in REGROW_JOIN_TOKEN or on standard input",
+            )),
+            (Some(file), _) => Secret::read(file).map_err(Failure::usage),
+            (None, Ok(text)) if self.file.is_none() => Ok(Secret::new(text)),
+            (None, _) if can_ask() => ask_hidden("Join token").await,
+            (None, _) => {
+                let mut bytes = Vec::new();
+                std::io::stdin().take(Secret::BYTES_MAX).read_to_end(&mut bytes).map_err(Failure::usage)?;
+                Secret::decode(bytes).map_err(Failure::usage)
+            }
+        }
+    }
+
+    /// Asks one agent after the other. `None`: this machine is a node, and its certificate is not revoked.
+    async fn ask_any(
+        &self,
+        token: &Token,
+        machine: &LocalMachine,
+    ) -> Result<Option<(NodeSettings, Admission)>, Failure> {
+        let mut failures = Vec::new();
+        for agent in self.via.map_or_else(|| token.agents.clone(), |via| vec![via.to_string()]) {
+            match self.ask(token, &agent, machine).await {
+                Ok(admitted) => return Ok(admitted),
+                Err(failure) => failures.push(failure),
+            }
+        }
+        // A refusal says more than an agent that is down.
+        failures.sort_by_key(|failure| failure.code as u8);
+        failures.dedup();
+        let lines: Vec<&str> = failures.iter().filter_map(|failure| failure.message.lines().next()).collect();
+        Err(Failure::new(failures.first().map_or(Code::Usage, |first| first.code), lines.join("\n  ")))
+    }
+
+    async fn ask(
+        &self,
+        token: &Token,
+        agent: &str,
+        machine: &LocalMachine,
+    ) -> Result<Option<(NodeSettings, Admission)>, Failure> {
+        let client = handshake::connect(token, agent, &machine.staging).await;
+        if let Some(own) = Folder::found(&machine.data) {
+            // A node starts also while its cluster is down.
+            let (revoked, _) = keys::revoked_serials(&machine.staging.path(CRL))?;
+            let is_last = self.via.is_some() || token.agents.last().is_some_and(|last| last == agent);
+            if (client.is_ok() || is_last) && !revoked.contains(&own.certificate(NODE)?.1.raw_serial) {
+                return Ok(None);
+            }
+        }
+        let client = client?;
+        let settings = self.node.settings(machine, agent.to_socket_addrs().ok().and_then(|mut all| all.next()))?;
+        let request = JoinRequest {
+            token: token.to_text().expose().to_owned(),
+            node: settings.node.clone(),
+            address: settings.address,
+            signing_request: signing_request::create(&machine.staging, NODE_KEY)?,
+        };
+        Ok(Some((settings, client.post(JOIN, &request).await?)))
+    }
+}
+
+impl NodeFlags {
+    fn open(&self, target: &Target) -> Result<LocalMachine, Failure> {
+        let data = target.data.clone().unwrap_or_else(|| SYSTEM_DATA.into());
+        if !self.no_service && (data != Path::new(SYSTEM_DATA) || !rustix::process::geteuid().is_root()) {
+            return Err(Failure::usage(format!(
+                "the service needs root, and the data folder {SYSTEM_DATA}\n  to start the agent yourself, add --no-service"
+            )));
+        }
+        LocalMachine::open(data, self.config.clone(), !self.no_service)
+    }
+
+    /// The settings of a first node. `towards`: another node.
+    fn settings(&self, machine: &LocalMachine, towards: Option<SocketAddr>) -> Result<NodeSettings, Failure> {
+        let address = self.address.or(machine.flags.address).or_else(|| source_address(towards).ok());
+        let address = address
+            .ok_or_else(|| Failure::usage("this machine has no default route: give its address with --address IP"))?;
+        UdpSocket::bind((address, 0)).map_err(|_| {
+            Failure::usage(format!("{address} is no address of this machine: give one with --address IP"))
+        })?;
+        let node = node_name(self.node.as_deref().or(machine.flags.node.as_deref()))?;
+        Ok(NodeSettings { node, address, store: None, shares_keys: true, tags: self.tag.clone() })
+    }
+}
+
+async fn finish(machine: &LocalMachine, is_new: bool) -> Result<(), Failure> {
+    machine.start().await?;
+    let (_, certificate) = Folder::of(&machine.data).certificate(NODE)?;
+    say(format!("This machine is the node {} {}.", certificate.subject, if is_new { "now" } else { "already" }));
+    Ok(())
+}

@@ -1,0 +1,79 @@
+//! The flags that `node add` and `node upgrade` share.
+
+use crate::client::remote::{AT_ONCE, RemoteMachine};
+use clap::Args;
+use futures_util::StreamExt;
+use regrow_client::confirm::{can_ask, confirm};
+use regrow_client::exit::{Failure, say};
+use regrow_client::ssh::Ssh;
+use regrow_text::counted;
+use std::path::PathBuf;
+
+#[derive(Args)]
+pub(super) struct MachineFlags {
+    /// Install this .deb, .rpm, .tar.gz or program. Default: the running program
+    #[arg(long, value_name = "FILE")]
+    pub(super) package: Option<PathBuf>,
+    /// Check the machines and print the plan, without changing anything
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Do not ask on a terminal
+    #[arg(long, short)]
+    yes: bool,
+    /// Accept and save the ssh key of an unknown host. A changed key is always refused
+    #[arg(long)]
+    accept_new: bool,
+    /// Private key for ssh
+    #[arg(long, short, value_name = "FILE")]
+    identity: Option<PathBuf>,
+    /// Jump hosts, as for `ssh -J`
+    #[arg(long, short = 'J', value_name = "HOSTS")]
+    jump: Option<String>,
+    /// Configuration file for ssh, instead of your own
+    #[arg(long, value_name = "FILE")]
+    ssh_config: Option<PathBuf>,
+    /// Option for ssh, as for `ssh -o`; can be repeated
+    #[arg(long, short, value_name = "OPTION")]
+    option: Vec<String>,
+}
+
+impl MachineFlags {
+    /// Logs in to all machines and inspects them. The flags for ssh replace those that a login was saved with.
+    pub(super) async fn open(&self, logins: &[Ssh]) -> Vec<Result<RemoteMachine, Failure>> {
+        say(format!("Checking {}", counted(logins.len(), "machine")));
+        let given = self.ssh_arguments();
+        let open = |login: &Ssh| {
+            let arguments = if given.is_empty() { &login.arguments } else { &given }.clone();
+            RemoteMachine::open(Ssh { arguments, ..login.clone() }, self.accept_new)
+        };
+        futures_util::stream::iter(logins).map(open).buffered(AT_ONCE).collect().await
+    }
+
+    pub(super) fn confirm(&self) -> Result<(), Failure> {
+        if self.yes || !can_ask() { Ok(()) } else { confirm("Go ahead?") }
+    }
+
+    /// With absolute paths, because a context keeps them.
+    fn ssh_arguments(&self) -> Vec<String> {
+        let absolute = |path: &Option<PathBuf>| Some(std::path::absolute(path.as_ref()?).ok()?.display().to_string());
+        let flags = [("-i", absolute(&self.identity)), ("-J", self.jump.clone()), ("-F", absolute(&self.ssh_config))];
+        let flags = flags.into_iter().chain(self.option.iter().map(|option| ("-o", Some(option.clone()))));
+        flags.filter_map(|(flag, value)| Some([flag.to_owned(), value?])).flatten().collect()
+    }
+}
+
+/// The failure with the name of its machine in front.
+pub(super) fn named(machine: impl std::fmt::Display, failure: Failure) -> Failure {
+    Failure::new(failure.code, format!("{machine}: {failure}"))
+}
+
+/// One failure for several, with the exit code of the first.
+pub(super) fn combined(summary: &str, failures: &[Failure]) -> Result<(), Failure> {
+    let Some(first) = failures.first() else { return Ok(()) };
+    let lines: String = failures.iter().map(|failure| format!("\n{failure}").replace('\n', "\n  ")).collect();
+    Err(Failure::new(first.code, format!("{summary}{lines}")))
+}
+
+pub(super) fn parse_tag(text: &str) -> Result<String, &'static str> {
+    text.split_once('=').filter(|(name, _)| !name.is_empty()).map(|_| text.to_owned()).ok_or("write it as NAME=VALUE")
+}

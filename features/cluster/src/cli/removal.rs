@@ -1,0 +1,110 @@
+//! The part of `regrow node remove` and `regrow node drain` that concerns keys.
+
+use super::waiting::retry;
+use crate::api::wire::{EXPEL, Expelled, HOLDERS, RETIRE, Removal};
+use regrow_client::connection::Client;
+use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
+use regrow_client::exit::{Code, Failure, say};
+use regrow_client::target::Target;
+use regrow_model::Name;
+use std::time::Duration;
+
+const EXPEL_MAX: Duration = Duration::from_secs(30);
+
+/// The revocation of a node that is being removed.
+pub struct Expulsion {
+    removal: Removal,
+    /// Agents that still answer when the node has stopped.
+    others: Vec<Client>,
+    may_have_authority_key: bool,
+}
+
+impl Expulsion {
+    /// Called before the node stops, which then erases the authority's key. `None`: there is nothing to revoke it from.
+    pub async fn prepare(target: &Target, client: &Client, node: &Name) -> Result<Option<Expulsion>, Failure> {
+        let info = match client.get::<ClusterInfo>(CLUSTER_INFO).await {
+            Ok(info) if info.authority.is_empty() => return Ok(None),
+            Ok(info) => info,
+            Err(failure) if matches!(failure.code, Code::Unreachable | Code::TimedOut) => return Err(failure),
+            Err(_) => {
+                say_still_valid(node, "this agent is of an earlier release");
+                return Ok(None);
+            }
+        };
+        let urls = info.agents.iter().filter(|(name, _)| *name != node).map(|(_, urls)| Some(urls.http.clone()));
+        let others = match client {
+            _ if info.node != *node => vec![client.clone()],
+            _ if urls.clone().next().is_none() => Vec::new(),
+            Client::Context(_) => vec![client.clone()],
+            Client::Ssh(_) => {
+                return Err(Failure::usage(format!("{node} cannot revoke itself: give another node with --agent")));
+            }
+            Client::Unix(_) | Client::Tcp { .. } => {
+                urls.filter_map(|agent| Target { agent, ..target.clone() }.client().ok()).collect()
+            }
+        };
+        let removal = Removal { node: node.clone() };
+        let may_have_authority_key =
+            client.post::<bool>(RETIRE, &removal).await.map_or(info.shares_keys, |erased| !erased);
+        Ok(Some(Expulsion { removal, others, may_have_authority_key }))
+    }
+
+    /// Called when the node has left. Returns whether the cluster knows certificates of it.
+    pub async fn finish(self, target: &Target) -> Result<bool, Failure> {
+        let node = &self.removal.node;
+        let expelled = match retry(EXPEL_MAX, async || self.ask_any().await).await {
+            Ok(expelled) => expelled,
+            // Operators may remove nodes, and the authority's key may be kept off the nodes.
+            Err(Failure { code: Code::Refused | Code::NotFound, message }) => {
+                say_still_valid(node, &message);
+                return Ok(false);
+            }
+            Err(failure) => {
+                return Err(Failure::new(
+                    failure.code,
+                    format!("{node} is not revoked yet: {failure}\n  run the same command again"),
+                ));
+            }
+        };
+        if expelled.certificates == 0 {
+            return Ok(false);
+        }
+        say(format!("The certificate of {node} is revoked, and the other nodes change the gossip key."));
+        if !expelled.tokens.is_empty() {
+            say(format!("The tokens that it made are revoked: {}", expelled.tokens.join(", ")));
+        }
+        let keys = if self.may_have_authority_key { "secrets and the authority's key" } else { "secrets" };
+        say(format!("Its disk may still have {keys}: erase it, or replace those."));
+        if let Some(mut context) = target.context()? {
+            context.routes.agents.remove(node);
+            context.routes.logins.remove(node);
+            context.save()?;
+        }
+        Ok(true)
+    }
+
+    async fn ask_any(&self) -> Result<Expelled, Failure> {
+        let mut result = Err(Failure::new(Code::NotFound, "no other agent can be asked"));
+        for client in &self.others {
+            if result.is_err() {
+                result = client.post(EXPEL, &self.removal).await;
+            }
+        }
+        result
+    }
+}
+
+/// Warns if only this node has the authority's key.
+pub async fn say_if_only_holder(client: &Client, node: &Name) {
+    if client.get::<Vec<Name>>(HOLDERS).await.is_ok_and(|holders| holders == std::slice::from_ref(node)) {
+        say(format!(
+            "Only {node} has the authority's key (keys/ca.key). While it is down, no certificate is renewed and no node joins."
+        ));
+    }
+}
+
+fn say_still_valid(node: &Name, why: &str) {
+    say(format!(
+        "Warning: the certificate of {node} is not revoked: {why}\n  where keys/ca.key is, run: regrow key revoke {node}"
+    ));
+}

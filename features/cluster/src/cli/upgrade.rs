@@ -1,0 +1,204 @@
+use super::machines::{MachineFlags, combined, named};
+use super::waiting::{not_yet, retry};
+use crate::client::package::Package;
+use crate::client::remote::RemoteMachine;
+use crate::client::scripts::SERVICE;
+use crate::decide::machine::AgentState;
+use clap::Args;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, old, print, say};
+use regrow_client::ssh::{Ssh, SshHost};
+use regrow_client::target::Target;
+use regrow_control::status::{NodeStatus, Status};
+use regrow_model::Name;
+use regrow_model::run::Run;
+use regrow_text::{columns, counted};
+use std::time::Duration;
+
+/// Holds a node's worker for 20 s, and answers whether its last run has ended.
+const HOLD: &str = "/api/worker/hold";
+const HOLD_EVERY: Duration = Duration::from_secs(5);
+const BACK_MAX: Duration = Duration::from_secs(60);
+
+/// Install a new version on one node after the other, over ssh
+///
+/// Instances keep running. A node takes no new jobs, and is upgraded when its running
+/// ones have ended. The command stops at the first node that does not come back. Run it
+/// again to continue: nodes that have the version are left alone.
+///
+/// Examples:
+///   regrow node upgrade
+///   regrow node upgrade n1 --package regrow_0.3.0_amd64.deb
+///   regrow node upgrade admin@10.0.0.4 admin@10.0.0.5
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub struct Upgrade {
+    /// Nodes, by name or as [USER@]HOST[:PORT]. Default: all, except the machines of groups
+    #[arg(value_name = "NODE")]
+    nodes: Vec<SshHost>,
+    /// The ssh user for nodes that were not added from this machine
+    #[arg(long, value_name = "NAME", default_value = "root")]
+    user: String,
+    /// How long to wait for the running jobs of each node
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = humantime::parse_duration)]
+    wait: Duration,
+    #[command(flatten)]
+    flags: MachineFlags,
+}
+
+impl Upgrade {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        let (package, cluster) = (Package::open(self.flags.package.as_deref())?, target.client()?);
+        let status = current(&cluster).await?;
+        target.context()?.iter().for_each(|context| context.announce());
+        let logins = self.logins(target, &status)?;
+        let (mut nodes, mut failures) = (Vec::new(), Vec::new());
+        for (login, remote) in logins.iter().zip(self.flags.open(&logins).await) {
+            match remote.and_then(|remote| Ok((check(&remote, &status, &package, target)?, remote))) {
+                Ok(node) => nodes.push(node),
+                Err(failure) => failures.push(named(&login.host, failure)),
+            }
+        }
+        combined("nothing was changed; to upgrade only the other nodes, name them", &failures)?;
+        // A version that does not start costs least on a node without the store.
+        nodes.sort_by_key(|(node, _)| (node.hosts_store, &node.name));
+        nodes.dedup_by_key(|(node, _)| &node.name);
+
+        let is_done = |it: &RemoteMachine| {
+            it.machine.agent == AgentState::Current && it.machine.digests.contains(&package.build.sha256)
+        };
+        let mut rows = vec![["NODE", "MACHINE", "VERSION", "PLAN"].map(str::to_owned).to_vec()];
+        rows.extend(nodes.iter().map(|(node, it)| {
+            let plan = if is_done(it) { "has this version" } else { "is upgraded" };
+            vec![
+                node.name.to_string(),
+                it.login.host.to_string(),
+                it.machine.version.clone().unwrap_or_default(),
+                plan.to_owned(),
+            ]
+        }));
+        print(&columns(&rows))?;
+        for member in status.members.iter().filter(|it| matches!(&*it.state, "failed" | "dead")) {
+            say(format!("Warning: node {} has failed. Upgrade it when it is back.", member.name));
+        }
+        nodes.retain(|(_, remote)| !is_done(remote));
+        if self.flags.dry_run || nodes.is_empty() {
+            return Ok(());
+        }
+        self.flags.confirm()?;
+        for (done, (node, remote)) in nodes.iter().enumerate() {
+            self.upgrade(node, remote, &package, &cluster).await.map_err(|failure| {
+                named(
+                    format!(
+                        "the upgrade has stopped after {done} of {}, at {}",
+                        counted(nodes.len(), "node"),
+                        node.name
+                    ),
+                    failure,
+                )
+            })?;
+        }
+        say(format!("Upgraded {}.", counted(nodes.len(), "node")));
+        Ok(())
+    }
+
+    fn logins(&self, target: &Target, status: &Status) -> Result<Vec<Ssh>, Failure> {
+        let saved = target.context()?.map(|context| context.routes.logins).unwrap_or_default();
+        let login = |node: &NodeStatus| match saved.get(&node.name) {
+            Some(login) => Ok(login.clone()),
+            None => format!("{}@{}", self.user, node.address).parse().map(Ssh::new).map_err(Failure::usage),
+        };
+        if self.nodes.is_empty() {
+            let is_of_group =
+                |name: &Name| status.machine_groups.iter().flat_map(|it| &it.machines).any(|it| it.name == *name);
+            return status.nodes.iter().filter(|node| !is_of_group(&node.name)).map(login).collect();
+        }
+        let by_name = |host: &SshHost| status.nodes.iter().find(|node| node.name.as_str() == host.to_string());
+        self.nodes.iter().map(|host| by_name(host).map_or_else(|| Ok(Ssh::new(host.clone())), login)).collect()
+    }
+
+    async fn upgrade(
+        &self,
+        node: &NodeStatus,
+        remote: &RemoteMachine,
+        package: &Package,
+        cluster: &Client,
+    ) -> Result<(), Failure> {
+        let (name, agent) = (&node.name, remote.client());
+        // Earlier releases cannot hold their worker.
+        let can_hold = agent.post::<bool>(HOLD, &()).await.is_ok();
+        let idle = async || {
+            let is_idle = if can_hold { agent.post(HOLD, &()).await? } else { !runs_jobs(cluster, name).await? };
+            is_idle
+                .then_some(())
+                .ok_or_else(|| not_yet(format!("jobs still run on {name}; `regrow job runs` lists them")))
+        };
+        retry(self.wait, idle).await?;
+        if !remote.machine.digests.contains(&package.build.sha256) {
+            say(format!("{name}: installing regrow"));
+            tokio::select! {
+                installed = remote.install(package) => installed?,
+                never = keep_holding(&agent), if can_hold => match never {},
+            }
+        }
+        say(format!("{name}: restarting the agent"));
+        remote.script(SERVICE, "upgrade").await?;
+        let is_back = async || {
+            let status = current(cluster).await?;
+            let is_new = status.nodes.iter().any(|it| it.name == *name && it.since != node.since);
+            let is_alive = status.members.iter().all(|it| it.name != *name || it.state == "alive");
+            (is_new && is_alive).then_some(()).ok_or_else(|| not_yet(format!("the other nodes do not see {name}")))
+        };
+        retry(BACK_MAX, is_back).await?;
+        say(format!("{name}: ready"));
+        Ok(())
+    }
+}
+
+/// The node that a machine is, if it can be upgraded.
+fn check<'a>(
+    remote: &RemoteMachine,
+    status: &'a Status,
+    package: &Package,
+    target: &Target,
+) -> Result<&'a NodeStatus, Failure> {
+    let (machine, refuse) = (&remote.machine, |why: &str| Failure::new(Code::Refused, why));
+    let is_trusted = target.context()?.is_none_or(|context| context.trusts(&machine.authority));
+    let is_it = |node: &&NodeStatus| {
+        machine.node.as_ref().is_none_or(|name| *name == node.name)
+            && machine.addresses.iter().any(|ip| ip.to_string() == node.address)
+    };
+    let node = status
+        .nodes
+        .iter()
+        .find(is_it)
+        .filter(|_| is_trusted)
+        .ok_or_else(|| refuse("it is no running node of this cluster"))?;
+    match machine.agent {
+        AgentState::Current | AgentState::Outdated => {}
+        AgentState::Stopped => return Err(refuse("no agent runs in /var/lib/regrow: `regrow node add` starts it")),
+        AgentState::Unmanaged => {
+            return Err(refuse("its agent was started neither as regrow.service nor by `regrow node add`"));
+        }
+    }
+    let misfit = package.build.misfit(machine).filter(|_| !machine.digests.contains(&package.build.sha256));
+    misfit.map_or(Ok(node), |why| Err(refuse(&why)))
+}
+
+async fn current(cluster: &Client) -> Result<Status, Failure> {
+    let status: Status = cluster.get("/api/status").await?;
+    status.store_outage.clone().map_or(Ok(status), |outage| Err(old(&outage.reason)))
+}
+
+/// The id of a worker is its node, a dash and a random part.
+async fn runs_jobs(cluster: &Client, node: &Name) -> Result<bool, Failure> {
+    let runs: Vec<Run> = cluster.get("/api/runs?state=running&ended=false&limit=10000").await?;
+    Ok(runs.iter().filter_map(|run| run.worker.as_ref()?.rsplit_once('-')).any(|(at, _)| at == node.as_str()))
+}
+
+async fn keep_holding(agent: &Client) -> std::convert::Infallible {
+    loop {
+        tokio::time::sleep(HOLD_EVERY).await;
+        let _ = agent.post::<bool>(HOLD, &()).await;
+    }
+}

@@ -1,0 +1,47 @@
+//! The new machine's side of joining. It sends its token only to a server of the authority that the token pins.
+
+use crate::api::wire::{AUTHORITY, PublicAuthority};
+use crate::decide::token::{Token, fingerprint};
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure};
+use regrow_client::keys::{CA, CRL, Folder, parse_certificates, pem};
+use regrow_http::tls::{Tls, Trust};
+use regrow_node::http::{ReadMode, Request, send};
+use std::time::Duration;
+
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+/// The revocation list can have 1 MiB.
+const ANSWER_BYTES_MAX: usize = 2 << 20;
+
+/// Saves the public files of the token's authority in `folder`, and returns a client that trusts only this authority.
+pub(crate) async fn connect(token: &Token, address: &str, folder: &Folder) -> Result<Client, Failure> {
+    let offered = tokio::time::timeout(ANSWER_MAX, unverified(address)).await;
+    let offered = offered.unwrap_or_else(|_| Err("no answer; is a firewall in the way?".to_owned()));
+    let offered = offered.map_err(|why| Failure::new(Code::Unreachable, format!("cannot reach {address}: {why}")))?;
+    let authorities = parse_certificates(&offered.certificates);
+    if fingerprint(&authorities) != token.authority {
+        let why = format!("the join token is of another cluster than the agent at {address}, so it was not sent there");
+        return Err(Failure::new(Code::Refused, why));
+    }
+    folder.write(CA, &authorities.iter().map(|der| pem("CERTIFICATE", der)).collect::<String>())?;
+    let tls = regrow_store::tls::Tls { ca: Some(folder.path(CA)), cert: None, key: None };
+    let client = Client::Tcp { address: address.to_owned(), tls: Some(tls), token: None };
+    let verified: PublicAuthority = client.get(AUTHORITY).await?;
+    verified.revocations.iter().try_for_each(|list| folder.write(CRL, list))?;
+    Ok(client)
+}
+
+async fn unverified(address: &str) -> Result<PublicAuthority, String> {
+    let target = &regrow_http::Target::url(&format!("https://{address}{AUTHORITY}"))?;
+    let request = Request {
+        target,
+        method: "GET",
+        headers: Vec::new(),
+        body: &[],
+        tls: Tls::new(Trust::Any),
+        mode: ReadMode::Whole,
+    };
+    let response = send(request, ANSWER_BYTES_MAX).await?;
+    serde_json::from_slice(&response.body)
+        .map_err(|_| format!("it answers {}; is it an earlier release?", response.code))
+}

@@ -1,0 +1,8 @@
+//! Other agents, other machines, and this machine while it becomes a node.
+
+pub(crate) mod agents;
+pub(crate) mod handshake;
+pub(crate) mod local;
+pub(crate) mod package;
+pub(crate) mod remote;
+pub(crate) mod scripts;

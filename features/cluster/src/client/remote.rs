@@ -1,0 +1,137 @@
+//! A machine that is set up over ssh. All steps share one connection.
+
+use super::package::Package;
+use super::scripts;
+use crate::decide::machine::Machine;
+use crate::decide::plan::Format;
+use regrow_client::confirm::{ask_hidden, can_ask};
+use regrow_client::connection::Client;
+use regrow_client::credentials::SYSTEM_DATA;
+use regrow_client::exit::{Code, Failure};
+use regrow_client::keys::{certificate_info, now, parse_certificates};
+use regrow_client::ssh::{LoginError, Ssh};
+use std::process::Stdio;
+use std::time::Duration;
+use tempfile::TempDir;
+use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+
+/// Machines that are worked on at a time: fewer than the ten logins at once that a jump host takes by default.
+pub(crate) const AT_ONCE: usize = 8;
+const INSPECTION_MAX: Duration = Duration::from_secs(60);
+const STEP_MAX: Duration = Duration::from_secs(20 * 60);
+const OUTPUT_BYTES_MAX: u64 = 4 << 20;
+
+/// Only one machine at a time asks the user something.
+static TERMINAL: Mutex<()> = Mutex::const_new(());
+
+pub(crate) struct RemoteMachine {
+    /// The login as the user gave it.
+    pub(crate) login: Ssh,
+    /// Its state before any step.
+    pub(crate) machine: Machine,
+    shared: Ssh,
+    _socket_folder: TempDir,
+}
+
+impl RemoteMachine {
+    /// Logs in and inspects the machine. On a terminal, `ssh` and `sudo` may ask.
+    pub(crate) async fn open(login: Ssh, accepts_new_key: bool) -> Result<RemoteMachine, Failure> {
+        // The path of a socket must be short.
+        let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
+        let folder = tempfile::Builder::new()
+            .prefix("regrow-")
+            .permissions(private)
+            .tempdir_in("/tmp")
+            .map_err(Failure::failed)?;
+        let socket = format!("ControlPath={}/ssh", folder.path().display());
+        let options = [&socket, "ControlMaster=auto", "ControlPersist=10m"].into_iter();
+        let options = options.chain(accepts_new_key.then_some("StrictHostKeyChecking=accept-new"));
+        let asking = options.fold(login.clone(), Ssh::with_option);
+        let shared = asking.clone().with_option("BatchMode=yes");
+        let mut remote = RemoteMachine { login, machine: Machine::default(), shared, _socket_folder: folder };
+        remote.log_in(&asking).await?;
+        remote.machine = remote.inspect().await?;
+        Ok(remote)
+    }
+
+    pub(crate) async fn inspect(&self) -> Result<Machine, Failure> {
+        let asked = now();
+        let report =
+            timeout(INSPECTION_MAX, self.script(scripts::INSPECT, "")).await.map_err(|_| late(INSPECTION_MAX))??;
+        let mut machine = Machine::parse(&report, asked, now());
+        let certificate = parse_certificates(&machine.certificate).first().map(certificate_info).transpose()?;
+        machine.node = certificate.and_then(|info| info.subject.parse().ok());
+        Ok(machine)
+    }
+
+    pub(crate) async fn install(&self, package: &Package) -> Result<(), Failure> {
+        let format = match package.build.format {
+            Format::Program => "program",
+            Format::Deb => "deb",
+            Format::Rpm => "rpm",
+            Format::Tar => "tar",
+        };
+        let script = scripts::with_arguments(scripts::INSTALL, &format!("{format} {}", package.build.sha256));
+        self.run(&script, tokio::fs::File::open(&package.path).await.map_err(Failure::failed)?).await.map(drop)
+    }
+
+    pub(crate) async fn script(&self, script: &str, arguments: &str) -> Result<String, Failure> {
+        self.run(&scripts::with_arguments(script, arguments), tokio::io::empty()).await
+    }
+
+    /// Runs a command of Regrow there. `arguments` are words of `sh`.
+    pub(crate) async fn regrow(&self, arguments: &str, input: &str) -> Result<String, Failure> {
+        let unset = "unset REGROW_AGENT REGROW_CONTEXT REGROW_JOIN_TOKEN";
+        self.run(&format!("{unset}; exec regrow --data {SYSTEM_DATA} {arguments}"), input.as_bytes()).await
+    }
+
+    /// A client of its agent.
+    pub(crate) fn client(&self) -> Client {
+        Client::over_ssh(self.shared.clone())
+    }
+
+    async fn log_in(&mut self, asking: &Ssh) -> Result<(), Failure> {
+        let mut result =
+            timeout(INSPECTION_MAX, self.shared.start("")).await.map_err(|_| late(INSPECTION_MAX))?.map(drop);
+        if can_ask() && matches!(result, Err(LoginError::Untrusted(_) | LoginError::Sudo(_))) {
+            let _terminal = TERMINAL.lock().await;
+            result = asking.start("").await.map(drop);
+            if matches!(&result, Err(LoginError::Sudo(why)) if why.contains("is required")) {
+                self.shared.sudo_password =
+                    Some(ask_hidden(&format!("Password for sudo on {}", self.login.host)).await?);
+                result = self.shared.start("").await.map(drop);
+            }
+        }
+        Ok(result?)
+    }
+
+    async fn run(&self, script: &str, input: impl AsyncRead + Unpin) -> Result<String, Failure> {
+        let step = async {
+            let (remote, mut pipe, output) = self.shared.start(script).await?;
+            let mut input = tokio::io::BufReader::with_capacity(1 << 20, input);
+            let mut printed = Vec::new();
+            // A script that ends early closes both pipes, and its own message says why.
+            let _ = tokio::join!(async move { tokio::io::copy_buf(&mut input, &mut pipe).await }, async {
+                output.take(OUTPUT_BYTES_MAX).read_to_end(&mut printed).await
+            });
+            remote.finish().await.map(|()| String::from_utf8_lossy(&printed).into_owned())
+        };
+        timeout(STEP_MAX, step).await.map_err(|_| late(STEP_MAX))?
+    }
+}
+
+impl Drop for RemoteMachine {
+    fn drop(&mut self) {
+        self.shared.arguments.push("-Oexit".to_owned());
+        let _ = self.shared.command().into_std().stdin(Stdio::null()).stderr(Stdio::null()).status();
+    }
+}
+
+fn late(limit: Duration) -> Failure {
+    Failure::new(
+        Code::TimedOut,
+        format!("the machine has not finished a step within {}", humantime::format_duration(limit)),
+    )
+}

@@ -1,0 +1,59 @@
+# shellcheck shell=sh disable=SC2034
+# The paths and functions of all scripts here. It takes the place of their line that reads it.
+set -eu
+umask 022
+export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin
+data=/var/lib/regrow
+unpackaged=/usr/local/bin/regrow
+unit=/usr/local/lib/systemd/system/regrow.service
+# Has the previous program, and the digests of the last package and of its program.
+notes=/usr/local/lib/regrow
+program=/usr/bin/regrow
+[ ! -e $unpackaged ] || program=$unpackaged
+program=${REGROW_SERVICE_PROGRAM:-$program}
+
+has() { command -v "$1" >/dev/null; }
+has_systemd() { [ -d /run/systemd/system ]; }
+digest() { sha256sum <"$1" | cut -c -64; }
+is_in_use() { [ -e $data/agent.id ] && ! flock -ns $data/agent.id true; }
+
+fail() {
+    printf '%s\n' "$@" >&2
+    exit 1
+}
+
+# Prints nothing if no agent runs that these scripts can stop.
+agent_pid() {
+    if has_systemd; then
+        systemctl show -p MainPID regrow | sed 's/.*=//; /^0$/d'
+    elif [ -s $data/agent.pid ] && is_in_use && grep -qsa 'agent.--data' "/proc/$(cat $data/agent.pid)/cmdline"; then
+        cat $data/agent.pid
+    fi
+}
+
+# The script of an interrupted command may still run.
+take_turn() {
+    mkdir -p $notes
+    exec 9>$notes/lock
+    flock 9
+}
+
+# The output goes to a file, so that a lost connection does not end a package manager half way.
+logged() { # COMMAND…
+    "$@" </dev/null >$notes/log 2>&1 9>&-
+}
+
+# A new machine often installs its own updates first, and holds the locks.
+apt() { # ARGUMENT…
+    for _ in $(seq 100); do
+        logged apt-get -q -y --no-install-recommends -o Dpkg::Options::=--force-confold "$@" && return
+        if grep -q 'dpkg was interrupted' $notes/log; then
+            logged dpkg --force-confold --configure -a || return
+        else
+            grep -q 'Could not get lock' $notes/log || return
+            sleep 3
+        fi
+    done
+    return 1
+}

@@ -1,0 +1,31 @@
+#!/bin/sh
+# Installs etcd and HAProxy from the packages of the system, if they are missing.
+# shellcheck source=features/cluster/src/client/scripts/lib.sh
+. ./lib.sh
+take_turn
+
+install() { # PROGRAM DEBIAN-PACKAGE
+    if has apt-get; then
+        # Debian would start the server at once, and etcd's takes the agent's port.
+        if has_systemd; then systemctl --quiet mask "$1"; fi
+        apt install "$2" || { apt update || true; apt install "$2"; }
+    elif has dnf; then
+        logged dnf -y install "$1"
+    elif has zypper; then
+        logged zypper --non-interactive install "$1"
+    else
+        echo "there is no apt-get, dnf or zypper" >$notes/log
+        return 1
+    fi
+}
+
+status=0
+for pair in etcd:etcd-server haproxy:haproxy; do
+    name=${pair%:*}
+    ! has "$name" || continue
+    echo "Installing $name"
+    install "$name" "${pair#*:}" && continue
+    echo "cannot install $name, so install it yourself: $(tail -n 1 $notes/log)" >&2
+    status=1
+done
+exit $status

@@ -1,0 +1,91 @@
+//! The state of a machine, as `inspect.sh` reports it: a name and a value on each line.
+
+use regrow_model::Name;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Machine {
+    /// `uname -s` and `uname -m`.
+    pub(crate) system: String,
+    pub(crate) architecture: String,
+    pub(crate) host_name: String,
+    /// Seconds by which its clock is certainly ahead; below zero: behind.
+    pub(crate) clock_ahead: i64,
+    pub(crate) free_mib: Option<u64>,
+    /// The one that ssh has connected to comes first.
+    pub(crate) addresses: Vec<IpAddr>,
+    /// Ports on which another program than its agent listens.
+    pub(crate) taken_ports: BTreeSet<u16>,
+    /// Those of `etcd`, `haproxy`, `dpkg`, `rpm` and `systemd` that it has.
+    pub(crate) programs: BTreeSet<String>,
+    /// `regrow --version`, if Regrow is installed.
+    pub(crate) version: Option<String>,
+    pub(crate) is_packaged: bool,
+    pub(crate) can_join: bool,
+    /// The SHA-256 of the program, and of the package that it came from.
+    pub(crate) digests: Vec<String>,
+    pub(crate) agent: AgentState,
+    pub(crate) has_instances: bool,
+    /// Its `ca.pem` and `node.pem`; empty without keys.
+    pub(crate) authority: String,
+    pub(crate) certificate: String,
+    /// The name in that certificate.
+    pub(crate) node: Option<Name>,
+}
+
+/// The agent that systemd or `service.sh` runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum AgentState {
+    #[default]
+    Stopped,
+    /// It runs the installed program.
+    Current,
+    /// Its program was replaced since it started.
+    Outdated,
+    /// Something else has started an agent.
+    Unmanaged,
+}
+
+impl Machine {
+    /// `asked` and `answered`: the local time before and after the report, in seconds since 1970.
+    pub(crate) fn parse(report: &str, asked: i64, answered: i64) -> Machine {
+        let all =
+            |name: &'static str| report.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix(' '));
+        let one = |name| all(name).next().unwrap_or_default().replace(char::is_control, "");
+        let text = |name| all(name).map(|line| format!("{line}\n")).collect();
+        let own_ports: Vec<u16> = all("own-port").filter_map(|port| port.parse().ok()).collect();
+        let ports = all("port").filter_map(|port| u16::from_str_radix(port, 16).ok());
+        let addresses = all("address").filter_map(|ip| ip.parse().ok()).map(|ip: IpAddr| ip.to_canonical());
+        let time: i64 = one("time").parse().unwrap_or(asked);
+        Machine {
+            system: one("system"),
+            architecture: one("architecture"),
+            host_name: one("host-name"),
+            clock_ahead: time.saturating_sub(time.clamp(asked, answered.max(asked))),
+            free_mib: one("free-kib").parse().ok().map(|kib: u64| kib >> 10),
+            addresses: addresses.filter(|ip| !ip.is_loopback()).collect(),
+            taken_ports: ports.filter(|port| !own_ports.contains(port)).collect(),
+            programs: all("has").map(str::to_owned).collect(),
+            version: one("version").strip_prefix("regrow ").map(str::to_owned),
+            is_packaged: one("packaged") == "yes",
+            can_join: one("can-join") == "yes",
+            digests: all("digest").map(str::to_owned).collect(),
+            agent: match one("agent").as_str() {
+                "current" => AgentState::Current,
+                "outdated" => AgentState::Outdated,
+                "unmanaged" => AgentState::Unmanaged,
+                _ => AgentState::Stopped,
+            },
+            has_instances: one("instances") == "yes",
+            authority: text("authority"),
+            certificate: text("certificate"),
+            node: None,
+        }
+    }
+
+    /// The programs that a node needs and this machine lacks.
+    pub(crate) fn missing(&self) -> Vec<&'static str> {
+        ["etcd", "haproxy"].into_iter().filter(|name| !self.programs.contains(*name)).collect()
+    }
+}

@@ -1,0 +1,8 @@
+//! The decisions about joining, as pure functions.
+
+pub(crate) mod admission;
+pub(crate) mod holders;
+pub(crate) mod machine;
+pub(crate) mod plan;
+pub(crate) mod settings;
+pub(crate) mod token;

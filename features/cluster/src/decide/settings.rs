@@ -1,0 +1,77 @@
+//! Writes a new node's settings into the text of `agent.yaml`.
+
+use regrow_model::Name;
+use serde_json::{Map, Value, json};
+use std::net::IpAddr;
+
+/// The settings that depend on the node and its cluster.
+pub(crate) struct NodeSettings {
+    pub(crate) node: Name,
+    pub(crate) address: IpAddr,
+    /// `None`: this node hosts the store.
+    pub(crate) store: Option<String>,
+    pub(crate) shares_keys: bool,
+    pub(crate) tags: Vec<String>,
+}
+
+impl NodeSettings {
+    /// The file's new text. Its other settings stay, also listeners that it names, and its comments if it has a key on each line.
+    pub(crate) fn merged_into(&self, old: &str) -> Result<String, String> {
+        let before = parse(old)?;
+        let mut wanted = before.clone();
+        wanted.retain(|key, _| key != "server" && key != "store");
+        let own = [("node", json!(self.node)), ("address", json!(self.address))].into_iter();
+        let own = own.chain(self.store.iter().map(|urls| ("store", json!(urls))));
+        let own = own.chain((!self.tags.is_empty()).then(|| ("tag", json!(self.tags))));
+        wanted.extend(own.map(|(key, value)| (key.to_owned(), value)));
+        let any = |port: u16| json!(format!("{}:{port}", if self.address.is_ipv6() { "[::]" } else { "0.0.0.0" }));
+        let defaults = [
+            ("http", any(8500)),
+            ("etcd", any(2379)),
+            ("gossip", any(7946)),
+            ("share-keys", json!(self.shares_keys)),
+            // Otherwise only the first node would run jobs.
+            ("jobs", json!(8)),
+        ];
+        for (key, value) in defaults {
+            if wanted.get(key).is_none_or(Value::is_null) {
+                wanted.insert(key.to_owned(), value);
+            }
+        }
+        let is_changed = |key: &str| before.get(key) != wanted.get(key);
+        let line = |(key, value): (&String, &Value)| format!("{key}: {value}\n");
+        let kept = old.lines().filter(|line| !line.split_once(':').is_some_and(|(key, _)| is_changed(key)));
+        let added = wanted.iter().filter(|(key, _)| is_changed(key)).map(line);
+        let edited: String = kept.map(|line| format!("{line}\n")).chain(added).collect();
+        Ok(if parse(&edited).as_ref() == Ok(&wanted) { edited } else { wanted.iter().map(line).collect() })
+    }
+}
+
+/// `off` is the value of a listener, and no boolean.
+fn parse(text: &str) -> Result<Map<String, Value>, String> {
+    let parsed = serde_saphyr::from_str_with_options(text, serde_saphyr::options! { strict_booleans: true });
+    parsed.map(Option::unwrap_or_default).map_err(|error| error.without_snippet().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn merged(old: &str) -> String {
+        let (node, store) = ("n2".parse().expect("a name"), Some("https://10.0.0.1:2379".to_owned()));
+        let settings = NodeSettings { node, address: [10, 0, 0, 2].into(), store, shares_keys: true, tags: Vec::new() };
+        let new = settings.merged_into(old).expect(old);
+        assert_eq!(settings.merged_into(&new).as_ref(), Ok(&new), "a second time changes nothing");
+        assert_eq!(parse(&new).expect("YAML")["node"], "n2");
+        new
+    }
+
+    #[test]
+    fn the_settings_of_people_stay() {
+        let packaged = include_str!("../../../../packaging/agent.yaml");
+        assert!(merged(packaged).starts_with(packaged) && merged("").contains("http: \"0.0.0.0:8500\""));
+        let edited = merged("# ours\r\nnode: old\r\nserver: true\r\netcd: off\r\nhttp:\r\ntag:\r\n  - a=b");
+        assert!(edited.starts_with("# ours\netcd: off\ntag:\n  - a=b\n") && !edited.contains("server"), "{edited}");
+        assert!(merged("{etcd: off, jobs: 0}").starts_with("etcd: \"off\"\njobs: 0\n"));
+    }
+}

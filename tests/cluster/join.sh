@@ -1,0 +1,89 @@
+#!/bin/bash
+# Machines join by token, and wrong tokens change nothing. Keys reach the nodes that need them and nobody else. A removed node
+# is out for good, until it joins again.
+# shellcheck source=tests/cluster/lib.sh
+. "$REPOSITORY/tests/cluster/lib.sh"
+
+for host in 1 2 3 4; do echo "master-key: $PWD/n$host.key" >n$host.yaml; done
+set_up() { # HOST init|join FLAG…
+    at "$1" node "${@:2}" --no-service --config "n$1.yaml" --node "${NAME:-n$1}"
+}
+run() { agent "$1" --config "n$1.yaml"; }
+for host in 1 4; do set_up $host init --address 10.77.0.$host && run $host; done
+at 4 node token >foreign
+regrow node token --expires 1s >expired
+regrow node token >once
+
+has 'token is of another cluster' exits 3 set_up 2 join foreign --via 10.77.0.1:8500
+has 'node of another cluster' exits 3 set_up 4 join once
+has 'damaged or cut short' exits 2 set_up 2 join <(head -c 100 once)
+has 'give the token in a file' exits 2 set_up 2 join "$(<once)"
+NAME=n1 has 'another machine has the name n1' exits 3 set_up 2 join once
+soon is 1 eval 'regrow node token --list --json | jq length'
+has 'token has expired' exits 3 set_up 2 join expired
+exits 1 test -e n2/keys
+
+echo "--- a join that fails after the token was used, and a machine with data"
+agent 2
+has 'an agent runs here' exits 3 set_up 2 join once
+at 2 kv put mine 1
+has 'in use on this machine' exits 3 set_up 2 join once
+at 2 kv del mine
+stop TERM n2
+has 'node n2 now' set_up 2 join once
+has 'node n2 already' set_up 2 join <once
+run 2
+has 'used already' exits 3 set_up 3 join once
+regrow node token --uses 2 >twice
+REGROW_JOIN_TOKEN=$(<twice) set_up 3 join
+run 3
+regrow store replicate
+stop TERM n4
+rm -r n4 n4.key
+set_up 4 join twice
+run 4
+
+echo "--- keys"
+for host in 2 3; do soon cmp n1/keys/ca.key n$host/keys/ca.key; done
+regrow token create boss --role admin >boss
+regrow token create ops --role operator >ops
+post() { curl -sS --cacert n1/keys/ca.pem --json null "https://10.77.0.1:8500/api/cluster/$1" "${@:2}"; }
+for keys in master authority; do has 'only to nodes' post keys/$keys -H "token: $(<boss)"; done
+has 'only the nodes of the store' post keys/authority --cert n4/keys/node.pem --key n4/keys/node.key
+has 'denied' post join-tokens -H "token: $(<ops)"
+echo -n hunter2 | regrow secret set password
+regrow secret new-key n2.key
+has 'The master key is' at 2 secret rotate
+rm n4.key
+soon grep -qF "$(sed -n 2p n2.key)" n4.key
+exits 1 grep -rqF -f once -f twice ./*.log n?/audit* n1/etcd
+
+echo "--- a node that has joined after the move leads, and keeps the members"
+for host in 1 2 3; do stop TERM n$host; done
+soon has n4 at 4 kv get /regrow/leader
+soon has 'store-replace[^'$'\n'']* ago' at 4 doctor --tasks --node n4
+for host in 1 2 3; do run $host; done
+
+echo "--- removal"
+as() { regrow --agent https://10.77.0.1:8500 --token-file "$@"; }
+at 3 token create planted --role admin >planted
+soon as planted node ls
+as planted token create child --role admin >child
+at 3 node token >planted-join
+echo '{"service": {"name": "legacy", "port": 99}}' >legacy.json
+at 3 service register legacy.json
+soon has legacy regrow service ls
+gossip=$(<n3/keys/gossip.key)
+has 'certificate of n3 is revoked.*revoked: planted, child' at 3 node remove n3
+wait "$(<n3.pid)"
+exits 1 test -e n3/keys/ca.key
+for token in planted child; do soon has revoked exits 3 as $token node ls; done
+as boss node ls
+exits 1 grep legacy <(regrow service ls)
+soon exits 5 regrow --data n3 --agent https://10.77.0.4:8500 node ls
+soon exits 1 grep -F "$gossip" n{1,2,4}/keys/gossip.key
+soon cmp n1/keys/ca.key n4/keys/ca.key
+has 'token was revoked' exits 3 set_up 3 join planted-join
+regrow node token | set_up 3 join
+run 3
+soon has 'n3 +[0-9.:]+ +alive' regrow members
