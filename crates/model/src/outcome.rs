@@ -79,6 +79,15 @@ pub enum Observation {
         /// The life.
         incarnation: u64,
     },
+    /// An earlier agent has restarted an instance without the store, and could not record that.
+    Restarted {
+        /// The slot.
+        instance: InstanceId,
+        /// The incarnation, which such a restart keeps.
+        incarnation: u64,
+        /// The new process.
+        handle: Handle,
+    },
     /// An image was pushed to this node.
     ImagePushed,
     /// A job that accompanies an instance's life has ended.

@@ -8,7 +8,7 @@ use regrow_model::{CauseId, Found, InstanceId, Key, Kind, Name, Observation, Ref
 /// What follows from what was found.
 #[derive(Debug, Default)]
 pub(super) struct Recovered {
-    /// Instances that ended while nobody watched.
+    /// Instances that ended while nobody watched, or while the store did not answer.
     pub(super) ended: Vec<Observation>,
     /// Events about those that are alive as recorded.
     pub(super) events: Vec<Draft>,
@@ -48,6 +48,9 @@ pub(super) fn compare(
                 let message = format!("still running as {handle} after the agent's restart");
                 boot.events.push(Draft::new(EventKind::Adopted, Ref::instance(id), message, cause));
             }
+            Some(&Found { handle: Some(handle), incarnation, .. }) => {
+                boot.ended.push(Observation::Restarted { instance: id.clone(), incarnation, handle });
+            }
             other => boot.ended.push(Observation::Exited {
                 instance: id.clone(),
                 incarnation: instance.incarnation,
@@ -66,7 +69,10 @@ pub(super) fn compare(
         let wanted = view.assignments.get(&found.instance);
         let is_ours = recorded.is_some_and(|seen| seen.node == *node && seen.incarnation == found.incarnation)
             || wanted.is_some_and(|wanted| wanted.node == *node && wanted.incarnation == found.incarnation);
-        known(found) && !is_ours
+        // It was restarted without the store, which had taken the record of its exit after all.
+        let has_ended =
+            recorded.is_some_and(|seen| seen.incarnation == found.incarnation && seen.phase == Phase::Exited);
+        known(found) && (!is_ours || has_ended)
     };
     let is_understood = |found: &&Found| {
         let keys = [Key::Assignment, Key::Instance];

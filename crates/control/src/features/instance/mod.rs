@@ -21,7 +21,7 @@ mod stop;
 
 pub(crate) use data::remember as remember_data;
 pub use hooks::{Hooked, Wanted, hooked, wanted};
-pub use outcome::{ending, exited, outcome};
+pub use outcome::{ending, exited, found_restarted, outcome};
 pub(crate) use start::restart_alone;
 pub(crate) use stop::superseded;
 

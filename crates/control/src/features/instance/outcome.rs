@@ -30,12 +30,7 @@ pub fn outcome(view: &View, node: &Name, planned: &Planned, outcome: &Outcome, n
         Outcome::Started { handle, .. }
             if start && instance.phase == Phase::Running && instance.handle != Some(*handle) =>
         {
-            let next = Instance { handle: Some(*handle), since: now, cause: planned.cause.clone(), ..instance.clone() };
-            let message = format!("{}; restarted as {handle}", planned.why);
-            Recorded {
-                changes: vec![Change::Put(Record::Instance(id.clone(), Box::new(next)))],
-                events: vec![Draft::new(EventKind::Exited, Ref::instance(id), message, &planned.cause)],
-            }
+            restarted(id, instance, *handle, &planned.why, now, &planned.cause)
         }
         Outcome::Failed { error, .. } if start && instance.phase == Phase::Running && planned.intent.is_empty() => {
             start_failed(view, id, instance, error, now, true)
@@ -107,6 +102,28 @@ pub fn exited(
             let begun = endpoints.find(|endpoint| is_to_run && endpoint.state == EndpointState::Draining);
             ended(view, instance, seen, exit, now, begun.map_or(cause, |endpoint| &endpoint.cause), false)
         }
+    }
+}
+
+/// Records the process that a new agent has found in place of the recorded one.
+pub fn found_restarted(
+    view: &View,
+    node: &Name,
+    id: &InstanceId,
+    incarnation: u64,
+    handle: Handle,
+    now: Time,
+    cause: &CauseId,
+) -> Recorded {
+    let instance = recorded(view, node, id, incarnation).filter(|instance| instance.handle != Some(handle));
+    instance.map(|it| restarted(id, it, handle, "ended while the store did not answer", now, cause)).unwrap_or_default()
+}
+
+fn restarted(id: &InstanceId, instance: &Instance, handle: Handle, why: &str, now: Time, cause: &CauseId) -> Recorded {
+    let next = Instance { handle: Some(handle), since: now, cause: cause.clone(), ..instance.clone() };
+    Recorded {
+        changes: vec![Change::Put(Record::Instance(id.clone(), Box::new(next)))],
+        events: vec![Draft::new(EventKind::Exited, Ref::instance(id), format!("{why}; restarted as {handle}"), cause)],
     }
 }
 

@@ -426,6 +426,7 @@ impl Reconciler {
         match observation {
             Observation::Exited { instance, .. }
             | Observation::Ending { instance, .. }
+            | Observation::Restarted { instance, .. }
             | Observation::Hooked { instance, .. }
             | Observation::Checked { instance, .. } => Ref::instance(instance),
             Observation::ImagePushed => Ref::images(),
@@ -453,6 +454,9 @@ impl Reconciler {
                 if is_another(&self.view, instance, *handle) =>
             {
                 Recorded::default()
+            }
+            (Origin::Seen(Observation::Restarted { instance, incarnation, handle }, cause), _) => {
+                instance::found_restarted(&self.view, &self.node, instance, *incarnation, *handle, now, cause)
             }
             (Origin::Seen(Observation::Ending { instance, incarnation }, cause), _) => {
                 instance::ending(&self.view, &self.node, instance, *incarnation, now, cause)
