@@ -15,8 +15,12 @@ has 'The new member runs on n2' regrow store replace n2
 soon has '"can_lose": *1' regrow store status --json
 has n2-4 regrow store status
 
+# n1's database gets the last write, and its log never notes that it was committed.
+regrow kv put last final-write
 power_off 2
 power_off 3
+soon grep -qa final-write n1/etcd/data-*/member/snap/db
+kill -KILL "$(pids 1 etcd)"
 has 'add --yes' exits 3 regrow store recover
 has 'answers again' regrow store recover --yes
 soon is hello regrow kv get greeting
@@ -24,6 +28,9 @@ for host in 2 3; do soon regrow node remove n$host; done
 for host in 4 5; do keys $host; node $host; done
 soon has '"can_lose": *1' regrow store status --json
 is hello at 5 kv get greeting
+for host in 1 4 5; do is final-write regrow kv get last --store https://10.77.0.$host:2389; done
+# The new members have the database, and not a replay of the log.
+for host in 4 5; do ls n$host/etcd/data-*/member/snap/*.snap; done
 
 regrow store move --to hosted
 soon is hello at 5 kv get greeting

@@ -126,6 +126,12 @@ pub(super) fn data_folder(folder: &Path, ordered: &MemberOrder) -> PathBuf {
     folder.join(format!("data-{}-{}", ordered.member.name, ordered.token))
 }
 
+/// Whether etcd has written a snapshot of its log.
+pub(super) fn has_snapshot(data: &Path, ordered: &MemberOrder) -> bool {
+    let files = data_folder(&data.join(FOLDER), ordered).join("member/snap").read_dir();
+    files.into_iter().flatten().flatten().any(|file| file.path().extension().is_some_and(|end| end == "snap"))
+}
+
 /// The last error that etcd has logged.
 pub(super) fn last_error(tail: &str) -> Option<String> {
     let lines = tail.lines().rev().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());

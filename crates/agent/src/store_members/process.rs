@@ -30,6 +30,10 @@ const CRASHES_MAX: u32 = 5;
 /// How long the store may take to answer: somewhat longer than etcd takes to find that it has no majority.
 const ANSWER_MAX: Duration = Duration::from_secs(8);
 
+/// How long etcd may take to write a snapshot, and the time that it gets afterwards to note that in its log.
+const SNAPSHOT_MAX: Duration = Duration::from_secs(60);
+const SNAPSHOT_NOTED: Duration = Duration::from_secs(2);
+
 /// How long a node that leaves waits until its member is replaced.
 const REPLACED_MAX: Duration = Duration::from_secs(10);
 /// How long a node waits, when everything stops, until the others need the store no more.
@@ -53,8 +57,8 @@ struct Inner {
     is_lost: bool,
     /// Ends in a row, each before it was steady.
     crashes: u32,
-    /// The next start drops all other members.
-    starts_alone: bool,
+    /// A flag of etcd for the next start only.
+    next_flag: Option<&'static str>,
     pause: Duration,
     retry_at: Instant,
 }
@@ -94,7 +98,7 @@ impl MemberProcess {
             error: None,
             is_lost: false,
             crashes: 0,
-            starts_alone: false,
+            next_flag: None,
             pause: PAUSE,
             retry_at: Instant::now(),
         };
@@ -124,14 +128,24 @@ impl MemberProcess {
     }
 
     /// Restarts it as the only member, with all that it has.
-    pub(super) async fn go_on_alone(&self) {
+    ///
+    /// `--force-new-cluster` can drop the last entries of the log although the database has them. New members that replayed this
+    /// log would have other keys and revisions. So a snapshot comes first: the log then starts there, and they get the database.
+    pub(super) async fn go_on_alone(&self) -> Result<(), String> {
         let mut inner = self.0.lock().await;
-        // An exit that waits there would keep the next look from starting it.
-        inner.look().await;
-        inner.stop().await;
-        (inner.starts_alone, inner.retry_at) = (true, Instant::now());
-        inner.look().await;
-        inner.starts_alone = false;
+        let ordered = inner.ordered.clone().ok_or("this node has no member")?;
+        inner.restart_with(Some("--snapshot-count=1")).await;
+        let start = Instant::now();
+        while !etcd::has_snapshot(&inner.data, &ordered) {
+            if start.elapsed() > SNAPSHOT_MAX {
+                inner.restart_with(None).await;
+                return Err("etcd has written no snapshot of its log".to_owned());
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        tokio::time::sleep(SNAPSHOT_NOTED).await;
+        inner.restart_with(Some("--force-new-cluster")).await;
+        Ok(())
     }
 
     /// Whether it has been part of the store.
@@ -208,6 +222,7 @@ impl Inner {
         while let Ok(observation) = seen.try_recv() {
             if let Observation::Exited { incarnation, exit, .. } = observation
                 && incarnation == self.incarnation
+                && self.started.is_some()
             {
                 ended = Some(exit);
             }
@@ -234,7 +249,7 @@ impl Inner {
             Ok(process) => process,
             Err(error) => return self.failed(error),
         };
-        process.command.extend(self.starts_alone.then(|| "--force-new-cluster".to_owned()));
+        process.command.extend(self.next_flag.map(str::to_owned));
         let Some((world, _)) = &self.world else { return };
         let start = Action::Start {
             instance: instance(),
@@ -256,6 +271,13 @@ impl Inner {
             }
             other => self.failed(format!("unexpected outcome of a start: {other:?}")),
         }
+    }
+
+    async fn restart_with(&mut self, flag: Option<&'static str>) {
+        self.stop().await;
+        (self.next_flag, self.retry_at) = (flag, Instant::now());
+        self.look().await;
+        self.next_flag = None;
     }
 
     fn failed(&mut self, why: String) {

@@ -24,7 +24,9 @@ async fn run((process, request): (MemberProcess, PathBuf), mut ticker: Ticker) {
             && written.elapsed().unwrap_or_default() < REQUEST_AGE_MAX
         {
             tracing::warn!("recovering the store: the member on this node goes on without the others");
-            process.go_on_alone().await;
+            if let Err(why) = process.go_on_alone().await {
+                tracing::error!("cannot recover the store: {why}");
+            }
         }
         ticker.tick().await;
     }

@@ -137,7 +137,7 @@ impl Recover {
             return Err(Failure::new(Code::TimedOut, format!("the store does not answer yet\n  {hint}")));
         }
         say(
-            "The store answers again, with one member.\nNext:\n  regrow node remove NODE    for each lost node\n  start agents on new machines, until there are three nodes",
+            "The store answers again, with one member.\nNext:\n  regrow node remove NODE    for each lost node\n  regrow node add MACHINE    until there are three nodes",
         );
         Ok(())
     }
