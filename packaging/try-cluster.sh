@@ -71,7 +71,8 @@ for machine in 1 2 3; do
     ip -n n$machine address add 10.77.0.$machine/24 dev eth0
     for link in lo eth0; do ip -n n$machine link set $link up; done
     boot $machine
-    on $machine dpkg --purge haproxy >/dev/null
+    # Their packages stay in apt's cache, from where they can be installed without a network.
+    on $machine dpkg --purge haproxy etcd-server >>boot.log 2>&1
 done
 
 say "one command, with the package"

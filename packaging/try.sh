@@ -31,8 +31,7 @@ if ! grep -qsx $packages "$folder/base.done"; then
     rm -rf "$folder/base"
     debootstrap --variant=minbase --include=$packages \
         bookworm "$folder/base" >"$folder/debootstrap.log" || { tail "$folder/debootstrap.log" >&2; exit 1; }
-    # Its package stays in apt's cache, from where `regrow node add` installs it without a network.
-    chroot "$folder/base" dpkg --purge etcd-server >>"$folder/debootstrap.log"
+    systemctl --quiet --root "$folder/base" disable etcd
     echo $packages >"$folder/base.done"
 fi
 rm -rf "$tree"

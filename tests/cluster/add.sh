@@ -71,3 +71,11 @@ is hello regrow kv get greeting
 regrow context use local
 exits 5 regrow kv get greeting
 is hello regrow --context default kv get greeting
+has 'acts as root' exits 2 regrow --agent ssh://root@10.77.0.3 --token-file any status
+
+echo "--- a revoked context gets a new key"
+certificate=second/regrow/contexts/default/client.pem
+key=$(openssl x509 -in $certificate -noout -pubkey)
+inside 4 regrow key revoke "$(openssl x509 -in $certificate -noout -serial | cut -d= -f2)"
+regrow node add root@10.77.0.4
+[ "$(openssl x509 -in $certificate -noout -pubkey)" != "$key" ]

@@ -32,16 +32,27 @@ at 2 kv del mine
 stop TERM n2
 has 'node n2 now' set_up 2 join once
 has 'node n2 already' set_up 2 join <once
+NAME=copy has 'has the keys of n2' exits 3 set_up 2 join once
 run 2
+soon cmp n1/keys/ca.key n2/keys/ca.key
+# A removal that is refused erases nothing.
+exits 3 regrow node remove n1
+test -e n1/keys/ca.key
 has 'used already' exits 3 set_up 3 join once
-regrow node token --uses 2 >twice
-REGROW_JOIN_TOKEN=$(<twice) set_up 3 join
+regrow node token --uses 5 >many
+REGROW_JOIN_TOKEN=$(<many) set_up 3 join
 run 3
 regrow store replicate
 stop TERM n4
 rm -r n4 n4.key
-set_up 4 join twice
+set_up 4 join many
 run 4
+
+reach() { curl -sS --unix-socket n4/regrow.sock http://localhost/api/cluster/reach/n4; }
+soon is null reach
+on 4 iptables -A INPUT -p tcp --dport 8500 -j REJECT --reject-with tcp-reset
+has 'cannot reach the agent at https://10.77.0.4:8500' reach
+on 4 iptables -F INPUT
 
 echo "--- keys"
 for host in 2 3; do soon cmp n1/keys/ca.key n$host/keys/ca.key; done
@@ -56,7 +67,7 @@ regrow secret new-key n2.key
 has 'The master key is' at 2 secret rotate
 rm n4.key
 soon grep -qF "$(sed -n 2p n2.key)" n4.key
-exits 1 grep -rqF -f once -f twice ./*.log n?/audit* n1/etcd
+exits 1 grep -rqF -f once -f many ./*.log n?/audit* n1/etcd
 
 echo "--- a node that has joined after the move leads, and keeps the members"
 for host in 1 2 3; do stop TERM n$host; done
@@ -83,7 +94,7 @@ exits 1 grep legacy <(regrow service ls)
 soon exits 5 regrow --data n3 --agent https://10.77.0.4:8500 node ls
 soon exits 1 grep -F "$gossip" n{1,2,4}/keys/gossip.key
 soon cmp n1/keys/ca.key n4/keys/ca.key
-has 'token was revoked' exits 3 set_up 3 join planted-join
+for token in planted-join many; do has 'token was revoked' exits 3 set_up 3 join $token; done
 regrow node token | set_up 3 join
 run 3
 soon has 'n3 +[0-9.:]+ +alive' regrow members

@@ -6,7 +6,7 @@ use regrow_testing::needs;
 
 #[test]
 fn machines_are_added_over_ssh() {
-    needs!(SCRIPT, SSHD, "busybox", "etcd", "haproxy", "iptables", "strip", "sudo");
+    needs!(SCRIPT, SSHD, "busybox", "etcd", "haproxy", "iptables", "openssl", "strip", "sudo");
     run("cluster/add.sh", 4, &[], &[]);
 }
 
@@ -18,7 +18,7 @@ fn machines_are_upgraded_over_ssh() {
 
 #[test]
 fn machines_join_by_token() {
-    needs!(SCRIPT, "etcd");
+    needs!(SCRIPT, "etcd", "iptables");
     run("cluster/join.sh", 4, &[], &[]);
 }
 

@@ -170,6 +170,10 @@ impl ListeningAgent {
             self.fence.clone(),
         );
         let lead = take_place(&mut leadership, &listeners).await?;
+        if let Some(gossip) = &gossip {
+            // Before it meets the members. After a failure, the task `gossip-key` tries again.
+            let _ = crate::expulsion::catch_up(&*store, gossip).await;
+        }
         let data_slots = world.data_slots().unwrap_or_else(|error| {
             tracing::warn!("cannot read which instances have their data on this node: {error}");
             Default::default()

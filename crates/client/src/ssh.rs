@@ -69,7 +69,9 @@ pub enum LoginError {
     #[error("cannot log in by ssh: {0}")]
     Untrusted(String),
     /// The user is not root, and `sudo` is missing or refuses.
-    #[error("cannot become root: {0}\n  log in as root, or as a user who may use sudo")]
+    #[error(
+        "cannot become root: {0}\n  log in as root, or allow sudo: without `requiretty`, and with NOPASSWD where Regrow cannot ask for the password"
+    )]
     Sudo(String),
 }
 
@@ -193,6 +195,9 @@ fn explained(messages: &str) -> LoginError {
             "the host key is not known\n  log in once with ssh and compare the key, or use `regrow node add --accept-new`".to_owned(),
         ),
         None if messages.contains("Permission denied") => LoginError::Untrusted(messages.to_owned()),
+        None if messages.contains("exchange_identification") => {
+            LoginError::Ssh(format!("{messages}\n  if there is a jump host, log in to it once with ssh: flags do not apply to it"))
+        }
         None => LoginError::Ssh(messages.trim_start_matches("ssh: ").to_owned()),
     }
 }

@@ -16,7 +16,7 @@ pub struct Target {
     /// The agent's data folder. Default: ./.regrow. If it does not exist, `up`, `agent`, `init` and `worker` create it; other commands use /var/lib/regrow
     #[arg(long, env = "REGROW_DATA", value_name = "DIR", global = true)]
     pub data: Option<PathBuf>,
-    /// URL of the agent: https://10.0.0.11:8500, http://127.0.0.1:8500, ssh://root@HOST or unix:PATH. Default: the socket in the data folder
+    /// URL of the agent: https://10.0.0.11:8500, http://127.0.0.1:8500, ssh://root@HOST or unix:PATH. Default: the current context, else the socket in the data folder
     #[arg(long, env = "REGROW_AGENT", value_name = "URL", global = true)]
     pub agent: Option<String>,
     /// The cluster, as `regrow context ls` names it; goes before the command. Default: the current one, unless ./.regrow exists
@@ -69,7 +69,7 @@ impl Target {
             (None, _) => return Ok(()),
         };
         Err(Failure::usage(format!(
-            "`regrow {command}` does not work through {place}\n  run it on a node; for the agent on this machine, write `regrow --context {LOCAL} {command}`"
+            "`regrow {command}` does not work through {place}\n  run it on a node; for this machine itself, write `regrow --context {LOCAL} {command} …`"
         )))
     }
 }

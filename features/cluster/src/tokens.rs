@@ -99,7 +99,7 @@ async fn generate(agent: &Agent, id: &Name, lifetime: Duration) -> Result<(Secre
     let token = Token { id: id.clone(), secret: random_bytes(), authority, agents };
     let record = JoinToken {
         seal: token.seal(),
-        created_by: format!("node/{}", agent.node),
+        created_by: "a group of machines".to_owned(),
         node: None,
         expires: now().after(lifetime),
         uses: 1,

@@ -79,18 +79,22 @@ async fn read(store: &dyn Store) -> Result<Vec<Rotation>, String> {
     found.kvs.first().map_or(Ok(Vec::new()), |kv| parse(&kv.value))
 }
 
+/// Applies the rotations that this node has missed.
+pub(crate) async fn catch_up(store: &dyn Store, gossip: &GossipHandle) -> Result<(), String> {
+    let Some(own) = gossip.primary_key()? else { return Ok(()) };
+    let next = newest_key(own.clone(), &read(store).await?);
+    if next.as_bytes() != own.as_bytes() {
+        gossip.replace_keys(&next).await?;
+        tracing::info!("changed the gossip key, because a node was revoked");
+    }
+    Ok(())
+}
+
 async fn follow((store, gossip): (Arc<dyn Store>, GossipHandle), mut ticker: Ticker) {
     loop {
         let result = async {
             let mut watch = store.watch(WatchRequest::key(ROTATIONS)).await.map_err(|error| error.to_string())?;
-            let rotations = read(&*store).await?;
-            if let Some(own) = gossip.primary_key()? {
-                let next = newest_key(own.clone(), &rotations);
-                if next.as_bytes() != own.as_bytes() {
-                    gossip.replace_keys(&next).await?;
-                    tracing::info!("changed the gossip key, because a node was revoked");
-                }
-            }
+            catch_up(&*store, &gossip).await?;
             ticker.report(&Ok::<_, String>(()));
             ticker.ran();
             watch.next().await.transpose().map(drop).map_err(|error| error.to_string())

@@ -1,4 +1,4 @@
-//! Ends the tokens that a node has made, and those that were made with them.
+//! Ends the tokens that a node has made, those that were made with them, and the join token that it knows.
 
 use crate::json_key::{put, read_all};
 use regrow_model::Name;
@@ -8,7 +8,7 @@ use regrow_store::{DeleteRangeRequest, Error, Store};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Returns the names of the API tokens that were still valid.
+/// Returns the names of those that were still valid.
 pub async fn revoke_tokens(store: &Arc<dyn Store>, node: &Name) -> Result<Vec<String>, Error> {
     let mut makers = BTreeSet::from([format!("node/{node}")]);
     let (mut tokens, mut revoked) = (read_all::<Token>(&**store, TOKENS).await?, Vec::new());
@@ -28,7 +28,10 @@ pub async fn revoke_tokens(store: &Arc<dyn Store>, node: &Name) -> Result<Vec<St
         }
     }
     for (id, token) in read_all::<JoinToken>(&**store, JOIN_TOKENS).await? {
-        if token.node.as_ref() == Some(node) || makers.contains(&token.created_by) {
+        if token.node.as_ref() == Some(node) || makers.contains(&token.created_by) || token.admitted.contains_key(node)
+        {
+            let is_usable = token.admitted.len() < token.uses && token.expires > now();
+            revoked.extend(is_usable.then(|| format!("the join token {id}")));
             store.delete_range(DeleteRangeRequest::key(format!("{JOIN_TOKENS}{id}"))).await?;
         }
     }

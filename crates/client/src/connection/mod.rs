@@ -122,6 +122,9 @@ impl Client {
     pub fn find(agent: Option<&str>, data: &std::path::Path, access: &Access) -> Result<Client, Failure> {
         let Some(url) = agent else { return Ok(Client::Unix(data.join("regrow.sock"))) };
         if let Some(rest) = url.strip_prefix("ssh://").map(|rest| rest.trim_end_matches('/')) {
+            if access.has_credentials() {
+                return Err(Failure::usage("ssh:// acts as root: leave out the token or certificate, or use https://"));
+            }
             let (host, data) = rest.find('/').map_or((rest, SYSTEM_DATA), |at| rest.split_at(at));
             let host = host.parse().map_err(|why| Failure::usage(format!("--agent: {why}")))?;
             return Ok(Client::Ssh(Arc::new(Tunnel::new(Ssh::new(host), data))));

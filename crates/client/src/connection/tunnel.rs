@@ -34,7 +34,8 @@ impl Tunnel {
         let unreachable = |why: &dyn std::fmt::Display| {
             Failure::new(Code::Unreachable, format!("cannot reach the agent at ssh://{}: {why}", self.ssh.host))
         };
-        let script = format!("exec regrow node proxy --data {}", quoted(&self.data));
+        let installed = "command -v regrow >/dev/null || { echo 'Regrow is not installed there' >&2; exit 1; }";
+        let script = format!("{installed}; exec regrow node proxy --data {}", quoted(&self.data));
         let (remote, input, mut output) = self.ssh.start(&script).await.map_err(|error| unreachable(&error))?;
         if output.read_u8().await.ok() != Some(PROXY_READY) {
             drop((input, output));

@@ -27,5 +27,10 @@ pub fn judge(view: &View, node: &Name, now: Time) -> Vec<Finding> {
         let text = "this node alone has the store: while it is down, nothing is changed or moved";
         findings.push(Finding::note(text).with_fix("with three nodes: regrow store replicate"));
     }
+    let members = view.store_members.as_ref().filter(|record| record.in_use && record.members.len() < 3);
+    if members.is_some_and(|record| record.members.iter().any(|member| member.node == *node)) {
+        let text = "the store has fewer than three members, and stops if this node fails";
+        findings.push(Finding::problem(text).with_fix("regrow node add MACHINE"));
+    }
     findings
 }

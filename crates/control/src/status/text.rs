@@ -107,10 +107,19 @@ fn store_outage(out: &mut String, status: &Status, paint: &Paint) {
     let since = span(status.at.since(outage.since));
     let text = format!("STORE UNREACHABLE for {since}: {}", outage.reason);
     let _ = writeln!(out, "{}", paint.paint("1;31", &text));
+    let node = status.node.as_ref().map_or("This node".to_owned(), |node| format!("Node {node}"));
     let _ = writeln!(
         out,
-        "This status is from before. This node restarts instances that crash, and stops those with `at_most_one`.\n"
+        "This status is from before. {node} restarts instances that crash, and stops those with `at_most_one`."
     );
+    if !status.store_members.is_empty() {
+        let nodes = Vec::from_iter(status.store_members.iter().map(|member| member.node.as_str())).join(", ");
+        let _ = writeln!(
+            out,
+            "The store needs a majority of {nodes}. If that is lost for good: `regrow store recover` on a survivor."
+        );
+    }
+    out.push('\n');
 }
 
 fn unknown_records(out: &mut String, status: &Status, paint: &Paint) {

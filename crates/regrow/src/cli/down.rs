@@ -37,24 +37,26 @@ impl Down {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let start = Instant::now();
         let wait = self.wait;
-        let has_context = target.context()?.is_some();
-        // A context has no node that is "this" one.
-        if has_context && self.cluster.is_none() {
-            target.require_node("down")?;
+        let context = target.context()?.map(|context| context.name);
+        if let (Some(name), None) = (&context, &self.cluster) {
+            return Err(Failure::usage(format!(
+                "`regrow down` stops one node, so run it on a node\n  to stop the whole cluster, add --cluster {name}"
+            )));
         }
-        self.stop(target).await?;
+        self.stop(target, context.as_ref()).await?;
         // An agent that still ends would refuse the next one. That of another machine cannot be seen from here.
         let data = data_folder(target.data.as_deref(), false);
-        while target.agent.is_none() && !has_context && is_in_use(&data) && start.elapsed() < wait {
+        while target.agent.is_none() && context.is_none() && is_in_use(&data) && start.elapsed() < wait {
             tokio::time::sleep(LOOK).await;
         }
         Ok(())
     }
 
-    async fn stop(self, target: &Target) -> Result<(), Failure> {
+    async fn stop(self, target: &Target, context: Option<&Name>) -> Result<(), Failure> {
         let client = target.client()?;
         let before: Status = client.get("/api/status").await?;
-        let is_here = |name: &Name| before.cluster.as_ref().is_none_or(|cluster| cluster == name);
+        let is_here =
+            |name: &Name| context == Some(name) || before.cluster.as_ref().is_none_or(|cluster| cluster == name);
         match (&self.cluster, &before.node) {
             (Some(name), _) if !is_here(name) => {
                 let cluster = before.cluster.as_ref().map(Name::to_string).unwrap_or_default();

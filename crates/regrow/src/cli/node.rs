@@ -177,6 +177,7 @@ async fn remove(client: &Client, name: &Name, drained: &[Drained], wait: Duratio
     if !status.nodes.iter().any(|node| node.name == *name) {
         remove_failed(client, name, wait).await?;
         say(format!("Node {name} is removed from the cluster."));
+        say_if_store_member(&status, name);
         return Ok(());
     }
     order(client, name, "stop", None).await?;
@@ -191,7 +192,21 @@ async fn remove(client: &Client, name: &Name, drained: &[Drained], wait: Duratio
         }
     }
     say(format!("Node {name} has left the cluster."));
+    say_if_store_member(&status, name);
     Ok(())
+}
+
+/// `status`: from before the removal.
+fn say_if_store_member(status: &Status, name: &Name) {
+    let is_member = |node: &Name| status.store_members.iter().any(|member| member.node == *node);
+    if is_member(name) {
+        say(match status.nodes.iter().any(|node| !is_member(&node.name) && node.goal.is_none()) {
+            true => {
+                "Another node takes over its member of the store. Wait for that before you stop the next: `regrow store status`."
+            }
+            false => "Warning: the store lacks a member until you add a node.",
+        });
+    }
 }
 
 /// Tells the others that a node is gone for good.

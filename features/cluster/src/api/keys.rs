@@ -36,14 +36,25 @@ pub(super) fn shared_master_keys(agent: &Agent) -> Vec<String> {
     keys.iter().map(|key| key.to_text().expose().to_owned()).collect()
 }
 
-/// For `regrow doctor`: whether the authority's key would be lost with this node.
+/// For `regrow doctor`: whether the authority's key is lost, or would be with this node.
 pub(crate) async fn findings(agent: Agent) -> Vec<Finding> {
     let has_key = regrow_client::keys::Folder::of(&agent.data).path(CA_KEY).exists();
-    if !has_key || agent.others().await == 0 || !agents::holders(&agent).await.is_ok_and(|holders| holders.len() == 1) {
+    let needs_key =
+        agent.shares_keys && agent.inspect(|it| holders::wanted(it.view()).contains(&it.node())).await == Ok(true);
+    if !has_key && !needs_key {
         return Vec::new();
     }
-    let text = "no other running node has the authority's key (keys/ca.key): without it, no certificate is renewed";
-    vec![Finding::note(text).with_fix("keep a copy elsewhere, and set `share-keys: true` on all nodes")]
+    let text = "running node has the authority's key (keys/ca.key): without it, no certificate is renewed";
+    match agents::holders(&agent).await.as_deref() {
+        Ok([]) => vec![Finding::problem(format!("no {text}")).with_fix("start a node that has it, or copy it back")],
+        Ok([_]) if has_key && agent.others().await > 0 => {
+            vec![
+                Finding::note(format!("no other {text}"))
+                    .with_fix("keep a copy elsewhere, and set `share-keys: true` on all nodes"),
+            ]
+        }
+        _ => Vec::new(),
+    }
 }
 
 fn asking_node(agent: &Agent, context: &RequestContext) -> Result<String, AgentError> {

@@ -5,6 +5,7 @@
 //! | `GET` | readers | [`ClusterInfo`] |
 //! | `GET /authority` | anybody | [`PublicAuthority`] |
 //! | `GET /authority/holders` | readers | the running nodes with the authority's key |
+//! | `GET /reach/{node}` | readers | nothing, if another agent reaches that node's |
 //! | `GET /join-tokens`, `POST` of a [`TokenRequest`], `POST /join-tokens/{id}/revoke` | admins | [`TokenLine`]s, [`CreatedToken`] |
 //! | `POST /join` of a [`wire::JoinRequest`] | holders of a join token | [`wire::Admission`] |
 //! | `POST /keys/master`, `/keys/authority` | nodes | the keys |
@@ -21,7 +22,7 @@ use crate::client::agents;
 use crate::tasks::Retired;
 use crate::tokens;
 use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, Path, State};
+use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regrow_agent::other_agents::refused;
@@ -44,6 +45,7 @@ const PERMISSIONS: &[Permission] = &[
     (CLUSTER_INFO, |_| Asked::Overview(Kind::Cluster)),
     (wire::AUTHORITY, |_| Asked::Public),
     (wire::HOLDERS, |_| Asked::Objects(Access::Read, Kind::Cluster)),
+    ("/api/cluster/reach/*", |_| Asked::Objects(Access::Read, Kind::Cluster)),
     (wire::JOIN, |_| Asked::Signed),
     ("/api/cluster/join-tokens/*", |request| Asked::Credentials(request.access())),
     ("/api/cluster/keys/*", |_| Asked::Maintenance("fetch the cluster's keys")),
@@ -70,6 +72,7 @@ pub(crate) fn api(setup: &Setup, retired: Retired) -> Api {
         .route(CLUSTER_INFO, get(info))
         .route(wire::AUTHORITY, get(authority))
         .route(wire::HOLDERS, get(holders))
+        .route("/api/cluster/reach/{node}", get(reach))
         .route(wire::TOKENS, get(list_tokens).post(create_token))
         .route("/api/cluster/join-tokens/{id}/revoke", post(revoke_token))
         .route(wire::JOIN, post(join::join).layer(DefaultBodyLimit::max(FORM_BYTES_MAX)))
@@ -104,6 +107,11 @@ async fn authority(State(api): Shared) -> Answered<PublicAuthority> {
 
 async fn holders(State(api): Shared) -> Answered<Vec<Name>> {
     Ok(Json(agents::holders(&api.agent).await?))
+}
+
+async fn reach(State(api): Shared, Path(node): Path<String>, Query(hop): Query<wire::Hop>) -> Answered<()> {
+    agents::reach(&api.agent, name(&node)?, hop).await?;
+    Ok(Json(()))
 }
 
 async fn list_tokens(State(api): Shared) -> Answered<Vec<TokenLine>> {

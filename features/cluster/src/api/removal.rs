@@ -12,10 +12,15 @@ use regrow_agent::{expulsion, issued};
 use regrow_api::AgentError;
 use regrow_api::mount::read;
 use regrow_client::keys::{CA_KEY, CA_OLD_KEY, revocation};
+use regrow_control::apply::node_goal;
 use regrow_control::features::registry::{Operation, Request};
 use regrow_control::reconcile::Command;
+use regrow_model::CauseId;
+use regrow_model::desired::NodeGoal;
+use regrow_node::clock::now;
 
-/// Makes a node erase the authority's key, if that is shared and another node has it. Answers whether it is without the key.
+/// Makes a node that may stop erase the authority's key, if that is shared and another node has it.
+/// Answers whether it is without the key.
 pub(super) async fn retire(State(api): Shared, Query(hop): Query<Hop>, body: Bytes) -> Answered<bool> {
     let (agent, removal): (_, Removal) = (&api.agent, read(body)?);
     if removal.node != agent.node && !hop.forwarded {
@@ -24,6 +29,12 @@ pub(super) async fn retire(State(api): Shared, Query(hop): Query<Hop>, body: Byt
         return Ok(Json(agents::post(agent, &url, RETIRE, &removal).await?));
     }
     other_agents::check_addressee(Some(&removal.node), &agent.node)?;
+    let may_stop = agent.inspect(|it| {
+        node_goal(it.view(), it.node(), Some(NodeGoal::Stop), None, &CauseId::new(now(), 0), now()).is_ok()
+    });
+    if !may_stop.await? {
+        return Ok(Json(false));
+    }
     let mut retired = api.retired.lock().await;
     *retired = Some(std::time::Instant::now());
     // While the lock is held, this node tells nobody that it has the key. So two nodes cannot rely on each other.

@@ -100,6 +100,8 @@ impl Init {
             )?;
             let master_key = machine.master_keys().read().is_err().then(Key::generate);
             machine.commit(&settings, master_key.as_slice()).await?;
+        } else {
+            self.node.check_unchanged(&machine)?;
         }
         finish(&machine, is_new).await?;
         if is_new {
@@ -112,7 +114,7 @@ impl Init {
 
 impl Join {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        let token = Token::parse(self.read_token().await?.expose()).map_err(Failure::usage)?;
+        let token = Token::parse(self.read_token(target).await?.expose()).map_err(Failure::usage)?;
         let machine = self.node.open(target)?;
         match Folder::found(&machine.data) {
             None => machine.check_unused().await?,
@@ -126,7 +128,10 @@ impl Join {
             }
         }
         let admitted = retry(self.wait, async || self.ask_any(&token, &machine).await).await?;
-        let Some((settings, admission)) = admitted else { return finish(&machine, false).await };
+        let Some((settings, admission)) = admitted else {
+            self.node.check_unchanged(&machine)?;
+            return finish(&machine, false).await;
+        };
         machine.staging.write(NODE, &admission.certificate)?;
         admission.gossip_key.iter().try_for_each(|key| machine.staging.write(GOSSIP, &format!("{key}\n")))?;
         let master_keys: Vec<Key> = admission.master_keys.iter().filter_map(|text| Key::parse(text)).collect();
@@ -136,13 +141,16 @@ impl Join {
         finish(&machine, true).await
     }
 
-    async fn read_token(&self) -> Result<Secret, Failure> {
+    async fn read_token(&self, target: &Target) -> Result<Secret, Failure> {
         match (self.file.as_deref().filter(|file| *file != Path::new("-")), std::env::var("REGROW_JOIN_TOKEN")) {
             (Some(file), _) if file.to_string_lossy().contains(MARK) => Err(Failure::usage(
                 "other users can see a command's arguments: give the token in a file, in REGROW_JOIN_TOKEN or on standard input",
             )),
             (Some(file), _) => Secret::read(file).map_err(Failure::usage),
             (None, Ok(text)) if self.file.is_none() => Ok(Secret::new(text)),
+            (None, _) if let (None, Some(file)) = (&self.file, &target.access.token_file) => {
+                Secret::read(file).map_err(Failure::usage)
+            }
             (None, _) if can_ask() => ask_hidden("Join token").await,
             (None, _) => {
                 let mut bytes = Vec::new();
@@ -208,6 +216,26 @@ impl NodeFlags {
             )));
         }
         LocalMachine::open(data, self.config.clone(), !self.no_service)
+    }
+
+    /// Refuses a machine with a node's keys whose name or address is not that node's.
+    fn check_unchanged(&self, machine: &LocalMachine) -> Result<(), Failure> {
+        let node = Folder::of(&machine.data).certificate(NODE)?.1.subject;
+        let is_moved =
+            |ip: &IpAddr| UdpSocket::bind((*ip, 0)).is_err() || self.address.is_some_and(|given| given != *ip);
+        let difference =
+            match (self.node.as_ref().filter(|name| **name != node), machine.flags.address.filter(is_moved)) {
+                (Some(name), _) => format!("not those of {name}"),
+                (None, Some(address)) => format!("whose address is {address}"),
+                (None, None) => return Ok(()),
+            };
+        Err(Failure::new(
+            Code::Refused,
+            format!(
+                "this machine has the keys of {node}, {difference}\n  if it is a copy, remove {}; to change a node, run `regrow node remove {node}` first",
+                machine.data.display()
+            ),
+        ))
     }
 
     /// The settings of a first node. `towards`: another node.

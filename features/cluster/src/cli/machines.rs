@@ -1,4 +1,4 @@
-//! The flags that `node add` and `node upgrade` share.
+//! The flags and the handling of failures that `node add` and `node upgrade` share.
 
 use crate::client::remote::{AT_ONCE, RemoteMachine};
 use clap::Args;
@@ -7,7 +7,9 @@ use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::exit::{Failure, say};
 use regrow_client::ssh::Ssh;
 use regrow_text::counted;
+use rustix::termios;
 use std::path::PathBuf;
+use tokio::signal::unix::{SignalKind, signal};
 
 #[derive(Args)]
 pub(super) struct MachineFlags {
@@ -49,8 +51,11 @@ impl MachineFlags {
         futures_util::stream::iter(logins).map(open).buffered(AT_ONCE).collect().await
     }
 
-    pub(super) fn confirm(&self) -> Result<(), Failure> {
-        if self.yes || !can_ask() { Ok(()) } else { confirm("Go ahead?") }
+    pub(super) async fn confirm(&self) -> Result<(), Failure> {
+        if self.yes || !can_ask() {
+            return Ok(());
+        }
+        tokio::task::spawn_blocking(|| confirm("Go ahead?")).await.map_err(Failure::failed)?
     }
 
     /// With absolute paths, because a context keeps them.
@@ -60,6 +65,24 @@ impl MachineFlags {
         let flags = flags.into_iter().chain(self.option.iter().map(|option| ("-o", Some(option.clone()))));
         flags.filter_map(|(flag, value)| Some([flag.to_owned(), value?])).flatten().collect()
     }
+}
+
+/// Runs a command until Ctrl-C or SIGTERM. Dropping it closes its ssh connections.
+pub(super) async fn interruptible(command: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+    let listen = |kind| signal(kind).map_err(Failure::failed);
+    let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
+    let terminal = termios::tcgetattr(std::io::stdin()).ok();
+    tokio::select! {
+        biased;
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+        result = command => return result,
+    }
+    // A question for a password has turned the echo off.
+    if let Some(before) = terminal {
+        let _ = termios::tcsetattr(std::io::stdin(), termios::OptionalActions::Now, &before);
+    }
+    Err(Failure::failed("interrupted: run the same command again to continue"))
 }
 
 /// The failure with the name of its machine in front.

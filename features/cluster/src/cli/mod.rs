@@ -34,8 +34,8 @@ impl NodeCommand {
     /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         match self {
-            NodeCommand::Add(verb) => verb.run(target).await,
-            NodeCommand::Upgrade(verb) => verb.run(target).await,
+            NodeCommand::Add(verb) => machines::interruptible(verb.run(target)).await,
+            NodeCommand::Upgrade(verb) => machines::interruptible(verb.run(target)).await,
             NodeCommand::Init(verb) => verb.run(target).await,
             NodeCommand::Token(verb) => verb.run(target).await,
             NodeCommand::Join(verb) => verb.run(target).await,

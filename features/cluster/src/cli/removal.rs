@@ -71,7 +71,7 @@ impl Expulsion {
         }
         say(format!("The certificate of {node} is revoked, and the other nodes change the gossip key."));
         if !expelled.tokens.is_empty() {
-            say(format!("The tokens that it made are revoked: {}", expelled.tokens.join(", ")));
+            say(format!("Its tokens are revoked: {}", expelled.tokens.join(", ")));
         }
         let keys = if self.may_have_authority_key { "secrets and the authority's key" } else { "secrets" };
         say(format!("Its disk may still have {keys}: erase it, or replace those."));

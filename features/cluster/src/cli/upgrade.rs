@@ -69,7 +69,7 @@ impl Upgrade {
         };
         let mut rows = vec![["NODE", "MACHINE", "VERSION", "PLAN"].map(str::to_owned).to_vec()];
         rows.extend(nodes.iter().map(|(node, it)| {
-            let plan = if is_done(it) { "has this version" } else { "is upgraded" };
+            let plan = if is_done(it) { "has this version" } else { "gets this version" };
             vec![
                 node.name.to_string(),
                 it.login.host.to_string(),
@@ -77,7 +77,9 @@ impl Upgrade {
                 plan.to_owned(),
             ]
         }));
-        print(&columns(&rows))?;
+        let source =
+            self.flags.package.as_ref().map_or("the running program".to_owned(), |path| path.display().to_string());
+        print(&format!("To install: {source}\n{}", columns(&rows)))?;
         for member in status.members.iter().filter(|it| matches!(&*it.state, "failed" | "dead")) {
             say(format!("Warning: node {} has failed. Upgrade it when it is back.", member.name));
         }
@@ -85,7 +87,7 @@ impl Upgrade {
         if self.flags.dry_run || nodes.is_empty() {
             return Ok(());
         }
-        self.flags.confirm()?;
+        self.flags.confirm().await?;
         for (done, (node, remote)) in nodes.iter().enumerate() {
             self.upgrade(node, remote, &package, &cluster).await.map_err(|failure| {
                 named(
@@ -114,7 +116,11 @@ impl Upgrade {
             return status.nodes.iter().filter(|node| !is_of_group(&node.name)).map(login).collect();
         }
         let by_name = |host: &SshHost| status.nodes.iter().find(|node| node.name.as_str() == host.to_string());
-        self.nodes.iter().map(|host| by_name(host).map_or_else(|| Ok(Ssh::new(host.clone())), login)).collect()
+        let other = |host: &SshHost| {
+            let known = saved.iter().find(|(name, _)| name.as_str() == host.to_string());
+            known.map_or_else(|| Ssh::new(host.clone()), |(_, login)| login.clone())
+        };
+        self.nodes.iter().map(|host| by_name(host).map_or_else(|| Ok(other(host)), login)).collect()
     }
 
     async fn upgrade(
@@ -126,19 +132,24 @@ impl Upgrade {
     ) -> Result<(), Failure> {
         let (name, agent) = (&node.name, remote.client());
         // Earlier releases cannot hold their worker.
-        let can_hold = agent.post::<bool>(HOLD, &()).await.is_ok();
+        let is_recent = remote.machine.can_join && remote.machine.agent == AgentState::Current;
+        let can_hold = is_recent || agent.post::<bool>(HOLD, &()).await.is_ok();
         let idle = async || {
             let is_idle = if can_hold { agent.post(HOLD, &()).await? } else { !runs_jobs(cluster, name).await? };
             is_idle
                 .then_some(())
                 .ok_or_else(|| not_yet(format!("jobs still run on {name}; `regrow job runs` lists them")))
         };
-        retry(self.wait, idle).await?;
+        retry(self.wait, &idle).await?;
         if !remote.machine.digests.contains(&package.build.sha256) {
             say(format!("{name}: installing regrow"));
             tokio::select! {
                 installed = remote.install(package) => installed?,
                 never = keep_holding(&agent), if can_hold => match never {},
+            }
+            // A package has restarted the agent already.
+            if !package.build.is_packaged() {
+                retry(self.wait, &idle).await?;
             }
         }
         say(format!("{name}: restarting the agent"));
@@ -168,12 +179,9 @@ fn check<'a>(
         machine.node.as_ref().is_none_or(|name| *name == node.name)
             && machine.addresses.iter().any(|ip| ip.to_string() == node.address)
     };
-    let node = status
-        .nodes
-        .iter()
-        .find(is_it)
-        .filter(|_| is_trusted)
-        .ok_or_else(|| refuse("it is no running node of this cluster"))?;
+    let node = status.nodes.iter().find(is_it).filter(|_| is_trusted).ok_or_else(|| {
+        refuse("it is no running node of this cluster: `regrow node add --package FILE` installs and starts one")
+    })?;
     match machine.agent {
         AgentState::Current | AgentState::Outdated => {}
         AgentState::Stopped => return Err(refuse("no agent runs in /var/lib/regrow: `regrow node add` starts it")),

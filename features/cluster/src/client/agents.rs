@@ -1,6 +1,6 @@
 //! Asks the agents that may have keys.
 
-use crate::api::wire::Hop;
+use crate::api::wire::{Hop, REACH};
 use crate::decide::holders;
 use crate::tokens::unavailable;
 use futures_util::future::join_all;
@@ -8,6 +8,7 @@ use regrow_agent::Agent;
 use regrow_agent::other_agents::refused;
 use regrow_api::AgentError;
 use regrow_client::context::{AgentUrls, CLUSTER_INFO, ClusterInfo};
+use regrow_client::exit::Code;
 use regrow_client::keys::{CA_KEY, Folder};
 use regrow_model::Name;
 use serde::Serialize;
@@ -51,6 +52,29 @@ pub(crate) async fn holders(agent: &Agent) -> Result<Vec<Name>, AgentError> {
     holders.extend(Folder::of(&agent.data).path(CA_KEY).exists().then(|| agent.node.clone()));
     holders.sort();
     Ok(holders)
+}
+
+/// Succeeds if a node's agent answers at its address. That node itself asks the others to try.
+pub(crate) async fn reach(agent: &Agent, node: Name, hop: Hop) -> Result<(), AgentError> {
+    let (urls, route, limit) = if node == agent.node && !hop.forwarded {
+        let urls = others(agent).await?.into_iter().map(|(_, url)| url).collect();
+        (urls, format!("{REACH}/{node}?forwarded=true"), ANSWER_MAX)
+    } else {
+        let url = agent.inspect(move |it| it.view().nodes.get(&node).map(|record| record.http.clone())).await?;
+        (Vec::from_iter(url.ok_or_else(|| unavailable("it is not in the cluster"))?), CLUSTER_INFO.to_owned(), INFO_MAX)
+    };
+    let mut result = Ok(());
+    for url in urls {
+        result = match timeout(limit, agent.others.client(&url)?.get::<serde_json::Value>(&route)).await {
+            Ok(Err(failure)) if matches!(failure.code, Code::Unreachable | Code::TimedOut) => {
+                Err(unavailable(failure.message.lines().next().unwrap_or_default()))
+            }
+            // An earlier release does not know the route.
+            Ok(_) => return Ok(()),
+            Err(_) => Err(unavailable(format!("the agent at {url} does not answer"))),
+        };
+    }
+    result
 }
 
 /// Passes a request on to a node with the authority's key. Errors: `NotFound`, there is none.

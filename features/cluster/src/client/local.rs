@@ -84,6 +84,11 @@ impl LocalMachine {
             masters.prepend(master_keys, "the cluster's").map_err(Failure::failed)?;
         }
         self.write_settings(settings)?;
+        // A node that was removed must not keep what it could not erase then.
+        if let Some(old) = Folder::found(&self.data) {
+            let mut files = [keys::CA_KEY, keys::CA_OLD_KEY].into_iter().filter(|file| old.path(file).exists());
+            files.try_for_each(|file| if settings.shares_keys { old.remove(file) } else { Ok(()) })?;
+        }
         let aside = Folder::at(self.data.join(format!("before-{}", keys::now())));
         for (name, path) in SET_ASIDE.map(|name| (name, self.data.join(name))) {
             if path.exists() && std::fs::remove_dir(&path).is_err() {

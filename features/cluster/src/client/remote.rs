@@ -21,6 +21,7 @@ use tokio::time::timeout;
 pub(crate) const AT_ONCE: usize = 8;
 const INSPECTION_MAX: Duration = Duration::from_secs(60);
 const STEP_MAX: Duration = Duration::from_secs(20 * 60);
+const PASSWORD_TRIES: u32 = 3;
 const OUTPUT_BYTES_MAX: u64 = 4 << 20;
 
 /// Only one machine at a time asks the user something.
@@ -62,6 +63,8 @@ impl RemoteMachine {
             timeout(INSPECTION_MAX, self.script(scripts::INSPECT, "")).await.map_err(|_| late(INSPECTION_MAX))??;
         let mut machine = Machine::parse(&report, asked, now());
         let certificate = parse_certificates(&machine.certificate).first().map(certificate_info).transpose()?;
+        machine.certified =
+            certificate.iter().flat_map(|info| &info.names).filter_map(|name| name.parse().ok()).collect();
         machine.node = certificate.and_then(|info| info.subject.parse().ok());
         Ok(machine)
     }
@@ -83,7 +86,7 @@ impl RemoteMachine {
 
     /// Runs a command of Regrow there. `arguments` are words of `sh`.
     pub(crate) async fn regrow(&self, arguments: &str, input: &str) -> Result<String, Failure> {
-        let unset = "unset REGROW_AGENT REGROW_CONTEXT REGROW_JOIN_TOKEN";
+        let unset = "unset REGROW_AGENT REGROW_CONTEXT REGROW_JOIN_TOKEN REGROW_TOKEN_FILE";
         self.run(&format!("{unset}; exec regrow --data {SYSTEM_DATA} {arguments}"), input.as_bytes()).await
     }
 
@@ -99,9 +102,15 @@ impl RemoteMachine {
             let _terminal = TERMINAL.lock().await;
             result = asking.start("").await.map(drop);
             if matches!(&result, Err(LoginError::Sudo(why)) if why.contains("is required")) {
-                self.shared.sudo_password =
-                    Some(ask_hidden(&format!("Password for sudo on {}", self.login.host)).await?);
-                result = self.shared.start("").await.map(drop);
+                for tries in 0..PASSWORD_TRIES {
+                    let question =
+                        format!("{}Password for sudo on {}", if tries > 0 { "Refused. " } else { "" }, self.login.host);
+                    self.shared.sudo_password = Some(ask_hidden(&question).await?);
+                    result = self.shared.start("").await.map(drop);
+                    if !matches!(result, Err(LoginError::Sudo(_))) {
+                        break;
+                    }
+                }
             }
         }
         Ok(result?)

@@ -35,14 +35,11 @@ pub(crate) fn admit(
         return Err("this machine's key is revoked: remove the folder `joining` in its data folder".to_owned());
     }
     let is_own = earlier.iter().any(|it| it.key == key);
-    // Another agent may be issuing the certificate of the machine that had the name first.
-    let is_reserved = is_reused && !earlier.iter().any(|it| Some(it.key) == before);
-    if is_reserved || is_running && !is_own || earlier.iter().any(|it| it.key != key && !it.is_revoked) {
+    if is_reused || is_running && !is_own || earlier.iter().any(|it| it.key != key && !it.is_revoked) {
         return Err(format!(
             "another machine has the name {node}: choose another name, or run `regrow node remove {node}` if that machine is gone"
         ));
     }
-    token.uses -= usize::from(is_reused);
     Ok(token)
 }
 
@@ -72,8 +69,8 @@ mod tests {
         assert!(ask(&used, "a", 1, &[(1, false)]) == Ok(used.clone()));
         assert!(refuses(ask(&used, "b", 2, &[]), "used already"));
         assert!(refuses(ask(&used, "a", 2, &[(1, true)]), "used already"));
-        let twice = ask(&JoinToken { uses: 2, ..used }, "a", 2, &[(1, true)]).expect("the name is free again");
-        assert!(refuses(ask(&twice, "a", 3, &[(1, true), (2, true)]), "used already"));
+        let twice = ask(&JoinToken { uses: 2, ..used }, "b", 2, &[(7, true)]).expect("the name is free again");
+        assert!(refuses(ask(&twice, "c", 3, &[]), "used already"));
         assert!(refuses(ask(&JoinToken { expires: Time(5), ..token(1) }, "a", 1, &[]), "expired"));
         assert!(refuses(ask(&JoinToken { only_for: "b".parse().ok(), ..token(1) }, "a", 1, &[]), "for the node b"));
     }

@@ -30,8 +30,9 @@ pub(crate) struct Machine {
     /// Its `ca.pem` and `node.pem`; empty without keys.
     pub(crate) authority: String,
     pub(crate) certificate: String,
-    /// The name in that certificate.
+    /// The name and the addresses in that certificate.
     pub(crate) node: Option<Name>,
+    pub(crate) certified: Vec<IpAddr>,
 }
 
 /// The agent that systemd or `service.sh` runs.
@@ -81,6 +82,7 @@ impl Machine {
             authority: text("authority"),
             certificate: text("certificate"),
             node: None,
+            certified: Vec::new(),
         }
     }
 

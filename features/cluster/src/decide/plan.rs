@@ -71,12 +71,22 @@ impl Planner<'_> {
             (Some(_), _) => Entry::Returning,
         };
         let node = machine.node.as_ref().or(wanted).cloned().unwrap_or_else(|| self.name(machine, address));
-        // Another version of a node is a matter for `node upgrade`.
-        let is_kept = machine.can_join && (entry != Entry::New || machine.is_packaged && !self.build.is_packaged());
+        // A package can repair a node that does not start. For one that runs there is `node upgrade`.
+        let is_kept =
+            machine.can_join && self.build.architecture.is_some() && (entry != Entry::New || machine.is_packaged);
         let installs = entry != Entry::Member && !is_kept && !machine.digests.contains(&self.build.sha256);
 
         let mut problems = if entry == Entry::New { problems(machine) } else { Vec::new() };
         problems.extend(self.build.misfit(machine).filter(|_| installs));
+        if !machine.addresses.contains(&address) {
+            problems.push(format!(
+                "it has the keys of {node}, but not its address {address}\n  if it is a copy, remove its /var/lib/regrow; if the address has changed, run `regrow node remove {node}` first"
+            ));
+        } else if let Some(network) = self.network.filter(|network| !network.contains(&address)) {
+            problems.push(format!(
+                "it is a node at {address}: to move it into {network}, run `regrow node remove {node}` first"
+            ));
+        }
         if wanted.is_some_and(|wanted| *wanted != node) {
             problems.push(format!("it is the node {node}, and a node cannot be renamed"));
         }
@@ -98,7 +108,8 @@ impl Planner<'_> {
     }
 
     fn address(&self, machine: &Machine) -> Result<IpAddr, String> {
-        let found = machine.addresses.iter().find(|ip| self.network.is_none_or(|network| network.contains(*ip)));
+        let fitting = machine.addresses.iter().filter(|ip| self.network.is_none_or(|network| network.contains(*ip)));
+        let found = fitting.min_by_key(|ip| !machine.certified.contains(ip));
         found.copied().ok_or_else(|| match self.network {
             Some(network) => format!("it has no address in {network}"),
             None => "it has no address that other machines could reach".to_owned(),
@@ -130,7 +141,7 @@ impl Build {
         Some(format!("{why}: give a package for it with --package FILE"))
     }
 
-    fn is_packaged(&self) -> bool {
+    pub(crate) fn is_packaged(&self) -> bool {
         matches!(self.format, Format::Deb | Format::Rpm)
     }
 }
@@ -182,7 +193,8 @@ mod tests {
         let nodes = [("db".parse().expect("a name"), IpAddr::from([10, 0, 0, 1]))].into();
         let mut planner = Planner { build: &build, network: None, nodes, host_names: Vec::new(), planned: Vec::new() };
         change(&mut planner);
-        planner.plan(&Machine::parse(&format!("{report}\n{BARE}"), 100, 102), None)
+        let machine = Machine::parse(&format!("{report}\n{BARE}"), 100, 102);
+        planner.plan(&Machine { node: machine.certificate.trim().parse().ok(), ..machine }, None)
     }
 
     #[test]
@@ -194,6 +206,7 @@ mod tests {
             ("time 113", "11 s ahead"),
             ("time 40", "60 s behind"),
             ("free-kib 2048", "2 MiB free"),
+            ("certificate db", "if it is a copy"),
             ("instances yes", "in use"),
             ("packaged yes", "from a .deb"),
             ("address 10.0.0.1", "node remove db"),

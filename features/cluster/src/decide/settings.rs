@@ -22,7 +22,7 @@ impl NodeSettings {
         wanted.retain(|key, _| key != "server" && key != "store");
         let own = [("node", json!(self.node)), ("address", json!(self.address))].into_iter();
         let own = own.chain(self.store.iter().map(|urls| ("store", json!(urls))));
-        let own = own.chain((!self.tags.is_empty()).then(|| ("tag", json!(self.tags))));
+        let own = own.chain((!self.tags.is_empty()).then(|| ("tag", json!(self.tags_with(before.get("tag"))))));
         wanted.extend(own.map(|(key, value)| (key.to_owned(), value)));
         let any = |port: u16| json!(format!("{}:{port}", if self.address.is_ipv6() { "[::]" } else { "0.0.0.0" }));
         let defaults = [
@@ -45,6 +45,13 @@ impl NodeSettings {
         let edited: String = kept.map(|line| format!("{line}\n")).chain(added).collect();
         Ok(if parse(&edited).as_ref() == Ok(&wanted) { edited } else { wanted.iter().map(line).collect() })
     }
+
+    /// The file's tags, one or a list, and this node's in place of those with the same names.
+    fn tags_with<'a>(&'a self, old: Option<&'a Value>) -> Vec<&'a str> {
+        let old = old.into_iter().flat_map(|it| it.as_array().map_or(std::slice::from_ref(it), Vec::as_slice));
+        let is_kept = |tag: &&str| !self.tags.iter().any(|new| new.split('=').next() == tag.split('=').next());
+        old.filter_map(Value::as_str).filter(is_kept).chain(self.tags.iter().map(String::as_str)).collect()
+    }
 }
 
 /// `off` is the value of a listener, and no boolean.
@@ -59,7 +66,13 @@ mod tests {
 
     fn merged(old: &str) -> String {
         let (node, store) = ("n2".parse().expect("a name"), Some("https://10.0.0.1:2379".to_owned()));
-        let settings = NodeSettings { node, address: [10, 0, 0, 2].into(), store, shares_keys: true, tags: Vec::new() };
+        let settings = NodeSettings {
+            node,
+            address: [10, 0, 0, 2].into(),
+            store,
+            shares_keys: true,
+            tags: vec!["a=b".to_owned()],
+        };
         let new = settings.merged_into(old).expect(old);
         assert_eq!(settings.merged_into(&new).as_ref(), Ok(&new), "a second time changes nothing");
         assert_eq!(parse(&new).expect("YAML")["node"], "n2");
@@ -72,6 +85,7 @@ mod tests {
         assert!(merged(packaged).starts_with(packaged) && merged("").contains("http: \"0.0.0.0:8500\""));
         let edited = merged("# ours\r\nnode: old\r\nserver: true\r\netcd: off\r\nhttp:\r\ntag:\r\n  - a=b");
         assert!(edited.starts_with("# ours\netcd: off\ntag:\n  - a=b\n") && !edited.contains("server"), "{edited}");
+        assert!(merged("tag: [a=c, zone=1]").contains(r#"tag: ["zone=1","a=b"]"#));
         assert!(merged("{etcd: off, jobs: 0}").starts_with("etcd: \"off\"\njobs: 0\n"));
     }
 }

@@ -31,8 +31,9 @@ pub fn user_data(
         script += &format!("REGROW_NODE={name} REGROW_GROUP={group} /etc/regrow/user-data\n");
     }
     if let Some(token) = token {
-        let token = quoted(token.expose());
-        script += &format!("systemctl stop regrow\nREGROW_JOIN_TOKEN={token} regrow node join --no-service\n");
+        let (token, wait) = (quoted(token.expose()), spec.boot_within.0.as_secs());
+        script +=
+            &format!("systemctl stop regrow\nREGROW_JOIN_TOKEN={token} regrow node join --no-service --wait {wait}s\n");
     }
     Some(script + "rm -r \"$work\"\nsystemctl enable regrow\nsystemctl restart --no-block regrow\n")
 }

@@ -51,7 +51,7 @@ impl Secret {
         match self.command {
             Command::Set(command) => command.run(&target.client()?).await,
             Command::Import(command) => command.run(&target.client()?).await,
-            Command::NewKey(command) => command.run(),
+            Command::NewKey(command) => target.require_node("secret new-key").and_then(|()| command.run()),
             Command::Rotate(command) => command.run(&target.client()?).await,
             Command::Ls { json } => {
                 let status = target.client()?.get("/api/secrets").await?;

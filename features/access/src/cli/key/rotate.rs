@@ -54,8 +54,11 @@ impl Rotate {
 }
 
 fn node(folder: &Folder, more: &[String], validity: Validity) -> Result<(), Failure> {
-    let authority = Authority::open(folder)?;
     let (_, old) = folder.certificate(keys::NODE)?;
+    let authority = Authority::of(folder, keys::CA_KEY)?.ok_or_else(|| {
+        let hint = format!("on a node that has it, run `regrow key node {} --address IP`", old.subject);
+        Failure::new(Code::NotFound, format!("the private key of the certificate authority is missing\n  {hint}"))
+    })?;
     let given: Vec<String> = old.names.iter().chain(more).cloned().collect();
     let names = keys::names(&old.subject, &given)?;
     let signed = authority.sign(&CertificateRequest {

@@ -15,8 +15,8 @@ use std::path::PathBuf;
 ///
 /// Examples:
 ///   regrow key node web-2 --address 10.0.0.12
-///   ssh root@10.0.0.12 mkdir -p /var/lib/regrow
-///   scp -r web-2-keys root@10.0.0.12:/var/lib/regrow/keys
+///   ssh root@10.0.0.12 mkdir -p -m 700 /var/lib/regrow/keys
+///   scp web-2-keys/* root@10.0.0.12:/var/lib/regrow/keys/
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Node {
@@ -79,8 +79,8 @@ impl Node {
         let ip = self.address.iter().find(|address| address.parse::<IpAddr>().is_ok());
         let address = ip.map(|ip| format!(" --address {ip}")).unwrap_or_default();
         say(format!(
-            "Next:\n  ssh root@{to} mkdir -p /var/lib/regrow\n  \
-             scp -r {0} root@{to}:/var/lib/regrow/keys && rm -r {0}\n  on {1}: regrow agent --data /var/lib/regrow \
+            "Next:\n  ssh root@{to} mkdir -p -m 700 /var/lib/regrow/keys\n  \
+             scp {0}/* root@{to}:/var/lib/regrow/keys/ && rm -r {0}\n  on {1}, if it is new: regrow agent --data /var/lib/regrow \
              --node {1}{address} --store https://THIS-NODE:2379 --http 0.0.0.0:8500 --gossip 0.0.0.0:7946",
             out.as_path().display(),
             self.name

@@ -1,6 +1,7 @@
 //! The cluster that machines are added to, and its context.
 
 use super::Candidate;
+use crate::api::wire::{AUTHORITY, PublicAuthority};
 use crate::cli::context::say_if_overridden;
 use crate::client::remote::RemoteMachine;
 use crate::decide::machine::Machine;
@@ -8,7 +9,7 @@ use regrow_client::connection::Client;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo, Context, LOCAL};
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, old, say};
-use regrow_client::keys::{self, CA, CLIENT, CLIENT_KEY, Folder, parse_certificates, signing_request};
+use regrow_client::keys::{self, CA, CLIENT, CLIENT_KEY, Folder, RevocationLists, parse_certificates, signing_request};
 use regrow_client::target::Target;
 use regrow_control::status::{NodeStatus, Status};
 use regrow_model::Name;
@@ -91,7 +92,14 @@ impl Destination {
 
     pub(super) fn announce(&self) {
         match &self.context {
-            Some(context) => context.announce(),
+            Some(context) => {
+                context.announce();
+                let others =
+                    Vec::from_iter(Context::names().unwrap_or_default().iter().map(Name::to_string)).join(", ");
+                if self.is_new() && !others.is_empty() {
+                    say(format!("This is a new cluster, beside yours: {others}."));
+                }
+            }
             None => {
                 say(format!("Cluster: the one of node {}", self.nodes.first().map_or("", |node| node.name.as_str())))
             }
@@ -114,6 +122,14 @@ impl Destination {
     pub(super) async fn save(&self, nodes: &[&Candidate], target: &Target) -> Result<(), Failure> {
         let Some(Context { name, folder, .. }) = &self.context else { return Ok(()) };
         let (authority, _) = folder.certificate(CA)?;
+        if let (Ok((_, own)), Some(node)) = (folder.certificate(CLIENT), nodes.first()) {
+            let public: PublicAuthority = node.remote.client().get(AUTHORITY).await?;
+            let revoked =
+                RevocationLists::read(public.revocations.unwrap_or_default().as_bytes()).map_err(Failure::failed)?;
+            if own.is_due(keys::now()) || revoked.serials().contains(&own.raw_serial) {
+                folder.remove(CLIENT).and(folder.remove(CLIENT_KEY))?;
+            }
+        }
         let is_certified = || folder.certificate(CLIENT).is_ok_and(|(own, _)| keys::has_signed(&authority, &own));
         for node in nodes.iter().take_while(|_| !is_certified()) {
             let (request, user) = (signing_request::create(folder, CLIENT_KEY)?, quoted(&user_name()?));

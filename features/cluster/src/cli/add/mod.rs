@@ -35,8 +35,8 @@ use regrow_text::{columns, counted};
 #[command(verbatim_doc_comment)]
 pub struct Add {
     /// The machines, as [NAME=][USER@]HOST[:PORT]. Without NAME, a node gets its host's name
-    #[arg(required = true, value_name = "MACHINE", value_parser = parse_machine)]
-    machines: Vec<(Option<Name>, SshHost)>,
+    #[arg(required = true, value_name = "MACHINE")]
+    machines: Vec<String>,
     /// The context of the cluster; a new name founds a new cluster. Default: the current one, else `default`
     #[arg(long, value_name = "NAME")]
     cluster: Option<Name>,
@@ -58,12 +58,19 @@ struct Candidate {
 
 impl Add {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        // Not by clap, whose message would repeat a password in front of the host.
+        let machines = self
+            .machines
+            .iter()
+            .map(|text| parse_machine(text))
+            .collect::<Result<Vec<_>, _>>()
+            .map_err(Failure::usage)?;
         let package = Package::open(self.flags.package.as_deref())?;
-        let logins: Vec<Ssh> = self.machines.iter().map(|(_, host)| Ssh::new(host.clone())).collect();
+        let logins: Vec<Ssh> = machines.iter().map(|(_, host)| Ssh::new(host.clone())).collect();
         let remotes = self.flags.open(&logins).await;
         let reached: Vec<&RemoteMachine> = remotes.iter().flatten().collect();
         let destination = Destination::find(target, self.cluster.as_ref(), &reached).await?;
-        let (candidates, mut failures) = self.plan(remotes, &destination, &package);
+        let (candidates, mut failures) = self.plan(&machines, remotes, &destination, &package);
         if !candidates.is_empty() {
             show(&candidates, &destination)?;
             failures
@@ -76,7 +83,7 @@ impl Add {
                 &failures,
             );
         }
-        self.flags.confirm()?;
+        self.flags.confirm().await?;
 
         let results = setup::all(&candidates, &destination, &package, &self.tag).await;
         let mut nodes = Vec::new();
@@ -96,6 +103,7 @@ impl Add {
 
     fn plan(
         &self,
+        machines: &[(Option<Name>, SshHost)],
         remotes: Vec<Result<RemoteMachine, Failure>>,
         destination: &Destination,
         package: &Package,
@@ -106,7 +114,7 @@ impl Add {
         let mut planner =
             Planner { build: &package.build, network: self.network, nodes, host_names, planned: Vec::new() };
         let (mut candidates, mut failures) = (Vec::new(), Vec::new());
-        for ((name, host), remote) in self.machines.iter().zip(remotes) {
+        for ((name, host), remote) in machines.iter().zip(remotes) {
             let candidate = remote.and_then(|remote| {
                 let plan =
                     destination.accepts(&remote.machine).and_then(|()| planner.plan(&remote.machine, name.as_ref()));
@@ -144,7 +152,9 @@ fn show(candidates: &[Candidate], destination: &Destination) -> Result<(), Failu
     print(&columns(&rows))?;
     let added = candidates.iter().filter(|it| !destination.nodes.iter().any(|node| node.name == it.plan.node));
     let is_hosted = destination.is_new() || destination.nodes.iter().any(|node| node.hosts_store);
-    if is_hosted && destination.nodes.len() + added.count() >= redundancy::MEMBERS {
+    if destination.nodes.len() + added.count() < redundancy::MEMBERS {
+        print("With fewer than three nodes, the store depends on a single machine.\n")?;
+    } else if is_hosted {
         print("Then the store is replicated on three nodes.\n")?;
     }
     let warn = |applies: fn(&Candidate) -> bool, text: &str| {

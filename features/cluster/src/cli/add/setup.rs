@@ -2,7 +2,7 @@
 
 use super::Candidate;
 use super::destination::Destination;
-use crate::api::wire::{CreatedToken, TOKENS, TokenRequest};
+use crate::api::wire::{CreatedToken, REACH, TOKENS, TokenRequest};
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::AT_ONCE;
@@ -12,6 +12,7 @@ use futures_util::future::join_all;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_control::status::Status;
+use regrow_model::Name;
 use regrow_text::shell::quoted;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -56,7 +57,13 @@ pub(super) async fn all(
 impl Setup<'_> {
     async fn restart(&self, candidate: &Candidate) {
         progress(candidate, "starting the agent");
-        match candidate.remote.script(SERVICE, "start").await {
+        let started = async {
+            if candidate.plan.installs {
+                candidate.remote.install(self.package).await?;
+            }
+            candidate.remote.script(SERVICE, "start").await
+        };
+        match started.await {
             Ok(_) => _ = self.cluster.set(candidate.remote.client()),
             Err(failure) => progress(candidate, &failure.message),
         }
@@ -74,7 +81,7 @@ impl Setup<'_> {
         }
         self.destination.remember(candidate).await?;
         drop(turn);
-        until_gossiping(&candidate.remote.client()).await
+        until_connected(&candidate.remote.client(), &candidate.plan.node).await
     }
 
     async fn install(&self, candidate: &Candidate) -> Result<(), Failure> {
@@ -119,19 +126,27 @@ impl Setup<'_> {
     }
 }
 
-/// A node that reaches the store but no other node would be taken for a failed one.
-async fn until_gossiping(client: &Client) -> Result<(), Failure> {
-    let has_met = async || {
+/// A node that reaches the store, but that the others do not reach, would be taken for a failed one.
+async fn until_connected(client: &Client, node: &Name) -> Result<(), Failure> {
+    let is_connected = async || {
+        // The others answer for their own connections to the oldest node.
         let status: Status = client.get("/api/status").await?;
-        // An agent without gossip refuses.
-        let Ok(alive) = client.get::<Vec<serde_json::Value>>("/api/members?status=alive").await else { return Ok(()) };
-        let first = status.nodes.iter().min_by_key(|node| node.since).map(|node| &node.name);
-        if first == status.node.as_ref() || alive.len() > 1 {
+        if status.nodes.iter().min_by_key(|it| it.since).is_some_and(|first| first.name == *node) {
             return Ok(());
         }
-        Err(not_yet("the node reaches no other by gossip: open port 7946, TCP and UDP, between the nodes"))
+        client.get::<()>(&format!("{REACH}/{node}")).await.map_err(|why| {
+            let hint = format!("open its ports, or run `regrow node remove {node}` and add it with another --network");
+            not_yet(format!("no other node reaches {node}: {why}\n  {hint}"))
+        })?;
+        // An agent without gossip refuses.
+        match client.get::<Vec<serde_json::Value>>("/api/members?status=alive").await {
+            Ok(alive) if alive.len() < 2 => {
+                Err(not_yet(format!("{node} reaches no other node by gossip: open port 7946, TCP and UDP")))
+            }
+            _ => Ok(()),
+        }
     };
-    retry(CLUSTER_MAX, has_met).await
+    retry(CLUSTER_MAX, is_connected).await
 }
 
 fn progress(candidate: &Candidate, text: &str) {

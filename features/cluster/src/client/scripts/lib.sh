@@ -11,7 +11,6 @@ unit=/usr/local/lib/systemd/system/regrow.service
 notes=/usr/local/lib/regrow
 program=/usr/bin/regrow
 [ ! -e $unpackaged ] || program=$unpackaged
-program=${REGROW_SERVICE_PROGRAM:-$program}
 
 has() { command -v "$1" >/dev/null; }
 has_systemd() { [ -d /run/systemd/system ]; }

@@ -18,11 +18,11 @@ pub(crate) fn with_arguments(script: &str, arguments: &str) -> String {
     format!("set -- {arguments}\nUNIT={unit}\n{}", script.replacen(". ./lib.sh\n", SHARED, 1))
 }
 
-/// Runs a script on this machine, for the running program. Its messages go to standard error.
+/// Runs a script on this machine. Its messages go to standard error.
 pub(crate) async fn run_here(script: &str, arguments: &str) -> Result<(), Failure> {
     let program = std::env::current_exe().map_err(Failure::failed)?;
     let mut shell = tokio::process::Command::new("sh");
-    shell.arg("-c").arg(with_arguments(script, arguments)).env("REGROW_SERVICE_PROGRAM", program);
+    shell.arg("-c").arg(with_arguments(script, arguments)).env("RUNNING_PROGRAM", program);
     shell.env_remove("REGROW_JOIN_TOKEN").stdin(Stdio::null()).stdout(std::io::stderr()).stderr(Stdio::piped());
     let output = async { shell.spawn()?.wait_with_output().await }.await;
     let output = output.map_err(|error| Failure::failed(format!("cannot run sh: {error}")))?;

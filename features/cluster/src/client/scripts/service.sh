@@ -1,12 +1,13 @@
 #!/bin/sh
-# Runs the agent under systemd, or else in the background. Argument: start, stop or upgrade. UNIT: the text of the unit.
+# Runs the agent under systemd, or else in the background. Argument: start, stop or upgrade.
+# UNIT: the text of the unit. RUNNING_PROGRAM: the program to install if there is none.
 # shellcheck source=features/cluster/src/client/scripts/lib.sh
 . ./lib.sh
 take_turn
 
 stop() {
     if has_systemd; then
-        if systemctl cat regrow >/dev/null 2>&1; then systemctl stop regrow; fi
+        systemctl show -p ActiveState regrow | grep -qE '=(inactive|failed)' || systemctl stop regrow
         return
     fi
     pid=$(agent_pid)
@@ -16,6 +17,8 @@ stop() {
 }
 
 start() {
+    # The command may have been started from a download.
+    [ -e "$program" ] || { program=$unpackaged && install -D "$RUNNING_PROGRAM" $program; }
     if has_systemd; then
         if [ "$program" != /usr/bin/regrow ]; then
             mkdir -p "${unit%/*}"
@@ -23,7 +26,7 @@ start() {
         fi
         systemctl --quiet unmask regrow
         systemctl daemon-reload
-        systemctl --quiet enable regrow
+        systemctl --quiet reenable regrow
         systemctl start --no-block regrow
     elif ! is_in_use; then
         cd /
@@ -75,7 +78,7 @@ start)
 upgrade)
     upgrade && exit
     lines=$(last_lines)
-    [ -e $notes/previous ] || fail "the agent has not come back; its last messages:" "$lines" "install the previous package there"
+    [ -e $notes/previous ] || fail "the agent has not come back; its last messages:" "$lines" "to go back: regrow node add MACHINE --package OLD"
     stop
     mv $notes/previous $unpackaged
     start
