@@ -60,6 +60,7 @@ fn outage() {
 #[test]
 fn seeds_that_failed_once() {
     for (seed, weather) in [
+        (347, Weather::Storm),
         (708, Weather::Calm),
         (708, Weather::Store),
         (708, Weather::Restarts),

@@ -30,7 +30,7 @@ pub fn outcome(view: &View, node: &Name, planned: &Planned, outcome: &Outcome, n
         Outcome::Started { handle, .. }
             if start && instance.phase == Phase::Running && instance.handle != Some(*handle) =>
         {
-            restarted(id, instance, *handle, &planned.why, now, &planned.cause)
+            restarted(view, (id, instance), *handle, &planned.why, now, &planned.cause)
         }
         Outcome::Failed { error, .. } if start && instance.phase == Phase::Running && planned.intent.is_empty() => {
             start_failed(view, id, instance, error, now, true)
@@ -116,13 +116,31 @@ pub fn found_restarted(
     cause: &CauseId,
 ) -> Recorded {
     let instance = recorded(view, node, id, incarnation).filter(|instance| instance.handle != Some(handle));
-    instance.map(|it| restarted(id, it, handle, "ended while the store did not answer", now, cause)).unwrap_or_default()
+    instance
+        .map(|it| restarted(view, (id, it), handle, "ended while the store did not answer", now, cause))
+        .unwrap_or_default()
 }
 
-fn restarted(id: &InstanceId, instance: &Instance, handle: Handle, why: &str, now: Time, cause: &CauseId) -> Recorded {
+/// The new process must pass its checks: until then it gets no traffic, and does not count as healthy.
+fn restarted(
+    view: &View,
+    (id, instance): (&InstanceId, &Instance),
+    handle: Handle,
+    why: &str,
+    now: Time,
+    cause: &CauseId,
+) -> Recorded {
     let next = Instance { handle: Some(handle), since: now, cause: cause.clone(), ..instance.clone() };
+    let mut changes = vec![Change::Put(Record::Instance(id.clone(), Box::new(next)))];
+    for (service, endpoints) in view.endpoints.iter().filter(|(service, _)| has_checks(view, service)) {
+        if let Some(current) = endpoints.get(id).filter(|endpoint| endpoint.state == EndpointState::Passing) {
+            let (state, checks) = (EndpointState::Starting, Default::default());
+            let next = Endpoint { state, checks, since: now, cause: cause.clone(), ..Endpoint::clone(current) };
+            endpoint::put(&mut changes, service, id, next, now);
+        }
+    }
     Recorded {
-        changes: vec![Change::Put(Record::Instance(id.clone(), Box::new(next)))],
+        changes,
         events: vec![Draft::new(EventKind::Exited, Ref::instance(id), format!("{why}; restarted as {handle}"), cause)],
     }
 }

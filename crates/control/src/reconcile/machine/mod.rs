@@ -626,7 +626,7 @@ impl Reconciler {
     fn free(&mut self, object: &Ref, now: Time) {
         self.busy.remove(object);
         if let Some(id) = object.instance_id().filter(|_| !self.unrecorded.is_empty()) {
-            self.unrecorded.remove(&id);
+            self.dirty |= self.unrecorded.remove(&id);
         }
         for observation in self.waiting.remove(object).unwrap_or_default() {
             self.seen(observation, now);
@@ -644,8 +644,9 @@ impl Reconciler {
         self.held = rest.held;
         self.recheck_at = rest.recheck_at;
         // The governor weighed this plan against the view; a disruption that the view does not show yet would be
-        // weighed twice.
-        let unsettled = self.busy.values().any(|busy| busy.planned.as_ref().is_some_and(|p| p.disrupts.is_some()));
+        // weighed twice. An exit that the store has refused would not be weighed at all.
+        let unsettled = !self.unrecorded.is_empty()
+            || self.busy.values().any(|busy| busy.planned.as_ref().is_some_and(|p| p.disrupts.is_some()));
         // In the same way, the room that an assignment in flight takes would be given away twice.
         let is_assigning = |planned: &Planned| planned.action.assigned_node().is_some();
         let is_booking = self.busy.values().any(|busy| busy.planned.as_ref().is_some_and(is_assigning))
