@@ -19,7 +19,7 @@ killed_at() { # TEXT [HOST]: kills the command, and that machine, when it has pr
     start 1 add "${add[@]}"
     soon grep -q "$1" add.log
     stop KILL add
-    [ $# = 1 ] || { switch_off "$2" && boot "$2"; }
+    [ $# = 1 ] || { kill_all "$2" && boot "$2"; }
     rm add.log
 }
 killed_at 'n2: installing regrow'
@@ -45,7 +45,7 @@ for file in m2/etc/regrow/master.key m2/var/lib/regrow/keys/{ca,node}.key; do
 done
 
 echo "--- the first node is lost"
-switch_off 2
+kill_all 2
 soon is hello regrow kv get greeting
 mkdir app
 cat >app/regrow.yaml <<'END'

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Machines join by token, and wrong tokens change nothing. Keys reach the nodes that need them and nobody else. A removed node
-# is out for good, until it joins again.
+# is out for good, until it joins again. A backup and the files from the safe place make the cluster anew.
 # shellcheck source=tests/cluster/lib.sh
 . "$REPOSITORY/tests/cluster/lib.sh"
 
@@ -56,12 +56,12 @@ on 4 iptables -F INPUT
 
 echo "--- keys"
 for host in 2 3; do soon cmp n1/keys/ca.key n$host/keys/ca.key; done
-regrow token create boss --role admin >boss
-regrow token create ops --role operator >ops
+regrow token create boss --role admin >boss.token
+regrow token create ops --role operator >ops.token
 post() { curl -sS --cacert n1/keys/ca.pem --json null "https://10.77.0.1:8500/api/cluster/$1" "${@:2}"; }
-for keys in master authority; do has 'only to nodes' post keys/$keys -H "token: $(<boss)"; done
+for keys in master authority; do has 'only to nodes' post keys/$keys -H "token: $(<boss.token)"; done
 has 'only the nodes of the store' post keys/authority --cert n4/keys/node.pem --key n4/keys/node.key
-has 'denied' post join-tokens -H "token: $(<ops)"
+has 'denied' post join-tokens -H "token: $(<ops.token)"
 echo -n hunter2 | regrow secret set password
 regrow secret new-key n2.key
 has 'The master key is' at 2 secret rotate
@@ -76,10 +76,10 @@ soon has 'store-replace[^'$'\n'']* ago' at 4 doctor --tasks --node n4
 for host in 1 2 3; do run $host; done
 
 echo "--- removal"
-as() { regrow --agent https://10.77.0.1:8500 --token-file "$@"; }
-at 3 token create planted --role admin >planted
+as() { regrow --agent https://10.77.0.1:8500 --token-file "$1.token" "${@:2}"; }
+at 3 token create planted --role admin >planted.token
 soon as planted node ls
-as planted token create child --role admin >child
+as planted token create child --role admin >child.token
 at 3 node token >planted-join
 echo '{"service": {"name": "legacy", "port": 99}}' >legacy.json
 at 3 service register legacy.json
@@ -98,3 +98,20 @@ for token in planted-join many; do has 'token was revoked' exits 3 set_up 3 join
 regrow node token | set_up 3 join
 run 3
 soon has 'n3 +[0-9.:]+ +alive' regrow members
+
+echo "--- all nodes are lost"
+soon regrow store snapshot backup.db
+for host in 1 2 3 4; do power_off $host; done
+mkdir safe
+cp n1/keys/ca.* safe
+rm -r n1 n2 n2.key
+mkdir n1
+cp -r safe n1/keys
+regrow store restore backup.db --data n1
+set_up 1 init
+run 1
+as boss node ls
+has 'certificate of n2 is revoked' regrow node remove n2
+regrow node token | set_up 2 join
+run 2
+has 'unchanged|already' at 2 secret set password < <(echo -n hunter2)

@@ -22,9 +22,18 @@ at() { # HOST WORD…: a command of regrow there
     on "$1" regrow --data "n$1" "${@:2}"
 }
 
+kill_all() { # HOST: its processes, except this script. Again and again, because they may be starting others.
+    local namespace=HOST$1 pid is_done=''
+    until [ "$is_done" ]; do
+        is_done=yes
+        for pid in $(ip netns pids "${!namespace}"); do
+            if [ "$pid" != $$ ] && kill -KILL "$pid" 2>/dev/null; then is_done=''; fi
+        done
+    done
+}
+
 power_off() { # HOST
-    local namespace=HOST$1
-    ip netns pids "${!namespace}" | xargs -r kill -KILL
+    kill_all "$1"
     wait "$(<"n$1.pid")" || true
 }
 

@@ -27,8 +27,3 @@ boot() { # HOST…
 inside() { # HOST COMMAND…
     ssh -o BatchMode=yes "root@10.77.0.$1" "${@:2}"
 }
-
-switch_off() { # HOST
-    local namespace=HOST$1
-    ip netns pids "${!namespace}" | xargs -r kill -KILL || true
-}

@@ -25,13 +25,13 @@ fn machines_join_by_token() {
 #[test]
 fn certificates_renew_themselves() {
     needs!(SCRIPT, "busybox", "etcd", "openssl");
-    run("cluster/renewal.sh", 3, &[], &[]);
+    run("cluster/renewal.sh", 4, &[], &[]);
 }
 
 #[test]
 fn a_certificate_that_is_not_renewed_is_reported() {
     needs!(SCRIPT, "openssl");
-    run("cluster/unrenewed.sh", 2, &[], &[]);
+    run("cluster/unrenewed.sh", 3, &[], &[]);
 }
 
 #[test]

@@ -1,10 +1,11 @@
 #!/bin/bash
-# Three nodes with a replicated store and certificates of one minute live through three renewals. Requests to a service,
-# writes to the store and requests to an agent never fail. n3 is off until its certificate has ended, and comes back by itself.
+# Four nodes with a replicated store and certificates of one minute live through three renewals. Requests to a service,
+# writes to the store and requests to an agent never fail. The first node is off until its certificate has ended, and
+# comes back by itself. So does n4, which does not have the authority's key.
 # shellcheck source=tests/cluster/lib.sh
 . "$REPOSITORY/tests/cluster/lib.sh"
 
-for host in 1 2 3; do keys $host --lifetime 1m; node $host; done
+for host in 1 2 3 4; do keys $host --lifetime 1m; node $host --share-keys; done
 regrow store replicate --members 3
 regrow key client reader --role reader >/dev/null 2>&1
 echo hello >index.html
@@ -25,37 +26,41 @@ load() {
         is hello curl -fsSm 10 http://10.77.0.2:8080/
         has '"nodes"' curl -fsSm 10 "${keys[@]}" https://10.77.0.2:8500/api/status
         at 2 kv put round $round >/dev/null
-        is $round regrow kv get round
+        is $round at 3 kv get round
         sleep 0.1
     done
 }
 has_changed() { [ "$(serial "$1")" != "$2" ]; }
 renewal() { # HOST…
     local host before=() round
-    round=$(regrow kv get round)
+    round=$(at 3 kv get round)
     for host in "$@"; do before[host]=$(serial "$host"); done
     for host in "$@"; do soon has_changed "$host" "${before[host]}"; done
     # The load went on.
-    [ "$(regrow kv get round)" -gt "$round" ]
+    [ "$(at 3 kv get round)" -gt "$round" ]
 }
 
 key=$(<n2/keys/node.key)
-soon grep -q 10.77.0.1 n3/agents
+soon grep -q 10.77.0.2 n4/agents
+for host in 2 3; do soon test -e n$host/keys/ca.key; done
 # The load starts when the store has a leader again: a write during an election has no certain outcome.
-power_off 3
-soon regrow kv put round 0
+power_off 4
+power_off 1
+soon at 3 kv put round 0
 load &
 load=$!
-renewal 1 2
-renewal 1 2
-soon exits 1 openssl x509 -in n3/keys/node.pem -noout -checkend 0
-node 3
+renewal 2 3
+renewal 2 3
+for host in 1 4; do
+    soon exits 1 openssl x509 -in n$host/keys/node.pem -noout -checkend 0
+    node $host --share-keys
+done
 soon has '"can_lose": *1' regrow store status --json
-renewal 1 2
+renewal 2 3
 touch stop
 wait $load
 
 is "$key" cat n2/keys/node.key
-for host in 1 2 3; do openssl x509 -in n$host/keys/node.pem -noout -checkend 10; done
-is 3 grep -c ^node <(regrow key ls)
+for host in 1 2 3 4; do openssl x509 -in n$host/keys/node.pem -noout -checkend 10; done
+is 4 grep -c ^node <(regrow key ls)
 exits 1 grep 'is not renewed' <(regrow events)

@@ -28,10 +28,10 @@ backend web
     server {{ endpoint.id }} {{ endpoint.address }}:{{ endpoint.port }}
 {% endfor %}
 END
-script=true store='' hooks=''
+script=true urls='' hooks=''
 if [ -n "${BY_JOB:-}" ]; then
     script="mkdir /var/lib/regrow && ln -s '$PWD'/keys/\$REGROW_NODE /var/lib/regrow/keys"
-    store='store: ["https://10.77.0.1:2379"]'
+    urls='store: ["https://10.77.0.1:2379"]'
     hooks="hooks: {on_boot: {job: keys, parameters: {node: '\${NODE}', address: '\${ADDRESS}'}}}"
 fi
 cat >regrow.yaml <<END
@@ -44,7 +44,7 @@ groups:
     ec2: {$where, image: $image, user_data: "#!/bin/sh\r\n$script\r\n"}
     capacity: {target: 2, spot: {strategy: diversified}}
     join:
-      $store
+      $urls
       package: {url: "http://10.77.0.1:8000/marker.deb", sha256: $(sha256sum <marker.deb | cut -c-64)}
     $hooks
   web: {service: web, size: 2, command: [python3, server.py], placement: {nodes: ["group=workers"]}}

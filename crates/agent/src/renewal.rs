@@ -1,7 +1,8 @@
 //! Renews this node's certificate after half of its life, and reports when that fails.
 //!
-//! **Flow.** The node with the authority's key renews its own. Another node asks the agents that it knows, until one has the
-//! key. Their URLs are kept in the data folder: a node whose certificate has ended cannot read them from the store.
+//! **Flow.** A node asks the agents that it knows, until one has the authority's key. Their URLs are kept in the data folder: a node
+//! whose certificate has ended cannot read them from the store. It signs with its own copy of the key only if none of them can,
+//! because it may have been revoked while it was off.
 
 use crate::Agent;
 use crate::api::certificates::{Certificate, RENEW};
@@ -10,7 +11,7 @@ use futures_util::StreamExt;
 use regrow_backoff::Backoff;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};
-use regrow_client::keys::{CA, CertificateInfo, Folder, NODE, day, now, pem, renewal};
+use regrow_client::keys::{CA, CA_KEY, CertificateInfo, Folder, NODE, day, now, pem, renewal};
 use regrow_model::condition::Subject;
 use regrow_store::tls::Tls;
 use std::path::{Path, PathBuf};
@@ -76,9 +77,11 @@ fn is_urgent(own: &CertificateInfo) -> bool {
 }
 
 async fn renew(data: &Path, folder: &Folder, old: String) -> Result<(), Failure> {
-    let new = match renewal::issue(folder, &old, now()) {
-        Err(failure) if failure.code == Code::NotFound => ask_others(data, folder, Certificate { pem: old }).await,
-        issued => issued,
+    let new = match ask_others(data, folder, Certificate { pem: old.clone() }).await {
+        Err(failure) if failure.code != Code::Refused && folder.path(CA_KEY).exists() => {
+            renewal::issue(folder, &old, now())
+        }
+        answer => answer,
     };
     renewal::install(folder, &new?, now())?;
     tracing::info!("renewed this node's certificate until {}", day(folder.certificate(NODE)?.1.until));

@@ -49,7 +49,7 @@ pub use folder::NODE;
 pub use folder::NODE_KEY;
 pub use folder::Stamp;
 pub use folder::token;
-pub use founding::found;
+pub use founding::{create_node_keys, found};
 
 use std::time::UNIX_EPOCH;
 

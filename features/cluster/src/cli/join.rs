@@ -13,7 +13,9 @@ use regrow_agent::gossip::source_address;
 use regrow_client::confirm::{ask_hidden, can_ask};
 use regrow_client::credentials::SYSTEM_DATA;
 use regrow_client::exit::{Code, Failure, say};
-use regrow_client::keys::{self, CA, CRL, CertificateRequest, Folder, GOSSIP, NODE, NODE_KEY, signing_request};
+use regrow_client::keys::{
+    self, Authority, CA, CRL, CertificateRequest, Folder, GOSSIP, NODE, NODE_KEY, signing_request,
+};
 use regrow_client::target::Target;
 use regrow_encryption::Key;
 use regrow_text::Secret;
@@ -30,6 +32,9 @@ const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(365 * 86_400);
 /// Creates the cluster's keys, writes the agent's settings, installs etcd and HAProxy,
 /// and starts the agent. Other machines then join by `regrow node token`. With ssh,
 /// `regrow node add` does all that for you.
+///
+/// If keys/ in the data folder has the ca.* files of a lost cluster, it keeps that
+/// authority, and the store that `regrow store restore` has put there.
 ///
 /// Example:
 ///   regrow node init --address 10.0.0.1
@@ -86,28 +91,42 @@ struct NodeFlags {
 impl Init {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let machine = self.node.open(target)?;
-        let is_new = Folder::found(&machine.data).is_none();
-        if is_new {
-            machine.check_unused().await?;
-            let settings = self.node.settings(&machine, None)?;
-            let names = keys::names(settings.node.as_str(), &[settings.address.to_string()])?;
-            let subject = settings.node.to_string();
-            machine.discard_staged()?;
-            machine.staging.create()?;
-            keys::found(
-                &machine.staging,
-                &CertificateRequest { subject, role: None, names, lifetime: CERTIFICATE_LIFETIME },
-            )?;
-            let master_key = machine.master_keys().read().is_err().then(Key::generate);
-            machine.commit(&settings, master_key.as_slice()).await?;
-        } else {
+        let existing = Folder::found(&machine.data);
+        if existing.as_ref().is_some_and(|folder| folder.path(NODE).exists()) {
             self.node.check_unchanged(&machine)?;
+            return finish(&machine, false).await;
         }
-        finish(&machine, is_new).await?;
-        if is_new {
-            let (master, keys) = (machine.master_keys(), Folder::of(&machine.data));
-            say(format!("Keep a copy of {} and {} in a safe place.", master.source(), keys.path("ca.*").display()));
+        let settings = self.node.settings(&machine, None)?;
+        let (subject, names) =
+            (settings.node.to_string(), keys::names(settings.node.as_str(), &[settings.address.to_string()])?);
+        let wanted = CertificateRequest { subject, role: None, names, lifetime: CERTIFICATE_LIFETIME };
+        match existing {
+            // A node of a running cluster that has lost its certificate must not become a second cluster.
+            Some(folder) if machine.data.join("store.json").exists() || machine.flags.store.is_some() => {
+                let why = format!("this machine is a node, and {} is missing", folder.path(NODE).display());
+                return Err(Failure::new(
+                    Code::Refused,
+                    format!("{why}\n  `regrow key node` on another node issues new keys"),
+                ));
+            }
+            Some(restored) => {
+                let authority = Authority::open(&restored)?;
+                restored.create()?;
+                machine.write_settings(&settings)?;
+                keys::create_node_keys(&restored, &authority, &wanted)?;
+            }
+            None => {
+                machine.check_unused().await?;
+                machine.discard_staged()?;
+                machine.staging.create()?;
+                keys::found(&machine.staging, &wanted)?;
+                let master_key = machine.master_keys().read().is_err().then(Key::generate);
+                machine.commit(&settings, master_key.as_slice()).await?;
+            }
         }
+        finish(&machine, true).await?;
+        let (master, keys) = (machine.master_keys(), Folder::of(&machine.data));
+        say(format!("Keep a copy of {} and {} in a safe place.", master.source(), keys.path("ca.*").display()));
         Ok(())
     }
 }

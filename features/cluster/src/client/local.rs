@@ -119,7 +119,7 @@ impl LocalMachine {
         file::if_exists(std::fs::remove_dir_all(path)).map(drop).map_err(cannot("remove", path))
     }
 
-    fn write_settings(&self, settings: &NodeSettings) -> Result<(), Failure> {
+    pub(crate) fn write_settings(&self, settings: &NodeSettings) -> Result<(), Failure> {
         let path = &self.config.canonicalize().unwrap_or_else(|_| self.config.clone());
         let old = if path.exists() { regrow_text::read(path).map_err(Failure::usage)? } else { String::new() };
         let new = settings.merged_into(&old).map_err(|why| Failure::usage(format!("{}: {why}", path.display())))?;

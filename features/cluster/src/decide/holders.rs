@@ -1,5 +1,6 @@
 //! Which nodes hold the authority's key.
 
+use regrow_control::features::store::is_of_group;
 use regrow_model::desired::NodeGoal;
 use regrow_model::{Name, View};
 
@@ -26,8 +27,4 @@ pub(crate) fn wanted(view: &View) -> Vec<&Name> {
 fn has_store(view: &View, node: &Name) -> bool {
     view.nodes.get(node).is_some_and(|record| record.hosts_store)
         || view.store_members.iter().flat_map(|record| &record.members).any(|member| member.node == *node)
-}
-
-fn is_of_group(view: &View, node: &Name) -> bool {
-    view.machine_states.values().any(|state| state.machines.contains_key(node))
 }

@@ -87,6 +87,9 @@ impl Planner<'_> {
                 "it is a node at {address}: to move it into {network}, run `regrow node remove {node}` first"
             ));
         }
+        if entry != Entry::New && !machine.can_join && machine.agent != AgentState::Stopped {
+            problems.push("it is a node with an earlier release: run `regrow node upgrade` first".to_owned());
+        }
         if wanted.is_some_and(|wanted| *wanted != node) {
             problems.push(format!("it is the node {node}, and a node cannot be renamed"));
         }
@@ -207,6 +210,7 @@ mod tests {
             ("time 40", "60 s behind"),
             ("free-kib 2048", "2 MiB free"),
             ("certificate db", "if it is a copy"),
+            ("certificate web\nagent current", "earlier release"),
             ("instances yes", "in use"),
             ("packaged yes", "from a .deb"),
             ("address 10.0.0.1", "node remove db"),

@@ -219,12 +219,20 @@ fn gone(view: &View, member: &StoreMember, now: Time) -> Option<String> {
     }
 }
 
-/// Nodes that can run a member, by name.
+/// Nodes that can run a member, by name. The machines of groups come last: they can vanish.
 pub fn candidates(view: &View) -> Vec<Name> {
     let is_ready = |node: &&Name| {
         !view.node_goals.contains_key(*node) && !view.is_unreachable(node) && !condition::has_full_disk(view, node)
     };
-    view.nodes.iter().filter(|(_, record)| !record.away).map(|(name, _)| name).filter(is_ready).cloned().collect()
+    let present = view.nodes.iter().filter(|(_, record)| !record.away).map(|(name, _)| name);
+    let mut nodes: Vec<Name> = present.filter(is_ready).cloned().collect();
+    nodes.sort_by_cached_key(|node| is_of_group(view, node));
+    nodes
+}
+
+/// Whether a node is a machine of a group.
+pub fn is_of_group(view: &View, node: &Name) -> bool {
+    view.machine_states.values().any(|state| state.machines.contains_key(node))
 }
 
 /// A new member on a node. Its `initial` is empty.

@@ -48,7 +48,13 @@ impl Destination {
             }
             None => {
                 let client = target.client()?;
-                (Some(client.get::<ClusterInfo>(CLUSTER_INFO).await?.authority), Some(client))
+                nodes(&client).await?;
+                let hint = "if the cluster has an earlier release, run `regrow node upgrade` first";
+                let info = client
+                    .get::<ClusterInfo>(CLUSTER_INFO)
+                    .await
+                    .map_err(|why| Failure::new(why.code, format!("{why}\n  {hint}")))?;
+                (Some(info.authority), Some(client))
             }
         };
         let mut destination = Destination { context, authority, client: None, nodes: Vec::new() };

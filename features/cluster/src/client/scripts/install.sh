@@ -13,7 +13,7 @@ cat >"$file"
 
 install_program() { # FILE
     chmod 755 "$1"
-    logged "$1" --version && grep -q '^regrow ' $notes/log ||
+    { logged "$1" --version && grep -q '^regrow ' $notes/log; } ||
         fail "the program does not run there: $(head -n 1 $notes/log)" "give a package for that system with --package FILE"
     mkdir -p /usr/local/bin
     mv "$1" $unpackaged.new

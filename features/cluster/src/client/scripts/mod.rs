@@ -15,7 +15,7 @@ const UNIT: &str = include_str!("../../../../../packaging/regrow.service");
 /// The whole text of a script. `arguments` are words of `sh`.
 pub(crate) fn with_arguments(script: &str, arguments: &str) -> String {
     let unit = if script == SERVICE { quoted(UNIT) } else { String::new() };
-    format!("set -- {arguments}\nUNIT={unit}\n{}", script.replacen(". ./lib.sh\n", SHARED, 1))
+    format!("set -- {arguments}\nUNIT_TEXT={unit}\n{}", script.replacen(". ./lib.sh\n", SHARED, 1))
 }
 
 /// Runs a script on this machine. Its messages go to standard error.

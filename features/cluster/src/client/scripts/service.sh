@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the agent under systemd, or else in the background. Argument: start, stop or upgrade.
-# UNIT: the text of the unit. RUNNING_PROGRAM: the program to install if there is none.
+# UNIT_TEXT: the text of the unit. RUNNING_PROGRAM: the program to install if there is none.
 # shellcheck source=features/cluster/src/client/scripts/lib.sh
 . ./lib.sh
 take_turn
@@ -22,7 +22,7 @@ start() {
     if has_systemd; then
         if [ "$program" != /usr/bin/regrow ]; then
             mkdir -p "${unit%/*}"
-            printf %s "$UNIT" | sed "s|/usr/bin/regrow|$program|" >$unit
+            printf %s "$UNIT_TEXT" | sed "s|/usr/bin/regrow|$program|" >$unit
         fi
         systemctl --quiet unmask regrow
         systemctl daemon-reload
