@@ -12,6 +12,7 @@ mod client;
 mod decide;
 mod tasks;
 mod tokens;
+mod wire;
 
 pub use tokens::token_for_machine;
 

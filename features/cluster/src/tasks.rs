@@ -1,9 +1,8 @@
 //! Fetches the keys that this node needs and lacks from other nodes.
 
-use crate::api::wire::{AUTHORITY_KEYS, AuthorityKeys, MASTER_KEYS};
 use crate::client::agents;
 use crate::decide::holders;
-use crate::tokens::unavailable;
+use crate::wire::{AUTHORITY_KEYS, AuthorityKeys, MASTER_KEYS, unavailable};
 use regrow_agent::other_agents::{self, refused};
 use regrow_agent::{Agent, Task, Ticker};
 use regrow_api::AgentError;

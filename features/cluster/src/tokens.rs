@@ -1,8 +1,8 @@
 //! The join tokens in the store.
 
-use crate::api::wire::{CreatedToken, TokenLine};
 use crate::client::agents;
 use crate::decide::token::{Token, fingerprint};
+use crate::wire::{CreatedToken, TokenLine, unavailable};
 use regrow_agent::Agent;
 use regrow_agent::json_key::{JsonKey, read_all};
 use regrow_agent::other_agents::refused;
@@ -75,10 +75,6 @@ pub(crate) async fn read(agent: &Agent, id: &Name) -> Result<(JsonKey, Option<Jo
 
 pub(crate) async fn write(mut key: JsonKey, record: &JoinToken) -> Result<(), AgentError> {
     unchanged(key.write(record).await)
-}
-
-pub(crate) fn unavailable(why: impl ToString) -> AgentError {
-    AgentError::Unavailable(why.to_string())
 }
 
 /// A new token for one machine. Old records are deleted on this occasion.

@@ -1,11 +1,11 @@
 //! Admits a machine that has a join token.
 
-use super::wire::{Admission, Hop, JOIN, JoinRequest};
 use super::{Answered, ClusterApi, Shared};
 use crate::client::agents;
 use crate::decide::admission::{Earlier, admit};
 use crate::decide::token::Token;
-use crate::tokens::{self, unavailable};
+use crate::tokens;
+use crate::wire::{Admission, Hop, JOIN, JoinRequest, unavailable};
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Query, State};

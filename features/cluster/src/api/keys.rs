@@ -1,9 +1,9 @@
 //! Hands keys to other nodes.
 
-use super::wire::AuthorityKeys;
 use super::{Answered, Shared};
 use crate::client::agents;
 use crate::decide::holders;
+use crate::wire::AuthorityKeys;
 use axum::extract::State;
 use axum::{Extension, Json};
 use regrow_agent::Agent;

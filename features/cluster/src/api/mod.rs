@@ -14,13 +14,13 @@
 mod join;
 mod keys;
 mod removal;
-pub(crate) mod wire;
 
 pub(crate) use keys::findings;
 
 use crate::client::agents;
 use crate::tasks::Retired;
 use crate::tokens;
+use crate::wire::{self, CreatedToken, PublicAuthority, TokenLine, TokenRequest};
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::routing::{get, post};
@@ -39,7 +39,6 @@ use regrow_store::relocate::Switch;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
-use wire::{CreatedToken, PublicAuthority, TokenLine, TokenRequest};
 
 const PERMISSIONS: &[Permission] = &[
     (CLUSTER_INFO, |_| Asked::Overview(Kind::Cluster)),

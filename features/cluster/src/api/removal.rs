@@ -1,9 +1,8 @@
 //! The two steps of `regrow node remove` that concern keys: one before the node stops, and one after.
 
-use super::wire::{EXPEL, Expelled, Hop, RETIRE, Removal};
 use super::{Answered, Shared};
 use crate::client::agents;
-use crate::tokens::unavailable;
+use crate::wire::{EXPEL, Expelled, Hop, RETIRE, Removal, unavailable};
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Query, State};

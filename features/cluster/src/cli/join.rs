@@ -2,11 +2,11 @@
 
 use super::machines::parse_tag;
 use super::waiting::retry;
-use crate::api::wire::{Admission, JOIN, JoinRequest};
 use crate::client::handshake;
 use crate::client::local::LocalMachine;
 use crate::decide::settings::NodeSettings;
 use crate::decide::token::{MARK, Token, fingerprint};
+use crate::wire::{Admission, JOIN, JoinRequest};
 use clap::Args;
 use regrow_agent::config::node_name;
 use regrow_agent::gossip::source_address;

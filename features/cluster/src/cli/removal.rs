@@ -1,7 +1,7 @@
 //! The part of `regrow node remove` and `regrow node drain` that concerns keys.
 
 use super::waiting::retry;
-use crate::api::wire::{EXPEL, Expelled, HOLDERS, RETIRE, Removal};
+use crate::wire::{EXPEL, Expelled, HOLDERS, RETIRE, Removal};
 use regrow_client::connection::Client;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::exit::{Code, Failure, say};

@@ -1,4 +1,4 @@
-use crate::api::wire::{CreatedToken, TOKENS, TokenLine, TokenRequest};
+use crate::wire::{CreatedToken, TOKENS, TokenLine, TokenRequest};
 use clap::Args;
 use regrow_client::exit::{Failure, plain, print, print_json, say};
 use regrow_client::format::at;

@@ -1,8 +1,7 @@
 //! Asks the agents that may have keys.
 
-use crate::api::wire::{Hop, REACH};
 use crate::decide::holders;
-use crate::tokens::unavailable;
+use crate::wire::{Hop, REACH, unavailable};
 use futures_util::future::join_all;
 use regrow_agent::Agent;
 use regrow_agent::other_agents::refused;

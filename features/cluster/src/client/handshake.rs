@@ -1,7 +1,7 @@
 //! The new machine's side of joining. It sends its token only to a server of the authority that the token pins.
 
-use crate::api::wire::{AUTHORITY, PublicAuthority};
 use crate::decide::token::{Token, fingerprint};
+use crate::wire::{AUTHORITY, PublicAuthority};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};
 use regrow_client::keys::{CA, CRL, Folder, parse_certificates, pem};

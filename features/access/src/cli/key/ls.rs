@@ -77,11 +77,10 @@ fn lines(folder: &Folder) -> Result<Vec<Line>, Failure> {
             }
         }
     }
-    // Of the certificates of one key, only the newest matters.
-    let ends: Vec<(Vec<u8>, i64)> = found.iter().map(|(_, info)| (info.public_key.clone(), info.until)).collect();
-    found.retain(|(current, info)| {
-        *current || !ends.iter().any(|(key, end)| *key == info.public_key && *end > info.until)
-    });
+    // Of the certificates of one key, only the one in use or the newest matters.
+    found.sort_by_key(|(current, info)| std::cmp::Reverse((*current, info.until)));
+    let mut public_keys = BTreeSet::new();
+    found.retain(|(_, info)| public_keys.insert(info.public_key.clone()));
     // Authorities first, then nodes, then clients, each by name and expiry date.
     found.sort_by_key(|(current, info)| {
         let rank = match info.unit.as_str() {

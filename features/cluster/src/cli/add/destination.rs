@@ -1,10 +1,10 @@
 //! The cluster that machines are added to, and its context.
 
 use super::Candidate;
-use crate::api::wire::{AUTHORITY, PublicAuthority};
 use crate::cli::context::say_if_overridden;
 use crate::client::remote::RemoteMachine;
 use crate::decide::machine::Machine;
+use crate::wire::{AUTHORITY, PublicAuthority};
 use regrow_client::connection::Client;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo, Context, LOCAL};
 use regrow_client::credentials::data_folder;

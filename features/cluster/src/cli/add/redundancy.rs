@@ -1,8 +1,8 @@
 //! Makes sure that the store and the authority's key are on several nodes.
 
-use crate::api::wire::HOLDERS;
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::remote::RemoteMachine;
+use crate::wire::HOLDERS;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::exit::{Failure, say};
 use regrow_control::status::Status;

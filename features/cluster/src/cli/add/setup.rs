@@ -2,12 +2,12 @@
 
 use super::Candidate;
 use super::destination::Destination;
-use crate::api::wire::{CreatedToken, REACH, TOKENS, TokenRequest};
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::AT_ONCE;
 use crate::client::scripts::{PACKAGES, SERVICE};
 use crate::decide::plan::Entry;
+use crate::wire::{CreatedToken, REACH, TOKENS, TokenRequest};
 use futures_util::future::join_all;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};

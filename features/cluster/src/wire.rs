@@ -1,5 +1,6 @@
 //! The routes, requests and responses. Those with keys or tokens have no `Debug`.
 
+use regrow_api::AgentError;
 use regrow_model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -87,4 +88,9 @@ pub(crate) struct Expelled {
 pub(crate) struct Hop {
     #[serde(default)]
     pub(crate) forwarded: bool,
+}
+
+/// The refusal after which a caller may try again.
+pub(crate) fn unavailable(why: impl ToString) -> AgentError {
+    AgentError::Unavailable(why.to_string())
 }
