@@ -31,8 +31,12 @@ fn heals(cluster: &Cluster, front: u16) {
     });
     let after = cluster.pids("web");
     assert!(after[0] == before[0] && after[2] == before[2], "the others were left alone: {before:?} {after:?}");
-    let answers: BTreeSet<String> = (0..6).map(|_| get(front, "/").expect("an answer").1).collect();
-    assert_eq!(answers.len(), 3, "{answers:?}");
+    // The status is healthy while HAProxy's next list is still being installed.
+    until("all three answer", || {
+        let answers: BTreeSet<_> = (0..6).map(|_| get(front, "/").expect("an answer")).collect();
+        assert!(answers.iter().all(|(code, _)| *code == 200), "{answers:?}");
+        (answers.len() == 3).then_some(())
+    });
 }
 
 fn restarted(status: &Value) -> bool {

@@ -35,15 +35,16 @@ schedules:
 governor: {budget: {changes: 1000}}
 "#;
 
-/// Fields that may have another value: texts for people, what depends on the order of events, and who started a run (`by`),
-/// which was `http` where the caller is known today.
-const FREE: [&str; 17] = [
+/// Fields that may have another value: texts for people, what depends on the order of events or on the machine, and who
+/// started a run (`by`), which was `http` where the caller is known today.
+const FREE: [&str; 18] = [
     "by",
     "chain",
     "create_revision",
     "detail",
     "error",
     "fields",
+    "host_keys",
     "message",
     "mod_revision",
     "now",
