@@ -332,7 +332,7 @@ mod tests {
             let value = match flag {
                 "address" => "10.0.0.11",
                 "http" | "etcd" | "etcd-legacy" | "gossip" | "rpc" | "dns" => "127.0.0.1:0",
-                "server" | "insecure" => "true",
+                "server" | "insecure" | "share-keys" => "true",
                 "jobs" | "http-rate" | "etcd-rate" => "3",
                 "local-users" => "keys",
                 limit if limit.ends_with("-limit") => "700",
