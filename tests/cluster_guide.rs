@@ -160,6 +160,7 @@ fn one_command_makes_a_cluster() {
 }
 
 #[test]
+#[ignore = "make soak: it loses four machines, one after the other"]
 fn a_cluster_by_hand() {
     needs!(SSHD, NAMESPACES, WEB, "curl", "etcd", "strip", "sudo");
     follow("cluster-by-hand.md", Machines::make(&[1, 2, 3, 4]));

@@ -23,6 +23,7 @@ fn machines_join_by_token() {
 }
 
 #[test]
+#[ignore = "make soak: it waits for three renewals"]
 fn certificates_renew_themselves() {
     needs!(SCRIPT, "busybox", "etcd", "openssl");
     run("cluster/renewal.sh", 4, &[], &[]);
@@ -53,6 +54,7 @@ fn a_sick_node() {
 }
 
 #[test]
+#[ignore = "make soak: it outwaits three leases"]
 fn one_member_of_the_store_hangs_or_is_revoked() {
     needs!(SCRIPT, "etcd");
     run("cluster/member.sh", 3, &[], &[]);
