@@ -52,6 +52,9 @@ reach() { curl -sS --unix-socket n4/regrow.sock http://localhost/api/cluster/rea
 soon is null reach
 on 4 iptables -A INPUT -p tcp --dport 8500 -j REJECT --reject-with tcp-reset
 has 'cannot reach the agent at https://10.77.0.4:8500' reach
+# A write passes a node that drops all packets, as one without power does.
+on 4 iptables -A INPUT -p tcp --dport 2379 -j DROP
+regrow kv put passed yes --store https://10.77.0.4:2379,https://10.77.0.1:2379
 on 4 iptables -F INPUT
 
 echo "--- keys"

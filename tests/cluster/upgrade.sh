@@ -31,6 +31,8 @@ cat bin/regrow - <<<'next version' >next
 start 1 run regrow job run long
 soon test -e job
 start 1 upgrade regrow node upgrade --package next
+# The job may be on the second node.
+soon grep -E 'jobs still run on|restarting' upgrade.log
 soon grep 'jobs still run on' upgrade.log
 touch finish
 wait "$(<upgrade.pid)" || { cat upgrade.log && false; }

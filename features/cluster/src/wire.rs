@@ -79,7 +79,7 @@ pub(crate) struct Removal {
 pub(crate) struct Expelled {
     /// The number of its certificates, which are all revoked.
     pub(crate) certificates: usize,
-    /// The tokens that were revoked now.
+    /// The tokens that have ended with it.
     pub(crate) tokens: Vec<String>,
 }
 

@@ -8,7 +8,7 @@ use regrow_store::{DeleteRangeRequest, Error, Store};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Returns the names of those that were still valid.
+/// Returns the names of those that end with the node, also if an earlier try has revoked them. A session ends with its token.
 pub async fn revoke_tokens(store: &Arc<dyn Store>, node: &Name) -> Result<Vec<String>, Error> {
     let mut makers = BTreeSet::from([format!("node/{node}")]);
     let (mut tokens, mut revoked) = (read_all::<Token>(&**store, TOKENS).await?, Vec::new());
@@ -17,9 +17,10 @@ pub async fn revoke_tokens(store: &Arc<dyn Store>, node: &Name) -> Result<Vec<St
     {
         let (id, token) = tokens.swap_remove(at);
         makers.insert(format!("token/{id}"));
-        // A session ends with its token.
-        if token.revoked.is_none() && token.login.is_none() {
-            let by = format!("the removal of node {node}");
+        let by = format!("the removal of node {node}");
+        if let Some(earlier) = &token.revoked {
+            revoked.extend((earlier.by == by).then_some(id));
+        } else if token.login.is_none() {
             store
                 .put(put(format!("{TOKENS}{id}"), &Token { revoked: Some(Revoked { at: now(), by }), ..token }))
                 .await?;

@@ -216,18 +216,14 @@ fn endpoint(url: &str, options: &RemoteOptions) -> Result<(String, Way)> {
         return Err(refuse("it is not http://HOST:PORT or https://HOST:PORT".to_owned()));
     }
     let endpoint = Endpoint::from_shared(url.to_owned()).map_err(|error| refuse(error.to_string()))?;
-    let endpoint = endpoint
-        .connect_timeout(CONNECT_TIMEOUT)
-        .tcp_nodelay(true)
-        .http2_keep_alive_interval(PING_INTERVAL)
-        .keep_alive_timeout(PING_TIMEOUT);
+    let endpoint = endpoint.tcp_nodelay(true).http2_keep_alive_interval(PING_INTERVAL).keep_alive_timeout(PING_TIMEOUT);
     let channel = if secure {
         let tls = Arc::new(Tls::clone(&options.tls));
         // Read once now, so that what is wrong with the files is told before anything is asked.
         tls.config(&[]).map_err(|error| refuse(error.to_string()))?;
-        endpoint.connect_with_connector_lazy(Connector(tls))
+        endpoint.connect_with_connector_lazy(Connector { tls, timeout: CONNECT_TIMEOUT })
     } else {
-        endpoint.connect_lazy()
+        endpoint.connect_timeout(CONNECT_TIMEOUT).connect_lazy()
     };
     let token = match &options.token {
         None => None,

@@ -7,6 +7,7 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use hyper_util::rt::TokioIo;
@@ -121,7 +122,11 @@ pub fn hint(error: &io::Error) -> Option<&'static str> {
 
 /// Makes connections for the transport of gRPC.
 #[derive(Clone)]
-pub(super) struct Connector(pub(super) Arc<Tls>);
+pub(super) struct Connector {
+    pub(super) tls: Arc<Tls>,
+    /// With tonic's own limit, the error would not say that nothing was sent, and a write could not go to another member.
+    pub(super) timeout: Duration,
+}
 
 impl Service<Uri> for Connector {
     type Response = TokioIo<TlsStream<TcpStream>>;
@@ -133,10 +138,11 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        let tls = self.0.clone();
+        let Connector { tls, timeout } = self.clone();
         Box::pin(async move {
             let host = uri.host().unwrap_or_default();
-            Ok(TokioIo::new(tls.connect(host, uri.port_u16().unwrap_or(443), &[b"h2"]).await?))
+            let connecting = tls.connect(host, uri.port_u16().unwrap_or(443), &[b"h2"]);
+            Ok(TokioIo::new(tokio::time::timeout(timeout, connecting).await??))
         })
     }
 }
