@@ -45,4 +45,4 @@ tar)
 deb) install_package "$(dpkg-deb -f "$file" Package)" apt install --reinstall --allow-downgrades "$file" ;;
 rpm) install_package "$(rpm -qp --qf '%{NAME}' "$file")" logged rpm -U --replacepkgs --oldpackage "$file" ;;
 esac
-[ "$1" = program ] || echo "$(digest "$program") $2" >$notes/package
+if [ "$1" = program ]; then rm -f $notes/package; else echo "$(digest "$program") $2" >$notes/package; fi
