@@ -61,6 +61,12 @@ fn one_member_of_the_store_hangs_or_is_revoked() {
 }
 
 #[test]
+fn a_firewalled_node_gets_no_member() {
+    needs!(SCRIPT, "etcd", "iptables");
+    run("cluster/firewall.sh", 4, &[], &[]);
+}
+
+#[test]
 fn the_store_is_repaired() {
     needs!(SCRIPT, "etcd");
     run("cluster/store.sh", 5, &[], &[]);

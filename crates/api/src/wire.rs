@@ -149,6 +149,9 @@ pub struct Replicate {
     /// Their nodes. Default: chosen.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<Name>,
+    /// Nodes that are not chosen.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without: Vec<Name>,
     /// The port for clients, on each node.
     pub client_port: u16,
     /// The port for other members, on each node.

@@ -258,8 +258,8 @@ async fn replace_member(State(agent): State<Agent>, Path(node): Path<String>) ->
 }
 
 fn replication(wanted: Replicate) -> Replication {
-    let Replicate { members, nodes, client_port, peer_port } = wanted;
-    Replication { size: members, nodes, client_port, peer_port }
+    let Replicate { members, nodes, without, client_port, peer_port } = wanted;
+    Replication { size: members, nodes, without, client_port, peer_port }
 }
 
 async fn pause(State(agent): State<Agent>, body: Bytes) -> Changed {

@@ -15,6 +15,8 @@ pub struct Replication {
     pub size: usize,
     /// The nodes; empty: chosen.
     pub nodes: Vec<Name>,
+    /// Nodes that are not chosen.
+    pub without: Vec<Name>,
     /// The port for clients on each node.
     pub client_port: u16,
     /// The port for other members on each node.
@@ -45,7 +47,7 @@ pub fn replicate(view: &View, wanted: &Replication, cause: &CauseId) -> Result<R
 /// The members that [`replicate`] orders.
 pub fn members(view: &View, wanted: &Replication) -> Result<Vec<StoreMember>, OrderError> {
     let refuse = |why: String| Err(OrderError::Replication(why));
-    let Replication { size, nodes, client_port, peer_port } = wanted;
+    let Replication { size, nodes, without, client_port, peer_port } = wanted;
     if !(3..=SIZE_MAX).contains(size) || size % 2 == 0 {
         return refuse(format!(
             "a replicated store has 3, 5 or 7 members, not {size}: with 3 it survives the loss of one node, with 5 of two"
@@ -69,7 +71,8 @@ pub fn members(view: &View, wanted: &Replication) -> Result<Vec<StoreMember>, Or
         let nodes: Vec<&str> = view.store_member_status.keys().map(Name::as_str).collect();
         return refuse(format!("members of before still run on {}: try again in a minute", nodes.join(", ")));
     }
-    let free = store::candidates(view);
+    let mut free = store::candidates(view);
+    free.retain(|node| !without.contains(node));
     let chosen: Vec<Name> = match nodes.is_empty() {
         true => {
             // Those of an earlier attempt first, so that it goes on.

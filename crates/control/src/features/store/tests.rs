@@ -148,7 +148,7 @@ fn cause() -> CauseId {
 }
 
 fn three() -> Replication {
-    Replication { size: 3, nodes: Vec::new(), client_port: 2389, peer_port: 2390 }
+    Replication { size: 3, nodes: Vec::new(), without: Vec::new(), client_port: 2389, peer_port: 2390 }
 }
 
 /// A failed node keeps its member for ten minutes, one that has left does not; then another node takes its place, and all
@@ -356,6 +356,7 @@ fn orders_are_checked() {
     bench.view.delete(&Key::StoreMembers);
     for (wanted, why) in [
         (Replication { size: 2, ..three() }, "3, 5 or 7 members, not 2"),
+        (Replication { without: vec![name("n2")], ..three() }, "there are 2"),
         (Replication { size: 5, ..three() }, "there are 3"),
         (Replication { nodes: vec![name("n1")], ..three() }, "1 are named"),
         (Replication { nodes: ["n1", "n2", "n9"].map(name).to_vec(), ..three() }, "n9 is not there"),

@@ -54,11 +54,8 @@ pub(super) async fn ensure(node: &RemoteMachine) -> Result<String, Failure> {
 
 async fn replicate(node: &RemoteMachine) -> Result<(), Failure> {
     if node.client().get::<Status>("/api/status").await?.nodes.iter().any(|node| node.hosts_store) {
-        let failed = |why| {
-            not_yet(format!(
-                "{why}\n  the members need etcd, and the ports 2389 and 2390 between the nodes\n  to leave a node out, run on another: `regrow store replicate --cancel`, and then the same with --nodes"
-            ))
-        };
+        let failed =
+            |why| not_yet(format!("{why}\n  the members need etcd, and the ports 2389 and 2390 between the nodes"));
         node.regrow("store replicate --wait 30s", "").await.map_err(failed)?;
     }
     let status = node.regrow("store status --json", "").await.map_err(not_yet)?;

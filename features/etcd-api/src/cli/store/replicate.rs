@@ -3,6 +3,7 @@
 use super::relocate::Move;
 use clap::Args;
 use regrow_api::wire::{Applied, Replicate as Order};
+use regrow_client::connection::Client;
 use regrow_client::credentials::{Access, Endpoints, data_folder};
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::keys::Folder;
@@ -37,7 +38,7 @@ pub(super) struct Replicate {
     /// How many members: 3 survive the loss of one node, 5 of two
     #[arg(long, value_name = "N", default_value = "3")]
     members: usize,
-    /// The nodes. Default: those that are ready, by name
+    /// The nodes. Default: those that are ready, by name; one whose member does not answer is left out
     #[arg(long, value_name = "NODE[,NODE]", value_delimiter = ',')]
     nodes: Vec<Name>,
     /// Port of the members for clients
@@ -77,16 +78,12 @@ const LOOK: Duration = Duration::from_millis(500);
 impl Replicate {
     pub(super) async fn run(self, source: &Remote, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
-        let members = if self.cancel { 0 } else { self.members };
         let (client_port, peer_port) = (self.client_port, self.peer_port);
-        let order = Order { members, nodes: self.nodes.clone(), client_port, peer_port };
+        let mut order =
+            Order { members: self.members, nodes: self.nodes.clone(), without: Vec::new(), client_port, peer_port };
         if self.cancel {
-            let applied: Applied = client.post("/api/store/members", &order).await?;
-            let start = Instant::now();
-            while applied.revision.is_some() && runs_members(source).await? && start.elapsed() < STOPPED_MAX {
-                tokio::time::sleep(LOOK).await;
-            }
-            say(if applied.revision.is_some() { "The members have stopped." } else { "There are no members to stop." });
+            let had_members = cancel(&client, source, &order).await?;
+            say(if had_members { "The members have stopped." } else { "There are no members to stop." });
             return Ok(());
         }
         let data = target.data.as_deref();
@@ -97,15 +94,25 @@ impl Replicate {
                 format!("the members of a store need the keys of their nodes: {hint}"),
             ));
         }
-        let members: Vec<StoreMember> = client.post("/api/store/members/plan", &order).await?;
+        let mut members: Vec<StoreMember> = client.post("/api/store/members/plan", &order).await?;
         if self.dry_run {
             return if self.json { print_json(&members) } else { print(&table(&members)) };
         }
-        let _: Applied = client.post("/api/store/members", &order).await?;
-        let nodes: Vec<&str> = members.iter().map(|member| member.node.as_str()).collect();
-        say(format!("Starting members of the store on {}", nodes.join(", ")));
         let access = self.store.access.clone().or_of(&data_folder(data, false));
-        until_ready(source, &members, &access, self.wait).await?;
+        loop {
+            let _: Applied = client.post("/api/store/members", &order).await?;
+            let nodes: Vec<&str> = members.iter().map(|member| member.node.as_str()).collect();
+            say(format!("Starting members of the store on {}", nodes.join(", ")));
+            let Some((node, why)) = failing(source, &members, &access, self.wait).await? else { break };
+            order.without.push(node.clone());
+            if client.post::<Vec<StoreMember>>("/api/store/members/plan", &order).await.is_err() {
+                let hint = "run the same command again to continue, or `regrow store replicate --cancel`";
+                return Err(Failure::new(Code::Unreachable, format!("the store was not moved: {why}\n  {hint}")));
+            }
+            say(format!("Leaving out {node}: {why}"));
+            cancel(&client, source, &order).await?;
+            members = client.post("/api/store/members/plan", &order).await?;
+        }
         let to = members.iter().map(|member| member.client.as_str()).collect::<Vec<_>>().join(",");
         Move::to(to, self.json, self.store.clone()).run(source, data).await?;
         // From then on the leader looks after the members.
@@ -119,35 +126,49 @@ impl Replicate {
     }
 }
 
+/// Stops the members that are not in use. Returns whether there were any.
+async fn cancel(client: &Client, source: &Remote, order: &Order) -> Result<bool, Failure> {
+    let applied: Applied = client.post("/api/store/members", &Order { members: 0, ..order.clone() }).await?;
+    let start = Instant::now();
+    while applied.revision.is_some() && runs_members(source).await? && start.elapsed() < STOPPED_MAX {
+        tokio::time::sleep(LOOK).await;
+    }
+    Ok(applied.revision.is_some())
+}
+
 /// Whether a node runs a member, or has not said yet that it has stopped.
 async fn runs_members(source: &Remote) -> Result<bool, Failure> {
     let found = source.range(RangeRequest::prefix(STORE_MEMBERS)).await.map_err(failed)?;
     Ok(!found.kvs.is_empty())
 }
 
-/// Waits until all members answer.
-async fn until_ready(source: &Remote, members: &[StoreMember], access: &Access, wait: Duration) -> Result<(), Failure> {
+/// Waits until all members answer. If one does not, returns its node and the reason.
+async fn failing(
+    source: &Remote,
+    members: &[StoreMember],
+    access: &Access,
+    wait: Duration,
+) -> Result<Option<(Name, String)>, Failure> {
     let urls: Vec<String> = members.iter().map(|member| member.client.clone()).collect();
     let start = Instant::now();
     loop {
         let remote = access.open(&Endpoints(urls.clone()), "--store")?;
         let answers = remote.members().await;
         let missing = answers.iter().find_map(|member| Some((&member.endpoint, member.answer.as_ref().err()?)));
-        let Some((endpoint, error)) = missing else { return Ok(()) };
+        let Some((endpoint, error)) = missing else { return Ok(None) };
         let mut told = None;
         for member in members {
             let reason = reason(source, &member.node).await?;
-            told = told.or(reason.map(|reason| format!("the member on {} does not run: {reason}", member.node)));
+            told =
+                told.or(reason.map(|reason| (member, format!("the member on {} does not run: {reason}", member.node))));
         }
         if start.elapsed() < if told.is_some() { wait.min(FAILING_MAX) } else { wait } {
             tokio::time::sleep(LOOK).await;
             continue;
         }
-        let why = told.unwrap_or_else(|| format!("{endpoint} does not answer: {error}"));
-        let message = format!(
-            "the store was not moved: {why}\n  run the same command again to continue, or `regrow store replicate --cancel`"
-        );
-        return Err(Failure::new(Code::Unreachable, message));
+        let silent = members.iter().find(|member| member.client == *endpoint).unwrap_or(&members[0]);
+        let (member, why) = told.unwrap_or_else(|| (silent, format!("{endpoint} does not answer: {error}")));
+        return Ok(Some((member.node.clone(), why)));
     }
 }
 
