@@ -115,6 +115,7 @@ async fn exchange(
         )),
         location: header(LOCATION).map(str::to_owned),
         retry_after: header(RETRY_AFTER).and_then(|text| retry_after(text, jiff::Timestamp::now())),
+        headers: response.headers().clone(),
         body,
     })
 }

@@ -4,13 +4,18 @@ use jiff::Timestamp;
 use std::time::Duration;
 
 /// A longer wait would silence a client.
-const RETRY_AFTER_SECONDS_MAX: i64 = 3_600;
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(3_600);
+
+/// The wait that a server asks for, up to an hour.
+pub fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
+    Some(unbounded(text, now)?.min(RETRY_AFTER_MAX))
+}
 
 /// Seconds, or a date. Source: RFC 9110, section 10.2.3.
-pub fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
+pub fn unbounded(text: &str, now: Timestamp) -> Option<Duration> {
     let until_date = || Some(jiff::fmt::rfc2822::parse(text).ok()?.timestamp().as_second() - now.as_second());
     let seconds: i64 = text.trim().parse().ok().or_else(until_date)?;
-    Some(Duration::from_secs(seconds.clamp(1, RETRY_AFTER_SECONDS_MAX).unsigned_abs()))
+    Some(Duration::from_secs(seconds.max(1).unsigned_abs()))
 }
 
 #[cfg(test)]

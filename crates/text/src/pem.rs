@@ -73,9 +73,15 @@ fn listed(found: &[String]) -> String {
 /// # Errors
 /// [`PemError`].
 pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, PemError> {
-    let text = Text::read(path)?;
-    let found: Vec<CertificateDer<'static>> = text.all()?;
-    if found.is_empty() { Err(text.missing("certificate")) } else { Ok(found) }
+    Text::read(path)?.certificates()
+}
+
+/// The same for a text, which errors call `name`.
+///
+/// # Errors
+/// [`PemError`].
+pub fn certificates_in(name: &str, text: &str) -> Result<Vec<CertificateDer<'static>>, PemError> {
+    Text::new(Path::new(name), text)?.certificates()
 }
 
 /// The private key of a file, the first if there are several.
@@ -83,13 +89,15 @@ pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, PemErro
 /// # Errors
 /// [`PemError`].
 pub fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, PemError> {
-    let text = Text::read(path)?;
-    let found: Vec<PrivateKeyDer<'static>> = text.all()?;
-    match found.into_iter().next() {
-        Some(key) => Ok(key),
-        None if text.encrypted => Err(PemError::Encrypted { path: path.to_owned() }),
-        None => Err(text.missing("private key")),
-    }
+    Text::read(path)?.private_key()
+}
+
+/// The same for a text, which errors call `name`.
+///
+/// # Errors
+/// [`PemError`].
+pub fn private_key_in(name: &str, text: &str) -> Result<PrivateKeyDer<'static>, PemError> {
+    Text::new(Path::new(name), text)?.private_key()
 }
 
 /// The revocation lists of a file, which may be empty.
@@ -123,6 +131,10 @@ impl<'a> Text<'a> {
         if is_der && !text.contains(BEGIN) {
             return Err(PemError::Binary { path: path.to_owned() });
         }
+        Text::new(path, &text)
+    }
+
+    fn new(path: &'a Path, text: &str) -> Result<Text<'a>, PemError> {
         Text { path, text: String::new(), labels: Vec::new(), encrypted: false }.take(&text.replace("\\n", "\n"))
     }
 
@@ -143,6 +155,19 @@ impl<'a> Text<'a> {
             self.text += &format!("{BEGIN}{label}{DASHES}\n{body}\n{end}\n");
         }
         Ok(self)
+    }
+
+    fn certificates(self) -> Result<Vec<CertificateDer<'static>>, PemError> {
+        let found: Vec<CertificateDer<'static>> = self.all()?;
+        if found.is_empty() { Err(self.missing("certificate")) } else { Ok(found) }
+    }
+
+    fn private_key(self) -> Result<PrivateKeyDer<'static>, PemError> {
+        match self.all()?.into_iter().next() {
+            Some(key) => Ok(key),
+            None if self.encrypted => Err(PemError::Encrypted { path: self.path.to_owned() }),
+            None => Err(self.missing("private key")),
+        }
     }
 
     /// All of one kind.

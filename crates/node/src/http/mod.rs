@@ -101,7 +101,9 @@ fn response(answer: &[u8]) -> Result<Response, String> {
         .and_then(|text| regrow_http::retry_after::retry_after(text, jiff::Timestamp::now()));
     let line = head.lines().next().unwrap_or_default();
     match line.split_once(' ').filter(|(version, _)| version.starts_with("HTTP/1.")) {
-        Some((_, status)) => Ok(Response { code, status: cut(status), location, retry_after, body }),
+        Some((_, status)) => {
+            Ok(Response { code, status: cut(status), location, retry_after, headers: Default::default(), body })
+        }
         None => {
             let got = cut(line);
             let got = if got.is_empty() { Cow::Borrowed("nothing") } else { Cow::Owned(format!("`{got}`")) };

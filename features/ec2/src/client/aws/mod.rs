@@ -213,7 +213,14 @@ mod tests {
     use super::*;
 
     fn answer(code: u16, body: &str) -> Result<Element, AwsError> {
-        read(&Response { code, status: code.to_string(), location: None, retry_after: None, body: body.into() })
+        read(&Response {
+            code,
+            status: code.to_string(),
+            location: None,
+            retry_after: None,
+            headers: Default::default(),
+            body: body.into(),
+        })
     }
 
     /// Both forms of errors are read, and a page from somebody else is no answer.
