@@ -1,12 +1,16 @@
 //! The agents of other nodes, over their HTTP APIs.
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use regrow_api::AgentError;
 use regrow_client::connection::Client;
 use regrow_client::credentials::Access;
 use regrow_client::exit::{Code, Failure};
 use regrow_model::{Name, View};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Reaches the agents of other nodes: with this node's certificate if there are keys, else without credentials.
 #[derive(Clone)]
@@ -27,6 +31,38 @@ impl OtherAgents {
             return Err(AgentError::Refused("agents do not reach each other by ssh".to_owned()));
         }
         Client::find(Some(url), &self.data, &Access::default()).map_err(refused)
+    }
+}
+
+impl crate::Agent {
+    /// Calls `ask` for each node at once, with a client unless it is this node, and gives each response to `take`. Returns the
+    /// nodes that did not answer within `limit`, and why.
+    pub async fn ask_nodes<T, F: Future<Output = Result<T, AgentError>>>(
+        &self,
+        urls: BTreeMap<Name, Result<String, String>>,
+        limit: Duration,
+        ask: impl Fn(Name, Option<Client>) -> F,
+        mut take: impl FnMut(T),
+    ) -> BTreeMap<Name, String> {
+        let (ask, mut requests, mut missing) = (&ask, FuturesUnordered::new(), BTreeMap::new());
+        for (node, url) in urls {
+            requests.push(async move {
+                let request = async {
+                    let client = || self.others.client(&url.map_err(AgentError::Unavailable)?);
+                    let client = (node != self.node).then(client).transpose()?;
+                    ask(node.clone(), client).await
+                };
+                (tokio::time::timeout(limit, request).await, node)
+            });
+        }
+        while let Some((response, node)) = requests.next().await {
+            match response {
+                Ok(Ok(response)) => take(response),
+                Ok(Err(error)) => _ = missing.insert(node, error.to_string()),
+                Err(_) => _ = missing.insert(node, format!("its agent did not answer within {limit:?}")),
+            }
+        }
+        missing
     }
 }
 

@@ -1,8 +1,6 @@
 //! Asks all nodes at once.
 
 use super::LogArchive;
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
 use regrow_agent::other_agents;
 use regrow_api::AgentError;
 use regrow_client::connection::Client;
@@ -11,34 +9,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 impl LogArchive {
-    /// Calls `ask` for each node, or `only` for one, with a client unless it is this node, and gives each response to `take`.
-    /// Returns the nodes that did not answer within `limit`, and why.
+    /// [`regrow_agent::Agent::ask_nodes`] for each node, or `only` for one.
     pub(super) async fn ask_nodes<T, F: Future<Output = Result<T, AgentError>>>(
         &self,
         only: Option<&Name>,
         limit: Duration,
         ask: impl Fn(Name, Option<Client>) -> F,
-        mut take: impl FnMut(T),
+        take: impl FnMut(T),
     ) -> Result<BTreeMap<Name, String>, AgentError> {
-        let (ask, mut requests, mut missing) = (&ask, FuturesUnordered::new(), BTreeMap::new());
-        for (node, url) in self.urls(only).await? {
-            requests.push(async move {
-                let request = async {
-                    let client = || self.agent.others.client(&url.map_err(AgentError::Unavailable)?);
-                    let client = (node != self.agent.node).then(client).transpose()?;
-                    ask(node.clone(), client).await
-                };
-                (tokio::time::timeout(limit, request).await, node)
-            });
-        }
-        while let Some((response, node)) = requests.next().await {
-            match response {
-                Ok(Ok(response)) => take(response),
-                Ok(Err(error)) => _ = missing.insert(node, error.to_string()),
-                Err(_) => _ = missing.insert(node, format!("its agent did not answer within {limit:?}")),
-            }
-        }
-        Ok(missing)
+        Ok(self.agent.ask_nodes(self.urls(only).await?, limit, ask, take).await)
     }
 
     /// Failed nodes are included: they have lines too.
