@@ -59,9 +59,11 @@ impl SecretsApi {
         let stored = self.0.inspect(|it| it.view().secrets.clone()).await?;
         let sealed = self.0.keychain().blocking(move |keychain| {
             keychain.masters.for_sealing(&keyring.master)?;
-            let newest = |name| keychain.unseal(&keyring, name, stored.get(name)?.versions.values().next_back()?).ok();
-            let changed = values.iter().filter(|(name, value)| newest(*name).as_ref() != Some(value));
-            changed.map(|(name, value)| Ok((name.clone(), keychain.seal(&keyring, name, value)?))).collect()
+            let newest = |name: &Name| {
+                keychain.unseal(&keyring, name.as_str(), stored.get(name)?.versions.values().next_back()?).ok()
+            };
+            let changed = values.iter().filter(|(name, value)| newest(name).as_ref() != Some(value));
+            changed.map(|(name, value)| Ok((name.clone(), keychain.seal(&keyring, name.as_str(), value)?))).collect()
         });
         sealed.await.map_err(AgentError::Refused)
     }

@@ -98,16 +98,13 @@ impl Keychain {
         self.masters.unwrap_key(&WrappedKey { master: keyring.master.clone(), sealed: sealed.clone() })
     }
 
-    pub(super) fn seal(&self, keyring: &Keyring, name: &Name, value: &Secret) -> io::Result<SealedValue> {
+    pub(super) fn seal(&self, keyring: &Keyring, label: &str, value: &Secret) -> io::Result<SealedValue> {
         let data_key = keyring.data_keys.len().saturating_sub(1);
-        Ok(SealedValue {
-            data_key,
-            sealed: self.data_key(keyring, data_key)?.seal(name.as_str(), value.expose().as_bytes()),
-        })
+        Ok(SealedValue { data_key, sealed: self.data_key(keyring, data_key)?.seal(label, value.expose().as_bytes()) })
     }
 
-    pub(super) fn unseal(&self, keyring: &Keyring, name: &Name, value: &SealedValue) -> io::Result<Secret> {
-        let bytes = self.data_key(keyring, value.data_key)?.open(name.as_str(), &value.sealed);
+    pub(super) fn unseal(&self, keyring: &Keyring, label: &str, value: &SealedValue) -> io::Result<Secret> {
+        let bytes = self.data_key(keyring, value.data_key)?.open(label, &value.sealed);
         bytes
             .and_then(|bytes| String::from_utf8(bytes).ok())
             .map(Secret::new)
@@ -121,7 +118,7 @@ impl Keychain {
         let version = version.unwrap_or(secret.newest());
         let value =
             secret.versions.get(&version).ok_or_else(|| io::Error::other(format!("version {version} is not kept")));
-        let opened = value.and_then(|value| self.unseal(keyring, name, value));
+        let opened = value.and_then(|value| self.unseal(keyring, name.as_str(), value));
         opened.map_err(|why| io::Error::other(format!("cannot open the secret `{name}`: {why}")))
     }
 }

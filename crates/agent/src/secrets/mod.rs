@@ -6,6 +6,7 @@ mod keychain;
 mod node;
 pub(crate) mod reader;
 mod rotation;
+mod sealing;
 pub mod wire;
 
 pub(super) use api::{SecretsApi, keyring};
