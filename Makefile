@@ -21,7 +21,6 @@ help:
 # Without optimisation: it compiles in a third of the time, and the example needs no speed.
 run: install-run
 	$(CARGO) build --locked -p regrow
-	@mkdir -p examples/web/run
 	./target/debug/regrow up $(EXAMPLE)
 
 build:

@@ -80,7 +80,7 @@ class Cluster:
 
 def web(front, ports):
     """The example, on ports of its own."""
-    example = ROOT / "examples/web"
+    example = ROOT / "examples/template"
     texts = {}
     for name in ("regrow.yaml", "haproxy.cfg.j2", "server.py"):
         texts[name] = (example / name).read_text().replace("8080", str(front))

@@ -52,7 +52,7 @@ def compare(quick):
         compared = [f"{median / first:.2f}", "≤ 0.2", median / first <= 0.2] if median is not first else ["", "", ""]
         table.row(f"{name}, {len(taken)} kills", spread(taken, "{:.0f}"), *compared)
     build = "a build without optimisation" if "debug" in cluster.REGROW.parts else "an optimised build"
-    return f"`examples/web` without load; {build}.\n\n{table}\n"
+    return f"`examples/template` without load; {build}.\n\n{table}\n"
 
 
 if __name__ == "__main__":

@@ -45,7 +45,7 @@ common() {
     put 644 "$work/zsh" "$1$2/share/zsh/$4/_regrow"
     put 644 "$work/fish" "$1$2/share/fish/vendor_completions.d/regrow.fish"
     for page in "$work"/man/*; do put 644 "$page" "$1$2/share/man/man1/$(basename "$page")"; done
-    for file in examples/web/regrow.yaml examples/web/haproxy.cfg.j2 examples/web/server.py; do
+    for file in examples/web/regrow.yaml examples/web/server.py examples/template/*.*; do
         put 644 "$file" "$1$2/share/doc/regrow/$file"
     done
 }

@@ -98,14 +98,14 @@ for path in sys.argv[1:]:
     exit = json.load(open(path))["exit"]
     print(path.split("/")[-2], exit["code"], exit["signal"])' "$tree"/var/lib/regrow/instances/*/exit.json
 }
-nothing_runs() { ! inside pgrep -af 'server.py|run/haproxy.cfg|shim hold' || fail "instances still run"; }
+nothing_runs() { ! inside pgrep -af 'server.py|-db .*haproxy.cfg|shim hold' || fail "instances still run"; }
 
 if [ -n "${OLD:-}" ]; then
     say "an agent that was set up by hand is replaced, as docs/guide/install.md says"
     cp "$OLD" "$tree/usr/local/bin/regrow"
     printf '[Service]\nExecStart=/usr/local/bin/regrow agent --data /var/lib/regrow\nKillMode=process\n[Install]\nWantedBy=multi-user.target\n' \
         >"$tree/etc/systemd/system/regrow.service"
-    cp -r examples/web "$tree/srv/old"
+    cp -rL examples/template "$tree/srv/old"
     inside systemctl enable --now regrow
     until_ok inside /usr/local/bin/regrow status
     inside sh -c 'cd /srv/old && /usr/local/bin/regrow apply --wait 1m && /usr/local/bin/regrow status'

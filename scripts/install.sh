@@ -24,7 +24,7 @@ for_test() {
     packages+=(
         age ansible-core bind9 bind9-dnsutils binutils bubblewrap chromium chromium-driver curl dnsmasq-base docker-registry
         dpkg-dev e2fsprogs etcd-client etcd-server faketime galera-4 git gpg gpg-agent haproxy iproute2 iptables jq ldap-utils
-        lsof mariadb-server openssh-client openssh-server openssl postgresql procps prometheus python3 python3-pip
+        lsof mariadb-server openssh-client openssh-server openssl pebble postgresql procps prometheus python3 python3-pip
         python3-selenium python3-venv redis-server redis-tools rpm rsync rsyslog rsyslog-openssl serf shellcheck skopeo slapd
         sqlite3 sudo systemd unbound unzip wrk
         # For packaging/try.sh.
@@ -64,10 +64,11 @@ soak)
     ;;
 bench)
     packages=(
-        ansible-core bind9 clustershell curl dnsperf docker-compose etcd-client etcd-server haproxy iproute2 jq knot nftables
-        openssh-client openssh-server procps pssh python3 python3-rq redis-server serf wrk
+        ansible-core bind9 caddy clustershell curl dnsperf docker-compose etcd-client etcd-server haproxy iproute2 jq knot nftables
+        openssh-client openssh-server openssl procps pssh python3 python3-rq redis-server serf wrk
     )
     for_docker
+    extras=("traefik conda traefik")
     ;;
 package) packages=(binutils dpkg-dev rpm) ;;
 *) echo "install.sh: $target is not run, check, test, soak, bench or package" >&2 && exit 2 ;;

@@ -51,6 +51,7 @@ mod redis_launch;
 mod registry;
 mod released;
 mod replicated;
+mod routes;
 mod secrets;
 mod store_cli;
 mod store_linear;

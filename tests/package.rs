@@ -158,7 +158,7 @@ fn the_example_is_written_once() {
     assert!(output.status.success(), "{output:?}");
     let next = String::from_utf8(output.stderr).expect("UTF-8");
     assert!(next.contains("cd shop\n") && next.contains("regrow up"), "{next}");
-    for file in ["regrow.yaml", "haproxy.cfg.j2", "server.py"] {
+    for file in ["regrow.yaml", "server.py"] {
         let original = std::fs::read_to_string(root().join("examples/web").join(file)).expect("the example");
         assert_eq!(cluster.read(&format!("shop/{file}")), original);
     }

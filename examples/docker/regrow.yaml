@@ -26,7 +26,7 @@ groups:
 
 templates:
   haproxy:
-    source: ../web/haproxy.cfg.j2
+    source: ../template/haproxy.cfg.j2
     destination: run/haproxy.cfg
     check: [haproxy, -c, -f, "{staged}"]
     reload: {group: proxy, signal: USR2, haproxy_socket: run/haproxy.sock}

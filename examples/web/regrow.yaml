@@ -1,33 +1,9 @@
 # Three web servers behind HAProxy that are kept alive: `regrow up`, then `curl http://127.0.0.1:8080/`.
 cluster: shop
-
-services:
-  web:
-    checks: [{http: /healthz, interval: 1s, timeout: 500ms}]
-  front:
-    checks: [{http: /healthz, interval: 1s, timeout: 1s}]
-
+proxy: {address: 127.0.0.1, http: 8080}
 groups:
   web:
-    service: web
-    size: 3
-    provider: process
     command: [python3, server.py]
-    update: {max_unavailable: 1, health_within: 10s, rollback: true}
-
-  proxy:
-    service: front
-    size: 1
-    provider: process
-    command: [haproxy, -W, -db, -f, run/haproxy.cfg]
-    port: 8080
-    after: [template/haproxy]
-
-templates:
-  haproxy:
-    source: haproxy.cfg.j2
-    destination: run/haproxy.cfg
-    check: [haproxy, -c, -f, "{staged}"]
-    reload: {group: proxy, signal: USR2, haproxy_socket: run/haproxy.sock}
-    probe: {http: "http://127.0.0.1:8080/healthz", within: 5s}
-    guard: {min: {web: 1}}
+    size: 3
+    check: /healthz
+    domain: "*"  # any name, without HTTPS; a real domain gets its certificate by itself

@@ -7,7 +7,7 @@ License: Apache-2.0
 Suggests: haproxy
 
 %description
-You describe the services in one file. Regrow starts them, checks their health, keeps HAProxy's configuration up to date and
+You describe the services in one file. Regrow starts them, checks their health, serves them on domains with HTTPS and
 replaces what fails. This package has the agent, which runs on each server, and the regrow command.
 
 %install

@@ -3,7 +3,7 @@
 # shellcheck source=tests/delivery/lib.sh disable=SC2016,SC2119,SC2164
 . "$REPOSITORY/tests/delivery/lib.sh"
 
-cp -r "$REPOSITORY/examples/web" shop && cd shop && rm -rf run && mkdir run
+cp -rL "$REPOSITORY/examples/template" shop && cd shop && rm -rf run && mkdir run
 sed -i 's|^    size: 3|&\n    data: ["/var/lib/shop/${SLOT}"]|' regrow.yaml
 cat >tests.yaml <<'EOF2'
 replica:

@@ -17,7 +17,7 @@ templates:
     reload: {group: proxy, signal: USR2, haproxy_socket: run/haproxy.sock}
     guard: {min: {web: 1}}
 END
-cp "$REPOSITORY/examples/web/haproxy.cfg.j2" work/deploy
+cp "$REPOSITORY/examples/template/haproxy.cfg.j2" work/deploy
 version() { echo "$1" >work/deploy/site/version; }
 
 start_forge

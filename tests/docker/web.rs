@@ -11,7 +11,7 @@ fn example() -> Node {
     let node = Node::start();
     node.engine.build("shop-web:1", "");
     let examples = repository().join("examples");
-    std::fs::copy(examples.join("web/haproxy.cfg.j2"), node.cluster.path("haproxy.cfg.j2")).expect("the example");
+    std::fs::copy(examples.join("template/haproxy.cfg.j2"), node.cluster.path("haproxy.cfg.j2")).expect("the example");
     let spec = std::fs::read_to_string(examples.join("docker/regrow.yaml")).expect("the example");
     let spec = spec.replace("../web/", "");
     let spec =

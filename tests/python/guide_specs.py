@@ -39,11 +39,12 @@ STUB_PORT = 9000
 STUB = f"127.0.0.1:{STUB_PORT}"
 
 # Files of `examples/` that a page tells its reader to use.
-WEB = ["web/server.py", "web/haproxy.cfg.j2"]
+WEB = ["web/server.py", "template/haproxy.cfg.j2"]
 EXAMPLES = {
     "builds.md": ["delivery/api"],
     "checks.md": WEB,
     "replicas.md": WEB,
+    "routes.md": WEB,
     "scripts.md": ["scripts/cgi-bin"],
     "secrets.md": WEB,
     "spec.md": WEB,

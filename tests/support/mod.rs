@@ -100,12 +100,12 @@ impl Cluster {
         cluster
     }
 
-    /// The example `web` on ports of its own; the number is its front's port.
+    /// The example `template` on ports of its own; the number is its front's port.
     pub fn web() -> (Cluster, u16) {
         let mut cluster = Cluster::empty();
         let front = cluster.ports.one();
         let range = cluster.ports.range(20);
-        let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/web");
+        let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/template");
         for file in ["regrow.yaml", "haproxy.cfg.j2", "server.py"] {
             let text = std::fs::read_to_string(example.join(file)).expect("the example");
             let text = text.replace("8080", &front.to_string());

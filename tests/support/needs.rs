@@ -6,7 +6,7 @@ use regrow_testing::Need::{self, All, Installed, Program, Root};
 pub const NAMESPACES: Need = All(&[Root, Program("ip")]);
 /// For [`script::run`](super::script::run).
 pub const SCRIPT: Need = All(&[NAMESPACES, Program("curl"), Program("jq"), Program("python3")]);
-/// For `examples/web`.
+/// For `examples/template`.
 pub const WEB: Need = All(&[Program("haproxy"), Program("python3")]);
 /// For a real `sshd` and its clients.
 pub const SSHD: Need = All(&[Root, Program("sshd"), Program("ssh")]);

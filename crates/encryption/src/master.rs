@@ -48,14 +48,24 @@ impl From<String> for MasterKeySource {
     }
 }
 
-/// The credential `regrow-master-key` if the unit has it, otherwise `/etc/regrow/master.key`.
+/// The credential `regrow-master-key` if the unit has it, otherwise `/etc/regrow/master.key` or the user's own file.
 impl Default for MasterKeySource {
     fn default() -> MasterKeySource {
         match credential(DEFAULT_CREDENTIAL).is_ok_and(|path| path.exists()) {
             true => MasterKeySource::Credential(DEFAULT_CREDENTIAL.to_owned()),
-            false => MasterKeySource::File(DEFAULT_FILE.into()),
+            false => MasterKeySource::File(user_file().unwrap_or_else(|| DEFAULT_FILE.into())),
         }
     }
+}
+
+/// The file of a user other than root, if the system's is missing and that user could not create it.
+fn user_file() -> Option<PathBuf> {
+    let system = Path::new(DEFAULT_FILE);
+    let is_writable = rustix::fs::access(system.parent()?, rustix::fs::Access::WRITE_OK).is_ok();
+    if rustix::process::geteuid().is_root() || is_writable || system.try_exists().unwrap_or(true) {
+        return None;
+    }
+    Some(std::env::home_dir()?.join(".config/regrow/master.key"))
 }
 
 /// A command is not shown: it may have a token in it.

@@ -44,6 +44,8 @@ pub enum Definition {
     },
     /// A schedule.
     Schedule(Box<spec::Schedule>),
+    /// A route.
+    Route(Box<spec::Route>),
 }
 
 /// The folder that the relative paths of a spec start from.
@@ -69,6 +71,7 @@ impl Definition {
             Definition::Job { spec, .. } => {
                 spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.secret.as_ref()).collect()
             }
+            Definition::Route(spec) => spec.secrets().collect(),
             Definition::Service(_) | Definition::Schedule(_) => Vec::new(),
         }
     }
@@ -80,7 +83,7 @@ impl Definition {
                 *folder = SpecFolder { root: new, real_root: None };
             }
             Definition::Job { root, .. } | Definition::Machines { root, .. } => *root = new,
-            Definition::Service(_) | Definition::Schedule(_) => {}
+            Definition::Service(_) | Definition::Schedule(_) | Definition::Route(_) => {}
         }
         self
     }
@@ -95,6 +98,7 @@ impl View {
             .chain(self.templates.keys().map(of(Kind::Template)))
             .chain(self.jobs.keys().map(of(Kind::Job)))
             .chain(self.schedules.keys().map(of(Kind::Schedule)))
+            .chain(self.routes.keys().map(of(Kind::Route)))
     }
 
     /// An object as it is defined now, with the changes that were made by hand.
@@ -121,6 +125,7 @@ impl View {
             Kind::Schedule => {
                 self.schedules.get(name).map(|schedule| Definition::Schedule(schedule.spec.clone().into()))
             }
+            Kind::Route => self.routes.get(name).map(|route| Definition::Route(route.spec.clone().into())),
             Kind::Cluster
             | Kind::Node
             | Kind::Instance

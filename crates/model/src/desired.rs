@@ -35,6 +35,9 @@ pub struct Cluster {
     /// Commands in chat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chat: Option<Box<spec::Chat>>,
+    /// Where routes are served.
+    #[serde(default, skip_serializing_if = "spec::Proxy::is_default")]
+    pub proxy: spec::Proxy,
     /// The change that wrote it.
     pub cause: CauseId,
     /// When.
@@ -55,6 +58,7 @@ impl Cluster {
             scripts: spec.scripts.clone(),
             notify: spec.notify.clone(),
             chat: spec.chat.clone(),
+            proxy: spec.proxy.clone(),
             cause,
             at,
         }
@@ -62,12 +66,26 @@ impl Cluster {
 
     /// The settings in the form in which a plan compares them.
     pub fn settings(&self) -> serde_json::Value {
-        let Cluster { governor, store, access, scripts, notify, chat, logs, pools, name: _, root: _, cause: _, at: _ } =
-            self;
+        let Cluster {
+            governor,
+            store,
+            access,
+            scripts,
+            notify,
+            chat,
+            logs,
+            pools,
+            proxy,
+            name: _,
+            root: _,
+            cause: _,
+            at: _,
+        } = self;
         serde_json::json!([
             governor,
             store,
             {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs, "pools": pools},
+            {"proxy": proxy},
         ])
     }
 }
@@ -83,6 +101,9 @@ pub struct Object<T> {
 
 /// A service as wanted: `/regrow/desired/service/<name>`.
 pub type Service = Object<spec::Service>;
+
+/// A route as wanted: `/regrow/desired/route/<name>`.
+pub type Route = Object<spec::Route>;
 
 /// A group as wanted: `/regrow/desired/group/<name>`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

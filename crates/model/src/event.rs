@@ -70,6 +70,14 @@ pub enum EventKind {
     NodeSick,
     /// That problem is gone.
     NodeRecovered,
+    /// A node's proxy does not run, or not as the spec says.
+    ProxyFailed,
+    /// A node's proxy serves.
+    ProxyReady,
+    /// A domain has a new certificate.
+    CertificateIssued,
+    /// A certificate could not be obtained or renewed.
+    CertificateFailed,
     /// The store gets members, or loses one.
     StoreMembers,
     /// An instance with data is to run on another node.

@@ -29,10 +29,12 @@ pub enum Feature {
     StoreReplace,
     /// `join` of a group of machines without `store`.
     JoinByToken,
+    /// `routes`, `proxy`, and `domain` of a group.
+    Routes,
 }
 
 impl Feature {
-    const ALL: [Feature; 10] = [
+    const ALL: [Feature; 11] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -43,6 +45,7 @@ impl Feature {
         Feature::Expulsion,
         Feature::StoreReplace,
         Feature::JoinByToken,
+        Feature::Routes,
     ];
 
     /// Its name in records and messages.
@@ -58,6 +61,7 @@ impl Feature {
             Feature::Expulsion => "node expulsion",
             Feature::StoreReplace => "store replace",
             Feature::JoinByToken => "join without store",
+            Feature::Routes => "routes",
         }
     }
 
@@ -71,6 +75,7 @@ impl Feature {
             | Feature::AtMostOne
             | Feature::Expulsion
             | Feature::JoinByToken
+            | Feature::Routes
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
@@ -86,6 +91,8 @@ impl Feature {
     pub fn used_by(record: &Record) -> BTreeSet<Feature> {
         match record {
             Record::DesiredService(_, service) => Feature::of_service(&service.spec),
+            Record::DesiredRoute(..) => [Feature::Routes].into(),
+            Record::Cluster(cluster) if !cluster.proxy.is_default() => [Feature::Routes].into(),
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
             Record::StoreMembers(..) => [Feature::ReplicatedStore].into(),
             Record::DesiredGroup(_, group) => Feature::of_group(&group.spec),
@@ -95,6 +102,7 @@ impl Feature {
                     Definition::Service(service) => Feature::of_service(service),
                     Definition::Group { spec, .. } => Feature::of_group(spec),
                     Definition::Machines { spec, .. } => Feature::of_machines(spec),
+                    Definition::Route(_) => [Feature::Routes].into(),
                     _ => BTreeSet::new(),
                 });
                 used.collect()

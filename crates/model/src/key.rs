@@ -96,6 +96,17 @@ impl KeyPart for Name {
     }
 }
 
+impl KeyPart for crate::Domain {
+    fn read(text: &str) -> Option<Self> {
+        text.parse().ok()
+    }
+
+    #[cfg(test)]
+    fn example() -> Self {
+        "*.example.com".parse().expect("a domain")
+    }
+}
+
 impl KeyPart for InstanceId {
     fn read(text: &str) -> Option<InstanceId> {
         text.parse().ok()

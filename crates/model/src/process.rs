@@ -20,6 +20,9 @@ pub struct Process {
     pub secrets: BTreeMap<String, SecretVariable>,
     /// User to run as; `None` is Regrow's own.
     pub user: Option<String>,
+    /// As that user it may still listen on ports below 1024.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub binds_low_ports: bool,
     /// Resource limits.
     pub limits: Limits,
     /// Output kept.

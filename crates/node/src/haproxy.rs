@@ -15,8 +15,8 @@ use tokio::net::UnixStream;
 
 /// Longest that HAProxy may take to answer a command: it answers between two events, in microseconds.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
-/// Largest answer that is read, bytes: `show info` has about 4 KiB.
-const ANSWER_BYTES_MAX: u64 = 64 << 10;
+/// Largest answer that is read, bytes: `show stat` has about 300 for each server.
+const ANSWER_BYTES_MAX: u64 = 64 << 20;
 /// How long a master that is not loading anything may leave the old worker in its place before that is a refusal.
 const REFUSED_AFTER: Duration = Duration::from_secs(5);
 /// Time between two looks for the new worker.
@@ -37,14 +37,24 @@ const ACCEPTED_BEGINNINGS: [&str; 5] =
     ["IP changed from ", "port changed from ", "no need to change ", "nothing changed", "FQDN changed from "];
 
 /// Sends one command and gives the answer, trimmed.
-pub(crate) async fn ask(socket: &str, command: &str) -> Result<String, WorldError> {
+pub async fn ask(socket: &str, command: &str) -> Result<String, WorldError> {
     if command.contains(['\n', '\r']) {
         return Err(error(WorldErrorKind::Other, format!("`{}` is more than one command", command.escape_debug())));
     }
+    exchange(socket, command, "").await
+}
+
+/// Sends a command with lines that follow it. The lines never appear in an error: they may be a private key.
+pub async fn ask_with(socket: &str, command: &str, payload: &str) -> Result<String, WorldError> {
+    // An empty line would end the payload.
+    let lines: String = payload.lines().filter(|line| !line.trim().is_empty()).flat_map(|line| [line, "\n"]).collect();
+    exchange(socket, command, &format!(" <<\n{lines}")).await
+}
+
+async fn exchange(socket: &str, command: &str, payload: &str) -> Result<String, WorldError> {
     let exchange = async {
         let mut stream = UnixStream::connect(socket).await?;
-        stream.write_all(command.as_bytes()).await?;
-        stream.write_all(b"\n").await?;
+        stream.write_all(format!("{command}{payload}\n").as_bytes()).await?;
         let mut answer = Vec::new();
         stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await?;
         Ok::<_, io::Error>(String::from_utf8_lossy(&answer).trim().to_owned())
@@ -57,7 +67,7 @@ pub(crate) async fn ask(socket: &str, command: &str) -> Result<String, WorldErro
 }
 
 /// Sends commands in order; each must be accepted. Stops at the first that is not: those before it are done.
-pub(crate) async fn tell(socket: &str, commands: &[String]) -> Result<(), WorldError> {
+pub async fn tell(socket: &str, commands: &[String]) -> Result<(), WorldError> {
     for command in commands {
         let answer = ask(socket, command).await?;
         if !accepts(&answer) {
@@ -83,6 +93,21 @@ pub(crate) async fn worker(socket: &str) -> Result<u32, WorldError> {
         let info = regrow_text::truncated(&info, QUOTED_BYTES_MAX);
         error(WorldErrorKind::Refused, format!("HAProxy at {socket} does not say its Pid in `show info`: {info}"))
     })
+}
+
+/// Makes a master load its files again, and returns the new worker.
+pub async fn reload(socket: &str, master: ProcessId, within: Duration) -> Result<u32, WorldError> {
+    let signal = Signal::SIGUSR2;
+    // The master ignores the signal for a moment after each start of a worker.
+    let listens = async {
+        while !matches!(proc::takes(master.pid, signal as i32), Some(SignalDisposition::Handles) | None) {
+            tokio::time::sleep(RELOAD_LOOK_EVERY).await;
+        }
+    };
+    let _ = tokio::time::timeout(within, listens).await;
+    let reload = Reload::of(socket, master, signal).await;
+    crate::signal::send(master, signal).map_err(|source| io_error("cannot signal HAProxy", &source))?;
+    reload.done(within).await
 }
 
 /// A HAProxy that is about to be told to reload.

@@ -14,7 +14,7 @@ const LISTEN: &str = "0A";
 
 /// Refuses when `address:port` cannot be bound as servers bind it, with SO_REUSEADDR: connections that linger from a
 /// life before do not count. Only a taken port is refused here; whatever else is wrong, the program will say better.
-pub(crate) fn must_be_free(address: &str, port: u16, what: &str) -> Result<(), WorldError> {
+pub fn must_be_free(address: &str, port: u16, what: &str) -> Result<(), WorldError> {
     let Some(at) = (address, port).to_socket_addrs().ok().and_then(|mut all| all.next()) else { return Ok(()) };
     if !is_taken(at) {
         return Ok(());
@@ -28,11 +28,15 @@ pub(crate) fn must_be_free(address: &str, port: u16, what: &str) -> Result<(), W
 }
 
 fn is_taken(at: SocketAddr) -> bool {
+    try_bind(at).is_err_and(|error| error.kind() == std::io::ErrorKind::AddrInUse)
+}
+
+/// Binds an address as servers do, and releases it. It does not listen, so nobody can connect by mistake.
+pub fn try_bind(at: SocketAddr) -> std::io::Result<()> {
     let family = if at.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let Ok(socket) = socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, None) else { return false };
+    let socket = socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
     let _ = sockopt::set_socket_reuseaddr(&socket, true);
-    // Bound but not listening: nobody can connect to it by mistake.
-    bind(&socket, &at) == Err(rustix::io::Errno::ADDRINUSE)
+    Ok(bind(&socket, &at)?)
 }
 
 /// The addresses at which something listens on `port` in the network namespace of a process; `None`: it cannot be read.

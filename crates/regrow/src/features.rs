@@ -12,6 +12,8 @@ pub(crate) enum Command {
     Notify(regrow_notify::cli::Notify),
     Deploy(regrow_deploy::cli::Deploy),
     Pool(regrow_ec2::cli::Pool),
+    Route(regrow_proxy::cli::Route),
+    Proxy(regrow_proxy::cli::Proxy),
     Service(regrow_consul::cli::service::Service),
     Dns(regrow_consul::cli::dns::Dns),
     Template(regrow_confd::cli::Template),
@@ -48,6 +50,8 @@ impl Command {
             Command::Notify(command) => command.run(target).await,
             Command::Deploy(command) => command.run(target).await,
             Command::Pool(command) => command.run(target).await,
+            Command::Route(command) => command.run(target).await,
+            Command::Proxy(command) => command.run(target).await,
             Command::Service(command) => command.run(target).await,
             Command::Dns(command) => command.run(target),
             Command::Template(command) => command.run(target).await,
@@ -94,9 +98,11 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
     let agent = &setup.agent.clone();
     let (access, logins) = regrow_access::start(setup);
     let (logs, archive) = regrow_logs::tasks::start(agent)?;
+    let (routes, proxy) = regrow_proxy::start(agent);
     Ok(vec![
         access,
         logs,
+        routes,
         regrow_etcd_api::start(setup).await?,
         regrow_jobs::start(setup, archive.clone()).await?,
         regrow_consul::start(setup).await,
@@ -106,6 +112,6 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_deploy::start(agent),
         regrow_ec2::start(agent),
         regrow_delivery::start(agent),
-        regrow_page::start(agent, logins, archive),
+        regrow_page::start(agent, logins, archive, proxy),
     ])
 }

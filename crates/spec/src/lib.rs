@@ -9,6 +9,7 @@ mod lookalike;
 mod near;
 mod schema;
 mod shape;
+mod short_forms;
 mod tree;
 mod validate;
 mod yaml;

@@ -3,7 +3,7 @@
 use super::diagnostic::{Diagnostic, Wrong, Wrongs};
 use super::shape::{Here, Shapes};
 use super::tree::{At, Member, Node, Position, Value};
-use super::{lookalike, near, validate, yaml};
+use super::{lookalike, near, short_forms, validate, yaml};
 use regrow_model::Name;
 use regrow_model::limits::{DIAGNOSTICS_MAX, OBJECTS_MAX, SPEC_BYTES_MAX, SPEC_FILES_MAX, SPEC_NODES_MAX};
 use regrow_model::spec::Spec;
@@ -52,15 +52,17 @@ pub fn load_within(files: &[SourceFile], values: usize) -> Result<Spec, Vec<Diag
     if !wrong.is_empty() {
         return Err(told(files, wrong));
     }
-    let root = merged(files, roots, &mut wrong);
+    let mut root = merged(files, roots, &mut wrong);
     if matches!(&root.value, Value::Map(sections) if sections.is_empty()) && !wrong.is_empty() {
         return Err(told(files, wrong));
     }
+    short_forms::expand(&mut root, &mut wrong);
     let spec = shaped(&root, &mut wrong);
-    if let Some(spec) = spec {
+    if let Some(mut spec) = spec {
         let whole = wrong.is_empty();
         validate::check(&spec, &At::root(&root), whole, &mut wrong);
         if wrong.is_empty() {
+            short_forms::complete(&mut spec, &At::root(&root));
             return Ok(spec);
         }
     }

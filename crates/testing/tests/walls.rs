@@ -22,7 +22,7 @@ const FEATURE_EDGES: [(&str, &[&str]); 5] = [
     ("ec2", &["cluster", "jobs"]),
     ("jobs", &["hosts", "logs"]),
     ("notify", &["jobs"]),
-    ("page", &["access", "jobs", "logs"]),
+    ("page", &["access", "jobs", "logs", "proxy"]),
 ];
 
 /// Crates that read no clock, no randomness, no environment, no file and no socket.

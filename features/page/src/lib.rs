@@ -56,12 +56,12 @@ struct Cached {
 }
 
 /// Starts the web page, and the scripts that answer as pages.
-pub fn start(agent: &Agent, logins: Arc<LimitedLogins>, logs: LogArchive) -> Feature {
+pub fn start(agent: &Agent, logins: Arc<LimitedLogins>, logs: LogArchive, proxy: Arc<regrow_proxy::Proxy>) -> Feature {
     let (jobs, scripts) =
         (Arc::new(JobsApi::new(agent.clone())), Arc::new(scripts::runner::ScriptRunner(agent.clone())));
     let dashboard = Arc::new(DashboardApi::new(agent.clone(), jobs.clone(), agent.records.clone()));
     let (agent, logs, streams) = (agent.clone(), logs, Default::default());
-    let pages = api::Pages { dashboard, agent, jobs, scripts: scripts.clone(), logins, logs, streams };
+    let pages = api::Pages { dashboard, agent, jobs, scripts: scripts.clone(), logins, logs, proxy, streams };
     let apis = api::apis(pages).into_iter().chain([scripts::api(scripts)]).collect();
     Feature { apis, ..Feature::default() }
 }

@@ -20,6 +20,7 @@ impl Applied {
             Definition::Template { spec, folder, sources } => writer.template(spec, folder, sources),
             Definition::Job { spec, root } => writer.job(spec, root),
             Definition::Schedule(spec) => writer.schedule(spec, now),
+            Definition::Route(spec) => writer.route(spec),
         };
         if let Some((difference, record)) = write {
             // A group that changes between instances and machines has another key.
@@ -41,6 +42,7 @@ impl Applied {
             Kind::Template => Key::DesiredTemplate,
             Kind::Job => Key::DesiredJob,
             Kind::Schedule => Key::DesiredSchedule,
+            Kind::Route => Key::DesiredRoute,
             Kind::Deploy => Key::DesiredDeploy,
             Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Secret | Kind::Pool | Kind::Cache => {
                 return;
@@ -83,6 +85,15 @@ impl Writer<'_> {
         (old != Some(spec)).then(|| {
             let record = desired::Service { spec: spec.clone(), cause: cause.clone() };
             (Difference::between(object.clone(), old, spec), Record::DesiredService(object.name.clone(), record))
+        })
+    }
+
+    fn route(self, spec: &spec::Route) -> Write {
+        let Writer { view, object, cause } = self;
+        let old = view.routes.get(&object.name).map(|old| &old.spec);
+        (old != Some(spec)).then(|| {
+            let record = Box::new(desired::Route { spec: spec.clone(), cause: cause.clone() });
+            (Difference::between(object.clone(), old, spec), Record::DesiredRoute(object.name.clone(), record))
         })
     }
 

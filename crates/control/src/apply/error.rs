@@ -18,6 +18,9 @@ pub enum OrderError {
     /// A group of machines refuses it.
     #[error(transparent)]
     Machines(#[from] machines::MachineError),
+    /// It does not fit the routes or certificates.
+    #[error(transparent)]
+    Route(#[from] crate::features::route::RouteError),
     /// An address pool refuses it.
     #[error(transparent)]
     Pool(#[from] crate::features::pool::PoolError),

@@ -27,7 +27,7 @@ pub struct Resolved {
 }
 
 impl Resolved {
-    /// Its services, groups, templates, jobs and schedules.
+    /// Its services, groups, templates, jobs, schedules and routes.
     pub fn definitions(&self) -> BTreeMap<Ref, Definition> {
         let folder = || SpecFolder { root: self.root.clone(), real_root: self.real_root.clone() };
         let mut all = BTreeMap::new();
@@ -51,6 +51,9 @@ impl Resolved {
         }
         for (name, spec) in &self.spec.schedules {
             add(Kind::Schedule, name, Definition::Schedule(spec.clone().into()));
+        }
+        for (name, spec) in &self.spec.routes {
+            add(Kind::Route, name, Definition::Route(spec.clone().into()));
         }
         all
     }

@@ -248,11 +248,12 @@ templates: {templates: {source: list.j2, destination: list}}
 jobs: {jobs: {exec: {command: [run]}}}
 schedules: {schedules: {job: jobs, every: 1h}}
 deploy: {deploy: {git: /git}}
+routes: {routes: {port: 81, service: services}}
 ";
     let schema = regrow_spec::schema();
     let sections = schema["properties"].as_object().expect("sections").keys();
     let created = told(&View::default(), all);
-    let settings = ["cluster", "governor", "store", "access", "scripts", "notify", "chat", "logs", "pools"];
+    let settings = ["cluster", "governor", "store", "access", "scripts", "notify", "chat", "logs", "pools", "proxy"];
     let only_in_files = ["builds", "tools", "replica"];
     for section in sections.filter(|it| !settings.contains(&it.as_str()) && !only_in_files.contains(&it.as_str())) {
         let object = created.iter().any(|line| line.starts_with("Create ") && line.ends_with(&format!("/{section}")));

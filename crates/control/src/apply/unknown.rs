@@ -45,6 +45,7 @@ fn known_part(view: &View, key: &Key) -> Option<(Ref, Record)> {
         Key::DesiredGroup(name) => of!(Group, DesiredGroup, groups, name),
         Key::DesiredMachines(name) => of!(Group, DesiredMachines, machine_groups, name),
         Key::DesiredTemplate(name) => of!(Template, DesiredTemplate, templates, name),
+        Key::DesiredRoute(name) => of!(Route, DesiredRoute, routes, name),
         Key::DesiredJob(name) => of!(Job, DesiredJob, jobs, name),
         Key::DesiredSchedule(name) => of!(Schedule, DesiredSchedule, schedules, name),
         Key::DesiredDeploy(name) => of!(Deploy, DesiredDeploy, deploys, name),

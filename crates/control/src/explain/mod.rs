@@ -8,6 +8,7 @@
 
 mod cloud;
 mod explanation;
+mod route;
 mod state;
 mod text;
 

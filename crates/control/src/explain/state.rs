@@ -27,6 +27,7 @@ pub(super) fn of(view: &View, object: &Ref, now: Time) -> State {
         Kind::Instance => object.instance_id().and_then(|id| instance(view, &id, now)),
         Kind::Group => cloud::machines(view, &object.name, now).map(plain).or_else(|| group(view, &object.name, now)),
         Kind::Pool => cloud::pool(view, &object.name).map(plain),
+        Kind::Route => super::route::of(view, &object.name, now).map(plain),
         Kind::Service => service(view, &object.name, now),
         Kind::Template => template(view, &object.name, now),
         Kind::Node => node(view, &object.name, now),
@@ -373,6 +374,7 @@ fn node(view: &View, name: &Name, now: Time) -> Option<State> {
         lines.push(format!("{} for {}{why}", goal(wanted.goal), ago(wanted.at, now)));
     }
     lines.extend(condition::problems(view, name, now));
+    lines.extend(view.proxies.get(name).and_then(|it| Some(format!("proxy: {}", it.problem.as_ref()?))));
     lines.extend(backup::on_node(view, name, now));
     let parts = mine.iter().map(|(id, _)| Ref::instance(id)).collect();
     let known = member(view, name, now);

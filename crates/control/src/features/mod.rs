@@ -15,6 +15,7 @@ pub mod member;
 pub mod pool;
 pub mod registry;
 mod roster;
+pub mod route;
 pub mod secret;
 pub mod service;
 pub mod store;

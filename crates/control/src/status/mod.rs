@@ -7,6 +7,7 @@ mod hidden;
 pub mod hosts;
 mod instances;
 mod overview;
+mod routes;
 mod services;
 mod store_members;
 mod terminal;

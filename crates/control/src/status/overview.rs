@@ -8,6 +8,7 @@ use crate::features::deploy::{Deploy, DeployStatus, Progress};
 use crate::features::instance::status::{InstanceStatus, instance};
 use crate::features::machines::{self, MachineGroupStatus};
 use crate::features::pool::{self, PoolStatus};
+use crate::features::route::{self, ProxyStatus, RouteState, RouteStatus};
 use crate::features::secret::{self, KeyProblem};
 use crate::features::{Roster, condition, group, member};
 use regrow_model::observed::{Inputs, Phase};
@@ -54,6 +55,12 @@ pub struct Status {
     /// Address pools.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pools: Vec<PoolStatus>,
+    /// The routes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub routes: Vec<RouteStatus>,
+    /// The nodes that serve them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub proxies: Vec<ProxyStatus>,
     /// Templates, by node.
     pub templates: Vec<TemplateStatus>,
     /// Backups of the store on the nodes that write them; empty if the spec orders none.
@@ -235,9 +242,15 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         })
         .collect();
     let machine_groups = machines::statuses(view, now);
+    let (routes, proxies) = (route::statuses(view), route::proxies(view));
+    let has_route = |state| routes.iter().any(|route| route.state == state);
     let health = match overall(view, &groups, &templates) {
         _ if view.unknown.keys().any(Key::is_of_spec) => Overall::Degraded,
         _ if machine_groups.iter().any(MachineGroupStatus::is_degraded) => Overall::Degraded,
+        _ if has_route(RouteState::Failing) || proxies.iter().any(|it| it.problem.is_some()) => Overall::Degraded,
+        Overall::Healthy if has_route(RouteState::Starting) || proxies.iter().any(|it| !it.is_current) => {
+            Overall::Changing
+        }
         Overall::Healthy if machine_groups.iter().any(|group| !group.settled) => Overall::Changing,
         health => health,
     };
@@ -257,6 +270,8 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         groups,
         machine_groups,
         pools: pool::statuses(view),
+        routes,
+        proxies,
         templates,
         backups: backups::backups(view, now),
         store_members: store_members::store_members(view),

@@ -19,10 +19,11 @@ use crate::deploy::{Checkout, DeployState, Release};
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::machines::{MachineGroupState, Notice};
 use crate::pool::PoolState;
+use crate::proxy::{Certificate, ProxyKeys, ProxyState};
 use crate::registry::{Id, PreparedQuery, RegisteredNode, Registration, Registrations};
 use crate::secret::{Keyring, NodeKeys, StoredSecret};
 use crate::view::{Entry, Local, UserKey};
-use crate::{Digest, Event, EventId, InstanceId, Name, Revision, desired, observed};
+use crate::{Digest, Domain, Event, EventId, InstanceId, Name, Revision, desired, observed};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -55,6 +56,8 @@ objects! {
     Pool = "pool",
     /// The results of builds on a node.
     Cache = "cache",
+    /// Leads from a domain or a port to a service.
+    Route = "route",
 }
 
 records! {
@@ -76,6 +79,8 @@ records! {
     /// A template as the spec has it.
     DesiredTemplate(name: Name) = "desired/template", Box<desired::Template>,
         templates: BTreeMap<Name, Entry<desired::Template>>;
+    /// A route as the spec has it.
+    DesiredRoute(name: Name) = "desired/route", Box<desired::Route>, routes: BTreeMap<Name, Entry<desired::Route>>;
     /// A job as the spec has it.
     DesiredJob(name: Name) = "desired/job", Box<desired::Job>,
         jobs: BTreeMap<Name, Entry<desired::Job>>;
@@ -140,6 +145,13 @@ records! {
     /// The files of a deploy on a node, by deploy and node.
     Checkout(deploy: Name, node: Name) = "observed/checkout", Checkout,
         checkouts: BTreeMap<Name, BTreeMap<Name, Entry<Checkout>>>;
+    /// The proxy on a node.
+    Proxy(node: Name) = "observed/proxy", ProxyState, proxies: BTreeMap<Name, Entry<ProxyState>>;
+    /// The certificate of a domain.
+    Certificate(domain: Domain) = "proxy/certificate", Box<Certificate>,
+        certificates: BTreeMap<Domain, Entry<Certificate>>;
+    /// The keys with which certificates are obtained.
+    ProxyKeys = "proxy/keys", ProxyKeys, proxy_keys: Option<Entry<ProxyKeys>>;
     /// The governor's memory.
     Governor = "observed/governor", observed::Governor, governor: Option<Entry<observed::Governor>>;
     /// A registered endpoint, by node and id.

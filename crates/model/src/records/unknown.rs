@@ -88,6 +88,7 @@ impl Key {
                 | Key::DesiredGroup(_)
                 | Key::DesiredMachines(_)
                 | Key::DesiredTemplate(_)
+                | Key::DesiredRoute(_)
                 | Key::DesiredJob(_)
                 | Key::DesiredSchedule(_)
                 | Key::DesiredDeploy(_)
@@ -118,6 +119,7 @@ impl View {
                 }
                 Key::DesiredService(name) => is_unread && object.kind == Kind::Group && service == Some(name),
                 Key::DesiredTemplate(name) => is_unread && is(Kind::Template, name),
+                Key::DesiredRoute(name) => is(Kind::Route, name),
                 Key::DesiredJob(name) => is(Kind::Job, name),
                 Key::DesiredDeploy(name) | Key::Deploy(name) | Key::Release(name, _) => is(Kind::Deploy, name),
                 Key::Pool(name) => is(Kind::Pool, name),

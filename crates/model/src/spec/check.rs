@@ -54,7 +54,10 @@ pub struct Check {
     /// The clock of the endpoint's node differs from the cluster's by at most this much.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     clock: Option<Span>,
-    /// With `http`, headers of the request, such as the `Host` that the app answers for.
+    /// With `http`, short for the header `Host`. Default: the first domain of the service's route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// With `http`, headers of the request.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
     /// With `script`, the user that it runs as. Default: the user of the instance's process, or else the agent's.
@@ -148,6 +151,7 @@ impl Check {
             mysql: None,
             galera: None,
             clock: None,
+            host: None,
             headers: BTreeMap::new(),
             user: None,
             interval: default_interval(),
@@ -191,6 +195,7 @@ impl Check {
             mysql,
             galera,
             clock,
+            host: _,
             headers: _,
             user: _,
             interval: _,
@@ -238,12 +243,17 @@ impl Check {
         }
     }
 
+    /// The `Host` among its headers.
+    pub fn host_header(&self) -> Option<&String> {
+        self.headers.iter().find_map(|(name, value)| name.eq_ignore_ascii_case("host").then_some(value))
+    }
+
     /// How it looks, for people and as its key in records: `http /healthz`, `tcp`, `script check-it --fast`, `process`.
     /// A command of more than [`limits::CHECK_LABEL_LENGTH_MAX`] characters is cut and told apart by its digest.
     pub fn label(&self) -> String {
         match self.kind() {
-            CheckKind::Http(target) => match self.headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("host")) {
-                Some((_, host)) => format!("http {target} of {host}"),
+            CheckKind::Http(target) => match self.host_header().or(self.host.as_ref()) {
+                Some(host) => format!("http {target} of {host}"),
                 None => format!("http {target}"),
             },
             CheckKind::Tcp => "tcp".to_owned(),

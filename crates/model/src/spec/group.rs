@@ -13,6 +13,7 @@ use std::net::IpAddr;
 /// Instances kept at a size.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(transform = add_short_forms)]
 pub struct Group {
     /// The service that the instances are endpoints of. Without it they have no checks and are in no pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -138,6 +139,19 @@ pub struct Group {
     /// What is kept of its output.
     #[serde(default)]
     pub logs: Logs,
+}
+
+/// A file can have these keys. Reading it turns them into a service and a route.
+fn add_short_forms(schema: &mut schemars::Schema) {
+    let Some(keys) = schema.get_mut("properties") else { return };
+    keys["check"] = serde_json::json!({
+        "description": "Short for a service of the group's name with one check: a path for HTTP, or a whole check.",
+        "anyOf": [{"type": "string"}, {"$ref": "#/$defs/Check"}]
+    });
+    keys["domain"] = serde_json::json!({
+        "description": "Short for a route of the group's name, with HTTPS. More keys of that route go into `routes`.",
+        "$ref": "#/$defs/Domains"
+    });
 }
 
 fn default_size() -> u32 {

@@ -22,8 +22,11 @@ mod notify;
 mod placement;
 mod pool;
 pub mod protocol;
+mod proxy;
 pub mod quoted;
 mod replica;
+mod route;
+mod route_text;
 mod scaling;
 mod schedule;
 mod scripts;
@@ -56,7 +59,10 @@ pub use notify::{
 };
 pub use placement::{NodeSelector, Placement};
 pub use pool::Pool;
+pub use proxy::{Acme, DnsHook, Proxy};
 pub use replica::Replica;
+pub use route::{Claim, Https, OwnCertificate, Password, RateLimit, Route, RouteProtocol};
+pub use route_text::{HeaderName, Network, PathPrefix, RawLine, RedirectUrl};
 pub use scaling::{LoadQuery, Scaling, ScheduledTarget};
 pub use schedule::{Misfire, Overlap, Schedule};
 pub use scripts::{SCRIPTS_PATH, ScriptFolder};
@@ -88,6 +94,12 @@ pub struct Spec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(skip)]
     pub machine_groups: BTreeMap<Name, MachineGroup>,
+    /// Domains, paths and TCP ports that lead to services.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub routes: BTreeMap<Name, Route>,
+    /// Where routes are served, and where their certificates come from.
+    #[serde(default, skip_serializing_if = "Proxy::is_default")]
+    pub proxy: Proxy,
     /// Addresses that have one holder each.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub pools: BTreeMap<Name, Pool>,

@@ -8,6 +8,7 @@ use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::Limits;
 use regrow_sys::error::reason;
 use rustix::process::{Resource, Rlimit, Signal};
+use rustix::thread::{self, CapabilitySet, CapabilitySets};
 use std::ffi::{CString, OsStr};
 use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
@@ -45,7 +46,7 @@ fn become_program(launch: &Launch) -> WorldError {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null());
     if let Some(user) = &process.user {
-        match become_user(user) {
+        match become_user(user, process.binds_low_ports) {
             Ok(user) => {
                 command.envs(crate::exec::user_environment(&user));
             }
@@ -117,19 +118,31 @@ fn set_limits(limits: &Limits) -> Result<(), WorldError> {
 }
 
 /// Takes on a user by name or number, with all of the user's groups.
-fn become_user(name: &str) -> Result<User, WorldError> {
+fn become_user(name: &str, binds_low_ports: bool) -> Result<User, WorldError> {
     let user = crate::owner::user(name)?;
-    let change = || {
+    let change = || -> io::Result<()> {
         let c_name = CString::new(user.name.as_bytes()).map_err(|_| nix::errno::Errno::EINVAL)?;
         nix::unistd::initgroups(&c_name, user.gid)?;
         nix::unistd::setgid(user.gid)?;
-        nix::unistd::setuid(user.uid)
+        thread::set_keep_capabilities(binds_low_ports)?;
+        nix::unistd::setuid(user.uid)?;
+        if binds_low_ports { keep_only(CapabilitySet::NET_BIND_SERVICE) } else { Ok(()) }
     };
     if nix::unistd::geteuid() != user.uid || nix::unistd::getegid() != user.gid {
         change().map_err(|source| {
             let why = format!("cannot become user {}", OsStr::new(name).display());
-            io_error(why, &io::Error::from(source))
+            io_error(why, &source)
         })?;
     }
     Ok(user)
+}
+
+/// Drops all of root's capabilities but one, which the program inherits. Source: capabilities(7), "Ambient".
+fn keep_only(capability: CapabilitySet) -> io::Result<()> {
+    thread::set_capabilities(
+        None,
+        CapabilitySets { effective: capability, permitted: capability, inheritable: capability },
+    )?;
+    thread::configure_capability_in_ambient_set(capability, true)?;
+    Ok(thread::set_no_new_privs(true)?)
 }

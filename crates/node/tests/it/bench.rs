@@ -183,6 +183,7 @@ pub(crate) fn process(command: &[&str]) -> Process {
         logs: LogKeep { bytes: 1 << 20, files: 2 },
         data: Vec::new(),
         data_is_new: false,
+        binds_low_ports: false,
         secrets: Default::default(),
     }
 }

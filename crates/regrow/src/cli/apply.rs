@@ -7,6 +7,7 @@ use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::plan::{differences, print_plan};
 use regrow_client::target::Target;
 use regrow_control::features::deploy::Progress;
+use regrow_control::features::route::RouteState;
 use regrow_control::status::{GroupStatus, Overall, Status};
 use regrow_model::{Name, Revision};
 use std::path::PathBuf;
@@ -219,11 +220,18 @@ fn unfinished(status: &Status) -> Vec<String> {
     });
     let deploys = status.deploys.iter().filter_map(|it| Some(format!("deploy/{}: {}", it.name, it.notes.first()?)));
     let machines = status.machine_groups.iter().filter(|it| !it.settled);
+    let proxies = status.proxies.iter().filter(|it| it.problem.is_some() || !it.is_current);
+    let proxies = proxies.map(|it| format!("proxy on {}: {}", it.node, it.problem.as_deref().unwrap_or(it.state())));
+    let routes = status.routes.iter().filter(|it| matches!(it.state, RouteState::Starting | RouteState::Failing));
+    let routes =
+        routes.map(|it| format!("route/{}: {}", it.name, it.problems.first().map_or("starting", String::as_str)));
     let unknown = status.unknown_records.iter().map(|it| format!("cannot read {}: {}", it.key, it.why));
     unknown
         .chain(deploys)
         .chain(machines.map(|it| format!("group/{}: {}", it.name, it.summary())))
         .chain(groups)
         .chain(templates)
+        .chain(proxies)
+        .chain(routes)
         .collect()
 }

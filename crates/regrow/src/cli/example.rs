@@ -5,9 +5,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 /// The files of examples/web.
-const FILES: [(&str, &str); 3] = [
+const FILES: [(&str, &str); 2] = [
     ("regrow.yaml", include_str!("../../../../examples/web/regrow.yaml")),
-    ("haproxy.cfg.j2", include_str!("../../../../examples/web/haproxy.cfg.j2")),
     ("server.py", include_str!("../../../../examples/web/server.py")),
 ];
 

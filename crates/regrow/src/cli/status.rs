@@ -5,6 +5,7 @@ use regrow_client::exit::{Failure, colours, old, print, print_json};
 use regrow_client::target::Target;
 use regrow_control::status::usage::Usage;
 use regrow_control::status::{self, StoreOutage, render, render_wide};
+use regrow_proxy::cli::{traffic, traffic_table};
 use std::time::Duration;
 
 /// Show the health of groups, services, templates and nodes
@@ -22,7 +23,7 @@ use std::time::Duration;
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Status {
-    /// Also show CPU, memory and restarts of each instance, and load, memory and disk of each node. Takes a second
+    /// Also show CPU, memory and restarts of each instance, load, memory and disk of each node, and the traffic of routes. Takes a second
     #[arg(long)]
     wide: bool,
     /// Refresh continuously until Ctrl-C
@@ -57,6 +58,9 @@ impl Status {
             let mut status: serde_json::Value = client.get("/api/status").await?;
             if self.wide {
                 status["usage"] = client.get("/api/usage").await?;
+                if status["routes"].is_array() {
+                    status["traffic"] = serde_json::json!(traffic(&client).await?);
+                }
             }
             print_json(&status)?;
             return current(serde_json::from_value(status["store_outage"].clone()).unwrap_or_default());
@@ -84,10 +88,13 @@ impl Status {
         // The status last, because the usage takes a while.
         let usage: Option<Usage> = if self.wide { Some(client.get("/api/usage").await?) } else { None };
         let status: status::Status = client.get("/api/status").await?;
-        let screen = match usage {
+        let mut screen = match usage {
             Some(usage) => render_wide(&status, &usage, colours()),
             None => render(&status, colours()),
         };
+        if self.wide && !status.routes.is_empty() {
+            screen.extend(traffic(client).await?.as_ref().map(traffic_table));
+        }
         Ok((screen, status.store_outage))
     }
 }

@@ -11,8 +11,10 @@ use super::{near, schema};
 pub(super) use message::no_name;
 use message::{bad_name, bad_span, example, last, mismatch};
 use regrow_model::spec::quoted::{clipped, quoted};
-use regrow_model::spec::{ExtraPort, NodeSelector, Ports, Volume};
-use regrow_model::{Name, Ref};
+use regrow_model::spec::{
+    ExtraPort, HeaderName, Network, NodeSelector, PathPrefix, Ports, RawLine, RedirectUrl, Volume,
+};
+use regrow_model::{Domain, Name, Ref};
 use serde_json::{Map, Value as Json};
 use std::str::FromStr;
 
@@ -77,6 +79,11 @@ impl Shapes {
     /// Reads a value; `None` when it, or something in it, is wrong.
     pub(super) fn read(&self, schema: &Json, here: Here<'_>, wrong: &mut Wrongs) -> Option<Json> {
         let Here { node, path, .. } = here;
+        if schema["$ref"] == "#/$defs/Domains" {
+            let is_list = matches!(node.value, Value::List(_));
+            let read = self.read(&self.root["$defs"]["Domains"]["anyOf"][usize::from(is_list)], here, wrong)?;
+            return Some(if is_list { read } else { Json::Array(vec![read]) });
+        }
         let (wanted, schema) = self.wanted(self.alternative(schema, node));
         match (&wanted, &node.value) {
             (
@@ -292,6 +299,12 @@ impl Shapes {
                 "Ports" => return (Wanted::Ports, schema),
                 "NodeSelector" => return (Wanted::Form(is_a::<NodeSelector>), schema),
                 "ExtraPort" => return (Wanted::Form(is_a::<ExtraPort>), schema),
+                "Domain" => return (Wanted::Form(is_a::<Domain>), schema),
+                "HeaderName" => return (Wanted::Form(is_a::<HeaderName>), schema),
+                "Network" => return (Wanted::Form(is_a::<Network>), schema),
+                "PathPrefix" => return (Wanted::Form(is_a::<PathPrefix>), schema),
+                "RawLine" => return (Wanted::Form(is_a::<RawLine>), schema),
+                "RedirectUrl" => return (Wanted::Form(is_a::<RedirectUrl>), schema),
                 "Volume" => return (Wanted::Form(is_a::<Volume>), schema),
                 _ => at = &self.root["$defs"][name],
             }

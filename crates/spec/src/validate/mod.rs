@@ -14,6 +14,7 @@ mod notify;
 mod order;
 mod pool;
 mod port;
+mod route;
 mod schedule;
 mod scripts;
 mod service;
@@ -70,6 +71,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     }
     template::destinations(spec, &written, wrong);
     port::check(spec, &written, wrong);
+    route::check(spec, root, &written, wrong);
     container::checks(spec, &written, wrong);
     deploy::check(spec, &root.get("deploy"), wrong);
     governor(&spec.governor, &root.get("governor"), wrong);

@@ -78,6 +78,13 @@ fn one(check: &Check, at: &At<'_>, wrong: &mut Wrongs) -> bool {
     if headers.is_written() && !kinds.iter().any(|kind| matches!(kind, CheckKind::Http(_))) {
         wrong.key(&headers, "`headers` is for `http` checks", "leave it out");
     }
+    if let Some(host) = &check.host {
+        if !matches!(check.kind(), CheckKind::Http(_)) || check.host_header().is_some() {
+            wrong.key(&at.get("host"), "`host` is for `http` checks without the header `Host`", "leave it out");
+        } else if !field::is_host(host) {
+            wrong.value(&at.get("host"), format!("{} is not a host", quoted(host)), "for example `shop.example.com`");
+        }
+    }
     if user.is_written() && !kinds.iter().any(|kind| matches!(kind, CheckKind::Script(_))) {
         wrong.key(
             &user,

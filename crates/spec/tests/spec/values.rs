@@ -121,3 +121,23 @@ fn stored_checks() {
         assert_eq!(serde_json::to_string(&check).unwrap(), stored);
     }
 }
+
+#[test]
+fn short_forms_are_the_same_as_the_long_ones() {
+    let short = "cluster: shop
+groups:
+  web: {command: [serve], check: /up, domain: Shop.example.com}
+  db: {command: [serve], data: [db], domain: [db.test]}
+routes: {web: {timeout: 2m}}";
+    let long = "cluster: shop
+services:
+  web: {checks: [{http: /up, host: shop.example.com, headers: {X-Forwarded-Proto: https}}]}
+  db: {checks: [{tcp: true}]}
+groups:
+  web: {command: [serve], service: web, update: {max_surge: 1, max_unavailable: 0}}
+  db: {command: [serve], data: [db], service: db, update: {max_surge: 0}}
+routes:
+  web: {domain: [shop.example.com], service: web, timeout: 2m}
+  db: {domain: db.test, service: db}";
+    assert_eq!(spec(short), spec(long));
+}

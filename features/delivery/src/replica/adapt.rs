@@ -1,6 +1,6 @@
 //! Adapts a spec for a replica.
 
-use regrow_model::spec::{Group, Provider, Spec, command::expand};
+use regrow_model::spec::{Group, Https, Provider, Route, Spec, command::expand};
 use regrow_model::{Kind, Name};
 use std::path::{Path, PathBuf};
 
@@ -20,9 +20,15 @@ pub fn adapt(spec: &mut Spec, name: &Name, scale: f64) {
         builds,
         tools,
         replica,
+        routes,
+        proxy,
         ..
     } = spec.clone();
     *spec = Spec { services, groups, templates, jobs, governor, scripts, builds, tools, replica, ..Spec::empty(name) };
+    // A replica must not order certificates for the real domains.
+    spec.routes =
+        routes.into_iter().map(|(name, it)| (name, Route { https: Https::Off, certificate: None, ..it })).collect();
+    (spec.proxy.http, spec.proxy.https) = (proxy.http, proxy.https);
     let Spec { groups, templates, jobs, .. } = spec;
     jobs.values_mut().for_each(|job| job.labels.clear());
     for group in groups.values_mut() {

@@ -79,7 +79,7 @@ pub(super) fn secret_files(definition: &Definition) -> Vec<String> {
         Definition::Job { spec, .. } => {
             spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.file.clone()).collect()
         }
-        Definition::Template { .. } | Definition::Schedule(_) => Vec::new(),
+        Definition::Template { .. } | Definition::Schedule(_) | Definition::Route(_) => Vec::new(),
     }
 }
 

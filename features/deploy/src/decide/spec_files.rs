@@ -60,8 +60,18 @@ fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, String> {
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
 fn check_sections(cluster: &Name, spec: &Spec) -> Result<(), String> {
-    const FROM_GIT: [&str; 9] =
-        ["services", "groups", "machine_groups", "templates", "jobs", "schedules", "builds", "tools", "replica"];
+    const FROM_GIT: [&str; 10] = [
+        "services",
+        "groups",
+        "machine_groups",
+        "routes",
+        "templates",
+        "jobs",
+        "schedules",
+        "builds",
+        "tools",
+        "replica",
+    ];
     let named = &spec.cluster;
     if named != cluster {
         return Err(format!("the spec is for cluster `{named}`, but this is cluster `{cluster}`"));

@@ -38,7 +38,7 @@ pub(super) fn paths(definitions: &BTreeMap<Ref, Definition>, tree: &Tree) -> Res
                 paths.insert(String::new());
                 true
             }
-            Definition::Schedule(_) | Definition::Machines { .. } => false,
+            Definition::Schedule(_) | Definition::Route(_) | Definition::Machines { .. } => false,
         };
         if runs_in_folder || !paths.is_empty() {
             all.insert(object.clone(), paths);

@@ -30,6 +30,7 @@ use std::collections::BTreeMap;
 ///   regrow logs web --since 10m --grep 'error|timeout'
 ///   regrow logs shop --since 1h 'status>=500 path~"^/api"'
 ///   regrow logs shop level=error --histogram
+///   regrow logs route/web 'status>=500'
 ///   regrow logs --status
 ///   regrow logs load --into elastic old.jsonl
 #[derive(Args, Clone)]
@@ -38,7 +39,7 @@ use std::collections::BTreeMap;
        regrow logs --status
        regrow logs load --into <TARGET> <FILE>...")]
 pub struct Logs {
-    /// An instance, such as web-0, a group, a job, or the cluster
+    /// An instance, such as web-0, a group, a job, the cluster, or route/NAME for an access log
     #[arg(required_unless_present = "status")]
     name: Option<String>,
     /// What to search for
@@ -91,6 +92,9 @@ impl Logs {
             Some(into) => return load::run(target.client()?, into, &self.query).await,
             None => {}
         }
+        if let Some(route) = name.strip_prefix("route/") {
+            return self.show_route(&target.client()?, route).await;
+        }
         let wrong = "is not the name of an instance, such as web-0, or of a group; `regrow status` lists them";
         let name = Name::new(name).map_err(|_| Failure::usage(format!("`{name}` {wrong}")))?;
         self.show(&target.client()?, &name).await.map_err(|failure| match failure.code {
@@ -99,6 +103,13 @@ impl Logs {
             }
             _ => failure,
         })
+    }
+
+    /// The access log of a route is a search in HAProxy's output.
+    async fn show_route(&self, client: &regrow_client::connection::Client, route: &str) -> Result<(), Failure> {
+        let mut search = self.clone();
+        search.query.push(format!("route={}", Name::new(route).map_err(Failure::usage)?));
+        search.show(client, &Name::new(regrow_model::proxy::LOG_NAME).expect("a name")).await
     }
 
     async fn show(&self, client: &regrow_client::connection::Client, name: &Name) -> Result<(), Failure> {

@@ -28,8 +28,12 @@ impl LogArchive {
 
     /// Returns whether more is waiting.
     pub async fn collect(&self) -> bool {
-        let mut collector = self.collector.clone().lock_owned().await;
-        let result = blocking(move || collector.collect(now().0)).await;
+        let mut collectors = self.collectors.clone().lock_owned().await;
+        let result = blocking(move || {
+            let [instances, proxy] = collectors.each_mut().map(|it| it.collect(now().0));
+            Ok(instances? | proxy?)
+        })
+        .await;
         self.collector_error.record("archive the output of instances", result) == Some(true)
     }
 

@@ -29,7 +29,8 @@ use tokio::sync::{Mutex, watch};
 pub struct LogArchive {
     agent: Agent,
     archive: Arc<Archive>,
-    collector: Arc<Mutex<Collector>>,
+    /// For the instances, and for the proxy.
+    collectors: Arc<Mutex<[Collector; 2]>>,
     collector_error: LastError,
     shippers: watch::Sender<Vec<Arc<ship::Shipper>>>,
 }
@@ -44,7 +45,10 @@ pub fn start(agent: &Agent) -> Result<(Feature, LogArchive), Failure> {
     let archive = Arc::new(Archive::open(agent.data.join("logs")).map_err(cannot)?);
     let logs = LogArchive {
         agent: agent.clone(),
-        collector: Arc::new(Mutex::new(Collector::new(archive.clone(), agent.data.join("instances")))),
+        collectors: Arc::new(Mutex::new(
+            ["", regrow_model::proxy::FOLDER]
+                .map(|it| Collector::new(archive.clone(), agent.data.join(it).join("instances"))),
+        )),
         archive,
         collector_error: LastError::default(),
         shippers: watch::Sender::default(),

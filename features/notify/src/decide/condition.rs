@@ -4,7 +4,7 @@ use super::signal::Signal;
 use super::{ClusterState, Incident, outage};
 use regrow_control::doctor::resources::Capacity;
 use regrow_control::features::deploy::Deploy;
-use regrow_control::features::pool;
+use regrow_control::features::{pool, route};
 use regrow_model::observed::WorldErrorKind;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::registry::{Checks, Health};
@@ -113,6 +113,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
             let docker = view.images.get(name).and_then(|images| images.no_docker.as_ref());
             view.backups.get(name).is_some_and(|backup| backup.failure.is_some())
                 || view.conditions.get(name).is_some_and(|it| it.disk.is_some() || it.certificate.is_some())
+                || view.nodes.contains_key(name) && view.proxies.get(name).is_some_and(|it| it.problem.is_some())
                 || docker.is_some_and(|error| error.kind != WorldErrorKind::NotFound)
                 || view.registered_nodes.iter().any(|(id, node)| id.to_name() == *name && fail(&node.checks))
         }
@@ -122,6 +123,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
         }
         // The incident that collects what exceeds the limit.
         Kind::Cluster => view.groups.keys().any(|group| is_unhealthy(view, &Ref::new(Kind::Group, group))),
+        Kind::Route => !route::problems(view, name).is_empty(),
         Kind::Deploy => Deploy::of(view, name).is_ok_and(Deploy::is_failing),
         Kind::Instance | Kind::Job | Kind::Schedule | Kind::Secret | Kind::Cache => false,
     }

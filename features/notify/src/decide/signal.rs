@@ -49,6 +49,7 @@ fn topic(kind: EventKind) -> Option<Topic> {
     match kind {
         Exited | StartFailed | Failing | Refused | PullFailed | DockerFailed | BackupFailed => Some(Topic::Failed),
         DeployFailed | FetchFailed | MachineFailed | CloudFailed | PoolEmpty | NodeSick => Some(Topic::Failed),
+        ProxyFailed | CertificateFailed => Some(Topic::Failed),
         Drifted => Some(Topic::Drift),
         RolledBack | Restored => Some(Topic::RolledBack),
         Held => Some(Topic::Held),
@@ -59,6 +60,6 @@ fn topic(kind: EventKind) -> Option<Topic> {
         | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered
         | DeployStarted | Deployed | FetchRecovered | DriftEnded | SecretSet | KeyRotated | Launched
         | LaunchRefused | MachineNotice | Terminated | CloudRecovered | Claimed | Released | NodeRecovered
-        | Unknown => None,
+        | ProxyReady | CertificateIssued | Unknown => None,
     }
 }

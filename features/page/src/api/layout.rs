@@ -107,6 +107,7 @@ pub(super) fn tabs(viewer: &Viewer) -> impl Iterator<Item = (&'static str, &'sta
     let sees_cluster = viewer.require(Asked::Overview(Kind::Cluster)).is_ok();
     let tabs = [
         ("/", "Overview", sees_cluster),
+        ("/ui/routes", "Routes", sees_cluster),
         ("/ui/services", "Services", sees_cluster || viewer.reads_some(Kind::Service)),
         ("/ui/nodes", "Nodes", sees_cluster),
         ("/ui/jobs", "Jobs", viewer.reads_some(Kind::Job)),

@@ -75,6 +75,8 @@ pub struct Pages {
     pub(crate) scripts: Arc<ScriptRunner>,
     pub(crate) logins: Arc<LimitedLogins>,
     pub(crate) logs: LogArchive,
+    /// The traffic of routes.
+    pub(crate) proxy: Arc<regrow_proxy::Proxy>,
     pub(crate) streams: live::Streams,
 }
 

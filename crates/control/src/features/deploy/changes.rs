@@ -25,7 +25,7 @@ impl Deploy<'_> {
         old.keys().chain(new.keys()).filter(|object| old.get(object) != new.get(object)).cloned().collect()
     }
 
-    /// Refuses a release that would overwrite the objects of others, or that lacks a secret.
+    /// Refuses a release that would overwrite the objects or take the traffic of others, or that lacks a secret.
     pub fn check(self, release: &Release) -> Result<(), String> {
         release
             .objects
@@ -35,6 +35,7 @@ impl Deploy<'_> {
                 secret::SecretError::Missing { .. } => format!("{error}, then `regrow deploy retry {}`", self.name),
                 _ => error.to_string(),
             })?;
+        crate::features::route::check_release(self.view, self.name, release).map_err(|error| error.to_string())?;
         release.objects.keys().try_for_each(|object| match owner(self.view, object) {
             Some(other) if other != self.name => {
                 Err(format!("{object} belongs to deploy/{other}; rename one of the two"))

@@ -3,7 +3,7 @@
 use super::cluster::Cluster;
 use super::pool::DrainState;
 use crate::features::service::endpoint;
-use crate::features::{Member, record};
+use crate::features::{Member, record, route};
 use regrow_model::desired::{Assignment, Goal};
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::EndpointState;
@@ -82,6 +82,10 @@ pub(super) fn drain(cluster: &mut Cluster<'_>, member: &Member<'_>, others: u32)
             return;
         }
     };
+    if let Some((why, until)) = route::drain::hold(cluster.view, service, endpoint, cluster.now) {
+        cluster.plan.recheck(until);
+        return hold(&mut cluster.plan, member, why, Some(until));
+    }
     let until = left_at.after(linger);
     if cluster.now >= until {
         return stop(cluster, member, "it is out of rotation");

@@ -37,6 +37,7 @@ fn process(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Process {
     Process {
         data,
         data_is_new: false,
+        binds_low_ports: false,
         command,
         directory,
         environment,

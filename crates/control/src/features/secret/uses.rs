@@ -50,7 +50,7 @@ pub(super) fn of_settings(resolved: &Resolved) -> Vec<(Ref, Name)> {
     let deploys =
         std::mem::take(&mut rest.deploy).into_iter().map(|(name, it)| (Ref::new(Kind::Deploy, &name), named_in(&it)));
     (rest.services, rest.groups, rest.templates, rest.jobs, rest.schedules) = Default::default();
-    rest.machine_groups.clear();
+    (rest.machine_groups, rest.routes) = Default::default();
     let all = deploys.chain([(Ref::new(Kind::Cluster, &rest.cluster), named_in(&rest))]);
     all.flat_map(|(object, names)| names.into_iter().map(move |name| (object.clone(), name))).collect()
 }

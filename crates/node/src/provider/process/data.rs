@@ -51,6 +51,7 @@ mod tests {
             logs: LogKeep { bytes: 1, files: 1 },
             data: vec![data.clone()],
             data_is_new: false,
+            binds_low_ports: false,
             secrets: Default::default(),
         };
         let instance = "db-0".parse().expect("an instance");

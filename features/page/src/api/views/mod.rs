@@ -7,6 +7,7 @@ mod nodes;
 mod object;
 mod overview;
 mod problems;
+mod routes;
 mod search;
 mod services;
 mod timeline;
@@ -67,6 +68,7 @@ async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
     match page {
         ("", "") => overview::view(from).await,
         ("services", "") => Ok(services::view(from)),
+        ("routes", "") => Ok(routes::view(from).await),
         ("nodes", "") => Ok(nodes::view(from)),
         ("events", "") => timeline::view(from),
         ("logs", "") => logs::view(from).await,

@@ -1,6 +1,6 @@
 //! The page of one object: its state, its explanation, its buttons, its output.
 
-use super::{Sources, groups, nodes, services, timeline};
+use super::{Sources, groups, nodes, routes, services, timeline};
 use crate::api::LogSource;
 use crate::api::change::{self, Verb};
 use crate::api::layout::Content;
@@ -47,6 +47,7 @@ pub(super) async fn view(from: Sources<'_>, object: Ref) -> Result<Content, Refu
             details = html! { (nodes::table(snapshot, "Machine", [name].into())) (groups::instances(instances.filter(|it| it.node == *name))) };
         }
         Kind::Service => details = services::services(status.services.iter().filter(|it| it.name == *name)),
+        Kind::Route => (buttons, details) = routes::one(from, name).await,
         Kind::Template => details = services::templates(status.templates.iter().filter(|it| it.name == *name)),
         Kind::Cluster => buttons = button(if status.paused.is_some() { Verb::Resume } else { Verb::Pause }),
         Kind::Job | Kind::Schedule | Kind::Image | Kind::Deploy | Kind::Secret | Kind::Pool | Kind::Cache => {}

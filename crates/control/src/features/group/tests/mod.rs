@@ -5,6 +5,7 @@ mod heal;
 mod place;
 mod property;
 mod room;
+mod route;
 mod sick;
 mod size;
 mod trial;

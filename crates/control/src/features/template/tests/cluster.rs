@@ -76,6 +76,7 @@ impl Cluster {
             logs: LogKeep { bytes: 1, files: 1 },
             data: Vec::new(),
             data_is_new: false,
+            binds_low_ports: false,
             secrets: Default::default(),
         };
         let version = Digest::of([]);

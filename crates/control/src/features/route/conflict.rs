@@ -1,0 +1,52 @@
+//! Routes come from the cluster's spec and from each deploy. None may take the traffic of another.
+
+use super::RouteError;
+use crate::apply::resolved::Resolved;
+use crate::features::deploy::owner;
+use regrow_model::deploy::Release;
+use regrow_model::spec::{Claim, Proxy, Route};
+use regrow_model::{Definition, Kind, Name, Ref, View};
+use std::collections::BTreeMap;
+
+pub(crate) fn check_spec(view: &View, resolved: &Resolved) -> Result<(), RouteError> {
+    let spec = &resolved.spec;
+    let mut routes = kept(view, |owner| owner.is_some_and(|it| spec.deploy.contains_key(it)));
+    routes.extend(&spec.routes);
+    check(&spec.proxy, &routes)
+}
+
+pub(crate) fn check_release(view: &View, deploy: &Name, release: &Release) -> Result<(), RouteError> {
+    let mut routes = kept(view, |owner| owner != Some(deploy));
+    for (object, released) in &release.objects {
+        if let Definition::Route(route) = &released.definition {
+            routes.insert(&object.name, route);
+        }
+    }
+    check(&super::settings(view), &routes)
+}
+
+fn kept(view: &View, is_kept: impl Fn(Option<&Name>) -> bool) -> BTreeMap<&Name, &Route> {
+    let kept = view.routes.iter().filter(|(name, _)| is_kept(owner(view, &Ref::new(Kind::Route, name))));
+    kept.map(|(name, route)| (name, &route.spec)).collect()
+}
+
+fn check(proxy: &Proxy, routes: &BTreeMap<&Name, &Route>) -> Result<(), RouteError> {
+    let (mut claims, mut certificates) = (BTreeMap::new(), BTreeMap::new());
+    for (&name, route) in routes {
+        for claim in route.claims() {
+            if [proxy.http, proxy.https].map(Claim::Port).contains(&claim) {
+                return Err(RouteError::OwnPort(name.clone(), claim));
+            }
+            if let Some(first) = claims.insert(claim.clone(), name).filter(|first| *first != name) {
+                return Err(RouteError::Taken(first.clone(), name.clone(), claim));
+            }
+        }
+        let Some(own) = &route.certificate else { continue };
+        for domain in route.secure_domains() {
+            if let Some((first, _)) = certificates.insert(domain, (name, own)).filter(|(_, other)| *other != own) {
+                return Err(RouteError::TwoCertificates(first.clone(), name.clone(), domain.clone()));
+            }
+        }
+    }
+    Ok(())
+}

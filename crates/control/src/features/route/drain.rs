@@ -1,0 +1,32 @@
+//! A draining instance is stopped when no proxy has a request on it.
+
+use super::proxy_nodes;
+use regrow_model::observed::Endpoint;
+use regrow_model::spec::Route;
+use regrow_model::{Entry, Name, Time, View};
+
+/// The share of a route's `wait` that the last instance may spend on its old requests. Its replacement needs the rest.
+const WAIT_DIVISOR: u32 = 3;
+
+/// Why a draining endpoint must go on running, and until when at most.
+///
+/// Each proxy must confirm, because silence can mean that it still sends requests. A service without a route waits only for a
+/// proxy that reports requests: its route may just have been changed or removed.
+pub(crate) fn hold(view: &View, service: &Name, endpoint: &Entry<Endpoint>, now: Time) -> Option<(String, Time)> {
+    let routes = view.routes.values().map(|it| &it.spec).filter(|route| route.service.as_ref() == Some(service));
+    let timeout = routes.clone().map(|route| route.timeout.0).max();
+    let (mut limit, mut why) = (timeout.unwrap_or(Route::default().timeout.0), None);
+    for node in proxy_nodes(view) {
+        let report = view.proxies.get(node).and_then(|proxy| proxy.drains.get(&endpoint.instance));
+        let report = report.filter(|it| it.endpoint == endpoint.revision);
+        if report.is_some_and(|it| it.is_busy) {
+            why = Some(format!("the proxy on {node} has requests or connections on it"));
+        } else if report.is_none() && timeout.is_some() && why.is_none() {
+            why = Some(format!("the proxy on {node} has not confirmed that it is out of rotation"));
+        }
+        if report.is_some_and(|it| it.is_awaited) {
+            limit = routes.clone().map(|route| route.wait.0 / WAIT_DIVISOR).fold(limit, Ord::min);
+        }
+    }
+    why.zip(Some(endpoint.since.after(limit)).filter(|until| now < *until))
+}

@@ -1,0 +1,64 @@
+//! Routes in the core: which nodes serve them, their status, and when the proxies have released a draining instance.
+//!
+//! The feature `proxy` runs HAProxy and obtains the certificates. It writes its records through [`Request`].
+
+mod conflict;
+pub(crate) mod drain;
+mod request;
+mod status;
+
+pub(crate) use conflict::{check_release, check_spec};
+pub use request::{Request, RouteError};
+pub use status::{CertificateStatus, ProxyStatus, RouteState, RouteStatus, problems, proxies, statuses};
+
+use regrow_model::proxy::Issuer;
+use regrow_model::spec::{Placement, Proxy};
+use regrow_model::{Digest, Domain, Name, View};
+use std::collections::BTreeMap;
+
+/// The settings of the proxy.
+pub fn settings(view: &View) -> Proxy {
+    view.cluster.as_ref().map(|cluster| cluster.proxy.clone()).unwrap_or_default()
+}
+
+/// Whether a node should run the proxy.
+pub fn runs_proxy(view: &View, node: &Name) -> bool {
+    let nodes = view.cluster.as_ref().map(|cluster| cluster.proxy.nodes.clone()).unwrap_or_default();
+    !view.routes.is_empty()
+        && Placement { nodes, ..Placement::default() }.allows(node, view.tags(node).unwrap_or(&BTreeMap::new()))
+}
+
+/// The nodes that should run the proxy, and have not failed.
+pub fn proxy_nodes(view: &View) -> impl Iterator<Item = &Name> {
+    view.nodes.keys().filter(|node| runs_proxy(view, node) && (!view.is_unreachable(node) || view.is_restarting(node)))
+}
+
+/// Changes whenever the proxies have something new to load, other than endpoints.
+pub fn version(view: &View) -> Digest {
+    let routes = view.routes.values().map(|route| route.revision.0 as u64);
+    let secrets =
+        view.routes.values().flat_map(|it| it.spec.secrets()).filter_map(|name| Some(view.secrets.get(name)?.newest()));
+    let certificates = view.certificates.values().filter_map(|it| Some(it.issued.as_ref()?.at.0));
+    let keys = view.proxy_keys.as_ref().map(|keys| keys.revision.0 as u64);
+    let settings = Digest::of_json(&view.cluster.as_ref().map(|cluster| &cluster.proxy)).number();
+    let numbers = routes.chain(secrets).chain(certificates).chain(keys).chain([settings]);
+    Digest::of([numbers.flat_map(u64::to_le_bytes).collect::<Vec<u8>>().as_slice()])
+}
+
+/// The domains that need a certificate, and where it should come from. One's own comes first.
+pub fn issuers(view: &View) -> BTreeMap<&Domain, Issuer> {
+    let (acme, mut all) = (settings(view).acme, BTreeMap::new());
+    let versioned = |name: &Name| (name.clone(), view.secrets.get(name).map_or(0, |secret| secret.newest()));
+    for route in view.routes.values().map(|route| &route.spec) {
+        for domain in route.secure_domains() {
+            let issuer = match &route.certificate {
+                Some(own) => Issuer::Secrets(own.secrets().map(versioned)),
+                None if all.contains_key(domain) => continue,
+                None if domain.is_private() => Issuer::Cluster,
+                None => Issuer::Acme(acme.url().to_owned()),
+            };
+            all.insert(domain, issuer);
+        }
+    }
+    all
+}

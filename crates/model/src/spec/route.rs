@@ -1,0 +1,202 @@
+//! `routes:` — from a domain and path, or from a TCP port, to a service.
+
+use super::{Network, PathPrefix, RawLine, RedirectUrl};
+use crate::duration::Span;
+use crate::{Domain, Name};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// Leads from a domain and path, or from a TCP port, to a service.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct Route {
+    /// One domain or a list. `*.example.com` stands for one more label; `*` for every name that no other route has.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Domains")]
+    pub domain: Vec<Domain>,
+    /// Only requests for this path and below it, in any case. The longest path of a domain wins. Default: `/`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<PathPrefix>,
+    /// Removes `path` from the request, and sends it as `X-Forwarded-Prefix`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub strip_path: bool,
+    /// Instead of `domain`, a port whose TCP connections are passed on as they are.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub port: Option<u16>,
+    /// The service that answers: one of the spec, or a registered one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<Name>,
+    /// Instead of `service`, redirects to this URL followed by the request's path and query.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub redirect: Option<RedirectUrl>,
+    /// The protocol of the service. Default `http`.
+    pub protocol: RouteProtocol,
+    /// Whether clients must use HTTPS. Default `required`. Addresses and `*` never have it.
+    pub https: Https,
+    /// Your own certificate. Default: one is ordered for each domain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<OwnCertificate>,
+    /// Longest silence of the service during a request, and longest drain of a stopping instance. Default 60 s.
+    pub timeout: Span,
+    /// Longest silence on a websocket or a TCP connection. Default 1 h.
+    pub idle_timeout: Span,
+    /// How long requests wait while the service has no endpoint; at most `timeout`. Default 15 s.
+    pub wait: Span,
+    /// Only clients with these addresses get in. Default: all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub allow: Option<Vec<Network>>,
+    /// Asks for a name and a password (HTTP basic authentication).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub password: Option<Password>,
+    /// Answers 429 to a client address that sends more. Each node counts for itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rate_limit: Option<RateLimit>,
+    /// Answers every request with 503 and this text, which is HTML if it begins with `<`. At most 12 KiB.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub maintenance: Option<String>,
+    /// While a node gets more requests a second than this, it logs only those that fail. Default 100.
+    pub log_rate: u32,
+    /// More lines for its backend in HAProxy's configuration.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub haproxy: Vec<RawLine>,
+}
+
+impl Default for Route {
+    fn default() -> Route {
+        Route {
+            domain: Vec::new(),
+            path: None,
+            strip_path: false,
+            port: None,
+            service: None,
+            redirect: None,
+            protocol: RouteProtocol::Http,
+            https: Https::Required,
+            certificate: None,
+            timeout: Span::secs(60),
+            idle_timeout: Span::secs(3_600),
+            wait: Span::secs(15),
+            allow: None,
+            password: None,
+            rate_limit: None,
+            maintenance: None,
+            log_rate: 100,
+            haproxy: Vec::new(),
+        }
+    }
+}
+
+/// One domain, or a list.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "it is only in the schema: reading a spec makes a list of both")]
+enum Domains {
+    One(Domain),
+    List(Vec<Domain>),
+}
+
+/// The protocol between the proxy and a service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum RouteProtocol {
+    /// HTTP/1.1, with websockets.
+    Http,
+    /// HTTP/2 without TLS.
+    Http2,
+    /// The same as `http2`.
+    Grpc,
+}
+
+/// Whether clients must use HTTPS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Https {
+    /// HTTP is redirected to HTTPS.
+    Required,
+    /// Both are served.
+    Optional,
+    /// The route needs no certificate.
+    Off,
+}
+
+/// A certificate in secrets, as PEM.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OwnCertificate {
+    /// The secret with the certificate, followed by its chain.
+    pub secret: Name,
+    /// The secret with the private key. Default: the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<Name>,
+}
+
+/// The login of a route.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Password {
+    /// The user's name.
+    pub user: String,
+    /// The secret with the password.
+    pub secret: Name,
+}
+
+/// Most requests of one client address.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RateLimit {
+    /// How many.
+    #[schemars(range(min = 1))]
+    pub requests: u32,
+    /// In which time.
+    pub per: Span,
+}
+
+/// Traffic that only one route can have.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Claim {
+    /// A domain, and a path in lower case without its last slash.
+    Path(Domain, String),
+    /// A TCP port.
+    Port(u16),
+}
+
+impl fmt::Display for Claim {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Claim::Path(domain, path) => write!(f, "{domain}{path}"),
+            Claim::Port(port) => write!(f, "port {port}"),
+        }
+    }
+}
+
+impl Route {
+    /// Its path without the last slash: empty for the whole domain.
+    pub fn prefix(&self) -> &str {
+        self.path.as_ref().map_or("", |path| path.as_str().trim_end_matches('/'))
+    }
+
+    /// The traffic that it takes.
+    pub fn claims(&self) -> impl Iterator<Item = Claim> {
+        let paths = self.domain.iter().map(|domain| Claim::Path(domain.clone(), self.prefix().to_ascii_lowercase()));
+        paths.chain(self.port.map(Claim::Port))
+    }
+
+    /// Its domains that need a certificate.
+    pub fn secure_domains(&self) -> impl Iterator<Item = &Domain> {
+        self.domain.iter().filter(|domain| self.https != Https::Off && domain.can_have_certificate())
+    }
+
+    /// The stored secrets that it names.
+    pub fn secrets(&self) -> impl Iterator<Item = &Name> {
+        self.certificate.iter().flat_map(OwnCertificate::secrets).chain(self.password.iter().map(|it| &it.secret))
+    }
+}
+
+impl OwnCertificate {
+    /// The secrets with the chain and with the key.
+    pub fn secrets(&self) -> [&Name; 2] {
+        [&self.secret, self.key.as_ref().unwrap_or(&self.secret)]
+    }
+}

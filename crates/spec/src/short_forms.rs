@@ -1,0 +1,162 @@
+//! Writes out `check` and `domain` of a group, and `host` of a check, so that no record has them.
+//!
+//! It works on the tree, in which values keep their places: an error in what they stand for points at the user's own line.
+
+use super::diagnostic::{Wrong, Wrongs};
+use super::tree::At;
+use super::tree::{Member, Node, Position, Scalar, Value};
+use regrow_model::Name;
+use regrow_model::spec::{CheckKind, Https, Route, Spec};
+use std::collections::BTreeMap;
+
+/// Moves `check` and `domain` of each group to a service and a route.
+pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
+    let (mut services, mut routes) = (Section::take(root, "services"), Section::take(root, "routes"));
+    let groups = members(root).into_iter().flatten().find(|section| section.key == "groups");
+    for group in groups.and_then(|it| members(&mut it.node)).into_iter().flatten() {
+        if group.node.member("ec2").is_none() && Name::new(&group.key).is_ok() {
+            expand_group(group, &mut services, &mut routes, wrong);
+        }
+    }
+    members(root).into_iter().for_each(|sections| {
+        sections.extend([&mut services, &mut routes].into_iter().filter_map(|it| it.member.take()))
+    });
+}
+
+fn expand_group(group: &mut Member, services: &mut Section, routes: &mut Section, wrong: &mut Wrongs) {
+    let (check, domain) = (take(&mut group.node, "check"), take(&mut group.node, "domain"));
+    let Some(place) = check.as_ref().or(domain.as_ref()).map(|it| it.key_place) else { return };
+    let named = take(&mut group.node, "service");
+    let service = named.clone().unwrap_or_else(|| member("service", scalar(&group.key, Scalar::Text, place)));
+    members(&mut group.node).into_iter().for_each(|keys| keys.push(service.clone()));
+    let Value::Scalar(name, _) = &service.node.value else { return };
+
+    let check = match check.map(|it| it.node) {
+        Some(path @ Node { value: Value::Scalar(..), .. }) => Some(map(member("http", path))),
+        // Without a check, an instance would get requests before it listens.
+        None if named.is_none() && !services.has(name) => {
+            Some(map(member("tcp", scalar("true", Scalar::Flag(true), place))))
+        }
+        other => other,
+    };
+    let mut twice = |key: &str, place, object: String| {
+        let message = format!("`{key}` is given for the group and in `{object}`");
+        wrong.push(
+            Wrong::new(place, message).path(&format!("groups.{}.{key}", group.key)).help("leave one of them out"),
+        );
+    };
+    let checks = check.map(|check| member("checks", Node { place: check.place, value: Value::List(vec![check]) }));
+    if checks.is_some_and(|checks| !services.add(name, checks)) {
+        twice("check", place, format!("services.{name}"));
+    }
+    if let Some(domain) = domain {
+        let place = domain.key_place;
+        if !routes.add(&group.key, domain) {
+            twice("domain", place, format!("routes.{}", group.key));
+        }
+        routes.add(&group.key, service.clone());
+    }
+}
+
+/// Gives the checks and groups of a valid spec the defaults that follow from its routes.
+pub(super) fn complete(spec: &mut Spec, root: &At<'_>) {
+    let mut routes: BTreeMap<&Name, &Route> = BTreeMap::new();
+    for (name, route) in &spec.routes {
+        // The route of the service's own name comes first.
+        if let Some(service) = route.service.as_ref().filter(|it| *it == name || !routes.contains_key(it)) {
+            routes.insert(service, route);
+        }
+    }
+    for (name, service) in &mut spec.services {
+        let route = routes.get(name);
+        let domain = route.and_then(|route| route.domain.iter().find(|domain| !domain.is_wildcard()));
+        for check in &mut service.checks {
+            let is_path = matches!(check.kind(), CheckKind::Http(target) if target.starts_with('/'));
+            let host = check.host.take().or(domain.filter(|_| is_path).map(ToString::to_string));
+            // Apps that insist on HTTPS would answer with a redirect.
+            let is_secure =
+                is_path && route.is_some_and(|it| it.https == Https::Required && it.secure_domains().next().is_some());
+            for (header, value) in [("Host", host), ("X-Forwarded-Proto", is_secure.then(|| "https".to_owned()))] {
+                if !check.headers.keys().any(|known| known.eq_ignore_ascii_case(header)) {
+                    check.headers.extend(value.map(|value| (header.to_owned(), value)));
+                }
+            }
+        }
+    }
+    let written = root.get("groups").entries();
+    for (name, group) in &mut spec.groups {
+        let has_domain = group.service.as_ref().and_then(|it| routes.get(it)).is_some_and(|it| it.port.is_none());
+        let is_single = group.size == 1 && group.placement.per_node.is_none();
+        let can_run_twice = !group.has_data() && !group.at_most_one && group.node_ports().fixed().is_none();
+        let is_said = |key| written.get(name.as_str()).is_some_and(|at| at.get("update").get(key).is_written());
+        if has_domain && is_single && can_run_twice && !is_said("max_surge") && !is_said("max_unavailable") {
+            (group.update.max_surge, group.update.max_unavailable) = (1, 0);
+        }
+    }
+}
+
+/// A section that is taken out of the tree, with the places of its objects in it.
+struct Section {
+    key: &'static str,
+    member: Option<Member>,
+    indexes: BTreeMap<String, usize>,
+}
+
+impl Section {
+    fn take(root: &mut Node, key: &'static str) -> Section {
+        let mut member = take(root, key);
+        let objects = member.as_mut().and_then(|it| members(&mut it.node)).into_iter().flatten();
+        let indexes = objects.enumerate().map(|(index, object)| (object.key.clone(), index)).collect();
+        Section { key, member, indexes }
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.indexes.contains_key(name)
+    }
+
+    /// Adds a key to an object, which is created if need be. `false`: it has that key already.
+    fn add(&mut self, name: &str, key: Member) -> bool {
+        let empty = Node { place: key.key_place, value: Value::Map(Vec::new()) };
+        let section = self.member.get_or_insert_with(|| member(self.key, empty.clone()));
+        // A section or an object of another type gets its error later.
+        let Some(objects) = members(&mut section.node) else { return true };
+        let index = *self.indexes.entry(name.to_owned()).or_insert_with(|| {
+            objects.push(member(name, empty.clone()));
+            objects.len() - 1
+        });
+        let object = &mut objects[index].node;
+        if object.is_nothing() {
+            *object = empty;
+        }
+        let is_new = object.member(&key.key).is_none();
+        if let Some(keys) = members(object).filter(|_| is_new) {
+            keys.push(key);
+        }
+        is_new
+    }
+}
+
+fn members(node: &mut Node) -> Option<&mut Vec<Member>> {
+    match &mut node.value {
+        Value::Map(members) => Some(members),
+        Value::Scalar(..) | Value::List(_) => None,
+    }
+}
+
+/// Removes a key. One without a value counts as missing.
+fn take(node: &mut Node, key: &str) -> Option<Member> {
+    let members = members(node)?;
+    Some(members.remove(members.iter().position(|it| it.key == key)?)).filter(|it| !it.node.is_nothing())
+}
+
+fn member(key: &str, node: Node) -> Member {
+    Member { key: key.to_owned(), key_place: node.place, node }
+}
+
+fn scalar(text: &str, scalar: Scalar, place: Position) -> Node {
+    Node { place, value: Value::Scalar(text.to_owned(), scalar) }
+}
+
+fn map(only: Member) -> Node {
+    Node { place: only.node.place, value: Value::Map(vec![only]) }
+}

@@ -1,0 +1,180 @@
+//! Rules of routes, and of the proxy that serves them.
+
+use super::super::diagnostic::Wrongs;
+use super::super::tree::At;
+use super::{Written, field};
+use regrow_model::spec::quoted::quoted;
+use regrow_model::spec::{Claim, Https, Proxy, Route, Spec};
+use regrow_model::{Domain, Name};
+use std::collections::BTreeMap;
+
+/// A response that HAProxy makes itself must fit into its buffer of 16 KiB, with its headers.
+const MAINTENANCE_BYTES_MAX: usize = 12 << 10;
+const DOMAINS_MAX: usize = 100;
+const RAW_LINES_MAX: usize = 50;
+
+const ONLY_FOR_HTTP: [&str; 11] = [
+    "domain",
+    "path",
+    "strip_path",
+    "redirect",
+    "protocol",
+    "https",
+    "certificate",
+    "password",
+    "rate_limit",
+    "maintenance",
+    "log_rate",
+];
+
+pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
+    proxy(&spec.proxy, &root.get("proxy"), wrong);
+    let routes = root.get("routes").entries();
+    let mut claims: BTreeMap<Claim, &Name> = BTreeMap::new();
+    for (name, route) in &spec.routes {
+        let Some(at) = routes.get(name.as_str()) else { continue };
+        entrance(route, at, wrong);
+        destination(route, at, written, wrong);
+        options(route, at, wrong);
+        for claim in route.claims() {
+            if let Some(first) = claims.insert(claim.clone(), name).filter(|first| *first != name) {
+                let (key, other) = if route.port.is_some() { ("port", "port") } else { ("domain", "domain or path") };
+                let message = format!("the routes `{first}` and `{name}` are both for {claim}");
+                wrong.value(&at.get(key), message, format!("give one of them another {other}"));
+            }
+        }
+    }
+}
+
+fn entrance(route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
+    let domain = at.get("domain");
+    if route.port.is_some() {
+        for key in ONLY_FOR_HTTP.into_iter().filter(|key| at.get(key).is_written()) {
+            let help = "`port` passes TCP on as it is; `proxy.http` and `proxy.https` are the ports of domains";
+            wrong.key(&at.get(key), format!("a route with `port` cannot have `{key}`"), help);
+        }
+    } else if route.domain.is_empty() {
+        wrong.key(at, "the route has no domain", "add `domain: shop.example.com`, or `port: 5432` for TCP");
+    } else if route.domain.len() > DOMAINS_MAX {
+        wrong.key(&domain, format!("a route may have {DOMAINS_MAX} domains"), "make several routes");
+    } else if route.https == Https::Required
+        && let Some(plain) = route.domain.iter().find(|it| !it.can_have_certificate())
+        && (at.get("https").is_written() || route.domain.iter().any(Domain::can_have_certificate))
+    {
+        wrong.value(
+            &domain,
+            format!("`{plain}` cannot have HTTPS"),
+            "give it a route of its own, or set `https: optional`",
+        );
+    } else if route.certificate.is_some() && route.secure_domains().next().is_none() {
+        wrong.key(&at.get("certificate"), "the route has no domain with HTTPS", "leave `certificate` out");
+    }
+}
+
+fn destination(route: &Route, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
+    match (&route.service, &route.redirect) {
+        (Some(_), Some(_)) => wrong.key(&at.get("redirect"), "the route has a service and a redirect", "leave one out"),
+        (None, None) if route.maintenance.is_none() => {
+            wrong.key(at, "the route leads nowhere", "add `service: NAME` or `redirect: https://example.com`");
+        }
+        // Any other name can be registered later.
+        (Some(name), None)
+            if written.groups.contains_key(name.as_str()) && !written.services.contains_key(name.as_str()) =>
+        {
+            let help = "name its service, or give the group a `check`, which makes a service of its name";
+            wrong.value(&at.get("service"), format!("`{name}` is a group, not a service"), help);
+        }
+        (Some(_), None) | (None, _) => {}
+    }
+}
+
+fn options(route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
+    field::positive(&at.get("timeout"), route.timeout, wrong);
+    field::positive(&at.get("idle_timeout"), route.idle_timeout, wrong);
+    if at.get("wait").is_written() && route.wait.0 > route.timeout.0 {
+        wrong.value(
+            &at.get("wait"),
+            format!("`wait` is longer than the timeout of {}", route.timeout),
+            "raise `timeout`",
+        );
+    }
+    if let Some(limit) = route.rate_limit {
+        field::positive(&at.get("rate_limit").get("per"), limit.per, wrong);
+    }
+    if route.strip_path && route.prefix().is_empty() {
+        wrong.key(&at.get("strip_path"), "there is no path to strip", "add `path: /api`");
+    }
+    // An empty key would otherwise let everybody in.
+    for (key, is_missing) in [("allow", route.allow.is_none()), ("password", route.password.is_none())] {
+        if is_missing && at.get(key).is_written() {
+            wrong.key(&at.get(key), format!("`{key}` has no value"), "give it one, or remove it to let everybody in");
+        }
+    }
+    if route.password.as_ref().is_some_and(|it| it.user.contains(':')) {
+        wrong.value(&at.get("password").get("user"), "a user's name cannot have a colon", "choose another name");
+    }
+    let page = at.get("maintenance");
+    match route.maintenance.as_deref().map(str::trim) {
+        Some("" | "true" | "false" | "on" | "off" | "yes" | "no") => {
+            wrong.value(
+                &page,
+                "`maintenance` is the text that visitors see",
+                "write `maintenance: Back at ten`, or remove the key",
+            );
+        }
+        Some(text) if text.len() > MAINTENANCE_BYTES_MAX => {
+            wrong.key(&page, format!("the page has more than {} KiB", MAINTENANCE_BYTES_MAX >> 10), "shorten it");
+        }
+        Some(_) | None => {}
+    }
+    if route.haproxy.len() > RAW_LINES_MAX {
+        wrong.key(
+            &at.get("haproxy"),
+            format!("a route may have {RAW_LINES_MAX} raw lines"),
+            "use a template of your own",
+        );
+    }
+}
+
+fn proxy(proxy: &Proxy, at: &At<'_>, wrong: &mut Wrongs) {
+    if proxy.http == proxy.https {
+        wrong.value(
+            &at.get("https"),
+            format!("HTTP and HTTPS both have port {}", proxy.http),
+            "give them different ports",
+        );
+    }
+    if proxy.trusted.is_empty() && (proxy.proxy_protocol || proxy.client_header.is_some()) {
+        wrong.key(at, "nobody is trusted with the client's address", "name the load balancer: `trusted: [10.0.0.0/8]`");
+    }
+    let (acme, at) = (&proxy.acme, at.get("acme"));
+    let (directory, unknown) =
+        (at.get("directory"), "neither `letsencrypt`, `letsencrypt-staging` nor an `https://` URL");
+    match acme.url().starts_with("http://") {
+        true => {
+            wrong.value(&directory, "ACME needs HTTPS", "write `https://`; `ca` names the roots of a private authority")
+        }
+        false => field::url(&directory, acme.url(), unknown, "https://ca.example.com/directory", wrong),
+    }
+    if let Some(email) = acme.email.as_ref().filter(|it| it.matches('@').count() != 1 || it.contains([' ', ',', ':'])) {
+        wrong.value(
+            &at.get("email"),
+            format!("{} is not an e-mail address", quoted(email)),
+            "for example `ops@example.com`",
+        );
+    }
+    if let Some(ca) = &acme.ca {
+        field::path(&at.get("ca"), ca, wrong);
+    }
+    if let Some(hook) = &acme.dns {
+        let at = at.get("dns");
+        if hook.command.is_empty() {
+            wrong.key(&at.get("command"), "the command is empty", "for example `command: [/usr/local/bin/set-txt]`");
+        }
+        field::command(&at.get("command"), &hook.command, wrong);
+        field::span(&at.get("wait"), hook.wait, wrong);
+        for (name, secret) in &hook.secrets {
+            super::job::secret(secret, &at.get("secrets").get(name), wrong);
+        }
+    }
+}

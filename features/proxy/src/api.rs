@@ -1,0 +1,69 @@
+//! | route | answer |
+//! |---|---|
+//! | `GET /api/routes` | a list of [`RouteStatus`] |
+//! | `GET /api/routes/traffic`, `/api/routes/traffic/own` | the [`Traffic`] of all nodes, or of this one |
+//! | `GET /api/routes/authority` | the certificate of the authority for private names, as a string |
+//! | `POST /api/routes/retry` | the domains whose failed certificates are tried again now |
+
+use crate::decide::renewal;
+use crate::{Proxy, Traffic, submit};
+use axum::Json;
+use axum::extract::State;
+use axum::routing::{get, post};
+use regrow_api::mount::{Api, Permission, not_found};
+use regrow_api::wire::Refusal;
+use regrow_control::access::Asked;
+use regrow_control::features::route::{self, Request, RouteStatus};
+use regrow_model::{Domain, Kind};
+use regrow_node::clock::now;
+use std::sync::Arc;
+
+pub(crate) const ROUTES: &str = "/api/routes";
+pub(crate) const TRAFFIC: &str = "/api/routes/traffic";
+pub(crate) const OWN_TRAFFIC: &str = "/api/routes/traffic/own";
+pub(crate) const AUTHORITY: &str = "/api/routes/authority";
+pub(crate) const RETRY: &str = "/api/routes/retry";
+
+const PERMISSIONS: &[Permission] = &[("/api/routes/*", |request| Asked::Objects(request.access(), Kind::Route))];
+
+type Backend = State<Arc<Proxy>>;
+
+pub(crate) fn api(proxy: Arc<Proxy>) -> Api {
+    Api::new(ROUTES, PERMISSIONS)
+        .route(ROUTES, get(routes))
+        .route(TRAFFIC, get(traffic))
+        .route(OWN_TRAFFIC, get(async |proxy: Backend| Json(proxy.own_traffic().await)))
+        .route(AUTHORITY, get(authority))
+        .route(RETRY, post(retry))
+        .with_state(proxy)
+}
+
+async fn routes(proxy: Backend) -> Result<Json<Vec<RouteStatus>>, Refusal> {
+    Ok(Json(proxy.agent.report(|it| route::statuses(&it.view)).await?))
+}
+
+async fn traffic(proxy: Backend) -> Result<Json<Traffic>, Refusal> {
+    Ok(Json(proxy.traffic().await?))
+}
+
+async fn authority(proxy: Backend) -> Result<Json<String>, Refusal> {
+    let certificate =
+        proxy.agent.inspect(|it| Some(it.view().proxy_keys.as_ref()?.authority.as_ref()?.certificate.clone()));
+    let missing = "there is no authority yet: it is created for the first domain under .localhost, .test or .internal";
+    certificate.await?.map(Json).ok_or_else(|| not_found(missing.to_owned()))
+}
+
+async fn retry(proxy: Backend) -> Result<Json<Vec<Domain>>, Refusal> {
+    let mut domains = Vec::new();
+    for (domain, old) in proxy.agent.inspect(|it| it.view().certificates.clone()).await? {
+        if let Some(new) = renewal::retried(&old, now()) {
+            submit(
+                &proxy.agent,
+                Request::Certificate { domain: domain.clone(), old: Box::new((*old).clone()), new: new.into() },
+            )
+            .await?;
+            domains.push(domain);
+        }
+    }
+    Ok(Json(domains))
+}

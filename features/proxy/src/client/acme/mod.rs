@@ -1,0 +1,177 @@
+//! Accounts and orders at an ACME authority. Source: RFC 8555, and RFC 9773 for renewal information.
+
+mod dns_hook;
+mod transport;
+
+pub(crate) use dns_hook::DnsCommand;
+
+use crate::decide::renewal::{Advice, Failure};
+use instant_acme::{
+    Account, AccountBuilder, AuthorizationStatus, CertificateIdentifier, ChallengeStatus, ChallengeType, Error,
+    Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
+};
+use regrow_http::tls::Tls;
+use regrow_model::spec::Acme;
+use regrow_model::{Domain, Time};
+use regrow_text::Secret;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(120));
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        let unexpected = |why: String| {
+            Failure::Unavailable(format!("unexpected answer from the authority: {why}; check `proxy.acme.directory`"))
+        };
+        match error {
+            Error::Api(problem) => {
+                let kind =
+                    problem.r#type.as_deref().unwrap_or_default().trim_start_matches("urn:ietf:params:acme:error:");
+                let said = format!(
+                    "the authority refuses: {} ({kind})",
+                    problem.detail.as_deref().unwrap_or("no reason given")
+                );
+                match kind {
+                    "badNonce" | "orderNotReady" => Failure::Unavailable(said),
+                    "accountDoesNotExist" => Failure::NoAccount(said),
+                    _ => Failure::Rejected(format!("{said}; remove the cause, then run `regrow route retry`")),
+                }
+            }
+            Error::Timeout(at) => {
+                let wait = at.map(|at| at.saturating_duration_since(Instant::now())).unwrap_or_default();
+                Failure::Limited("the authority has not finished the order yet".to_owned(), Some(wait))
+            }
+            Error::Other(other) => {
+                other.downcast().map_or_else(|other| unexpected(other.to_string()), |failure| *failure)
+            }
+            other => unexpected(other.to_string()),
+        }
+    }
+}
+
+/// Creates an account, and returns it with its credentials. `root`: the spec's folder.
+pub(crate) async fn register(acme: &Acme, root: &str) -> Result<(Account, Secret), Failure> {
+    let contact = contact(acme);
+    let contact = contact.as_deref();
+    let new = NewAccount { contact: contact.as_slice(), terms_of_service_agreed: true, only_return_existing: false };
+    let (account, credentials) = builder(acme, root).create(&new, acme.url().to_owned(), None).await?;
+    Ok((account, Secret::new(serde_json::to_string(&credentials).expect("credentials always serialise"))))
+}
+
+pub(crate) async fn log_in(acme: &Acme, root: &str, credentials: &Secret) -> Result<Account, Failure> {
+    let credentials = serde_json::from_str(credentials.expose())
+        .map_err(|_| Failure::NoAccount("the account is damaged".to_owned()))?;
+    Ok(builder(acme, root).from_credentials(credentials).await?)
+}
+
+pub(crate) async fn set_contact(account: &Account, acme: &Acme) -> Result<(), Failure> {
+    Ok(account.update_contacts(contact(acme).as_deref().as_slice()).await?)
+}
+
+/// Places an order. One that names the chain which it `replaces` is exempt from limits.
+pub(crate) async fn place(account: &Account, domain: &Domain, replaces: Option<&str>) -> Result<Order, Failure> {
+    let names = [Identifier::Dns(domain.to_string())];
+    if let Some(old) = replaces.and_then(identify) {
+        match account.new_order(&NewOrder::new(&names).replaces(old)).await {
+            Err(Error::Other(error)) if error.is::<Failure>() => return Err(Error::Other(error).into()),
+            // It was replaced before, or belongs to another account.
+            Err(_) => {}
+            Ok(order) => return Ok(order),
+        }
+    }
+    Ok(account.new_order(&NewOrder::new(&names)).await?)
+}
+
+/// Takes an order from wherever it stands to its chain. Without `dns`, the proxies answer the challenge.
+pub(crate) async fn complete(
+    mut order: Order,
+    domain: &Domain,
+    key: &Secret,
+    dns: Option<&DnsCommand<'_>>,
+) -> Result<String, Failure> {
+    if order.state().status == OrderStatus::Pending {
+        let mut record = None;
+        let validated = validate(&mut order, domain, dns, &mut record).await;
+        if let Some((dns, value)) = dns.zip(record)
+            && let Err(why) = dns.run("cleanup", domain, &value).await
+        {
+            tracing::warn!("the TXT record for {domain} stays: {why}");
+        }
+        validated?;
+    }
+    match order.state().status {
+        OrderStatus::Ready => order.finalize_csr(&super::x509::request(domain, key)?).await?,
+        OrderStatus::Invalid => return Err(rejection(&mut order).await),
+        OrderStatus::Pending | OrderStatus::Processing | OrderStatus::Valid => {}
+    }
+    Ok(order.poll_certificate(&POLLING).await?)
+}
+
+pub(crate) async fn advice(account: &Account, chain: &str) -> Advice {
+    let Some(id) = identify(chain) else { return Advice::NotOffered };
+    match account.renewal_info(&id).await {
+        Ok((info, ask_after)) => {
+            let window = [info.suggested_window.start, info.suggested_window.end];
+            let [start, end] = window.map(|at| Time(u64::try_from(at.unix_timestamp()).unwrap_or(0) * 1_000));
+            Advice::Window { start, end, ask_after }
+        }
+        Err(Error::Unsupported(_)) => Advice::NotOffered,
+        Err(_) => Advice::Unavailable,
+    }
+}
+
+/// `record` gets the value of a TXT record that must be removed afterwards.
+async fn validate(
+    order: &mut Order,
+    domain: &Domain,
+    dns: Option<&DnsCommand<'_>>,
+    record: &mut Option<String>,
+) -> Result<(), Failure> {
+    let (kind, word) = if dns.is_some() { (ChallengeType::Dns01, "DNS") } else { (ChallengeType::Http01, "HTTP") };
+    // An order for one name has one authorization.
+    let mut authorizations = order.authorizations();
+    if let Some(mut authorization) =
+        authorizations.next().await.transpose()?.filter(|it| it.status == AuthorizationStatus::Pending)
+    {
+        let missing = || Failure::Rejected(format!("the authority offers no challenge by {word}"));
+        let mut challenge = authorization.challenge(kind).ok_or_else(missing)?;
+        let value = record.insert(challenge.key_authorization().dns_value());
+        if challenge.status == ChallengeStatus::Pending {
+            if let Some(dns) = dns {
+                dns.run("present", domain, value).await.map_err(Failure::Unavailable)?;
+                tokio::time::sleep(dns.hook.wait.0).await;
+            }
+            challenge.set_ready().await?;
+        }
+    }
+    order.poll_ready(&POLLING).await?;
+    Ok(())
+}
+
+/// The reason for an invalid order is in its challenge.
+async fn rejection(order: &mut Order) -> Failure {
+    let mut problem = order.state().error.clone();
+    if let Some(Ok(mut authorization)) = order.authorizations().next().await
+        && let Ok(state) = authorization.refresh().await
+    {
+        problem = state.challenges.iter().find_map(|challenge| challenge.error.clone()).or(problem);
+    }
+    Failure::Rejected(
+        problem.map_or("the order has expired".to_owned(), |it| Failure::from(Error::Api(it)).to_string()),
+    )
+}
+
+fn builder(acme: &Acme, root: &str) -> AccountBuilder {
+    Account::builder_with_http(Box::new(transport::Transport(Tls::with_ca(
+        acme.ca.as_ref().map(|ca| Path::new(root).join(ca)),
+    ))))
+}
+
+fn contact(acme: &Acme) -> Option<String> {
+    acme.email.as_ref().map(|email| format!("mailto:{email}"))
+}
+
+fn identify(chain: &str) -> Option<CertificateIdentifier<'static>> {
+    CertificateIdentifier::try_from(regrow_text::pem::certificates_in("", chain).ok()?.first()?).ok()
+}

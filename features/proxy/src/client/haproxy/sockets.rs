@@ -1,0 +1,92 @@
+//! Commands to the current worker, and through the master to old ones. Source: HAProxy management guide, sections 9.3 and 9.4.
+
+use crate::decide::config::{ACCOUNT_MAP, ADMIN_SOCKET, BACKEND_PREFIX, CERTIFICATE_LIST, MASTER_SOCKET};
+use crate::decide::stat::{self, Stat};
+use regrow_model::{Domain, Name};
+use regrow_node::haproxy;
+use regrow_text::Secret;
+use std::path::Path;
+
+#[derive(Clone, PartialEq)]
+pub(crate) struct Sockets {
+    pub(super) admin: String,
+    master: String,
+}
+
+/// The process that takes new connections.
+pub(crate) struct Worker {
+    pub(crate) pid: u32,
+    /// The digest of its configuration.
+    pub(crate) config: String,
+}
+
+impl Sockets {
+    pub(super) fn of(folder: &Path) -> Sockets {
+        let [admin, master] = [ADMIN_SOCKET, MASTER_SOCKET].map(|name| folder.join(name).display().to_string());
+        Sockets { admin, master }
+    }
+
+    pub(crate) async fn worker(&self) -> Result<Worker, String> {
+        let info = ask(&self.admin, "show info").await?;
+        let field = |name| info.lines().find_map(|line| line.strip_prefix(name));
+        let pid = field("Pid: ").and_then(|pid| pid.parse().ok()).ok_or_else(|| unexpected(&info))?;
+        Ok(Worker { pid, config: field("description: ").unwrap_or_default().to_owned() })
+    }
+
+    pub(crate) async fn tell(&self, commands: &[String]) -> Result<(), String> {
+        haproxy::tell(&self.admin, commands).await.map_err(|error| error.text)
+    }
+
+    /// The current worker's figures of one route, or of all.
+    pub(crate) async fn stats(&self, route: Option<&Name>) -> Result<Vec<Stat>, String> {
+        let backend = route.map_or("-1".to_owned(), |name| format!("{BACKEND_PREFIX}{name}"));
+        table(&ask(&self.admin, &format!("show stat {backend} 6 -1")).await?)
+    }
+
+    /// The figures of the servers in the workers that still finish their connections.
+    pub(crate) async fn old_stats(&self) -> Result<Vec<Stat>, String> {
+        let (processes, mut stats) = (ask(&self.master, "show proc; quit").await?, Vec::new());
+        let (_, workers) = processes.split_once("# workers").ok_or_else(|| unexpected(&processes))?;
+        let old = workers.lines().skip_while(|line| *line != "# old workers").skip(1);
+        for pid in old.map_while(|line| line.split(' ').next()?.parse::<u32>().ok()) {
+            stats.extend(table(&ask(&self.master, &format!("@!{pid} show stat -1 4 -1; quit")).await?)?);
+        }
+        Ok(stats)
+    }
+
+    pub(crate) async fn set_thumbprint(&self, thumbprint: &str) -> Result<(), String> {
+        self.tell(&[format!("set map {ACCOUNT_MAP} thumbprint {thumbprint}")]).await
+    }
+
+    /// Adds or replaces the certificate of a domain.
+    pub(crate) async fn set_certificate(&self, file: &str, domain: &Domain, pem: &Secret) -> Result<(), String> {
+        let expect = |word, answer: String| if answer.contains(word) { Ok(()) } else { Err(unexpected(&answer)) };
+        let send = async |command: String, payload: &str| {
+            haproxy::ask_with(&self.admin, &command, payload).await.map_err(|it| it.text)
+        };
+        // This fails without harm if it is known.
+        ask(&self.admin, &format!("new ssl cert {file}")).await?;
+        // An answer to a payload that was too long could quote it.
+        let staged = send(format!("set ssl cert {file}"), pem.expose()).await?;
+        expect("Transaction", staged)
+            .map_err(|_| format!("HAProxy does not take the certificate of {domain} at its socket"))?;
+        expect("Success!", ask(&self.admin, &format!("commit ssl cert {file}")).await?)?;
+        if ask(&self.admin, &format!("show ssl cert {file}")).await?.contains("Status: Used") {
+            return Ok(());
+        }
+        let entry = format!("{file} {domain}");
+        expect("Success!", send(format!("add ssl crt-list {CERTIFICATE_LIST}"), &entry).await?)
+    }
+}
+
+async fn ask(socket: &str, command: &str) -> Result<String, String> {
+    haproxy::ask(socket, command).await.map_err(|error| error.text)
+}
+
+fn table(answer: &str) -> Result<Vec<Stat>, String> {
+    stat::parse(answer).ok_or_else(|| unexpected(answer))
+}
+
+fn unexpected(answer: &str) -> String {
+    format!("unexpected answer from HAProxy: {}", regrow_http::response::cut(answer))
+}

@@ -1,0 +1,8 @@
+//! HAProxy, the authorities, and DNS.
+
+pub(crate) mod acme;
+pub(crate) mod haproxy;
+pub(crate) mod local_authority;
+pub(crate) mod reachability;
+pub(crate) mod resolver;
+pub(crate) mod x509;

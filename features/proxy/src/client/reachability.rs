@@ -1,0 +1,101 @@
+//! Whether a domain leads to this cluster. An authority allows only a few failed validations, so Regrow asks itself first.
+
+use super::resolver::lookup;
+use crate::decide::config::CHALLENGE_PATH;
+use futures_util::future::join_all;
+use http::HeaderValue;
+use http::header::HOST;
+use regrow_control::features::route;
+use regrow_http::Target;
+use regrow_model::{Domain, View};
+use regrow_node::http::{Request, send};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
+const TOKEN: &str = "regrow-check";
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+const ADDRESSES_MAX: usize = 16;
+/// Nodes that a hint names.
+const NAMED_MAX: usize = 3;
+
+/// The proxies as the outside should see them.
+#[derive(Clone)]
+pub(crate) struct Entrance {
+    /// Authorities ask at port 80, which a router may forward to this one.
+    port: u16,
+    addresses: Vec<String>,
+}
+
+#[derive(PartialEq)]
+enum Answer {
+    Ours,
+    Other(String),
+    Silence(String),
+}
+
+impl Entrance {
+    pub(crate) fn of(view: &View) -> Entrance {
+        let nodes = route::proxy_nodes(view).map(|node| view.nodes[node].address.clone());
+        Entrance { port: route::settings(view).http, addresses: nodes.take(NAMED_MAX).collect() }
+    }
+
+    /// The addresses of a domain. The error names the missing record.
+    pub(crate) async fn resolve(&self, domain: &Domain) -> Result<Vec<IpAddr>, String> {
+        let hint = self.public_address();
+        lookup(domain.as_str())
+            .await
+            .map_err(|why| format!("it has no address in DNS ({why}); add an A record for {domain} with {hint}"))
+    }
+
+    /// One address must answer a challenge as this cluster does, and none otherwise. Returns those that are silent: a failed node
+    /// must not stop a renewal.
+    pub(crate) async fn check(&self, domain: &Domain, thumbprint: &str) -> Result<Vec<IpAddr>, String> {
+        let addresses = self.resolve(domain).await?;
+        let answers = join_all(addresses.iter().take(ADDRESSES_MAX).map(|ip| self.ask(domain, *ip, thumbprint))).await;
+        let (is_reached, hint, mut silent) = (answers.contains(&Answer::Ours), self.public_address(), Vec::new());
+        for (ip, answer) in addresses.into_iter().zip(answers) {
+            let record = format!("its {} record leads to {ip}", if ip.is_ipv4() { "A" } else { "AAAA" });
+            match answer {
+                Answer::Ours => {}
+                Answer::Other(status) => {
+                    return Err(format!(
+                        "{record}, where another server answers ({status}); remove that record, or change it to {hint}"
+                    ));
+                }
+                Answer::Silence(_) if is_reached => silent.push(ip),
+                Answer::Silence(why) => {
+                    return Err(format!(
+                        "{record}, where port 80 does not answer ({why}); open that port, or change the record to {hint}. If only the \
+                         nodes cannot reach it, set `proxy.acme.check: false`"
+                    ));
+                }
+            }
+        }
+        Ok(silent)
+    }
+
+    async fn ask(&self, domain: &Domain, ip: IpAddr, thumbprint: &str) -> Answer {
+        let ports = BTreeSet::from([80, self.port]);
+        let mut answers = join_all(ports.into_iter().map(async |port| {
+            let request = async {
+                let target = Target::endpoint(&ip.to_string(), port, &format!("{CHALLENGE_PATH}{TOKEN}"))?;
+                let headers = vec![(HOST, HeaderValue::from_str(domain.as_str()).map_err(|error| error.to_string())?)];
+                let (tls, mode) = (Default::default(), regrow_node::http::ReadMode::Whole);
+                send(Request { target: &target, method: "GET", headers, body: &[], tls, mode }, 16 << 10).await
+            };
+            match tokio::time::timeout(ANSWER_MAX, request).await {
+                Ok(Ok(response)) if response.body == format!("{TOKEN}.{thumbprint}").as_bytes() => Answer::Ours,
+                Ok(Ok(response)) => Answer::Other(response.status),
+                Ok(Err(why)) => Answer::Silence(why),
+                Err(_) => Answer::Silence("timed out".to_owned()),
+            }
+        }))
+        .await;
+        if answers.contains(&Answer::Ours) { Answer::Ours } else { answers.swap_remove(0) }
+    }
+
+    fn public_address(&self) -> String {
+        format!("the public address of a node ({} in the cluster)", self.addresses.join(", "))
+    }
+}

@@ -1,0 +1,139 @@
+//! The listeners, and the choice of a route. It is a lookup in a tree, so its cost does not grow with the routes.
+
+use super::{ACCOUNT_MAP, BACKEND_PREFIX, CERTIFICATE_LIST, CHALLENGE_PATH, Config, Files};
+use regrow_model::Domain;
+use regrow_model::spec::Claim;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+/// Most trusted proxies that a request may have passed.
+const HOPS_MAX: usize = 4;
+
+pub(super) fn http(out: &mut Files, config: &Config) {
+    let tls = format!(" ssl crt-list {CERTIFICATE_LIST} strict-sni alpn h2,http/1.1");
+    for (scheme, addresses, options) in [("http", &config.http, ""), ("https", &config.https, &tls)] {
+        put!(out, "frontend {scheme}");
+        listen(out, config, addresses, options);
+        put!(out, "  bind unix@run/{scheme} accept-proxy");
+        put!(out, "  option http-ignore-probes");
+        // The query is left out of the log, because it can have secrets.
+        let path = r"capture.req.uri,field(1,?),regsub(^https?://.*?/,/),json(utf8s),regsub(\x5c/,/,g)";
+        let request =
+            format!(r#""status":%ST,"method":"%HM","host":"%[var(txn.host),json(utf8s)]","path":"%[{path}]","ms":%Ta"#);
+        log(out, &request, config.client());
+        put!(out, "  http-request set-var(txn.host) req.hdr(host),field(1,:/),rtrim(.),lower");
+        forwarded(out, config, scheme);
+        if scheme == "http" {
+            challenge(out, config);
+        }
+        choose_route(out, config);
+        // An old worker takes no commands, so its servers are outdated. It passes new requests to the current one.
+        put!(out, "  use_backend successor:{scheme} if {{ stopping }}");
+        put!(out, "  use_backend %[var(txn.route)]");
+        put!(out, "  default_backend unknown\n");
+        put!(out, "backend successor:{scheme}");
+        put!(out, "  http-request set-log-level silent");
+        put!(out, "  server successor unix@run/{scheme} send-proxy-v2 pool-max-conn 0\n");
+    }
+}
+
+pub(super) fn listen(out: &mut Files, config: &Config, addresses: &[SocketAddr], options: &str) {
+    for address in addresses {
+        put!(out, "  bind {address}{}{options}", if address.is_ipv6() { " v6only" } else { "" });
+    }
+    if config.settings.proxy_protocol {
+        let trusted = out.list("trusted", &config.settings.trusted);
+        put!(out, "  tcp-request connection expect-proxy layer4 if {{ src -f {trusted} }}");
+    }
+}
+
+/// One JSON object for each request or connection, with more `fields`.
+pub(super) fn log(out: &mut Files, fields: &str, client: &str) {
+    let (route, rest) = (
+        "%[be_name,field(2,:)]",
+        r#""bytes":%B,"server":"%[srv_name,concat(/,txn.server),word(-1,/),field(1,:),json]","end":"%ts""#,
+    );
+    put!(out, "  log global");
+    put!(out, r#"  log-format '{{"route":"{route}",{fields},"client":"%[{client}]",{rest}}}'"#);
+}
+
+/// Replaces the headers about the client, so that an app can believe them.
+fn forwarded(out: &mut Files, config: &Config, scheme: &str) {
+    if config.trusts_headers() {
+        let trusted = out.list("trusted", &config.settings.trusted);
+        let header = config.settings.client_header.as_ref().map_or("x-forwarded-for", |it| it.as_str());
+        put!(out, "  http-request set-var(txn.client) src");
+        for hop in 1..=HOPS_MAX {
+            let is_trusted = format!("{{ var(txn.client) -m ip -f {trusted} }}");
+            // Behind an entry that is no address, the client's own claims begin.
+            let is_unbroken: String =
+                (1..hop).map(|hop| format!(" {{ req.hdr_ip({header},-{hop}) -m found }}")).collect();
+            put!(out, "  http-request set-var(txn.client) req.hdr_ip({header},-{hop}) if {is_trusted}{is_unbroken}");
+        }
+        put!(out, "  http-request set-var(txn.scheme) str({scheme})");
+        let is_said = "{ req.hdr(x-forwarded-proto,-1) -m str http https }";
+        put!(
+            out,
+            "  http-request set-var(txn.scheme) req.hdr(x-forwarded-proto,-1) if {{ src -f {trusted} }} {is_said}"
+        );
+    }
+    put!(out, "  http-request del-header x-forwarded- -m beg");
+    put!(out, "  http-request del-header forwarded");
+    put!(out, "  http-request del-header x-real-ip");
+    put!(out, "  http-request add-header x-forwarded-for %[{}]", config.client());
+    put!(
+        out,
+        "  http-request add-header x-forwarded-proto {}",
+        if config.trusts_headers() { "%[var(txn.scheme)]" } else { scheme }
+    );
+}
+
+/// The answer to an HTTP challenge is its token and the account's thumbprint, so a node needs to know nothing of an order.
+fn challenge(out: &mut Files, config: &Config) {
+    let ordered =
+        config.routes.values().filter(|it| it.spec.certificate.is_none()).flat_map(|it| it.spec.secure_domains());
+    let domains = out.list("domains with challenges", ordered.filter(|domain| !domain.is_private()));
+    let answer = format!("%[path,field(-1,/)].%[str(thumbprint),map({ACCOUNT_MAP})]");
+    let is_challenge =
+        format!("{{ var(txn.host) -m str -f {domains} }} {{ path_reg '^{CHALLENGE_PATH}[-_A-Za-z0-9]+$' }}");
+    put!(out, "  http-request return status 200 content-type text/plain lf-string {answer} if {is_challenge}");
+}
+
+/// Sets `txn.route`. The first map leads from a domain to its backend, or, if it has routes by path, to its key in the second.
+fn choose_route(out: &mut Files, config: &Config) {
+    let mut domains: BTreeMap<Domain, BTreeMap<String, String>> = BTreeMap::new();
+    for (name, route) in &config.routes {
+        for claim in route.spec.claims() {
+            if let Claim::Path(domain, path) = claim {
+                domains.entry(domain).or_default().insert(path, format!("{BACKEND_PREFIX}{name}"));
+            }
+        }
+    }
+    let (mut by_domain, mut by_path) = (Vec::new(), Vec::new());
+    for (domain, paths) in &domains {
+        match paths.get("").filter(|_| paths.len() == 1) {
+            Some(backend) => by_domain.push(format!("{domain} {backend}")),
+            None => {
+                by_domain.push(format!("{domain} /{domain}"));
+                by_path.extend(paths.iter().rev().map(|(path, backend)| format!("/{domain}{path}/ {backend}")));
+            }
+        }
+    }
+    let by_domain = out.list("routes by domain", by_domain);
+    put!(out, "  http-request set-var(txn.route) var(txn.host),map({by_domain})");
+    if domains.keys().any(Domain::is_wildcard) {
+        for key in ["var(txn.host),regsub(^[^.]+,*)", "str(*)"] {
+            put!(out, "  http-request set-var(txn.route) {key},map({by_domain}) unless {{ var(txn.route) -m found }}");
+        }
+    }
+    if !by_path.is_empty() {
+        // `/%61dmin`, `//admin`, `/ADMIN;x` and `/a/../admin` are `/admin` to some apps, and must not get around its password.
+        let normalized = r#"'path,url_dec,lower,concat(/),regsub("[/;\x23\x5c]+",/,g)'"#;
+        let by_path = out.list("routes by path", by_path);
+        put!(out, "  acl has_paths var(txn.route) -m beg /");
+        put!(out, "  http-request set-var(txn.path) {normalized} if has_paths");
+        put!(out, "  http-request deny status 400 if has_paths !{{ var(txn.path) -m beg / }}");
+        put!(out, "  http-request deny status 400 if has_paths {{ var(txn.path) -m sub /../ /./ }}");
+        put!(out, "  http-request set-var(txn.route) var(txn.route),concat(,txn.path),map_beg({by_path}) if has_paths");
+    }
+}

@@ -1,0 +1,158 @@
+//! HAProxy's configuration. Paths in it are relative to the proxy's folder.
+//!
+//! Users' text gets here only in the checked types of the model, or as the content of a file. Source: HAProxy 2.6, configuration manual.
+
+/// Appends a formatted line.
+macro_rules! put {
+    ($out:expr, $($format:tt)*) => {{
+        let line = format!($($format)*);
+        $out.main.extend([line.as_str(), "\n"]);
+    }};
+}
+
+mod backend;
+mod frontend;
+
+use super::rotation::Servers;
+use regrow_model::spec::{Claim, Proxy, Route};
+use regrow_model::{Digest, Domain, Name};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::net::SocketAddr;
+
+pub(crate) const ADMIN_SOCKET: &str = "run/admin";
+pub(crate) const MASTER_SOCKET: &str = "run/master";
+/// Has a line for each certificate, with its domain.
+pub(crate) const CERTIFICATE_LIST: &str = "certificates.list";
+/// Maps `thumbprint` to that of the ACME account.
+pub(crate) const ACCOUNT_MAP: &str = "account.map";
+/// The start of the names of the files that a configuration brings along.
+pub(crate) const DATA_PREFIX: &str = "data-";
+/// The start of the name of a route's backend.
+pub(crate) const BACKEND_PREFIX: &str = "route:";
+/// The backup server of each backend, which leads to the frontend in which requests wait.
+pub(crate) const WAITING_ROOM: &str = "waiting";
+/// The server of each backend for requests that must not be repeated.
+pub(crate) const ONCE: &str = "once";
+pub(crate) const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
+
+/// All that only a reload can change.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Config {
+    pub(crate) settings: Proxy,
+    pub(crate) http: Vec<SocketAddr>,
+    pub(crate) https: Vec<SocketAddr>,
+    pub(crate) routes: BTreeMap<Name, ServedRoute>,
+}
+
+/// A route with what this node adds to it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ServedRoute {
+    pub(crate) spec: Route,
+    /// SHA-256 of the credentials that its password stands for, in hexadecimal.
+    pub(crate) login: Option<String>,
+    /// The listeners of a TCP route.
+    pub(crate) listen: Vec<SocketAddr>,
+}
+
+/// A rendered configuration.
+#[derive(Default)]
+pub(crate) struct Files {
+    pub(crate) main: String,
+    /// Named after their contents, so that writing them changes nothing for an older configuration.
+    pub(crate) data: BTreeMap<String, String>,
+}
+
+impl Config {
+    /// The files with the current servers. HAProxy reports [`Config::digest`] as its description.
+    pub(crate) fn render(&self, servers: impl Fn(&Name) -> Servers) -> Files {
+        self.render_as(&self.digest(), &servers)
+    }
+
+    /// Differs exactly when a reload is needed, also after an upgrade of Regrow.
+    pub(crate) fn digest(&self) -> String {
+        Digest::of([self.render_as("", &|_| Servers::new()).main.as_bytes()]).to_string()
+    }
+
+    pub(crate) fn secure_domains(&self) -> BTreeSet<&Domain> {
+        self.routes.values().flat_map(|route| route.spec.secure_domains()).collect()
+    }
+
+    pub(crate) fn ports(&self) -> BTreeSet<u16> {
+        self.routes
+            .values()
+            .flat_map(|route| &route.listen)
+            .chain(&self.http)
+            .chain(&self.https)
+            .map(SocketAddr::port)
+            .collect()
+    }
+
+    /// Adds the last good form of a route that is refused, unless another route has its traffic now.
+    ///
+    /// Without one, a protected route answers 503: otherwise a shorter path would serve its requests to everybody.
+    pub(crate) fn fall_back(&mut self, name: &Name, last_good: Option<&ServedRoute>, wanted: Option<&Route>) {
+        let closed = wanted.filter(|it| it.port.is_none() && (it.allow.is_some() || it.password.is_some())).map(|it| {
+            let (domain, path, maintenance) =
+                (it.domain.clone(), it.path.clone(), Some(backend::UNAVAILABLE.to_owned()));
+            ServedRoute {
+                spec: Route { domain, path, maintenance, https: it.https, ..Route::default() },
+                ..Default::default()
+            }
+        });
+        let taken: BTreeSet<Claim> = self.routes.values().flat_map(|route| route.spec.claims()).collect();
+        let free =
+            last_good.into_iter().chain(&closed).find(|it| it.spec.claims().all(|claim| !taken.contains(&claim)));
+        self.routes.extend(free.map(|route| (name.clone(), route.clone())));
+    }
+
+    fn render_as(&self, description: &str, servers: &dyn Fn(&Name) -> Servers) -> Files {
+        let mut out = Files::default();
+        let lua = out.file(include_str!("wait.lua").to_owned());
+        let longest = self.routes.values().map(|it| it.spec.timeout.0).fold(Route::default().timeout.0, Ord::max);
+        put!(
+            out,
+            include_str!("head.cfg"),
+            description = description,
+            socket = ADMIN_SOCKET,
+            lua = lua,
+            longest_ms = longest.as_millis()
+        );
+        frontend::http(&mut out, self);
+        for (name, route) in &self.routes {
+            let servers = route.spec.service.as_ref().map(servers).unwrap_or_default();
+            backend::of_route(&mut out, self, name, route, &servers);
+        }
+        out
+    }
+
+    /// The expression for the address of a request's client.
+    fn client(&self) -> &'static str {
+        if self.trusts_headers() { "var(txn.client)" } else { "src" }
+    }
+
+    fn trusts_headers(&self) -> bool {
+        !self.settings.trusted.is_empty() && !self.settings.proxy_protocol
+    }
+}
+
+impl Files {
+    /// A configuration that does nothing but load one certificate.
+    pub(crate) fn with_certificate(file: &str) -> Files {
+        let main = format!("frontend check\n  timeout client 1s\n  bind unix@run/check ssl crt {file}\n");
+        Files { main, data: BTreeMap::new() }
+    }
+
+    /// Adds a file, and returns its name.
+    fn file(&mut self, content: String) -> String {
+        let name = format!("{DATA_PREFIX}{}", Digest::of([content.as_bytes()]));
+        self.data.insert(name.clone(), content);
+        name
+    }
+
+    /// The same with one item a line. HAProxy refuses to read one file as two kinds of list, so `purpose` tells them apart.
+    fn list(&mut self, purpose: &str, items: impl IntoIterator<Item = impl Display>) -> String {
+        self.file(items.into_iter().fold(format!("# {purpose}\n"), |text, item| text + &item.to_string() + "\n"))
+    }
+}

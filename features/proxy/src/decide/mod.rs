@@ -1,0 +1,9 @@
+//! The pure parts: HAProxy's configuration and commands, its figures, and when a certificate is due.
+
+pub(crate) mod config;
+pub(crate) mod renewal;
+pub(crate) mod rotation;
+pub(crate) mod stat;
+#[cfg(test)]
+mod tests;
+pub(crate) mod traffic;

@@ -1,0 +1,203 @@
+//! The commands that keep HAProxy's servers in step with the endpoints of the catalog.
+
+use super::config::{BACKEND_PREFIX, Config};
+use super::stat::{Stat, Subject};
+use regrow_control::features::registry::{Catalog, Endpoint, Origin};
+use regrow_model::proxy::Drain;
+use regrow_model::registry::Health;
+use regrow_model::spec::RouteProtocol;
+use regrow_model::{Name, Revision, Time};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// HAProxy's largest weight.
+const WEIGHT_MAX: u32 = 256;
+/// A server stays out of rotation for so long before it is deleted. Most come back under the same name.
+const PARKED_FOR: Duration = Duration::from_secs(600);
+
+/// By name: `ENDPOINT:ADDRESS:PORT`, so that a server never changes its address.
+pub(crate) type Servers = BTreeMap<String, Server>;
+
+/// The addresses of a host name, or an address itself.
+pub(crate) type Resolve<'a> = &'a dyn Fn(&str) -> Vec<IpAddr>;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Server {
+    address: SocketAddr,
+    weight: u16,
+}
+
+/// The servers of one worker.
+pub(crate) struct Rotation {
+    pub(crate) worker: u32,
+    backends: BTreeMap<Name, Backend>,
+    /// The catalog that the servers are from; `None`: every backend must be compared.
+    catalog: Option<Arc<Catalog>>,
+}
+
+struct Backend {
+    service: Name,
+    protocol: RouteProtocol,
+    servers: BTreeMap<String, State>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum State {
+    InRotation { weight: u16 },
+    Parked { since: Time },
+}
+
+impl Server {
+    /// The words after its name, in a file and in `add server`. HAProxy 2.6 gives an added server no connection pool by default.
+    pub(crate) fn settings(&self, protocol: RouteProtocol) -> String {
+        format!(
+            "{} weight {} pool-max-conn -1 pool-purge-delay 5s{}",
+            self.address,
+            self.weight,
+            protocol_option(protocol)
+        )
+    }
+}
+
+impl Rotation {
+    /// The servers that a worker with this configuration has reported.
+    pub(crate) fn new(worker: u32, config: &Config, stats: &[Stat], now: Time) -> Rotation {
+        let backends = config.routes.iter().filter_map(|(name, route)| {
+            let (service, protocol) = (route.spec.service.clone()?, route.spec.protocol);
+            Some((name.clone(), Backend { service, protocol, servers: BTreeMap::new() }))
+        });
+        let mut backends: BTreeMap<_, _> = backends.collect();
+        for stat in stats {
+            if let (Some(backend), Subject::Server(name)) = (backends.get_mut(&stat.route), &stat.of) {
+                let state = stat.weight.map_or(State::Parked { since: now }, |weight| State::InRotation { weight });
+                backend.servers.insert(name.clone(), state);
+            }
+        }
+        Rotation { worker, backends, catalog: None }
+    }
+
+    /// The commands for the services that have changed. They count as done: after a failure, start with [`Rotation::new`].
+    pub(crate) fn follow(&mut self, catalog: Arc<Catalog>, resolve: Resolve<'_>, now: Time) -> Vec<String> {
+        let (changed, mut commands) = (self.catalog.as_ref().map(|old| changed_services(old, &catalog)), Vec::new());
+        for (route, backend) in &mut self.backends {
+            if changed.as_ref().is_none_or(|changed| changed.binary_search(&backend.service.as_str()).is_ok()) {
+                backend.follow(route, &servers(&catalog, &backend.service, resolve), now, &mut commands);
+            }
+        }
+        self.catalog = Some(catalog);
+        commands
+    }
+
+    /// Makes the next [`Rotation::follow`] compare all backends, because host names can have new addresses.
+    pub(crate) fn compare_all(&mut self) {
+        self.catalog = None;
+    }
+
+    /// The servers that may be deleted, with their routes.
+    pub(crate) fn expired(&self, now: Time) -> Vec<(Name, String)> {
+        let old =
+            self.all().filter(|(.., state)| matches!(state, State::Parked { since } if now.since(*since) > PARKED_FOR));
+        old.map(|(route, server, _)| (route.clone(), server.clone())).collect()
+    }
+
+    pub(crate) fn forget(&mut self, route: &Name, server: &str) {
+        self.backends.get_mut(route).map(|backend| backend.servers.remove(server));
+    }
+
+    /// The loaded routes that have a server of this endpoint, or are among `wanted`.
+    pub(crate) fn routes_of<'a>(&'a self, endpoint: &'a str, wanted: &'a [Name]) -> impl Iterator<Item = &'a Name> {
+        let own = self.all().filter(move |(_, server, _)| endpoint_of(server) == endpoint).map(|(route, ..)| route);
+        own.chain(wanted.iter().filter(|route| self.backends.contains_key(*route)))
+    }
+
+    fn all(&self) -> impl Iterator<Item = (&Name, &String, State)> {
+        self.backends.iter().flat_map(|(route, it)| it.servers.iter().map(move |(name, state)| (route, name, *state)))
+    }
+}
+
+impl Backend {
+    fn follow(&mut self, route: &Name, wanted: &Servers, now: Time, commands: &mut Vec<String>) {
+        for (name, server @ &Server { weight, .. }) in wanted {
+            let (id, new) = (server_id(route, name), State::InRotation { weight });
+            let change = match self.servers.insert(name.clone(), new) {
+                Some(old) if old == new => continue,
+                Some(_) => format!("set weight {id} {weight}"),
+                None => format!("add server {id} {}", server.settings(self.protocol)),
+            };
+            commands.push(format!("{change}; set server {id} state ready"));
+        }
+        for (name, state) in &mut self.servers {
+            if matches!(state, State::InRotation { .. }) && !wanted.contains_key(name) {
+                // Its requests go on.
+                commands.push(format!("set server {} state maint", server_id(route, name)));
+                *state = State::Parked { since: now };
+            }
+        }
+    }
+}
+
+/// The servers for the endpoints of a service that are in rotation.
+pub(crate) fn servers(catalog: &Catalog, service: &Name, resolve: Resolve<'_>) -> Servers {
+    let weight = |endpoint: &Endpoint| match endpoint.health() {
+        Health::Passing => u32::from(endpoint.record.weights.passing),
+        Health::Warning => u32::from(endpoint.record.weights.warning),
+        Health::Critical => 0,
+    };
+    let endpoints = catalog.service(service.as_str()).1.iter().filter(|it| weight(it) > 0 && it.record.port != 0);
+    let (heaviest, mut servers) = (endpoints.clone().map(weight).fold(WEIGHT_MAX, Ord::max), Servers::new());
+    for endpoint in endpoints {
+        let name = if endpoint.origin == Origin::Group { endpoint.id.to_string() } else { endpoint.unique_name() };
+        let (weight, port) = ((weight(endpoint) * WEIGHT_MAX / heaviest).max(1) as u16, endpoint.record.port);
+        // To HAProxy, 0.0.0.0 means the address that the client has connected to.
+        for ip in resolve(endpoint.address()).into_iter().filter(|ip| !ip.is_unspecified()) {
+            servers.insert(format!("{name}:{ip}:{port}"), Server { address: SocketAddr::new(ip, port), weight });
+        }
+    }
+    servers
+}
+
+/// How far an endpoint has drained, by the figures of the current worker and of the old ones. `None`: it is still in rotation.
+pub(crate) fn drain_progress(endpoint: &str, revision: Revision, current: &[Stat], old: &[Stat]) -> Option<Drain> {
+    let is_own = |stat: &&Stat| matches!(&stat.of, Subject::Server(name) if endpoint_of(name) == endpoint);
+    if current.iter().filter(is_own).any(|stat| stat.weight.is_some()) {
+        return None;
+    }
+    let has_endpoint = |route: &Name| {
+        current.iter().any(|it| it.route == *route && matches!(it.of, Subject::Server(_)) && it.weight.is_some())
+    };
+    let own = || current.iter().chain(old).filter(is_own);
+    let mut waiting =
+        current.iter().filter(|it| it.of == Subject::WaitingRoom && it.active > 0 && !has_endpoint(&it.route));
+    let is_awaited = waiting.any(|room| own().any(|it| it.route == room.route));
+    Some(Drain { endpoint: revision, is_busy: own().any(|it| it.active > 0), is_awaited })
+}
+
+pub(crate) fn server_id(route: &Name, server: &str) -> String {
+    format!("{BACKEND_PREFIX}{route}/{server}")
+}
+
+pub(crate) fn endpoint_of(server: &str) -> &str {
+    server.split_once(':').map_or(server, |(endpoint, _)| endpoint)
+}
+
+fn protocol_option(protocol: RouteProtocol) -> &'static str {
+    match protocol {
+        RouteProtocol::Http => "",
+        RouteProtocol::Http2 | RouteProtocol::Grpc => " proto h2",
+    }
+}
+
+/// In order. Catalogs share the services that have not changed.
+fn changed_services<'a>(old: &'a Catalog, new: &'a Catalog) -> Vec<&'a str> {
+    let (mut old, mut changed) = (old.services.iter().peekable(), Vec::new());
+    for (name, service) in &new.services {
+        changed.extend(std::iter::from_fn(|| old.next_if(|(other, _)| *other < name)).map(|(removed, _)| &**removed));
+        if !old.next_if(|(other, _)| *other == name).is_some_and(|(_, other)| Arc::ptr_eq(other, service)) {
+            changed.push(name);
+        }
+    }
+    changed.extend(old.map(|(removed, _)| &**removed));
+    changed
+}

@@ -1,0 +1,51 @@
+//! The answer to `show stat`. Source: HAProxy management guide, section 9.1.
+
+use super::config::{BACKEND_PREFIX, ONCE, WAITING_ROOM};
+use regrow_model::Name;
+
+/// The figures of a route's backend, or of one of its servers, since the worker started.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Stat {
+    pub(crate) route: Name,
+    pub(crate) of: Subject,
+    /// `None`: it is out of rotation.
+    pub(crate) weight: Option<u16>,
+    /// Requests and connections in progress.
+    pub(crate) active: u64,
+    pub(crate) requests: u64,
+    pub(crate) errors: u64,
+    /// The mean time until the response began, of its last 1,024 requests.
+    pub(crate) response_ms: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Subject {
+    Backend,
+    WaitingRoom,
+    Once,
+    Server(String),
+}
+
+/// `None`: it is not such a table.
+pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
+    let mut lines = text.lines();
+    let header: Vec<&str> = lines.next()?.strip_prefix("# ")?.split(',').collect();
+    let columns = ["status", "weight", "scur", "stot", "hrsp_5xx", "econ", "eresp", "rtime"];
+    let columns = columns.map(|name| header.iter().position(|it| *it == name));
+    let row = |line: &str| {
+        let fields: Vec<&str> = line.strip_prefix(BACKEND_PREFIX)?.split(',').collect();
+        let [status, numbers @ ..] = columns.map(|column| fields.get(column?).copied());
+        let [weight, active, requests, answered_5xx, unreached, unanswered, response_ms] =
+            numbers.map(|text| text.and_then(|text| text.parse::<u64>().ok()).unwrap_or(0));
+        let (of, errors) = match *fields.get(1)? {
+            "BACKEND" => (Subject::Backend, answered_5xx.max(unreached)),
+            ONCE => (Subject::Once, answered_5xx),
+            WAITING_ROOM => (Subject::WaitingRoom, answered_5xx),
+            // The errors that HAProxy itself answers are not among a server's responses.
+            server => (Subject::Server(server.to_owned()), answered_5xx + unreached + unanswered),
+        };
+        let weight = u16::try_from(weight).ok().filter(|_| !status.is_some_and(|it| it.starts_with("MAINT")));
+        Some(Stat { route: Name::new(fields[0]).ok()?, of, weight, active, requests, errors, response_ms })
+    };
+    Some(lines.filter_map(row).collect())
+}

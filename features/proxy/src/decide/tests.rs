@@ -1,0 +1,134 @@
+//! Years of certificates on virtual time, against an authority with the limits of Let's Encrypt.
+
+use super::renewal::{self, Advice, Failure, Job, Step};
+use regrow_model::key::Record;
+use regrow_model::proxy::{Certificate, Issued, PendingOrder};
+use regrow_model::secret::SealedValue;
+use regrow_model::spec::{Proxy, Route};
+use regrow_model::{CauseId, Digest, Domain, Name, Revision, Time, View, desired};
+use std::time::Duration;
+
+const HOUR: Duration = Duration::from_secs(3_600);
+const DAY: Duration = Duration::from_secs(86_400);
+
+#[derive(Clone, Copy)]
+enum Weather {
+    Fine,
+    Down,
+    Limited,
+    Rejecting,
+    /// Each leader is killed after it has saved its order.
+    Killing,
+}
+
+#[derive(Default)]
+struct Simulation {
+    view: View,
+    now: Time,
+    orders: Vec<(Domain, Time)>,
+    rejections: Vec<(Domain, Time)>,
+    limited: Vec<(Domain, Time)>,
+    issued: usize,
+    /// The authority advises renewing at this age.
+    advised_age: Option<Duration>,
+}
+
+impl Simulation {
+    fn with_domains(count: usize) -> Simulation {
+        let mut simulation = Simulation { now: Time(0).after(DAY), ..Simulation::default() };
+        let domain = (0..count).map(|number| format!("a{number}.com").parse().expect("a domain")).collect();
+        let route = desired::Route { spec: Route { domain, ..Route::default() }, cause: CauseId::new(Time(1), 1) };
+        simulation.view.put(Record::DesiredRoute(Name::new("web").expect("a name"), route.into()), Revision(1));
+        simulation
+    }
+
+    fn pass(&mut self, length: Duration, weather: Weather) {
+        let end = self.now.after(length);
+        while self.now < end {
+            let plan = renewal::plan(&self.view, self.now);
+            self.now = if plan.jobs.is_empty() { plan.recheck } else { self.now.after(Duration::from_secs(1)) };
+            for job in plan.jobs {
+                let record = self.work(&job, weather);
+                self.view.put(Record::Certificate(job.domain, record.into()), Revision(1));
+            }
+            let mut issued = self.view.certificates.values().flat_map(|it| &it.issued);
+            assert!(issued.all(|it| it.not_after > self.now), "a certificate has ended");
+        }
+    }
+
+    fn work(&mut self, Job { domain, record, step }: &Job, weather: Weather) -> Certificate {
+        let (now, key, mut record) = (self.now, SealedValue { data_key: 0, sealed: String::new() }, record.clone());
+        let own = |all: &[(Domain, Time)], within| {
+            all.iter().filter(|it| it.0 == *domain && now.since(it.1) < within).count()
+        };
+        let Step::Obtain(issuer) = step else {
+            let issued = record.issued.expect("the step is to ask about it");
+            let window = |start: Time| Advice::Window { start, end: start.after(HOUR), ask_after: 6 * HOUR };
+            let advice = self.advised_age.map_or(Advice::NotOffered, |age| window(issued.at.after(age)));
+            return Certificate { issued: Some(renewal::advised(&issued, &advice, now)), ..record };
+        };
+        assert_eq!(own(&self.limited, DAY), 0, "Retry-After was not kept");
+        if record.order.is_none() && !matches!(weather, Weather::Down | Weather::Limited) {
+            assert!(self.orders.iter().filter(|it| now.since(it.1) < 3 * HOUR).count() < 300, "too many orders");
+            assert!(own(&self.rejections, HOUR) < 5, "too many failed validations");
+            self.orders.push((domain.clone(), now));
+            record = renewal::ordered(
+                &record,
+                PendingOrder { account: String::new(), url: String::new(), key: key.clone() },
+                now,
+            );
+            if let Weather::Killing = weather {
+                return record;
+            }
+        }
+        let result = match weather {
+            Weather::Down => Err(Failure::Unavailable(String::new())),
+            Weather::Limited => {
+                self.limited.push((domain.clone(), now));
+                Err(Failure::Limited(String::new(), Some(DAY)))
+            }
+            Weather::Rejecting => {
+                self.rejections.push((domain.clone(), now));
+                Err(Failure::Rejected(String::new()))
+            }
+            Weather::Fine | Weather::Killing => {
+                self.issued += 1;
+                let (issuer, chain, not_after) = (issuer.clone(), self.issued.to_string(), now.after(45 * DAY));
+                let renew_at = renewal::renew_at(&issuer, now, not_after, now);
+                Ok(Issued { issuer, chain, key, at: now, not_after, renew_at, ask_at: Some(now) })
+            }
+        };
+        renewal::attempted(&record, issuer, &Proxy::default(), result, now)
+    }
+}
+
+#[test]
+fn no_certificate_ends_and_no_order_is_wasted() {
+    for seed in 0..10 {
+        let mut simulation = Simulation::with_domains(2);
+        for week in 0..52 {
+            let choice = Digest::of_json(&(seed, week)).number() as usize;
+            simulation
+                .pass(5 * DAY, [Weather::Down, Weather::Limited, Weather::Rejecting, Weather::Killing][choice % 4]);
+            simulation.pass(2 * DAY, Weather::Fine);
+        }
+        assert!((20..=26).contains(&simulation.issued), "seed {seed}: {} certificates", simulation.issued);
+        assert_eq!(simulation.orders.len(), simulation.issued + simulation.rejections.len(), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_thousand_domains_keep_the_limit_on_orders() {
+    let mut simulation = Simulation::with_domains(1_000);
+    simulation.pass(12 * HOUR, Weather::Fine);
+    assert_eq!((simulation.issued, simulation.orders.len()), (1_000, 1_000));
+}
+
+#[test]
+fn advice_is_followed_within_bounds() {
+    for (age_days, days, certificates) in [(10, 35, 4), (1_000, 100, 3), (0, 1, 24)] {
+        let mut simulation = Simulation { advised_age: Some(age_days * DAY), ..Simulation::with_domains(1) };
+        simulation.pass(days * DAY, Weather::Fine);
+        assert_eq!(simulation.issued, certificates, "advised at {age_days} days");
+    }
+}

@@ -1,0 +1,58 @@
+//! The proxy's part of `regrow doctor`: its ports, the routes, and whether their domains lead to the cluster.
+
+use crate::Proxy;
+use crate::client::reachability::Entrance;
+use crate::tasks::supervisor::thumbprint;
+use futures_util::future::join_all;
+use regrow_control::doctor::Finding;
+use regrow_control::features::route;
+use regrow_model::proxy::Issuer;
+use regrow_model::{Domain, View};
+use regrow_text::counted;
+use std::sync::Arc;
+use std::time::Duration;
+
+const DOMAINS_MAX: usize = 50;
+const CHECK_MAX: Duration = Duration::from_secs(6);
+
+pub(crate) async fn findings(proxy: Arc<Proxy>) -> Vec<Finding> {
+    let Some(state) = proxy.state.borrow().clone() else { return Vec::new() };
+    let Ok(view) = proxy.agent.inspect(|it| it.view().clone()).await else { return Vec::new() };
+    let mut findings = vec![match state.problem {
+        Some(problem) => Finding::problem(format!("proxy: {problem}")),
+        None => Finding::ok(format!("HAProxy listens for {}", counted(view.routes.len(), "route"))),
+    }];
+    for name in view.routes.keys() {
+        findings
+            .extend(route::problems(&view, name).iter().map(|why| Finding::problem(format!("route/{name}: {why}"))));
+    }
+    let mut public = route::issuers(&view);
+    // The reason of one that fails is listed above.
+    public.retain(|it, _| {
+        !it.is_private() && !it.is_wildcard() && view.certificates.get(it).is_none_or(|it| it.failure.is_none())
+    });
+    if public.len() > DOMAINS_MAX {
+        findings.push(Finding::note(format!("DNS is checked for the first {DOMAINS_MAX} of {} domains", public.len())));
+    }
+    findings
+        .extend(join_all(public.iter().take(DOMAINS_MAX).map(|(domain, issuer)| check(&view, domain, issuer))).await);
+    findings
+}
+
+async fn check(view: &View, domain: &Domain, issuer: &Issuer) -> Finding {
+    let (entrance, acme) = (Entrance::of(view), route::settings(view).acme);
+    let is_challenged = matches!(issuer, Issuer::Acme(_)) && acme.check && !acme.dns.is_some_and(|hook| hook.all);
+    let finding = async {
+        if !is_challenged {
+            return entrance.resolve(domain).await.map(|_| Finding::ok(format!("{domain} is in DNS")));
+        }
+        Ok(match entrance.check(domain, thumbprint(view)).await?.first() {
+            Some(ip) => Finding::note(format!("{domain} also leads to {ip}, where port 80 does not answer"))
+                .with_fix("open that port, or remove that record from DNS"),
+            None => Finding::ok(format!("{domain} leads to this cluster")),
+        })
+    };
+    let finding =
+        tokio::time::timeout(CHECK_MAX, finding).await.unwrap_or_else(|_| Err("DNS does not answer".to_owned()));
+    finding.unwrap_or_else(|why| Finding::problem(format!("{domain}: {why}")))
+}

@@ -1,0 +1,85 @@
+//! Domains and HTTPS.
+//!
+//! **Flow.** On each node of `proxy`, the supervisor runs HAProxy and reloads it when routes change. Endpoints and certificates go
+//! through its runtime socket. The node reports its problems and its draining instances to the store. The leader obtains the
+//! certificates. Design: `docs/design/0067-proxy.md`.
+//!
+//! **Guarantees.** HAProxy outlives the agent. A route, port or certificate that cannot be used leaves the last good one in place,
+//! and affects no other.
+
+mod api;
+pub mod cli;
+mod client;
+mod decide;
+mod doctor;
+mod metrics;
+mod tasks;
+
+pub use decide::traffic::{Counts, RECENT_MINUTES, RouteTraffic, Series, Traffic};
+
+use client::haproxy::Sockets;
+use client::resolver::Resolver;
+use decide::rotation::Rotation;
+use decide::traffic::Recorder;
+use regrow_agent::{Agent, Feature, Task, source};
+use regrow_control::features::route::Request;
+use regrow_control::reconcile::Command;
+use regrow_model::proxy::ProxyState;
+use std::sync::Arc;
+use std::time::Duration;
+use tasks::supervisor::Supervisor;
+use tokio::sync::{Mutex, Notify, watch};
+
+/// The proxy of a node: the state that its tasks share.
+pub struct Proxy {
+    agent: Agent,
+    /// `None`: HAProxy does not run.
+    sockets: watch::Sender<Option<Sockets>>,
+    /// The servers that HAProxy has; `None`: unknown. The supervisor holds the lock during a reload.
+    rotation: Mutex<Option<Rotation>>,
+    /// Wakes the supervisor when the servers have become unknown.
+    lost_track: Notify,
+    resolver: Resolver,
+    /// The supervisor's last result; `None`: it has none yet, or this node has no proxy.
+    state: watch::Sender<Option<ProxyState>>,
+    traffic: Mutex<Recorder>,
+}
+
+/// Starts the proxy's tasks. They do nothing until there is a route.
+pub fn start(agent: &Agent) -> (Feature, Arc<Proxy>) {
+    let proxy = Arc::new(Proxy {
+        agent: agent.clone(),
+        sockets: Default::default(),
+        rotation: Default::default(),
+        lost_track: Notify::new(),
+        resolver: Resolver::default(),
+        state: Default::default(),
+        traffic: Default::default(),
+    });
+    let supervisor = Arc::new(Mutex::new(Supervisor::new(proxy.clone())));
+    let (gap, idle) = (Duration::from_millis(100), Duration::from_secs(10));
+    let feature = Feature {
+        tasks: vec![
+            Task::new("proxy", supervisor.clone(), tasks::supervisor::run).every(idle).on_change(gap),
+            Task::new("proxy-endpoints", proxy.clone(), tasks::endpoints::run).every(idle),
+            Task::new("proxy-report", proxy.clone(), tasks::report::run).every(idle).on_change(gap),
+            Task::new("proxy-traffic", proxy.clone(), tasks::traffic::run).every(idle),
+            Task::new("proxy-certificates", agent.clone(), tasks::certificates::run).on_leader().on_change(gap),
+        ],
+        apis: vec![api::api(proxy.clone())],
+        metrics: source(proxy.clone(), metrics::page),
+        findings: source(proxy.clone(), doctor::findings),
+        flush: Some(Box::pin(async move { supervisor.lock().await.stop().await })),
+        ..Feature::default()
+    };
+    (feature, proxy)
+}
+
+/// Commits a request, and waits until this agent's view has it.
+async fn submit(agent: &Agent, request: Request) -> Result<(), regrow_api::AgentError> {
+    agent.check_store()?;
+    let answer = agent.ask(Command::Route(Box::new(request))).await?;
+    // The channel closes only when the agent ends.
+    let _ = agent.published.revision.clone().wait_for(|seen| Some(*seen) >= answer.revision).await;
+    Ok(())
+}

@@ -1,0 +1,179 @@
+//! One step for the certificate of one domain.
+
+use super::key_label;
+use super::keys::Keys;
+use crate::client::acme::{self, DnsCommand};
+use crate::client::local_authority;
+use crate::client::reachability::Entrance;
+use crate::client::x509::{self, Checked};
+use crate::decide::renewal::{self, Advice, Failure, Step};
+use crate::submit;
+use instant_acme::Account;
+use regrow_agent::Agent;
+use regrow_control::features::route::{self, Request};
+use regrow_model::desired::Cluster;
+use regrow_model::proxy::{Certificate, Issued, Issuer, PendingOrder};
+use regrow_model::secret::SealedValue;
+use regrow_model::{Domain, Name};
+use regrow_node::clock::now;
+use std::time::Duration;
+
+/// Longest wait until all proxies know a new domain or account.
+const PROXIES_WAIT_MAX: Duration = Duration::from_secs(15);
+const POLL: Duration = Duration::from_millis(200);
+
+pub(super) struct Attempt<'a> {
+    pub(super) agent: &'a Agent,
+    pub(super) keys: &'a Keys,
+    pub(super) cluster: &'a Cluster,
+    pub(super) domain: &'a Domain,
+    /// As it is in the store.
+    pub(super) record: Certificate,
+}
+
+impl<'a> Attempt<'a> {
+    /// Errors: the store did not take the result.
+    pub(super) async fn run(mut self, step: Step) -> Result<(), String> {
+        if step.needs_authority() {
+            // An order that cannot be saved would be placed again and again.
+            self.save(self.record.clone()).await?;
+        }
+        let new = match step {
+            Step::Obtain(issuer) => {
+                let result = self.obtain(&issuer).await;
+                renewal::attempted(&self.record, &issuer, &self.cluster.proxy, result, now())
+            }
+            Step::Ask => Certificate { issued: self.ask().await, ..self.record.clone() },
+            Step::ForgetAttempt => Certificate { failure: None, ..self.record.clone() },
+            Step::Remove => Certificate::default(),
+        };
+        self.save(new).await
+    }
+
+    async fn save(&mut self, new: Certificate) -> Result<(), String> {
+        let request = Request::Certificate {
+            domain: self.domain.clone(),
+            old: self.record.clone().into(),
+            new: new.clone().into(),
+        };
+        submit(self.agent, request).await.map_err(|error| error.to_string())?;
+        self.record = new;
+        Ok(())
+    }
+
+    async fn ask(&self) -> Option<Issued> {
+        let issued = self.record.issued.as_ref()?;
+        let advice = match self.keys.account(self.cluster).await {
+            Ok(account) => acme::advice(&account, &issued.chain).await,
+            Err(_) => Advice::Unavailable,
+        };
+        Some(renewal::advised(issued, &advice, now()))
+    }
+
+    async fn obtain(&mut self, issuer: &Issuer) -> Result<Issued, Failure> {
+        let Checked { chain, key, not_before, not_after } = match issuer {
+            Issuer::Acme(_) => self.by_acme(issuer).await?,
+            Issuer::Cluster => self.by_local_authority().await?,
+            Issuer::Secrets([(chain, _), (key, _)]) => {
+                let hint = |why| format!("{why}; replace it with `regrow secret set {chain}`");
+                self.by_secrets(issuer, chain, key).await.map_err(hint)?
+            }
+        };
+        let (key, at) = (self.agent.seal(&key_label(self.domain), key).await?, now());
+        let (renew_at, ask_at) =
+            (renewal::renew_at(issuer, not_before, not_after, at), matches!(issuer, Issuer::Acme(_)).then_some(at));
+        Ok(Issued { issuer: issuer.clone(), chain, key, at, not_after, renew_at, ask_at })
+    }
+
+    async fn by_secrets(&self, issuer: &Issuer, chain: &Name, key: &Name) -> Result<Checked, String> {
+        let [source, key_source] = [chain, key].map(|name| format!("secret/{name}"));
+        let (chain, key) = (self.agent.secret(chain).await?, self.agent.secret(key).await?);
+        let checked = x509::check(self.domain, chain.expose(), &key, [&source, &key_source])?;
+        let problem = match now() {
+            now if now > checked.not_after => format!("ended {}", checked.not_after.utc()),
+            now if now < checked.not_before => format!("is not valid before {}", checked.not_before.utc()),
+            _ if self.record.issued.as_ref().is_some_and(|it| it.issuer == *issuer) => "ends soon".to_owned(),
+            _ => return Ok(checked),
+        };
+        Err(format!("the certificate in {source} {problem}"))
+    }
+
+    async fn by_local_authority(&self) -> Result<Checked, String> {
+        let ((authority, authority_key), key) = (self.keys.authority(self.cluster).await?, x509::new_key()?);
+        let chain = local_authority::issue(&authority, &authority_key, self.domain, &key, now())?;
+        x509::check(self.domain, &chain, &key, ["the cluster's authority"; 2])
+    }
+
+    /// All that can fail here comes before the first request to the authority.
+    async fn by_acme(&mut self, issuer: &Issuer) -> Result<Checked, Failure> {
+        let dns = self.dns_command().await?;
+        let entrance = self.agent.inspect(|it| Entrance::of(it.view())).await.map_err(|error| error.to_string())?;
+        let is_checked = dns.is_none() && self.cluster.proxy.acme.check;
+        if is_checked {
+            entrance.resolve(self.domain).await?;
+        }
+        let new_key = self.agent.seal(&key_label(self.domain), x509::new_key()?).await?;
+        let account = self.keys.account(self.cluster).await?;
+        if dns.is_none() {
+            self.wait_for_proxies().await;
+        }
+        if is_checked {
+            entrance.check(self.domain, account.key_thumbprint()).await?;
+        }
+        let result = self.order(&account, issuer, new_key, dns.as_ref()).await;
+        if let Err(Failure::NoAccount(_)) = result {
+            self.keys.forget(&account).await?;
+        }
+        result
+    }
+
+    async fn order(
+        &mut self,
+        account: &Account,
+        issuer: &Issuer,
+        new_key: SealedValue,
+        dns: Option<&DnsCommand<'_>>,
+    ) -> Result<Checked, Failure> {
+        let (order, key) = match self.record.order.clone().filter(|it| it.account == account.id()) {
+            Some(pending) => (account.order(pending.url).await?, pending.key),
+            None => {
+                let replaced = self.record.issued.as_ref().filter(|it| it.issuer == *issuer && it.ask_at.is_some());
+                let order = acme::place(account, self.domain, replaced.map(|it| it.chain.as_str())).await?;
+                let pending = PendingOrder {
+                    account: account.id().to_owned(),
+                    url: order.url().to_owned(),
+                    key: new_key.clone(),
+                };
+                self.save(renewal::ordered(&self.record, pending, now())).await?;
+                (order, new_key)
+            }
+        };
+        let key = self.agent.unseal(&key_label(self.domain), &key).await?;
+        let chain = acme::complete(order, self.domain, &key, dns).await?;
+        x509::check(self.domain, &chain, &key, ["the authority's answer", "the order"]).map_err(Failure::Rejected)
+    }
+
+    async fn dns_command(&self) -> Result<Option<DnsCommand<'a>>, String> {
+        let root = &self.cluster.root;
+        match &self.cluster.proxy.acme.dns {
+            Some(hook) if hook.all || self.domain.is_wildcard() => {
+                Ok(Some(DnsCommand { hook, secrets: self.agent.secrets.all(&hook.secrets, root).await?, root }))
+            }
+            None if self.domain.is_wildcard() => Err(
+                "a wildcard needs a command that sets DNS records in `proxy.acme.dns`, or a `certificate` of your own"
+                    .to_owned(),
+            ),
+            Some(_) | None => Ok(None),
+        }
+    }
+
+    async fn wait_for_proxies(&self) {
+        let current = async {
+            while self.agent.inspect(|it| route::proxies(it.view()).iter().all(|it| it.is_current)).await == Ok(false) {
+                tokio::time::sleep(POLL).await;
+            }
+        };
+        // A node that hangs may not be in DNS at all.
+        let _ = tokio::time::timeout(PROXIES_WAIT_MAX, current).await;
+    }
+}

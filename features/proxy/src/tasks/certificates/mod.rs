@@ -1,0 +1,76 @@
+//! The leader obtains and renews the certificates. Each step is in the store before the next, so another leader can continue.
+
+mod attempt;
+mod keys;
+
+use crate::decide::renewal::{self, Job};
+use attempt::Attempt;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use keys::Keys;
+use regrow_agent::{Agent, Ticker};
+use regrow_control::features::route;
+use regrow_model::{Domain, Time};
+use regrow_node::clock::now;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Jobs at a time: so many that need an authority, and so many that do not.
+const RUNNING_MAX: usize = 8;
+/// The pause of a job whose result the store did not take.
+const UNSAVED_PAUSE: Duration = Duration::from_secs(5);
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
+    let (keys, reporter) = (Keys::new(agent.clone()), ticker.clone());
+    let (mut running, mut busy) = (FuturesUnordered::new(), BTreeMap::<Domain, bool>::new());
+    let (mut planned, mut recheck) = (None, Time(0));
+    loop {
+        let is_due = now() >= recheck;
+        let news = agent.inspect(move |it| {
+            let view = it.view();
+            let inputs =
+                (route::version(view), view.certificates.values().map(|it| it.revision).max(), view.unknown.len());
+            (is_due || planned != Some(inputs)).then(|| (inputs, view.clone()))
+        });
+        let Ok(news) = news.await else { return };
+        if let Some((inputs, view)) = news {
+            let plan = renewal::plan(&view, now());
+            (planned, recheck) = (Some(inputs), plan.recheck);
+            for job in plan.jobs {
+                let is_slow = job.step.needs_authority();
+                if !busy.contains_key(&job.domain) && busy.values().filter(|it| **it == is_slow).count() < RUNNING_MAX {
+                    busy.insert(job.domain.clone(), is_slow);
+                    running.push(work(&agent, &keys, job, &reporter));
+                }
+            }
+        }
+        tokio::select! {
+            () = ticker.tick_within(recheck.since(now()).min(WAIT_MAX)) => {}
+            Some(domain) = running.next() => {
+                busy.remove(&domain);
+                planned = None;
+            }
+        }
+    }
+}
+
+/// The label under which the private keys of a domain are sealed.
+pub(super) fn key_label(domain: &Domain) -> String {
+    format!("proxy/certificate/{domain}")
+}
+
+async fn work(agent: &Agent, keys: &Keys, Job { domain, record, step }: Job, ticker: &Ticker) -> Domain {
+    let cluster = agent.published.role.borrow().cluster.clone();
+    let result = match cluster {
+        Some(cluster) => Attempt { agent, keys, cluster: &cluster, domain: &domain, record }.run(step).await,
+        None => Err("the cluster has no spec".to_owned()),
+    };
+    if let Some(why) = ticker.report(&result) {
+        tracing::warn!("cannot save the certificate of {domain}: {why}");
+    }
+    if result.is_err() {
+        tokio::time::sleep(UNSAVED_PAUSE).await;
+    }
+    domain
+}

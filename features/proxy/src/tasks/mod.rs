@@ -1,0 +1,7 @@
+//! The background tasks. Endpoints have one of their own, so that they never wait for the store, a secret or a check of files.
+
+pub(crate) mod certificates;
+pub(crate) mod endpoints;
+pub(crate) mod report;
+pub(crate) mod supervisor;
+pub(crate) mod traffic;

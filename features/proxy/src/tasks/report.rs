@@ -1,0 +1,105 @@
+//! Writes this node's record: the supervisor's result, and how far the draining instances are.
+
+use crate::decide::rotation::drain_progress;
+use crate::{Proxy, submit};
+use regrow_agent::Ticker;
+use regrow_control::features::route::{Request, runs_proxy};
+use regrow_model::observed::EndpointState;
+use regrow_model::proxy::{Drain, ProxyState};
+use regrow_model::{InstanceId, Name, Revision, View};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Interval between two readings while an instance drains.
+const POLL: Duration = Duration::from_millis(200);
+
+struct Draining {
+    instance: InstanceId,
+    endpoint: Revision,
+    /// The routes to its service.
+    routes: Vec<Name>,
+}
+
+pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
+    let mut states = proxy.state.subscribe();
+    loop {
+        let facts = proxy.agent.inspect(|it| {
+            let (view, node) = (it.view(), it.node());
+            (view.proxies.get(node).map(|it| it.value.clone()), runs_proxy(view, node).then(|| draining(view)))
+        });
+        let Ok((recorded, draining)) = facts.await else { return };
+        let state = states.borrow_and_update().clone();
+        let result = match (&draining, state) {
+            (None, _) if recorded.is_some() => write(&proxy, None).await,
+            (Some(draining), Some(state)) => report(&proxy, state, recorded.as_deref(), draining).await,
+            (None, _) | (Some(_), None) => Ok(()),
+        };
+        ticker.report(&result);
+        let is_urgent = result.is_err() || draining.is_some_and(|it| !it.is_empty());
+        tokio::select! {
+            _ = states.changed() => {}
+            () = ticker.tick() => {}
+            () = tokio::time::sleep(POLL), if is_urgent => {}
+        }
+    }
+}
+
+async fn report(
+    proxy: &Proxy,
+    mut state: ProxyState,
+    recorded: Option<&ProxyState>,
+    draining: &[Draining],
+) -> Result<(), String> {
+    let known = recorded.map(|it| it.drains.clone()).unwrap_or_default();
+    // While HAProxy does not answer, the instances wait.
+    let mut drains = progress(proxy, draining).await.unwrap_or_else(|| known.clone());
+    // Nobody waits for the report on an idle instance without a route.
+    for it in draining.iter().filter(|it| it.routes.is_empty() && !known.contains_key(&it.instance)) {
+        if drains.get(&it.instance).is_some_and(|drain| !drain.is_busy) {
+            drains.remove(&it.instance);
+        }
+    }
+    // The entry of an instance that has stopped is not worth a write of its own.
+    state.drains = if drains.iter().all(|(id, drain)| known.get(id) == Some(drain)) { known } else { drains };
+    if recorded == Some(&state) { Ok(()) } else { write(proxy, Some(state)).await }
+}
+
+async fn write(proxy: &Proxy, state: Option<ProxyState>) -> Result<(), String> {
+    submit(&proxy.agent, Request::Report(proxy.agent.node.clone(), state)).await.map_err(|error| error.to_string())
+}
+
+async fn progress(proxy: &Proxy, draining: &[Draining]) -> Option<BTreeMap<InstanceId, Drain>> {
+    let (mut current, mut old, sockets) = (Vec::new(), Vec::new(), proxy.sockets.borrow().clone());
+    if let Some(sockets) = sockets.filter(|_| !draining.is_empty()) {
+        let mut routes = BTreeSet::new();
+        let known = proxy.rotation.lock().await;
+        for it in draining {
+            routes.extend(known.as_ref()?.routes_of(&it.instance.to_string(), &it.routes).cloned());
+        }
+        drop(known);
+        for route in &routes {
+            current.extend(sockets.stats(Some(route)).await.ok()?);
+        }
+        old = sockets.old_stats().await.ok()?;
+    }
+    let drains = draining.iter().filter_map(|it| {
+        Some((it.instance.clone(), drain_progress(&it.instance.to_string(), it.endpoint, &current, &old)?))
+    });
+    Some(drains.collect())
+}
+
+fn draining(view: &View) -> Vec<Draining> {
+    let mut all = Vec::new();
+    for (service, endpoints) in &view.endpoints {
+        for (id, endpoint) in endpoints.iter().filter(|(_, it)| it.state == EndpointState::Draining) {
+            let routes = view.routes.iter().filter(|(_, route)| route.spec.service.as_ref() == Some(service));
+            all.push(Draining {
+                instance: id.clone(),
+                endpoint: endpoint.revision,
+                routes: routes.map(|(name, _)| name.clone()).collect(),
+            });
+        }
+    }
+    all
+}

@@ -1,0 +1,113 @@
+//! Brings certificates and the account's thumbprint to HAProxy: into files for its next start, and through its socket for now.
+
+use crate::client::haproxy::{CheckError, Folder, Sockets};
+use crate::decide::config::{ACCOUNT_MAP, CERTIFICATE_LIST, Config, Files};
+use crate::tasks::certificates::key_label;
+use regrow_agent::Agent;
+use regrow_control::features::route;
+use regrow_model::proxy::{Issued, Issuer, ProxyState};
+use regrow_model::{Digest, Domain, View};
+use regrow_text::Secret;
+use std::collections::{BTreeMap, BTreeSet};
+
+const PREFIX: &str = "certificate-";
+const CHECKED_FILE: &str = "certificate-check.pem";
+
+#[derive(Default)]
+pub(super) struct Certificates {
+    /// The digest of each chain that is in its file.
+    written: BTreeMap<Domain, Digest>,
+    /// Those that the worker may lack, with their keys.
+    unsent: BTreeMap<Domain, Secret>,
+    thumbprint: String,
+}
+
+impl Certificates {
+    /// Writes the files that have changed. One that cannot be had stays as it is, and its routes are named in `state`.
+    pub(super) async fn write(
+        &mut self,
+        agent: &Agent,
+        folder: &Folder,
+        view: &View,
+        loaded: &Config,
+        state: &mut ProxyState,
+    ) -> Result<(), String> {
+        self.thumbprint = thumbprint(view).to_owned();
+        folder.write(ACCOUNT_MAP, &format!("thumbprint {}\n", self.thumbprint))?;
+        let mut needed = loaded.secure_domains();
+        for (name, route) in &view.routes {
+            for domain in route.spec.secure_domains() {
+                needed.insert(domain);
+                if let Some(issued) = view.certificates.get(domain).and_then(|it| it.issued.as_ref())
+                    && let Err(why) = self.write_one(agent, folder, domain, issued).await
+                {
+                    state.refused.insert(name.clone(), format!("cannot use the new certificate of {domain}: {why}"));
+                }
+            }
+        }
+        self.written.retain(|domain, _| needed.contains(domain));
+        let files: BTreeSet<String> = needed.into_iter().map(file).collect();
+        folder.retain(PREFIX, |name| files.contains(name));
+        Ok(())
+    }
+
+    /// Each certificate serves only its own domain, whatever other names it has.
+    pub(super) fn list(&self, folder: &Folder, config: &Config) -> Result<(), String> {
+        let present = config.secure_domains().into_iter().filter(|domain| folder.has(&file(domain)));
+        folder
+            .write(CERTIFICATE_LIST, &present.map(|domain| format!("{} {domain}\n", file(domain))).collect::<String>())
+    }
+
+    /// `false`: HAProxy must be reloaded instead.
+    pub(super) async fn send(&mut self, sockets: &Sockets, config: &Config) -> bool {
+        let sent = async {
+            sockets.set_thumbprint(&self.thumbprint).await?;
+            for (domain, pem) in self.unsent.iter().filter(|_| !config.https.is_empty()) {
+                sockets.set_certificate(&file(domain), domain, pem).await?;
+            }
+            Ok::<_, String>(())
+        };
+        sent.await.map(|()| self.mark_loaded()).inspect_err(|why| tracing::warn!("{why}; reloading it")).is_ok()
+    }
+
+    pub(super) fn mark_loaded(&mut self) {
+        self.unsent.clear();
+    }
+
+    async fn write_one(
+        &mut self,
+        agent: &Agent,
+        folder: &Folder,
+        domain: &Domain,
+        issued: &Issued,
+    ) -> Result<(), String> {
+        let (digest, file) = (Digest::of([issued.chain.as_bytes()]), file(domain));
+        if self.written.get(domain) == Some(&digest) && folder.has(&file) {
+            return Ok(());
+        }
+        let pem = Secret::new(issued.chain.clone() + agent.unseal(&key_label(domain), &issued.key).await?.expose());
+        // This node's OpenSSL may find it too weak, and would then refuse the whole configuration.
+        if matches!(issued.issuer, Issuer::Secrets(_)) {
+            folder.write(CHECKED_FILE, pem.expose())?;
+            folder
+                .check(&Files::with_certificate(CHECKED_FILE))
+                .await
+                .map_err(|(CheckError::Refused(why) | CheckError::Failed(why))| why)?;
+        }
+        folder.write(&file, pem.expose())?;
+        self.written.insert(domain.clone(), digest);
+        self.unsent.insert(domain.clone(), pem);
+        Ok(())
+    }
+}
+
+/// The end of the proxies' answer to a challenge.
+pub(crate) fn thumbprint(view: &View) -> &str {
+    let account = view.proxy_keys.as_ref().and_then(|keys| keys.accounts.get(route::settings(view).acme.url()));
+    account.map_or("none", |account| &account.thumbprint)
+}
+
+/// A domain can be longer than a file's name.
+fn file(domain: &Domain) -> String {
+    format!("{PREFIX}{}.pem", Digest::of([domain.as_str().as_bytes()]))
+}

@@ -1,0 +1,227 @@
+//! Keeps HAProxy running with the newest routes and certificates.
+//!
+//! Each round compares what is wanted with what the worker itself reports, so it can follow a kill of the agent at any point.
+
+mod certificates;
+mod routes;
+
+pub(crate) use certificates::thumbprint;
+
+use crate::Proxy;
+use crate::client::haproxy::{Folder, MAIN_FILE, Master, Sockets, Worker};
+use crate::decide::config::{Config, DATA_PREFIX};
+use crate::decide::rotation::{Rotation, servers};
+use certificates::Certificates;
+use regrow_agent::Ticker;
+use regrow_control::features::route;
+use regrow_model::proxy::ProxyState;
+use regrow_model::{Digest, Key, Name, View};
+use regrow_node::clock::now;
+use routes::RouteChecks;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// The loaded configuration as JSON, for the next agent.
+const LOADED_FILE: &str = "loaded.json";
+/// Interval between two attempts while something is wrong.
+const RETRY: Duration = Duration::from_secs(3);
+/// Time for open connections when the node no longer has a proxy.
+const GRACE: Duration = Duration::from_secs(30);
+
+pub(crate) struct Supervisor {
+    proxy: Arc<Proxy>,
+    /// Opened when there is a route, or was one.
+    master: Option<Master>,
+    loaded: Config,
+    checks: RouteChecks,
+    certificates: Certificates,
+    retry_at: Option<Instant>,
+    /// Everything stops, so no request can be answered any more.
+    is_halting: bool,
+}
+
+pub(crate) async fn run(supervisor: Arc<Mutex<Supervisor>>, mut ticker: Ticker) {
+    let mut supervisor = supervisor.lock().await;
+    let agent = supervisor.proxy.agent.clone();
+    while let Ok((version, is_halting)) =
+        agent.inspect(|it| (wanted(it.view(), it.node()), it.view().halt.is_some())).await
+    {
+        supervisor.is_halting = is_halting;
+        match version {
+            Some(version) if supervisor.is_current(version).await => {}
+            Some(_) => supervisor.round(&ticker).await,
+            None => supervisor.stop().await,
+        }
+        supervisor.wait(&mut ticker).await;
+    }
+}
+
+/// The version to serve; `None`: this node needs no proxy.
+fn wanted(view: &View, node: &Name) -> Option<Digest> {
+    let may_have_routes = view.routes.is_empty() && view.unknown.keys().any(|key| matches!(key, Key::DesiredRoute(_)));
+    (route::runs_proxy(view, node) || may_have_routes).then(|| route::version(view))
+}
+
+impl Supervisor {
+    pub(crate) fn new(proxy: Arc<Proxy>) -> Supervisor {
+        let (loaded, checks, certificates) = Default::default();
+        Supervisor { proxy, master: None, loaded, checks, certificates, retry_at: None, is_halting: false }
+    }
+
+    /// Stops HAProxy if it runs, and removes its files.
+    pub(crate) async fn stop(&mut self) {
+        let proxy = self.proxy.clone();
+        if self.master.is_none() && Master::may_exist(&proxy.agent.data) {
+            self.master = Master::open(&proxy.agent.data).await.ok();
+        }
+        if proxy.state.borrow().is_none() && !self.runs() {
+            return;
+        }
+        self.detach().await;
+        proxy.state.send_replace(None);
+        if let Some(master) = &mut self.master {
+            master.stop(if self.is_halting { Duration::from_millis(200) } else { GRACE }).await;
+        }
+        Folder::remove(&proxy.agent.data);
+        *proxy.traffic.lock().await = Default::default();
+        (self.loaded, self.certificates, self.retry_at) = Default::default();
+    }
+
+    fn runs(&self) -> bool {
+        self.master.as_ref().is_some_and(Master::runs)
+    }
+
+    async fn is_current(&self, version: Digest) -> bool {
+        let is_same = self.proxy.state.borrow().as_ref().is_some_and(|state| state.version == Some(version));
+        let (worker, sockets) =
+            (self.proxy.rotation.lock().await.as_ref().map(|it| it.worker), self.proxy.sockets.borrow().clone());
+        match (self.retry_at, sockets) {
+            (Some(at), _) => is_same && Instant::now() < at,
+            (None, Some(sockets)) => is_same && sockets.worker().await.is_ok_and(|it| Some(it.pid) == worker),
+            (None, None) => false,
+        }
+    }
+
+    async fn wait(&mut self, ticker: &mut Ticker) {
+        let mut role = self.proxy.agent.published.role.clone();
+        let exited = futures_util::future::OptionFuture::from(self.master.as_mut().map(Master::exited));
+        tokio::select! {
+            () = ticker.tick() => {}
+            () = tokio::time::sleep_until(self.retry_at.unwrap_or_else(Instant::now)), if self.retry_at.is_some() => {}
+            () = self.proxy.lost_track.notified() => self.retry_at = None,
+            // The agent's loop has ended.
+            () = async { while role.changed().await.is_ok() {} } => {}
+            Some(why) = exited => {
+                tracing::error!("{why}");
+                self.proxy.state.send_modify(|state| state.get_or_insert_default().problem = Some(why));
+                self.retry_at = None;
+                self.detach().await;
+            }
+        }
+    }
+
+    async fn detach(&self) {
+        *self.proxy.rotation.lock().await = None;
+        self.proxy.sockets.send_replace(None);
+    }
+
+    async fn round(&mut self, ticker: &Ticker) {
+        let Ok(view) = self.proxy.agent.inspect(|it| it.view().clone()).await else { return };
+        let mut state = ProxyState { version: Some(route::version(&view)), ..ProxyState::default() };
+        let result = self.converge(&view, &mut state).await;
+        ticker.report(&result);
+        state.problem = result.err().or(state.problem);
+        if !self.runs() {
+            self.detach().await;
+        }
+        self.retry_at = (state.problem.is_some() || !state.refused.is_empty()).then(|| Instant::now() + RETRY);
+        self.proxy.state.send_replace(Some(state));
+    }
+
+    /// Errors: the reason why nothing was changed. Problems that leave the rest working go into `state`.
+    async fn converge(&mut self, view: &View, state: &mut ProxyState) -> Result<(), String> {
+        let (proxy, folder) = (self.proxy.clone(), self.open().await?);
+        let sockets = folder.sockets();
+        let worker = if self.runs() { sockets.worker().await.ok() } else { None };
+        // Endpoints go on changing, whatever is wrong with the new routes.
+        let is_attached = match &worker {
+            Some(worker) => self.attach(&mut *proxy.rotation.lock().await, &sockets, worker).await.is_ok(),
+            None => false,
+        };
+        let own_ports = if self.runs() { self.loaded.ports() } else { Default::default() };
+        self.certificates.write(&proxy.agent, &folder, view, &self.loaded, state).await?;
+        let config = self.checks.usable(&proxy.agent, &folder, view, (&self.loaded, &own_ports), state).await?;
+        self.certificates.list(&folder, &config)?;
+        let is_loaded = is_attached && worker.is_some_and(|worker| worker.config == config.digest());
+        if !is_loaded || !self.certificates.send(&sockets, &config).await {
+            return self.load(&folder, config).await;
+        }
+        if config != self.loaded {
+            // A route has another service, which needs no reload.
+            self.remember(&folder, config)?;
+            let mut rotation = proxy.rotation.lock().await;
+            *rotation = None;
+            self.attach(&mut rotation, &sockets, &sockets.worker().await?).await?;
+        }
+        Ok(())
+    }
+
+    async fn open(&mut self) -> Result<Folder, String> {
+        let data = &self.proxy.agent.data;
+        if self.master.is_none() && !self.master.insert(Master::open(data).await?).runs() {
+            Folder::remove(data);
+        }
+        let folder = Folder::open(data)?;
+        if self.loaded == Config::default() {
+            self.loaded =
+                folder.read(LOADED_FILE).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
+        }
+        Ok(folder)
+    }
+
+    /// Reads a worker's servers unless they are known, and brings them up to date.
+    async fn attach(&self, known: &mut Option<Rotation>, sockets: &Sockets, worker: &Worker) -> Result<(), String> {
+        self.proxy.sockets.send_replace(Some(sockets.clone()));
+        known.take_if(|rotation| rotation.worker != worker.pid);
+        if known.is_none() {
+            let mut rotation = Rotation::new(worker.pid, &self.loaded, &sockets.stats(None).await?, now());
+            self.proxy.follow_catalog(&mut rotation, sockets).await?;
+            *known = Some(rotation);
+            self.proxy.read_traffic().await?;
+        }
+        Ok(())
+    }
+
+    async fn load(&mut self, folder: &Folder, config: Config) -> Result<(), String> {
+        let (proxy, sockets) = (self.proxy.clone(), folder.sockets());
+        folder.check(&config.render(|_| Default::default())).await?;
+        // The old worker's counters end here.
+        let _ = proxy.read_traffic().await;
+        let mut rotation = proxy.rotation.lock().await;
+        let catalog = proxy.agent.published.catalogs.borrow().clone();
+        let files = config.render(|service| servers(&catalog, service, &|host| proxy.resolver.addresses(host)));
+        folder.write_files(MAIN_FILE, &files)?;
+        // Before the reload: an agent that is killed during it must know the new ports as HAProxy's own.
+        let before = self.remember(folder, config)?;
+        let master = self.master.as_mut().expect("`open` comes first");
+        if let Err(why) = master.load(folder).await {
+            if sockets.worker().await.is_err() {
+                master.stop(RETRY).await;
+            }
+            return self.remember(folder, before).and(Err(why));
+        }
+        tracing::info!("HAProxy serves {}", regrow_text::counted(self.loaded.routes.len(), "route"));
+        self.certificates.mark_loaded();
+        folder.retain(DATA_PREFIX, |name| files.data.contains_key(name));
+        *rotation = None;
+        self.attach(&mut rotation, &sockets, &sockets.worker().await?).await
+    }
+
+    /// Returns the configuration before.
+    fn remember(&mut self, folder: &Folder, config: Config) -> Result<Config, String> {
+        folder.write(LOADED_FILE, &serde_json::to_string(&config).expect("a configuration always serialises"))?;
+        Ok(std::mem::replace(&mut self.loaded, config))
+    }
+}

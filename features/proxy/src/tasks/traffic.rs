@@ -1,0 +1,57 @@
+//! Reads HAProxy's counters, and sums up those of all nodes.
+
+use crate::api::OWN_TRAFFIC;
+use crate::{Proxy, Traffic};
+use regrow_agent::{Ticker, other_agents};
+use regrow_api::AgentError;
+use regrow_client::connection::Client;
+use regrow_control::features::route::proxy_nodes;
+use regrow_node::clock::now;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A reading serves all who ask within this time.
+const FRESH: Duration = Duration::from_millis(500);
+const ANSWER_MAX: Duration = Duration::from_secs(2);
+
+pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
+    loop {
+        ticker.tick().await;
+        ticker.report(&proxy.read_traffic().await);
+    }
+}
+
+impl Proxy {
+    /// The traffic of the whole cluster.
+    pub async fn traffic(&self) -> Result<Traffic, AgentError> {
+        let urls = self.agent.inspect(|it| {
+            proxy_nodes(it.view()).map(|node| (node.clone(), other_agents::url(it.view(), node))).collect()
+        });
+        let ask = async |_, client: Option<Client>| match client {
+            Some(client) => client.get(OWN_TRAFFIC).await.map_err(other_agents::refused),
+            None => Ok(self.own_traffic().await),
+        };
+        let mut sum = Traffic { at: now(), ..Traffic::default() };
+        sum.missing = self.agent.ask_nodes(urls.await?, ANSWER_MAX, ask, |traffic| sum.add(traffic)).await;
+        Ok(sum)
+    }
+
+    /// The traffic of this node; as last read if HAProxy does not answer.
+    pub(crate) async fn own_traffic(&self) -> Traffic {
+        if now().since(self.traffic.lock().await.traffic.at) > FRESH {
+            let _ = tokio::time::timeout(ANSWER_MAX, self.read_traffic()).await;
+        }
+        self.traffic.lock().await.traffic.clone()
+    }
+
+    pub(super) async fn read_traffic(&self) -> Result<(), String> {
+        let Some(sockets) = self.sockets.borrow().clone() else { return Ok(()) };
+        let mut recorder = self.traffic.lock().await;
+        let (worker, stats) = (sockets.worker().await?.pid, sockets.stats(None).await?);
+        // Otherwise a reload came in between.
+        if sockets.worker().await?.pid == worker {
+            recorder.record(worker, &stats, now());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,94 @@
+#!/bin/bash
+# Each reason for a missing certificate is named, costs no needless order, and leaves the other domains alone.
+# shellcheck source=tests/routes/lib.sh
+. "$REPOSITORY/tests/routes/lib.sh"
+
+authority 2 3600
+start 2 stranger busybox httpd -f -p 80
+agent 1 --address 10.77.0.1
+regrow secret new-key master.key
+echo -n hunter2 | regrow secret set dns-token
+cat >set-txt <<'END'
+#!/bin/sh
+[ -e dns-works ] || { echo "bad token $TOKEN"; exit 1; }
+echo "$1 $2" >>dns-calls
+[ "$1" = cleanup ] || curl -fsS 10.77.0.2:8055/set-txt -d "{\"host\": \"$2\", \"value\": \"$3\"}"
+END
+chmod +x set-txt
+cat >regrow.yaml <<'END'
+cluster: shop
+proxy:
+  acme:
+    directory: https://10.77.0.2/dir
+    ca: pebble.pem
+    dns: {command: [./set-txt], secrets: {TOKEN: {secret: dns-token}}, wait: 0s}
+notify: {ops: {webhook: {url: "http://127.0.0.1:9/", secret: {secret: dns-token}}}}
+groups:
+  web: {command: [python3, app.py], check: /up, domain: shop.example.com}
+routes:
+END
+route() { # NAME [DOMAIN]
+    echo "10.77.0.1 $1.example.com" >>hosts
+    echo "  $1: {domain: '${2:-$1.example.com}', service: web}" >>regrow.yaml
+    regrow apply
+}
+retried() { regrow route retry && "$@"; }
+explains() { has "$2" regrow explain "route/$1"; }
+
+echo "--- DNS, and an authority that is down"
+regrow apply
+soon explains web 'no address in DNS.*add an A record for shop.example.com .*10.77.0.1'
+soon has route/web curl -s 127.0.0.1:8500/api/notify
+echo '10.77.0.2 shop.example.com' >hosts
+soon retried explains web 'cannot reach the authority 10.77.0.2.*keeps trying'
+start 2 directory python3 directory.py
+soon retried explains web 'A record leads to 10.77.0.2, where another server answers \(404'
+stop TERM stranger
+soon retried explains web 'port 80 does not answer'
+is 0 orders
+echo '10.77.0.1 shop.example.com' >>hosts
+soon retried is 200 code https://shop.example.com
+has 'also leads to 10.77.0.2' exits '0|1' regrow doctor
+
+echo "--- 429"
+echo 8 >limited
+route limited
+soon grep -q limited directory.log
+rm limited
+soon explains limited '429.*too many new orders.*waits as long as it asks'
+stop KILL n1
+agent 1 --address 10.77.0.1
+soon retried is 200 code https://limited.example.com
+awk '/^limited/ { at = $2 } /^ordered .* limited/ { exit $2 - at < 8 }' directory.log
+is 2 orders
+
+echo "--- a name that leads elsewhere only for the authority"
+curl -fsS 10.77.0.2:8055/add-a -d '{"host": "split.example.com", "addresses": ["10.77.0.2"]}'
+route split
+soon explains split 'the authority refuses: .*connection refused.*regrow route retry.*next attempt to get one in [23]m'
+curl -fsS 10.77.0.2:8055/clear-a -d '{"host": "split.example.com"}'
+soon retried is 200 code https://split.example.com
+is 4 orders
+
+echo "--- a wildcard"
+route any '*.example.com'
+soon explains any 'proxy.acme.dns.* failed.*bad token'
+exits 1 grep -r hunter2 n1 n1.log
+touch dns-works
+soon retried is 200 code https://whatever.example.com
+is $'present _acme-challenge.example.com.\ncleanup _acme-challenge.example.com.' uniq <(tail -n 2 dns-calls)
+
+echo "--- a route that comes back has its certificate"
+sed -i '/^  split/d' regrow.yaml
+regrow apply --wait 1m
+route split
+regrow status --wait 1m
+is 5 orders
+
+echo "--- the authority has lost the account, and asks for an early renewal"
+stop TERM pebble
+authority 2 120
+touch revoked
+route early
+soon grep -q 'early.example.com .*replaces' directory.log
+is 200 code https://shop.example.com

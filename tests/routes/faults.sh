@@ -1,0 +1,99 @@
+#!/bin/bash
+# Each fault on a node or in a spec is named with what to do, and the route `web` goes on serving.
+# shellcheck source=tests/routes/lib.sh
+. "$REPOSITORY/tests/routes/lib.sh"
+
+apply() { # LINE…: the spec with these lines below `routes`
+    printf '%s\n' 'cluster: shop' groups: \
+        '  web: {command: [python3, app.py], check: /up, domain: shop.test, port: 8000, environment: {BOOT_SECONDS: 2}}' \
+        routes: "$@" >regrow.yaml
+    regrow apply
+}
+serves() { has web-0 get https://shop.test; }
+echo '10.77.0.1 shop.test' >>hosts
+
+echo "--- HAProxy is missing, and then its port is taken"
+mkdir upper work
+mount -t overlay overlay -o "lowerdir=/usr/sbin,upperdir=$PWD/upper,workdir=$PWD/work" /usr/sbin
+mv /usr/sbin/haproxy{,.away}
+start 1 squatter busybox httpd -f -p 80
+agent 1
+apply
+soon has 'degraded.*haproxy.* is not installed; install the package haproxy' regrow status
+mv /usr/sbin/haproxy{.away,}
+soon has 'port 80 .* is taken by pid [0-9]+ \(busybox\): stop that' regrow status
+has 'proxy: .*port 80' exits 1 regrow doctor
+regrow proxy ca >roots.pem
+soon serves
+stop TERM squatter
+regrow status --wait 1m
+is 308 code http://shop.test
+
+start 1 squatter busybox httpd -f -p 8443
+start_load 1 load https://shop.test
+apply 'proxy: {https: 8443}'
+soon has 'port 8443 .* is taken' regrow explain route/web
+serves
+
+echo "--- errors in other routes"
+good='  good: {domain: good.test, https: off, service: web'
+apply "$good}" '  tcp: {port: 8443, service: web}' '  bad: {domain: bad.test, service: web, haproxy: [http-request nonsense]}' \
+    '  admin: {domain: shop.test, path: /admin, service: web, allow: [192.0.2.1], haproxy: [balance nonsense]}'
+soon has 'HAProxy refuses it: .*correct .routes.bad.haproxy' regrow explain route/bad
+has 'port 8443 .* is taken' regrow explain route/tcp
+is 200 code http://good.test
+is 503 code https://shop.test/admin
+apply "$good, haproxy: [option nonsense]}"
+soon has nonsense regrow explain route/good
+before=$(loads 1)
+stop KILL n1
+agent 1
+soon has 'HAProxy listens' exits 1 regrow doctor
+is 200 code http://good.test
+is "$before" loads 1
+has 'are both for shop.test.*another domain or path' exits 2 apply '  other: {domain: shop.test, path: /, service: web}'
+has 'the proxy has for HTTP' exits 3 apply '  tcp: {port: 443, service: web}'
+for text in 'a b' 'a\"b' "a'b" 'a\nglobal'; do
+    has 'is not a domain' exits 2 apply "  other: {domain: \"$text\", service: web}"
+    has 'is not a path' exits 2 apply "  other: {domain: a.test, path: \"/$text\", service: web}"
+done
+
+echo "--- one's own certificate"
+for name in first second; do self_signed $name DNS:own.example,DNS:shop.test; done
+self_signed stranger DNS:other.example
+cat first.key first.pem | sed 's/$/\r/' | regrow secret set tls
+apply '  own: {domain: own.example, service: web, certificate: {secret: tls}}'
+regrow status --wait 1m
+before=$(loads 1)
+cat second.pem first.key | regrow secret set tls
+soon has 'keeps its certificate.*does not fit the key.*regrow secret set tls' regrow explain route/own
+cat stranger.{pem,key} | regrow secret set tls
+soon has 'is not for own.example' regrow explain route/own
+is 200 code https://own.example --cacert first.pem
+cat second.{pem,key} | regrow secret set tls
+soon is 200 code https://own.example --cacert second.pem
+serves
+is "$before" loads 1
+
+echo "--- requests wait for the only instance, and its websocket does not make them fail"
+pid() { regrow status --json | jq -e '.groups[0].instances[0] | select(.healthy) | .pid'; }
+is_replaced() { local new && new=$(pid) && [ "$new" != "$1" ]; }
+old=$(pid)
+kill -KILL "$old"
+soon exits 1 kill -0 "$old"
+has web-0 get https://shop.test -d waited
+is waited cat posts
+start 1 websocket python3 client.py websocket shop.test never
+soon grep -q answered websocket.log
+old=$(pid)
+regrow group restart web
+soon is_replaced "$old"
+end_load load
+
+echo "--- HAProxy is killed, and stops with the last route"
+pids 1 haproxy | xargs kill -KILL
+soon serves
+has 'HAProxy killed by SIGKILL' regrow events
+echo 'cluster: shop' >regrow.yaml
+regrow apply
+soon is 0 count 1 haproxy

@@ -1,0 +1,68 @@
+#!/bin/bash
+# An app, an ACME authority and clients for the tests of routes.
+# shellcheck source=tests/cluster/lib.sh
+. "$REPOSITORY/tests/cluster/lib.sh"
+export REGROW_MASTER_KEY_FROM=$PWD/master.key CURL_CA_BUNDLE=$PWD/roots.pem
+cp "$REPOSITORY"/tests/routes/*.py .
+
+# This script has mounts of its own: names come from the file `hosts`, and HAProxy's files end with the test.
+echo '127.0.0.1 localhost' >hosts
+echo 'hosts: files' >nsswitch.conf
+for file in hosts nsswitch.conf; do mount --bind $file /etc/$file; done
+mount -t tmpfs tmpfs /dev/shm
+
+get() { # URL FLAG…: from the proxy on host VIA, or on host 1
+    curl -sSm 40 --connect-to "::10.77.0.${VIA:-1}:" "$@"
+}
+
+via() { # HOST COMMAND…
+    VIA=$1 "${@:2}"
+}
+
+code() { # URL FLAG…
+    get -o /dev/null -w '%{http_code}' "$@"
+}
+
+served_serial() { # DOMAIN
+    openssl s_client -connect "10.77.0.${VIA:-1}:443" -servername "$1" </dev/null 2>/dev/null | openssl x509 -noout -serial
+}
+
+is_renewed() { # DOMAIN OLD_SERIAL
+    local serial
+    serial=$(served_serial "$1") && [ "$serial" != "$2" ]
+}
+
+loads() { # HOST: how often its HAProxy has loaded a configuration
+    grep -c 'HAProxy serves' "n$1.log"
+}
+
+self_signed() { # NAME ALTERNATIVE_NAME [DAYS]: writes NAME.pem and NAME.key
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" -days "${3:-90}" \
+        -addext "subjectAltName=$2" -out "$1.pem" -keyout "$1.key" 2>/dev/null
+}
+
+authority() { # HOST SECONDS: pebble, with certificates that last so long. To it, every name is host 1.
+    [ -e pebble.pem ] || self_signed pebble "IP:10.77.0.$1"
+    jq -n --argjson seconds "$2" '{pebble: {listenAddress: ":14000", managementListenAddress: ":15000", certificate: "pebble.pem",
+        privateKey: "pebble.key", httpPort: 80, tlsPort: 443, certificateValidityPeriod: $seconds}}' >pebble.json
+    [ -e dns.pid ] || start "$1" dns pebble-challtestsrv -defaultIPv4 10.77.0.1 -defaultIPv6 '' -http01 '' -https01 '' -tlsalpn01 ''
+    start "$1" pebble env PEBBLE_VA_NOSLEEP=1 PEBBLE_AUTHZREUSE=0 pebble -config pebble.json -dnsserver 127.0.0.1:8053
+    soon curl -fs --cacert pebble.pem "https://10.77.0.$1:15000/roots/0" -o root.pem
+    cat root.pem >>roots.pem
+}
+
+orders() {
+    grep -c 'Added order' pebble.log || true
+}
+
+start_load() { # HOST NAME URL: a few requests a second on each connection, which leaves processor time to other tests
+    echo 'function delay() return 100 end' >pace.lua
+    start "$1" "$2" wrk -t1 -c4 -d30m --timeout 40s -s pace.lua "$3"
+}
+
+end_load() { # NAME: fails if a request has
+    stop INT "$1"
+    cat "$1.log"
+    has '[1-9][0-9]+ requests in' cat "$1.log"
+    exits 1 grep -E 'Socket errors|Non-2xx' "$1.log"
+}
