@@ -1,0 +1,166 @@
+"""HTTPS through Regrow's proxy against a hand-written HAProxy, Caddy and Traefik, and how fast an endpoint leaves."""
+
+import http.client
+import json
+import os
+import re
+import signal
+import socket
+import ssl
+import statistics
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from cluster import Cluster, free_port, until
+from figures import Table, spread, version
+from proc import cpu_s
+
+TITLE = "Domains and HTTPS"
+TRAEFIK = "/usr/local/lib/regrow-tests/traefik/bin/traefik"
+DEFAULTS = "defaults\n  mode http\n  timeout connect 2s\n  timeout client 1m\n  timeout server 1m\n"
+APP = f"""global
+  nbthread 1
+  maxconn 1000
+{DEFAULTS}frontend app
+  bind "$ADDRESS:$PORT"
+  http-request return content-type text/plain string hello
+"""
+
+
+@contextmanager
+def regrow(routes: int, https: int, folder: Path) -> Iterator[Cluster]:
+    """Three instances on https://localhost. Each other route has a registered service of its own."""
+    web = {"command": ["haproxy", "-db", "-f", "app.cfg"], "size": 3, "check": "/", "domain": "localhost",
+           "port": "23060-23079", "backoff": {"first": "1ms", "max": "1ms", "reset": "1ms"}}
+    others = {f"r{n}": {"domain": f"r{n}.test", "service": f"r{n}"} for n in range(1, routes)}
+    spec = {"cluster": "bench", "proxy": {"address": "127.0.0.1", "http": free_port(), "https": https},
+            "groups": {"web": web}, "routes": others}
+    cluster = Cluster(json.dumps(spec), [("app.cfg", APP)], ["--master-key", str(folder / "master.key")])
+    try:
+        cluster.until_healthy()
+        api = http.client.HTTPConnection("localhost")
+        api.sock = socket.socket(socket.AF_UNIX)
+        api.sock.connect(str(cluster.folder / "data/regrow.sock"))
+        for name in others:
+            api.request("PUT", "/v1/agent/service/register", json.dumps({"Name": name, "Port": 23060}))
+            api.getresponse().read()
+        until("all routes serve", lambda: all(it["state"] == "serving" for it in cluster.status()["routes"]))
+        yield cluster
+    finally:
+        cluster.close()
+
+
+def peers(folder: Path, servers: list[str]) -> dict[str, tuple[int, list[str]]]:
+    """Writes their configurations, and returns the port and the command of each."""
+    haproxy, caddy, traefik = free_port(), free_port(), free_port()
+    subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost "
+                   "-addext subjectAltName=DNS:localhost -out tls.pem -keyout tls.pem.key".split(),
+                   cwd=folder, check=True, capture_output=True)
+    (folder / "haproxy.cfg").write_text(f"""{DEFAULTS}  option redispatch 1
+  retry-on conn-failure empty-response
+frontend https
+  bind 127.0.0.1:{haproxy} ssl crt tls.pem alpn h2,http/1.1
+  http-request set-header x-forwarded-for %[src]
+  http-request set-header x-forwarded-proto https
+  use_backend web if {{ req.hdr(host),field(1,:) -i localhost }}
+backend web
+  balance roundrobin
+  http-request disable-l7-retry unless {{ method GET HEAD OPTIONS }}
+""" + "".join(f"  server s{n} {server}\n" for n, server in enumerate(servers)))
+    (folder / "Caddyfile").write_text(f"{{\nadmin off\nauto_https off\n}}\nhttps://localhost:{caddy} {{\nbind 127.0.0.1\n"
+                                      f"tls tls.pem tls.pem.key\nreverse_proxy {' '.join(servers)}\n}}\n")
+    (folder / "routes.yaml").write_text(json.dumps({
+        "http": {"routers": {"web": {"rule": "Host(`localhost`)", "service": "web", "tls": {}}},
+                 "services": {"web": {"loadBalancer": {"servers": [{"url": f"http://{it}"} for it in servers]}}}},
+        "tls": {"certificates": [{"certFile": "tls.pem", "keyFile": "tls.pem.key"}]}}))
+    return {
+        "HAProxy by hand": (haproxy, ["haproxy", "-db", "-f", "haproxy.cfg"]),
+        "Caddy": (caddy, ["caddy", "run", "--config", "Caddyfile"]),
+        "Traefik": (traefik, [TRAEFIK, f"--entrypoints.web.address=127.0.0.1:{traefik}",
+                              "--providers.file.filename=routes.yaml", "--global.checknewversion=false"]),
+    }
+
+
+def answers(port: int) -> bool:
+    context = ssl.create_default_context()
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    connection = http.client.HTTPSConnection("localhost", port, context=context)
+    try:
+        connection.request("GET", "/")
+        return connection.getresponse().read() == b"hello"
+    except OSError:
+        return False
+
+
+def requests_a_second(port: int, *flags: str) -> float:
+    output = subprocess.check_output(["wrk", "-t1", "-c32", "-d2s", *flags, f"https://localhost:{port}/"], text=True)
+    if re.search("Socket errors|Non-2xx", output):
+        raise SystemExit(f"requests failed:\n{output}")
+    return float(output.split("Requests/sec:")[1].split()[0])
+
+
+def throughput(folder: Path, rounds: int) -> Table:
+    ports = {"Regrow": free_port()}
+    with regrow(1, ports["Regrow"], folder) as cluster, ExitStack() as stack:
+        for name, (port, command) in peers(folder, [f"127.0.0.1:{it['port']}" for it in cluster.instances("web")]).items():
+            # A session of its own, as Regrow's HAProxy has: the kernel may share the processors by sessions.
+            peer = stack.enter_context(subprocess.Popen(
+                command, cwd=folder, env={"PATH": os.environ["PATH"], "HOME": str(folder)},
+                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True))
+            stack.callback(peer.terminate)
+            ports[name] = port
+        until("all answer", lambda: all(map(answers, ports.values())))
+        runs = [{name: requests_a_second(port) for name, port in list(ports.items())[::(-1) ** n]} for n in range(rounds)]
+        (folder / "post.lua").write_text('wrk.method = "POST"\nwrk.body = "hello"\n')
+        script = f"-s{folder}/post.lua"
+        posts = [{name: requests_a_second(port, script) for name, port in ports.items()} for _ in range(rounds // 4 + 1)]
+    table = Table("HTTPS", "requests a second", "Regrow's ratio", "wanted", "met")
+    table.row("Regrow", spread([run["Regrow"] for run in runs], "{:,.0f}"), "", "", "")
+    for name, wanted in {"HAProxy by hand": 0.95, "Caddy": 2, "Traefik": 2}.items():
+        ratio = statistics.median(run["Regrow"] / run[name] for run in runs)
+        table.row(name, spread([run[name] for run in runs], "{:,.0f}"), f"{ratio:.2f}", f"≥ {wanted}", ratio >= wanted)
+    for name in ports:
+        ratio = statistics.median(run["Regrow"] / run[name] for run in posts)
+        table.row(f"{name}, POST", spread([run[name] for run in posts], "{:,.0f}"), f"{ratio:.2f}", "", "")
+    return table
+
+
+def is_in_rotation(admin: str, instance: str) -> bool:
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(admin)
+        connection.sendall(b"show servers state route:web\n")
+        return bool(re.search(rf" {instance}:\S+ \S+ 2 0 ", connection.makefile().read()))
+
+
+def kills(folder: Path, routes: int, count: int) -> tuple[list[float], float]:
+    """The milliseconds until each killed instance is out of rotation, and the agent's processor time for one."""
+    https, times, busy = free_port(), [], 0.0
+    with regrow(routes, https, folder) as cluster:
+        listener = subprocess.check_output(["ss", "-Hltnp", f"sport = {https}"], text=True)
+        admin = f"/proc/{listener.split('pid=')[1].split(',')[0]}/cwd/run/admin"
+        for number in range(count):
+            victim = cluster.instances("web")[number % 3]
+            time.sleep(0.3)
+            before, start = cpu_s(cluster.agent.pid), time.monotonic()
+            os.kill(victim["pid"], signal.SIGKILL)
+            until("out of rotation", lambda: not is_in_rotation(admin, victim["id"]), 0.0005)
+            times.append((time.monotonic() - start) * 1000)
+            until("back in rotation", lambda: is_in_rotation(admin, victim["id"]))
+            time.sleep(0.2)
+            busy += cpu_s(cluster.agent.pid) - before
+    return times, busy / count * 1000
+
+
+def section(quick: bool) -> str:
+    with tempfile.TemporaryDirectory() as name:
+        speed = throughput(Path(name), 2 if quick else 20)
+        table = Table("SIGKILL of an instance", "ms until out of rotation", "wanted", "met", "agent's CPU ms until back")
+        for routes in (10, 100 if quick else 1000):
+            times, cpu_ms = kills(Path(name), routes, 5 if quick else 50)
+            table.row(f"{routes:,} routes", spread(times, "{:.1f}"), "≤ 20", statistics.median(times) <= 20, f"{cpu_ms:.0f}")
+    haproxy, traefik = version("haproxy", "-v").split()[2], version(TRAEFIK, "version").split()[-1]
+    return f"HAProxy {haproxy}, Caddy {version('caddy', 'version')}, Traefik {traefik}.\n\n{speed}\n\n{table}\n"
