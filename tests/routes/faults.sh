@@ -93,7 +93,7 @@ end_load load
 echo "--- HAProxy is killed, and stops with the last route"
 pids 1 haproxy | xargs kill -KILL
 soon serves
-has 'HAProxy killed by SIGKILL' regrow events
+grep 'HAProxy killed by SIGKILL' n1.log
 echo 'cluster: shop' >regrow.yaml
 regrow apply
 soon is 0 count 1 haproxy

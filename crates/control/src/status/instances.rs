@@ -167,6 +167,8 @@ mod tests {
     #[test]
     fn instances_with_nodes() {
         let mut status = Status {
+            routes: Vec::new(),
+            proxies: Vec::new(),
             cluster: Some(name("shop")),
             revision: Revision(7),
             at: Time(15_120_000),

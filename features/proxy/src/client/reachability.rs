@@ -37,6 +37,7 @@ enum Answer {
 impl Entrance {
     pub(crate) fn of(view: &View) -> Entrance {
         let nodes = route::proxy_nodes(view).map(|node| view.nodes[node].address.clone());
+        let nodes = nodes.filter(|address| !address.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()));
         Entrance { port: route::settings(view).http, addresses: nodes.take(NAMED_MAX).collect() }
     }
 
@@ -96,6 +97,9 @@ impl Entrance {
     }
 
     fn public_address(&self) -> String {
-        format!("the public address of a node ({} in the cluster)", self.addresses.join(", "))
+        match self.addresses.join(", ").as_str() {
+            "" => "the public address of the node".to_owned(),
+            own => format!("the public address of a node ({own} in the cluster)"),
+        }
     }
 }

@@ -4,7 +4,7 @@ use super::history;
 use super::records::Deploy;
 use crate::features::instance::status::instance;
 use crate::features::machines::MachineGroupStatus;
-use crate::features::{Roster, group};
+use crate::features::{Roster, group, route};
 use regrow_model::deploy::{Phase, Release, Rollout};
 use regrow_model::desired::Goal;
 use regrow_model::observed::{EndpointState, Stage};
@@ -51,7 +51,7 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
     let grace = if groups == Health::Healthy { Duration::ZERO } else { TEMPLATE_GRACE };
     let templates = names(Kind::Template).map(|name| of_template(view, name, grace, now));
     let services = names(Kind::Service).map(|name| of_service(view, name, since));
-    worst(templates.chain(services).chain([groups]))
+    worst(templates.chain(services).chain([groups, of_routes(view, &names(Kind::Route).collect())]))
 }
 
 /// How long a release must stay healthy. A changed check of running instances needs the time to fail.
@@ -151,6 +151,21 @@ fn of_service(view: &View, name: &Name, since: Time) -> Health {
     worst(failing.filter_map(|(id, endpoint)| {
         let (label, check) = endpoint.checks.iter().find(|(_, check)| !check.passing)?;
         Some(Health::Failed(format!("service/{name}: {id} fails its check {label}: {}", check.output)))
+    }))
+}
+
+/// Certificates do not count: they depend on DNS and on an authority, not on the commit.
+fn of_routes(view: &View, names: &BTreeSet<&Name>) -> Health {
+    if names.is_empty() {
+        return Health::Healthy;
+    }
+    let version = Some(route::version(view));
+    worst(active_nodes(view).filter(|node| route::runs_proxy(view, node)).map(|node| {
+        let Some(proxy) = view.proxies.get(node).filter(|proxy| proxy.version == version) else {
+            return Health::Waiting(format!("the proxy on {node} has not loaded the routes yet"));
+        };
+        let refused = proxy.refused.iter().find(|(name, _)| names.contains(name));
+        refused.map_or(Health::Healthy, |(name, why)| Health::Failed(format!("route/{name} on {node}: {why}")))
     }))
 }
 

@@ -18,6 +18,7 @@ pub(super) async fn view(Sources { pages, viewer, snapshot }: Sources<'_>) -> Re
     all.extend(status.machine_groups.iter().map(|it| format!("group/{}", it.name)));
     all.extend(status.pools.iter().map(|it| format!("pool/{}", it.name)));
     all.extend(status.services.iter().map(|it| format!("service/{}", it.name)));
+    all.extend(status.routes.iter().map(|it| format!("route/{}", it.name)));
     all.extend(nodes::names(status).iter().map(|name| format!("node/{name}")));
     all.extend(status.templates.iter().map(|it| format!("template/{}", it.name)));
     if viewer.reads_some(Kind::Job) {
