@@ -13,7 +13,7 @@ fn example() -> Node {
     let examples = repository().join("examples");
     std::fs::copy(examples.join("template/haproxy.cfg.j2"), node.cluster.path("haproxy.cfg.j2")).expect("the example");
     let spec = std::fs::read_to_string(examples.join("docker/regrow.yaml")).expect("the example");
-    let spec = spec.replace("../web/", "");
+    let spec = spec.replace("../template/", "");
     let spec =
         spec.replace("timeout: 500ms}", "timeout: 1s}, {exec: [test, '!', -e, /sick], interval: 2s, timeout: 2s}");
     node.apply(

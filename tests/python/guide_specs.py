@@ -151,6 +151,7 @@ def localize(spec: str) -> str:
     spec = re.sub(r"(?<=://)(?!127\.0\.0\.1|\$)[\w.-]+(:\d+)?", STUB, spec)
     spec = re.sub(r"(?m)^( *host:) \S+", r"\1 127.0.0.1", spec)
     spec = re.sub(r"(?m)^( *)slack:\n", rf"\g<0>\1  url: http://{STUB}\n", spec)
+    spec = re.sub(r"(domain: \w+)\.example\.com", r"\1.test", spec)
     spec = spec.replace("slack: {", f'slack: {{url: "http://{STUB}", ')
     return re.sub(r"(?<= )/(etc|srv|var)/", rf"{Path.cwd()}/\1/", spec)
 

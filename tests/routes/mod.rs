@@ -13,7 +13,7 @@ const ACME: Need = All(&[PROXY, Program("pebble"), Program("pebble-challtestsrv"
 
 #[test]
 fn requests_find_their_route() {
-    needs!(PROXY, PYTHON);
+    needs!(PROXY, PYTHON, "promtool");
     run("routes/routing.sh", 2, &[], &[("GRPC_PYTHON", installed(CURRENT).join("bin/python").as_os_str())]);
 }
 

@@ -25,7 +25,7 @@ fn drain_seconds(service: &str, reports: [Option<Report>; 2], is_stale: bool) ->
     world.settle();
     let revision = |world: &World| world.view.endpoints[&name("web")][&instance].revision;
     let before = revision(&world);
-    world.group("web", json!({"size": 0}));
+    world.group("web", json!({"size": 0, "drain": "1s"}));
     world.settle();
     let endpoint = if is_stale { before } else { revision(&world) };
     for (node, report) in ["n1", "n2"].into_iter().zip(reports) {
