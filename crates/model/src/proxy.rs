@@ -25,12 +25,12 @@ pub struct ProxyState {
     pub refused: BTreeMap<Name, String>,
     /// The draining instances that it sends no new requests to.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub drains: BTreeMap<InstanceId, Drain>,
+    pub drains: BTreeMap<InstanceId, DrainReport>,
 }
 
 /// A proxy's report on a draining instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Drain {
+pub struct DrainReport {
     /// The revision of the endpoint that this is about.
     pub endpoint: Revision,
     /// It still has requests or connections.
@@ -44,7 +44,7 @@ pub struct Drain {
 #[serde(default)]
 pub struct Certificate {
     /// The one in use.
-    pub issued: Option<Issued>,
+    pub issued: Option<IssuedCertificate>,
     /// The order in progress, which the next leader continues.
     pub order: Option<PendingOrder>,
     /// When its recent orders were placed, for the authority's limits.
@@ -55,7 +55,7 @@ pub struct Certificate {
 
 /// A certificate with its key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Issued {
+pub struct IssuedCertificate {
     /// Where it is from.
     pub issuer: Issuer,
     /// The certificate and its chain, as PEM.

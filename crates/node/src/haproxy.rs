@@ -98,13 +98,7 @@ pub(crate) async fn worker(socket: &str) -> Result<u32, WorldError> {
 /// Makes a master load its files again, and returns the new worker.
 pub async fn reload(socket: &str, master: ProcessId, within: Duration) -> Result<u32, WorldError> {
     let signal = Signal::SIGUSR2;
-    // The master ignores the signal for a moment after each start of a worker.
-    let listens = async {
-        while !matches!(proc::takes(master.pid, signal as i32), Some(SignalDisposition::Handles) | None) {
-            tokio::time::sleep(RELOAD_LOOK_EVERY).await;
-        }
-    };
-    let _ = tokio::time::timeout(within, listens).await;
+    crate::provider::reload::wait_for_handler("HAProxy", master, signal).await?;
     let reload = Reload::of(socket, master, signal).await;
     crate::signal::send(master, signal).map_err(|source| io_error("cannot signal HAProxy", &source))?;
     reload.done(within).await

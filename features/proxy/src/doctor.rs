@@ -1,7 +1,7 @@
 //! The proxy's part of `regrow doctor`: its ports, the routes, and whether their domains lead to the cluster.
 
 use crate::Proxy;
-use crate::client::reachability::Entrance;
+use crate::client::reachability::DomainCheck;
 use crate::tasks::supervisor::thumbprint;
 use futures_util::future::join_all;
 use regrow_control::doctor::Finding;
@@ -40,13 +40,13 @@ pub(crate) async fn findings(proxy: Arc<Proxy>) -> Vec<Finding> {
 }
 
 async fn check(view: &View, domain: &Domain, issuer: &Issuer) -> Finding {
-    let (entrance, acme) = (Entrance::of(view), route::settings(view).acme);
+    let (domain_check, acme) = (DomainCheck::of(view), route::settings(view).acme);
     let is_challenged = matches!(issuer, Issuer::Acme(_)) && acme.check && !acme.dns.is_some_and(|hook| hook.all);
     let finding = async {
         if !is_challenged {
-            return entrance.resolve(domain).await.map(|_| Finding::ok(format!("{domain} is in DNS")));
+            return domain_check.resolve(domain).await.map(|_| Finding::ok(format!("{domain} is in DNS")));
         }
-        Ok(match entrance.check(domain, thumbprint(view)).await?.first() {
+        Ok(match domain_check.check(domain, thumbprint(view)).await?.first() {
             Some(ip) => Finding::note(format!("{domain} also leads to {ip}, where port 80 does not answer"))
                 .with_fix("open that port, or remove that record from DNS"),
             None => Finding::ok(format!("{domain} leads to this cluster")),

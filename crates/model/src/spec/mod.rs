@@ -61,7 +61,7 @@ pub use placement::{NodeSelector, Placement};
 pub use pool::Pool;
 pub use proxy::{Acme, DnsHook, Proxy};
 pub use replica::Replica;
-pub use route::{Claim, Https, OwnCertificate, Password, RateLimit, Route, RouteProtocol};
+pub use route::{Https, OwnCertificate, Password, RateLimit, Route, RouteMatch, RouteProtocol};
 pub use route_text::{HeaderName, Network, PathPrefix, RawLine, RedirectUrl};
 pub use scaling::{LoadQuery, Scaling, ScheduledTarget};
 pub use schedule::{Misfire, Overlap, Schedule};

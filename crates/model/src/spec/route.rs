@@ -155,18 +155,18 @@ pub struct RateLimit {
 
 /// Traffic that only one route can have.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Claim {
+pub enum RouteMatch {
     /// A domain, and a path in lower case without its last slash.
     Path(Domain, String),
     /// A TCP port.
     Port(u16),
 }
 
-impl fmt::Display for Claim {
+impl fmt::Display for RouteMatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Claim::Path(domain, path) => write!(f, "{domain}{path}"),
-            Claim::Port(port) => write!(f, "port {port}"),
+            RouteMatch::Path(domain, path) => write!(f, "{domain}{path}"),
+            RouteMatch::Port(port) => write!(f, "port {port}"),
         }
     }
 }
@@ -178,9 +178,10 @@ impl Route {
     }
 
     /// The traffic that it takes.
-    pub fn claims(&self) -> impl Iterator<Item = Claim> {
-        let paths = self.domain.iter().map(|domain| Claim::Path(domain.clone(), self.prefix().to_ascii_lowercase()));
-        paths.chain(self.port.map(Claim::Port))
+    pub fn claims(&self) -> impl Iterator<Item = RouteMatch> {
+        let paths =
+            self.domain.iter().map(|domain| RouteMatch::Path(domain.clone(), self.prefix().to_ascii_lowercase()));
+        paths.chain(self.port.map(RouteMatch::Port))
     }
 
     /// Its domains that need a certificate.

@@ -2,7 +2,7 @@
 
 pub(crate) mod docker;
 pub mod process;
-mod reload;
+pub(crate) mod reload;
 
 use crate::error::{error, failed};
 use crate::secrets::{self, MemoryFolder, SecretReader};

@@ -63,7 +63,11 @@ impl Providers {
 
 /// A program that has no handler is killed by most signals, and one that ignores a signal loses it. One that has just
 /// started gets the time to make a handler: HAProxy's master ignores SIGUSR2 until some time after its worker serves.
-async fn wait_for_handler(instance: &InstanceId, process: ProcessId, signal: Signal) -> Result<(), WorldError> {
+pub(crate) async fn wait_for_handler(
+    instance: impl std::fmt::Display,
+    process: ProcessId,
+    signal: Signal,
+) -> Result<(), WorldError> {
     let begun_at = Instant::now();
     let mut blocked = 0;
     loop {

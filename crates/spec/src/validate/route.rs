@@ -4,7 +4,7 @@ use super::super::diagnostic::Wrongs;
 use super::super::tree::At;
 use super::{Written, field};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{Claim, Https, Proxy, Route, Spec};
+use regrow_model::spec::{Https, Proxy, Route, RouteMatch, Spec};
 use regrow_model::{Domain, Name};
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ const ONLY_FOR_HTTP: [&str; 11] = [
 pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
     proxy(&spec.proxy, &root.get("proxy"), wrong);
     let routes = root.get("routes").entries();
-    let mut claims: BTreeMap<Claim, &Name> = BTreeMap::new();
+    let mut claims: BTreeMap<RouteMatch, &Name> = BTreeMap::new();
     for (name, route) in &spec.routes {
         let Some(at) = routes.get(name.as_str()) else { continue };
         entrance(route, at, wrong);

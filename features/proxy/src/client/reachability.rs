@@ -21,7 +21,7 @@ const NAMED_MAX: usize = 3;
 
 /// The proxies as the outside should see them.
 #[derive(Clone)]
-pub(crate) struct Entrance {
+pub(crate) struct DomainCheck {
     /// Authorities ask at port 80, which a router may forward to this one.
     port: u16,
     addresses: Vec<String>,
@@ -34,11 +34,11 @@ enum Answer {
     Silence(String),
 }
 
-impl Entrance {
-    pub(crate) fn of(view: &View) -> Entrance {
+impl DomainCheck {
+    pub(crate) fn of(view: &View) -> DomainCheck {
         let nodes = route::proxy_nodes(view).map(|node| view.nodes[node].address.clone());
         let nodes = nodes.filter(|address| !address.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()));
-        Entrance { port: route::settings(view).http, addresses: nodes.take(NAMED_MAX).collect() }
+        DomainCheck { port: route::settings(view).http, addresses: nodes.take(NAMED_MAX).collect() }
     }
 
     /// The addresses of a domain. The error names the missing record.

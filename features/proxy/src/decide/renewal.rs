@@ -2,7 +2,7 @@
 
 use regrow_backoff::Backoff;
 use regrow_control::features::route;
-use regrow_model::proxy::{Certificate, CertificateFailure, Issued, Issuer, PendingOrder};
+use regrow_model::proxy::{Certificate, CertificateFailure, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::spec::Proxy;
 use regrow_model::{Digest, Domain, Key, Time, View};
 use std::time::Duration;
@@ -117,7 +117,7 @@ fn next(record: &Certificate, issuer: &Issuer, proxy: &Proxy) -> (Step, Time) {
         (Some(failure), _) if failure.settings == settings(issuer, proxy) => (obtain, failure.retry_at),
         (Some(_), Some(_)) => (Step::ForgetAttempt, at_once),
         (_, None) => (obtain, at_once),
-        (None, Some(Issued { ask_at: Some(at), renew_at, .. })) if at < renew_at => (Step::Ask, *at),
+        (None, Some(IssuedCertificate { ask_at: Some(at), renew_at, .. })) if at < renew_at => (Step::Ask, *at),
         (None, Some(issued)) => (obtain, issued.renew_at),
     }
 }
@@ -152,7 +152,7 @@ pub(crate) fn attempted(
     record: &Certificate,
     issuer: &Issuer,
     proxy: &Proxy,
-    result: Result<Issued, Failure>,
+    result: Result<IssuedCertificate, Failure>,
     now: Time,
 ) -> Certificate {
     let (mut record, settings) = (record.clone(), settings(issuer, proxy));
@@ -194,7 +194,7 @@ pub(crate) enum Advice {
 }
 
 /// The certificate after the authority was asked.
-pub(crate) fn advised(issued: &Issued, advice: &Advice, now: Time) -> Issued {
+pub(crate) fn advised(issued: &IssuedCertificate, advice: &Advice, now: Time) -> IssuedCertificate {
     let (renew_at, ask_after) = match *advice {
         Advice::Window { start, end, ask_after } if start < end => {
             // Spread over the window, and the same at each answer.
@@ -206,5 +206,5 @@ pub(crate) fn advised(issued: &Issued, advice: &Advice, now: Time) -> Issued {
         Advice::Window { .. } | Advice::Unavailable => (issued.renew_at, Some(6 * HOUR)),
         Advice::NotOffered => (issued.renew_at, None),
     };
-    Issued { renew_at, ask_at: ask_after.map(|wait| now.after(wait)), ..issued.clone() }
+    IssuedCertificate { renew_at, ask_at: ask_after.map(|wait| now.after(wait)), ..issued.clone() }
 }

@@ -3,7 +3,7 @@
 use super::config::{BACKEND_PREFIX, Config};
 use super::stat::{Stat, Subject};
 use regrow_control::features::registry::{Catalog, Endpoint, Origin};
-use regrow_model::proxy::Drain;
+use regrow_model::proxy::DrainReport;
 use regrow_model::registry::Health;
 use regrow_model::spec::RouteProtocol;
 use regrow_model::{Name, Revision, Time};
@@ -159,7 +159,12 @@ pub(crate) fn servers(catalog: &Catalog, service: &Name, resolve: Resolve<'_>) -
 }
 
 /// How far an endpoint has drained, by the figures of the current worker and of the old ones. `None`: it is still in rotation.
-pub(crate) fn drain_progress(endpoint: &str, revision: Revision, current: &[Stat], old: &[Stat]) -> Option<Drain> {
+pub(crate) fn drain_progress(
+    endpoint: &str,
+    revision: Revision,
+    current: &[Stat],
+    old: &[Stat],
+) -> Option<DrainReport> {
     let is_own = |stat: &&Stat| matches!(&stat.of, Subject::Server(name) if endpoint_of(name) == endpoint);
     if current.iter().filter(is_own).any(|stat| stat.weight.is_some()) {
         return None;
@@ -171,7 +176,7 @@ pub(crate) fn drain_progress(endpoint: &str, revision: Revision, current: &[Stat
     let mut waiting =
         current.iter().filter(|it| it.of == Subject::WaitingRoom && it.active > 0 && !has_endpoint(&it.route));
     let is_awaited = waiting.any(|room| own().any(|it| it.route == room.route));
-    Some(Drain { endpoint: revision, is_busy: own().any(|it| it.active > 0), is_awaited })
+    Some(DrainReport { endpoint: revision, is_busy: own().any(|it| it.active > 0), is_awaited })
 }
 
 pub(crate) fn server_id(route: &Name, server: &str) -> String {

@@ -2,7 +2,7 @@
 
 use super::renewal::{self, Advice, Failure, Job, Step};
 use regrow_model::key::Record;
-use regrow_model::proxy::{Certificate, Issued, PendingOrder};
+use regrow_model::proxy::{Certificate, IssuedCertificate, PendingOrder};
 use regrow_model::secret::SealedValue;
 use regrow_model::spec::{Proxy, Route};
 use regrow_model::{CauseId, Digest, Domain, Name, Revision, Time, View, desired};
@@ -95,7 +95,7 @@ impl Simulation {
                 self.issued += 1;
                 let (issuer, chain, not_after) = (issuer.clone(), self.issued.to_string(), now.after(45 * DAY));
                 let renew_at = renewal::renew_at(&issuer, now, not_after, now);
-                Ok(Issued { issuer, chain, key, at: now, not_after, renew_at, ask_at: Some(now) })
+                Ok(IssuedCertificate { issuer, chain, key, at: now, not_after, renew_at, ask_at: Some(now) })
             }
         };
         renewal::attempted(&record, issuer, &Proxy::default(), result, now)

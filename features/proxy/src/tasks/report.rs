@@ -5,7 +5,7 @@ use crate::{Proxy, submit};
 use regrow_agent::Ticker;
 use regrow_control::features::route::{Request, runs_proxy};
 use regrow_model::observed::EndpointState;
-use regrow_model::proxy::{Drain, ProxyState};
+use regrow_model::proxy::{DrainReport, ProxyState};
 use regrow_model::{InstanceId, Name, Revision, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -69,7 +69,7 @@ async fn write(proxy: &Proxy, state: Option<ProxyState>) -> Result<(), String> {
     submit(&proxy.agent, Request::Report(proxy.agent.node.clone(), state)).await.map_err(|error| error.to_string())
 }
 
-async fn progress(proxy: &Proxy, draining: &[Draining]) -> Option<BTreeMap<InstanceId, Drain>> {
+async fn progress(proxy: &Proxy, draining: &[Draining]) -> Option<BTreeMap<InstanceId, DrainReport>> {
     let (mut current, mut old, sockets) = (Vec::new(), Vec::new(), proxy.sockets.borrow().clone());
     if let Some(sockets) = sockets.filter(|_| !draining.is_empty()) {
         let mut routes = BTreeSet::new();

@@ -4,7 +4,7 @@ use super::RouteError;
 use crate::apply::resolved::Resolved;
 use crate::features::deploy::owner;
 use regrow_model::deploy::Release;
-use regrow_model::spec::{Claim, Proxy, Route};
+use regrow_model::spec::{Proxy, Route, RouteMatch};
 use regrow_model::{Definition, Kind, Name, Ref, View};
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ fn check(proxy: &Proxy, routes: &BTreeMap<&Name, &Route>) -> Result<(), RouteErr
     let (mut claims, mut certificates) = (BTreeMap::new(), BTreeMap::new());
     for (&name, route) in routes {
         for claim in route.claims() {
-            if [proxy.http, proxy.https].map(Claim::Port).contains(&claim) {
+            if [proxy.http, proxy.https].map(RouteMatch::Port).contains(&claim) {
                 return Err(RouteError::OwnPort(name.clone(), claim));
             }
             if let Some(first) = claims.insert(claim.clone(), name).filter(|first| *first != name) {

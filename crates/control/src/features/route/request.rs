@@ -3,7 +3,7 @@
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::proxy::{Certificate, ProxyKeys, ProxyState};
-use regrow_model::spec::Claim;
+use regrow_model::spec::RouteMatch;
 use regrow_model::{CauseId, Domain, Key, Kind, Name, Recorded, Ref, View};
 
 /// A change. Those with an `old` value are refused if the record differs from it, so a deposed leader overwrites nothing.
@@ -23,9 +23,9 @@ pub enum Request {
 #[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
 pub enum RouteError {
     #[error("route/{0} and route/{1} are both for {2}; give one of them another domain, path or port")]
-    Taken(Name, Name, Claim),
+    Taken(Name, Name, RouteMatch),
     #[error("route/{0} is for {1}, which the proxy has for HTTP or HTTPS; give it another port")]
-    OwnPort(Name, Claim),
+    OwnPort(Name, RouteMatch),
     #[error("route/{0} and route/{1} name different certificates for {2}; keep one")]
     TwoCertificates(Name, Name, Domain),
     #[error("another agent has changed the record meanwhile")]

@@ -2,7 +2,7 @@
 
 use super::{ACCOUNT_MAP, BACKEND_PREFIX, CERTIFICATE_LIST, CHALLENGE_PATH, Config, Files};
 use regrow_model::Domain;
-use regrow_model::spec::Claim;
+use regrow_model::spec::RouteMatch;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -104,7 +104,7 @@ fn choose_route(out: &mut Files, config: &Config) {
     let mut domains: BTreeMap<Domain, BTreeMap<String, String>> = BTreeMap::new();
     for (name, route) in &config.routes {
         for claim in route.spec.claims() {
-            if let Claim::Path(domain, path) = claim {
+            if let RouteMatch::Path(domain, path) = claim {
                 domains.entry(domain).or_default().insert(path, format!("{BACKEND_PREFIX}{name}"));
             }
         }

@@ -14,7 +14,7 @@ mod backend;
 mod frontend;
 
 use super::rotation::Servers;
-use regrow_model::spec::{Claim, Proxy, Route};
+use regrow_model::spec::{Proxy, Route, RouteMatch};
 use regrow_model::{Digest, Domain, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -101,7 +101,7 @@ impl Config {
                 ..Default::default()
             }
         });
-        let taken: BTreeSet<Claim> = self.routes.values().flat_map(|route| route.spec.claims()).collect();
+        let taken: BTreeSet<RouteMatch> = self.routes.values().flat_map(|route| route.spec.claims()).collect();
         let free =
             last_good.into_iter().chain(&closed).find(|it| it.spec.claims().all(|claim| !taken.contains(&claim)));
         self.routes.extend(free.map(|route| (name.clone(), route.clone())));

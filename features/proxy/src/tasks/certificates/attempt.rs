@@ -4,7 +4,7 @@ use super::key_label;
 use super::keys::Keys;
 use crate::client::acme::{self, DnsCommand};
 use crate::client::local_authority;
-use crate::client::reachability::Entrance;
+use crate::client::reachability::DomainCheck;
 use crate::client::x509::{self, Checked};
 use crate::decide::renewal::{self, Advice, Failure, Step};
 use crate::submit;
@@ -12,7 +12,7 @@ use instant_acme::Account;
 use regrow_agent::Agent;
 use regrow_control::features::route::{self, Request};
 use regrow_model::desired::Cluster;
-use regrow_model::proxy::{Certificate, Issued, Issuer, PendingOrder};
+use regrow_model::proxy::{Certificate, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::secret::SealedValue;
 use regrow_model::{Domain, Name};
 use regrow_node::clock::now;
@@ -61,7 +61,7 @@ impl<'a> Attempt<'a> {
         Ok(())
     }
 
-    async fn ask(&self) -> Option<Issued> {
+    async fn ask(&self) -> Option<IssuedCertificate> {
         let issued = self.record.issued.as_ref()?;
         let advice = match self.keys.account(self.cluster).await {
             Ok(account) => acme::advice(&account, &issued.chain).await,
@@ -70,7 +70,7 @@ impl<'a> Attempt<'a> {
         Some(renewal::advised(issued, &advice, now()))
     }
 
-    async fn obtain(&mut self, issuer: &Issuer) -> Result<Issued, Failure> {
+    async fn obtain(&mut self, issuer: &Issuer) -> Result<IssuedCertificate, Failure> {
         let Checked { chain, key, not_before, not_after } = match issuer {
             Issuer::Acme(_) => self.by_acme(issuer).await?,
             Issuer::Cluster => self.by_local_authority().await?,
@@ -82,7 +82,7 @@ impl<'a> Attempt<'a> {
         let (key, at) = (self.agent.seal(&key_label(self.domain), key).await?, now());
         let (renew_at, ask_at) =
             (renewal::renew_at(issuer, not_before, not_after, at), matches!(issuer, Issuer::Acme(_)).then_some(at));
-        Ok(Issued { issuer: issuer.clone(), chain, key, at, not_after, renew_at, ask_at })
+        Ok(IssuedCertificate { issuer: issuer.clone(), chain, key, at, not_after, renew_at, ask_at })
     }
 
     async fn by_secrets(&self, issuer: &Issuer, chain: &Name, key: &Name) -> Result<Checked, String> {
@@ -107,10 +107,11 @@ impl<'a> Attempt<'a> {
     /// All that can fail here comes before the first request to the authority.
     async fn by_acme(&mut self, issuer: &Issuer) -> Result<Checked, Failure> {
         let dns = self.dns_command().await?;
-        let entrance = self.agent.inspect(|it| Entrance::of(it.view())).await.map_err(|error| error.to_string())?;
+        let domain_check =
+            self.agent.inspect(|it| DomainCheck::of(it.view())).await.map_err(|error| error.to_string())?;
         let is_checked = dns.is_none() && self.cluster.proxy.acme.check;
         if is_checked {
-            entrance.resolve(self.domain).await?;
+            domain_check.resolve(self.domain).await?;
         }
         let new_key = self.agent.seal(&key_label(self.domain), x509::new_key()?).await?;
         let account = self.keys.account(self.cluster).await?;
@@ -118,7 +119,7 @@ impl<'a> Attempt<'a> {
             self.wait_for_proxies().await;
         }
         if is_checked {
-            entrance.check(self.domain, account.key_thumbprint()).await?;
+            domain_check.check(self.domain, account.key_thumbprint()).await?;
         }
         let result = self.order(&account, issuer, new_key, dns.as_ref()).await;
         if let Err(Failure::NoAccount(_)) = result {

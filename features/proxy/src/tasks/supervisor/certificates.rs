@@ -5,7 +5,7 @@ use crate::decide::config::{ACCOUNT_MAP, CERTIFICATE_LIST, Config, Files};
 use crate::tasks::certificates::key_label;
 use regrow_agent::Agent;
 use regrow_control::features::route;
-use regrow_model::proxy::{Issued, Issuer, ProxyState};
+use regrow_model::proxy::{IssuedCertificate, Issuer, ProxyState};
 use regrow_model::{Digest, Domain, View};
 use regrow_text::Secret;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +79,7 @@ impl Certificates {
         agent: &Agent,
         folder: &Folder,
         domain: &Domain,
-        issued: &Issued,
+        issued: &IssuedCertificate,
     ) -> Result<(), String> {
         let (digest, file) = (Digest::of([issued.chain.as_bytes()]), file(domain));
         if self.written.get(domain) == Some(&digest) && folder.has(&file) {

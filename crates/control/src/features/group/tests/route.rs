@@ -4,7 +4,7 @@ use crate::world::{World, id, name};
 use Report::{Awaited, Busy, Idle};
 use regrow_model::desired;
 use regrow_model::key::Record;
-use regrow_model::proxy::{Drain, ProxyState};
+use regrow_model::proxy::{DrainReport, ProxyState};
 use serde_json::json;
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ fn drain_seconds(service: &str, reports: [Option<Report>; 2], is_stale: bool) ->
     let endpoint = if is_stale { before } else { revision(&world) };
     for (node, report) in ["n1", "n2"].into_iter().zip(reports) {
         let drains = report
-            .map(|it| (instance.clone(), Drain { endpoint, is_busy: it == Busy, is_awaited: it == Awaited }))
+            .map(|it| (instance.clone(), DrainReport { endpoint, is_busy: it == Busy, is_awaited: it == Awaited }))
             .into_iter()
             .collect();
         world.put(Record::Proxy(name(node), ProxyState { drains, ..ProxyState::default() }));
