@@ -90,6 +90,19 @@ regrow group restart web
 soon is_replaced "$old"
 end_load load
 
+echo "--- more requests wait than the room has places, and a reload comes"
+late='  late: {domain: late.test, https: off, service: late, wait: 1m}'
+has 'route/late leads to the service .late., which is neither' apply "$late"
+regrow status --wait 1m
+get -fZ --parallel-immediate --parallel-max 300 'http://late.test/[1-300]' >waited &
+waiting=$!
+soon has 'regrow_route_open_requests\{route="late"\} 300' curl -s 127.0.0.1:8500/metrics
+apply "$late" "$good}"
+regrow status --wait 1m
+curl -fsS -X PUT -d '{"Name": "late", "Port": 8000}' 127.0.0.1:8500/v1/agent/service/register
+wait $waiting
+is 300 grep -c '^web-0' waited
+
 echo "--- HAProxy is killed, and stops with the last route"
 pids 1 haproxy | xargs kill -KILL
 soon serves

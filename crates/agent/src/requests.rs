@@ -66,9 +66,16 @@ impl Agent {
         Box::pin(async move {
             // The agent's view may be stale: even `nothing to do` could be wrong.
             self.check_store()?;
+            let mut warnings = Vec::new();
             match &mut command {
                 Command::Apply(resolved) => {
                     self.docker().pin(resolved).await?;
+                    if !resolved.spec.routes.is_empty() {
+                        let spec = resolved.spec.clone();
+                        warnings = self
+                            .report(move |it| regrow_control::features::route::unknown_services(&it.view, &spec))
+                            .await?;
+                    }
                     if resolved.spec.store.encrypt == Encrypt::All {
                         secrets::keyring(self).await?;
                     }
@@ -79,7 +86,7 @@ impl Agent {
             let is_apply = matches!(command, Command::Apply(_));
             let mut answer = self.ask(command).await?;
             if is_apply {
-                answer.warnings = self.docker().moved_tags().await;
+                answer.warnings = [warnings, self.docker().moved_tags().await].concat();
             }
             Ok(answer)
         })

@@ -1,6 +1,6 @@
 //! The answer to `show stat`. Source: HAProxy management guide, section 9.1.
 
-use super::config::{BACKEND_PREFIX, ONCE, WAITING_ROOM};
+use super::config::{BACKEND_PREFIX, HANDOVER, ONCE, WAITING_ROOM};
 use regrow_model::Name;
 
 /// The figures of a route's backend, or of one of its servers, since the worker started.
@@ -39,6 +39,8 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
             numbers.map(|text| text.and_then(|text| text.parse::<u64>().ok()).unwrap_or(0));
         let (of, errors) = match *fields.get(1)? {
             "BACKEND" => (Subject::Backend, answered_5xx.max(unreached)),
+            // Only old workers use it, and their traffic is not counted.
+            HANDOVER => return None,
             ONCE => (Subject::Once, answered_5xx),
             WAITING_ROOM => (Subject::WaitingRoom, answered_5xx),
             // The errors that HAProxy itself answers are not among a server's responses.

@@ -12,8 +12,8 @@ pub use request::{Request, RouteError};
 pub use status::{CertificateStatus, ProxyStatus, RouteState, RouteStatus, problems, proxies, statuses};
 
 use regrow_model::proxy::Issuer;
-use regrow_model::spec::{Placement, Proxy};
-use regrow_model::{Digest, Domain, Name, View};
+use regrow_model::spec::{Placement, Proxy, Spec};
+use regrow_model::{Digest, Domain, Kind, Name, Ref, View};
 use std::collections::BTreeMap;
 
 /// The settings of the proxy.
@@ -61,4 +61,19 @@ pub fn issuers(view: &View) -> BTreeMap<&Domain, Issuer> {
         }
     }
     all
+}
+
+/// A warning for each route of a spec whose service is unknown. It is no error, because the service can be registered later.
+pub fn unknown_services(view: &View, spec: &Spec) -> Vec<String> {
+    let is_deployed = |name| super::deploy::owner(view, &Ref::new(Kind::Service, name)).is_some();
+    let unknown = spec.routes.iter().filter_map(|(name, route)| {
+        let service = route.service.as_ref()?;
+        let is_known = spec.services.contains_key(service)
+            || is_deployed(service)
+            || view.registrations.of(service.as_str()).next().is_some();
+        (!is_known).then(|| {
+            format!("route/{name} leads to the service `{service}`, which is neither in the spec nor registered")
+        })
+    });
+    unknown.collect()
 }

@@ -1,6 +1,6 @@
 //! The section of one route.
 
-use super::{BACKEND_PREFIX, Config, Files, ONCE, ServedRoute, WAITING_ROOM, frontend};
+use super::{BACKEND_PREFIX, Config, Files, HANDOVER, ONCE, ServedRoute, WAITING_ROOM, frontend};
 use crate::decide::rotation::Servers;
 use regrow_model::Name;
 use regrow_model::duration::Span;
@@ -98,6 +98,9 @@ fn at_most_once(out: &mut Files, route: &Route) {
 /// A request that finds no server, also at a retry, goes to the backup server, and waits when it comes back.
 fn waiting_room(out: &mut Files, backend: &str, route: &Route) {
     put!(out, "  server {WAITING_ROOM} unix@run/waiting backup maxconn {WAITING_MAX} {DETOUR}");
+    // A waiting request has a place in the room, and must not need a second one to get to a new worker.
+    put!(out, "  server {HANDOVER} unix@run/waiting weight 0 {DETOUR}");
+    put!(out, "  use-server {HANDOVER} if {{ fe_id 1 }} {{ stopping }}");
     put!(out, "  timeout queue {}", wait_ms(route));
     put!(out, "  http-request lua.wait {backend} {} if {{ fe_id 1 }}", wait_ms(route));
     let answer = format!(r#"status 503 content-type text/plain string "{UNAVAILABLE}\n" hdr cache-control no-store"#);

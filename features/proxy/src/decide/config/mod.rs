@@ -35,6 +35,8 @@ pub(crate) const BACKEND_PREFIX: &str = "route:";
 pub(crate) const WAITING_ROOM: &str = "waiting";
 /// The server of each backend for requests that must not be repeated.
 pub(crate) const ONCE: &str = "once";
+/// The server through which waiting requests leave an old worker.
+pub(crate) const HANDOVER: &str = "handover";
 pub(crate) const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
 
 /// All that only a reload can change.
