@@ -60,6 +60,7 @@ for expected in 200 200 429; do is $expected code http://limited.test; done
 has '503.*text/plain.*Back at "10" %\[src\] \$HOME' get -i http://closed.test
 is 504 code http://hasty.test/slow/5
 forged=(-H 'X-Forwarded-For: 192.0.2.1' -H 'X-Real-IP: 192.0.2.1' -H 'X-Forwarded-Host: 192.0.2.1' -H 'Forwarded: for=192.0.2.1')
+forged+=(-H 'X_Forwarded_For: 192.0.2.1' -H 'X-Real_IP: 192.0.2.1')
 has 'x-forwarded-for: 10.77.0.1.x-forwarded-proto: https' get https://shop.test "${forged[@]}"
 exits 1 grep 192.0 <(get https://shop.test "${forged[@]}")
 

@@ -77,9 +77,8 @@ fn forwarded(out: &mut Files, config: &Config, scheme: &str) {
             "  http-request set-var(txn.scheme) req.hdr(x-forwarded-proto,-1) if {{ src -f {trusted} }} {is_said}"
         );
     }
-    put!(out, "  http-request del-header x-forwarded- -m beg");
-    put!(out, "  http-request del-header forwarded");
-    put!(out, "  http-request del-header x-real-ip");
+    // CGI and some WSGI servers take an underscore for a hyphen.
+    put!(out, "  http-request del-header '^(x[-_]forwarded[-_]|x[-_]real[-_]ip$|forwarded$)' -m reg");
     put!(out, "  http-request add-header x-forwarded-for %[{}]", config.client());
     put!(
         out,
