@@ -31,6 +31,9 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_POST(self):
+        if self.path == "/refuse":
+            self.connection.sendall(b"HTTP/1.1 413 Content Too Large\r\ncontent-length: 0\r\n\r\n")
+            return self.close_connection or self.rfile.read(int(self.headers["content-length"]))
         note("posts", self.rfile.read(int(self.headers["content-length"])).decode())
         if self.path == "/hang-up":
             self.close_connection = True

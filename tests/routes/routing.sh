@@ -73,6 +73,12 @@ is $'2\n2\n1.1\n1.1' cat posts
 soon has '"status":502,"method":"POST".*"server":"web-[01]"' regrow logs route/web status=502
 exits 1 grep regrow- <(get -i https://shop.test -d a)
 
+echo "--- an upload can be refused early, and a request that its client gives up ends"
+head -c 5M /dev/zero >upload
+for _ in {1..20}; do is 413 code --http1.1 https://shop.test/refuse -H Expect: --data-binary @upload; done
+for method in GET POST; do exits 28 get https://shop.test/slow/600 -m 1 -X $method -d ''; done
+soon has '"method":"POST".*"end":"C.*"method":"GET".*"end":"C' regrow logs route/web path=/slow/600
+
 echo "--- a registered endpoint, by its host name, with its connections reused"
 before=$(loads 1)
 is 503 code http://legacy.test

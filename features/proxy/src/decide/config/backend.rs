@@ -20,6 +20,7 @@ pub(super) fn of_route(out: &mut Files, config: &Config, name: &Name, route: &Se
         Some(_) => tcp(out, config, &backend, route),
         None => {
             put!(out, "backend {backend}");
+            put!(out, "  option abortonclose");
             if spec.service.is_some() {
                 detours(out, &backend, spec);
             }
@@ -80,9 +81,13 @@ fn at_most_once(out: &mut Files, route: &Route) {
     put!(out, "  http-response set-var(txn.server) res.hdr(regrow-server) unless regrow_is_safe");
     put!(out, "  http-response del-header regrow-server unless regrow_is_safe");
     match route.protocol {
-        // It gets a new connection, which no server is about to close. Those must not pile up.
+        // It gets a new connection, which no server is about to close. Those must not pile up. But a server that closes during an
+        // upload resets the connection, and its early answer would be lost.
         RouteProtocol::Http => {
-            put!(out, "  http-request set-header connection close if {{ fe_id 2 }} !{{ req.hdr(upgrade) -m found }}")
+            put!(out, "  acl regrow_streams req.hdr_val(content-length) gt 8192");
+            put!(out, "  acl regrow_streams req.hdr(transfer-encoding) -m found");
+            put!(out, "  acl regrow_streams req.hdr(upgrade) -m found");
+            put!(out, "  http-request set-header connection close if {{ fe_id 2 }} !regrow_streams");
         }
         RouteProtocol::Http2 | RouteProtocol::Grpc => {
             put!(out, "  http-reuse always");
