@@ -42,7 +42,7 @@ pub struct Route {
     pub timeout: Span,
     /// Longest silence on a websocket or a TCP connection. Default 1 h.
     pub idle_timeout: Span,
-    /// How long requests wait while the service has no endpoint; at most `timeout`. Default 15 s.
+    /// How long requests wait while the service has no endpoint; at most `timeout`. Default 30 s, which covers a stop by SIGKILL and a start.
     pub wait: Span,
     /// Only clients with these addresses get in. Default: all.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,7 +77,7 @@ impl Default for Route {
             certificate: None,
             timeout: Span::secs(60),
             idle_timeout: Span::secs(3_600),
-            wait: Span::secs(15),
+            wait: Span::secs(30),
             allow: None,
             password: None,
             rate_limit: None,

@@ -21,6 +21,9 @@ const UNAVAILABLE: Backoff = Backoff::secs(2, 900);
 const REJECTIONS_MAX: usize = 5;
 const REJECTED: Backoff = Backoff::secs(180, 6 * 3_600);
 
+/// The least age for a renewal by advice, by the number of recent orders. A faulty authority could always advise one.
+const ADVISED: Backoff = Backoff::secs(3_600, 7 * 86_400);
+
 /// One's own certificate is reported so long before its end.
 const OWN_WARNING: Duration = Duration::from_secs(21 * 86_400);
 
@@ -194,13 +197,19 @@ pub(crate) enum Advice {
 }
 
 /// The certificate after the authority was asked.
-pub(crate) fn advised(issued: &IssuedCertificate, advice: &Advice, now: Time) -> IssuedCertificate {
+pub(crate) fn advised(
+    issued: &IssuedCertificate,
+    recent_orders: usize,
+    advice: &Advice,
+    now: Time,
+) -> IssuedCertificate {
     let (renew_at, ask_after) = match *advice {
         Advice::Window { start, end, ask_after } if start < end => {
             // Spread over the window, and the same at each answer.
             let chosen = Time(start.0 + Digest::of([issued.chain.as_bytes()]).number() % (end.0 - start.0));
             let life = issued.not_after.since(issued.at);
-            let (earliest, latest) = (issued.at.after(HOUR.min(life / 10)), issued.at.after(life * 5 / 6));
+            let (earliest, latest) =
+                (issued.at.after(ADVISED.after(recent_orders as u32).min(life / 10)), issued.at.after(life * 5 / 6));
             (chosen.clamp(earliest, latest), Some(ask_after.clamp(Duration::from_secs(60), DAY)))
         }
         Advice::Window { .. } | Advice::Unavailable => (issued.renew_at, Some(6 * HOUR)),

@@ -65,7 +65,10 @@ impl Simulation {
             let issued = record.issued.expect("the step is to ask about it");
             let window = |start: Time| Advice::Window { start, end: start.after(HOUR), ask_after: 6 * HOUR };
             let advice = self.advised_age.map_or(Advice::NotOffered, |age| window(issued.at.after(age)));
-            return Certificate { issued: Some(renewal::advised(&issued, &advice, now)), ..record };
+            return Certificate {
+                issued: Some(renewal::advised(&issued, record.ordered.len(), &advice, now)),
+                ..record
+            };
         };
         assert_eq!(own(&self.limited, DAY), 0, "Retry-After was not kept");
         if record.order.is_none() && !matches!(weather, Weather::Down | Weather::Limited) {
@@ -126,7 +129,7 @@ fn a_thousand_domains_keep_the_limit_on_orders() {
 
 #[test]
 fn advice_is_followed_within_bounds() {
-    for (age_days, days, certificates) in [(10, 35, 4), (1_000, 100, 3), (0, 1, 24)] {
+    for (age_days, days, certificates) in [(10, 35, 4), (1_000, 100, 3), (0, 1, 5)] {
         let mut simulation = Simulation { advised_age: Some(age_days * DAY), ..Simulation::with_domains(1) };
         simulation.pass(days * DAY, Weather::Fine);
         assert_eq!(simulation.issued, certificates, "advised at {age_days} days");

@@ -6,7 +6,7 @@ use regrow_model::spec::Route;
 use regrow_model::{Entry, Name, Time, View};
 
 /// The share of a route's `wait` that the last instance may spend on its old requests. Its replacement needs the rest.
-const WAIT_DIVISOR: u32 = 3;
+const WAIT_DIVISOR: u32 = 6;
 
 /// Why a draining endpoint must go on running, and until when at most.
 ///

@@ -67,7 +67,7 @@ impl<'a> Attempt<'a> {
             Ok(account) => acme::advice(&account, &issued.chain).await,
             Err(_) => Advice::Unavailable,
         };
-        Some(renewal::advised(issued, &advice, now()))
+        Some(renewal::advised(issued, self.record.ordered.len(), &advice, now()))
     }
 
     async fn obtain(&mut self, issuer: &Issuer) -> Result<IssuedCertificate, Failure> {
