@@ -38,6 +38,12 @@ fn secrets_of_the_cluster() {
 }
 
 #[test]
+fn routes_from_a_commit() {
+    needs!(SCRIPT, "git", "haproxy");
+    run("deploy/routes.sh", 2, &[], &[]);
+}
+
+#[test]
 fn nodes_kills_and_full_disks() {
     needs!(SCRIPT, "busybox", "etcdctl", "git");
     run("deploy/nodes.sh", 2, &[], &[]);
