@@ -4,7 +4,8 @@ use regrow_testing::EtcdCluster;
 use std::{sync::Arc, time::Duration};
 
 use regrow_store::{
-    BoxFuture, EventKind, PutRequest, RangeRequest, Remote, Store, Watch, WatchItem, WatchRequest,
+    BoxFuture, EventKind, LeaseGrantRequest, LeaseId, PutRequest, RangeRequest, Remote, Store, Watch, WatchItem,
+    WatchRequest,
     suite::{self, Harness},
 };
 use regrow_testing::needs;
@@ -100,4 +101,32 @@ async fn a_watch_outlives_its_member() {
     let rest = total - seen.len();
     seen.extend(events(&mut watch, start, rest).await);
     assert!(seen.iter().copied().eq(1..=total as i64), "{seen:?}");
+}
+
+/// A watch leaves an endpoint that has fallen silent as soon as a keep-alive has, and does not wait for its connection's ping.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_watch_leaves_a_silent_member() {
+    needs!("etcd");
+    let cluster = EtcdCluster::start(1);
+    let relay = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let store = remote(&[format!("http://{}", relay.local_addr().expect("an address")), cluster.urls[0].clone()]);
+    let mut etcd =
+        tokio::net::TcpStream::connect(cluster.urls[0].trim_start_matches("http://")).await.expect("it listens");
+    let mut relaying = std::pin::pin!(async {
+        let (mut client, _) = relay.accept().await?;
+        tokio::io::copy_bidirectional(&mut client, &mut etcd).await
+    });
+    let prepared = async {
+        let lease = store.lease_grant(LeaseGrantRequest { ttl: 600, id: LeaseId(0) }).await.expect("a lease");
+        (lease.id, store.watch(WatchRequest::key("k")).await.expect("watches"))
+    };
+    // Afterwards the relay keeps its connections, and passes nothing on.
+    let (lease, mut watch) = tokio::select! {
+        prepared = prepared => prepared,
+        ended = &mut relaying => panic!("the relay has ended: {ended:?}"),
+    };
+    store.lease_keep_alive(lease).await.expect("the other endpoint answers");
+    let revision = store.put(PutRequest::new("k", "v")).await.expect("puts").revision.0;
+    let before_the_ping_fails = Duration::from_secs(10);
+    assert_eq!(tokio::time::timeout(before_the_ping_fails, events(&mut watch, 0, 1)).await, Ok(vec![revision]));
 }

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{
     Code, ConnectError, Request, Response, Status,
@@ -100,6 +101,8 @@ impl Interceptor for Bearer {
 pub(super) struct Endpoints {
     all: Vec<(String, Way)>,
     at: AtomicUsize,
+    /// The endpoint that has answered last.
+    answering: watch::Sender<usize>,
     /// A change of endpoint was logged, and none has answered since.
     is_told: AtomicBool,
     cluster: OnceLock<u64>,
@@ -115,6 +118,7 @@ impl Endpoints {
         Ok(Self {
             all,
             at: AtomicUsize::new(0),
+            answering: watch::Sender::new(0),
             is_told: AtomicBool::new(false),
             cluster: OnceLock::new(),
             options: options.clone(),
@@ -155,6 +159,16 @@ impl Endpoints {
         }
     }
 
+    /// Waits until requests have left this endpoint, and another one answers them.
+    pub(super) async fn replaced(&self, at: usize) {
+        // The sender lives as long as `self`.
+        let _ = self
+            .answering
+            .subscribe()
+            .wait_for(|other| *other != at && *other == self.at.load(Ordering::Relaxed))
+            .await;
+    }
+
     /// Sends a request, to other endpoints too where that is safe, and waits for the answer.
     pub(super) async fn call<T, F>(&self, kind: Kind, asked: RequestInfo, call: impl Fn(Way) -> F) -> Result<T>
     where
@@ -166,6 +180,7 @@ impl Endpoints {
             let status = match timeout(ANSWER_TIMEOUT, call(channel)).await {
                 Ok(Ok(response)) => {
                     self.is_told.store(false, Ordering::Relaxed);
+                    self.answering.send_if_modified(|last| std::mem::replace(last, at) != at);
                     return Ok(response.into_inner());
                 }
                 Ok(Err(status)) => status,

@@ -96,7 +96,13 @@ impl RemoteWatch {
         loop {
             self.connect().await?;
             let Some(live) = &mut self.live else { continue };
-            let failed = match live.answers.message().await {
+            // A member that has lost its power says nothing. A keep-alive notices that long before the connection's ping.
+            let message = tokio::select! {
+                biased;
+                message = live.answers.message() => message,
+                () = self.remote.0.replaced(live.at) => Err(Status::unavailable("another endpoint answers instead")),
+            };
+            let failed = match message {
                 Ok(Some(answer)) => match self.take(answer)? {
                     Some(item) => return Ok(item),
                     None => continue,
