@@ -98,7 +98,7 @@ pub(crate) async fn worker(socket: &str) -> Result<u32, WorldError> {
 /// Makes a master load its files again, and returns the new worker.
 pub async fn reload(socket: &str, master: ProcessId, within: Duration) -> Result<u32, WorldError> {
     let signal = Signal::SIGUSR2;
-    crate::provider::reload::wait_for_handler("HAProxy", master, signal).await?;
+    crate::signal_handler::wait_for_handler("HAProxy", master, signal).await?;
     let reload = Reload::of(socket, master, signal).await;
     crate::signal::send(master, signal).map_err(|source| io_error("cannot signal HAProxy", &source))?;
     reload.done(within).await

@@ -43,6 +43,7 @@ pub mod release;
 pub mod secrets;
 mod shim;
 pub mod signal;
+mod signal_handler;
 pub mod supervisor;
 mod tidy;
 mod usage;

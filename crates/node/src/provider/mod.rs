@@ -2,7 +2,7 @@
 
 pub(crate) mod docker;
 pub mod process;
-pub(crate) mod reload;
+mod reload;
 
 use crate::error::{error, failed};
 use crate::secrets::{self, MemoryFolder, SecretReader};

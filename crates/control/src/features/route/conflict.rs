@@ -2,7 +2,7 @@
 
 use super::RouteError;
 use crate::apply::resolved::Resolved;
-use crate::features::deploy::owner;
+use crate::features::deploy::records::owner;
 use regrow_model::deploy::Release;
 use regrow_model::spec::{Proxy, Route, RouteMatch};
 use regrow_model::{Definition, Kind, Name, Ref, View};
