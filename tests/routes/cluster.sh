@@ -5,6 +5,7 @@
 . "$REPOSITORY/tests/routes/lib.sh"
 
 authority 5 90
+start 5 directory python3 directory.py plain
 exits 2 ip route get 192.0.2.1
 regrow secret new-key master.key
 for host in 1 2 3; do keys $host; node $host; done
@@ -16,7 +17,7 @@ curl -fsS 10.77.0.5:8055/set-default-ipv4 -d "{\"ip\": \"10.77.0.$other\"}"
 echo "10.77.0.$other shop.example.com blog.example.com" >>hosts
 cat >regrow.yaml <<END
 cluster: prod
-proxy: {acme: {directory: "https://10.77.0.5:14000/dir", ca: pebble.pem, email: ops@example.com}}
+proxy: {acme: {directory: "https://10.77.0.5/dir", ca: pebble.pem, email: ops@example.com}}
 groups:
   shop: {command: [python3, app.py], size: 2, check: /up, domain: shop.example.com}
   blog: {command: [python3, app.py], size: 2, check: /up, domain: blog.example.com}
@@ -29,8 +30,8 @@ serves_both() { # HOST
 for host in 1 2 3; do serves_both $host; done
 is 2 orders
 shop=$(served_serial shop.example.com) blog=$(served_serial blog.example.com)
-# From now on, validations hang.
-on 5 iptables -A OUTPUT -p tcp --dport 80 -j DROP
+# Blocking the validations would not do: now and then pebble reuses an authorization, whatever its settings say.
+touch held
 for app in shop blog; do start_load 5 $app https://$app.example.com; done
 keys 4
 node 4
@@ -42,7 +43,7 @@ soon is 4 orders || soon is 4 orders
 soon pending shop
 soon pending blog
 stop KILL "n$leader"
-on 5 iptables -F OUTPUT
+rm held
 for host in $other 4; do
     soon via "$host" is_renewed shop.example.com "$shop"
     soon via "$host" is_renewed blog.example.com "$blog"

@@ -1,12 +1,14 @@
 """Stands in front of pebble for what it lacks: a limit on orders (RFC 8555, 6.6) and renewal information (RFC 9773).
 
 The file `limited` has the seconds of a Retry-After. The file `revoked` moves the next renewal window into the past.
+While the file `held` exists, orders hang after their first step. With the argument `plain`, there is no renewal information.
 """
 
 import base64
 import http.client
 import json
 import ssl
+import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -32,11 +34,14 @@ class Handler(BaseHTTPRequestHandler):
             print("limited", int(time.time()), flush=True)
             problem = {"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many new orders"}
             return self.answer(429, {"Retry-After": Path("limited").read_text().strip()}, problem)
-        pebble = http.client.HTTPSConnection("10.77.0.2:14000", context=ssl.create_default_context(cafile="pebble.pem"))
+        if self.path.startswith(("/chalZ/", "/finalize-order/")) and Path("held").exists():
+            return self.rfile.read()
+        address = self.connection.getsockname()[0]
+        pebble = http.client.HTTPSConnection(address, 14000, context=ssl.create_default_context(cafile="pebble.pem"))
         pebble.request(self.command, self.path, request, dict(self.headers))
         response = pebble.getresponse()
         body = response.read()
-        if self.path == "/dir":
+        if self.path == "/dir" and "plain" not in sys.argv:
             body = {**json.loads(body), "renewalInfo": f"https://{self.headers['host']}/renewal"}
         elif self.path == "/order-plz" and response.status == 201:
             order = json.loads(base64.urlsafe_b64decode(json.loads(request)["payload"] + "=="))

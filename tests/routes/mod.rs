@@ -31,7 +31,7 @@ fn the_example_and_https_need_no_root() {
 
 #[test]
 fn a_cluster_orders_each_certificate_once() {
-    needs!(ACME, "etcd", "iptables", "wrk");
+    needs!(ACME, "etcd", "wrk");
     run("routes/cluster.sh", 5, &[], &[]);
 }
 
