@@ -79,6 +79,9 @@ echo "--- requests wait for the only instance, and its websocket does not make t
 pid() { regrow status --json | jq -e '.groups[0].instances[0] | select(.healthy) | .pid'; }
 is_replaced() { local new && new=$(pid) && [ "$new" != "$1" ]; }
 old=$(pid)
+# So that it is killed with requests in progress, on connections that were used before.
+kill -STOP "$old"
+soon has 'regrow_route_open_requests\{route="web"\} 4' curl -s 127.0.0.1:8500/metrics
 kill -KILL "$old"
 soon exits 1 kill -0 "$old"
 has web-0 get https://shop.test -d waited

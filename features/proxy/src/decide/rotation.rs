@@ -17,6 +17,11 @@ const WEIGHT_MAX: u32 = 256;
 /// A server stays out of rotation for so long before it is deleted. Most come back under the same name.
 const PARKED_FOR: Duration = Duration::from_secs(600);
 
+/// One failed connection takes a server out until its port answers again. HAProxy can use up all retries of a request within a
+/// millisecond, before the catalog knows of the failure.
+const MARK_DOWN: &str =
+    "observe layer4 error-limit 1 on-error mark-down check inter 1m fastinter 250ms downinter 250ms rise 1";
+
 /// By name: `ENDPOINT:ADDRESS:PORT`, so that a server never changes its address.
 pub(crate) type Servers = BTreeMap<String, Server>;
 
@@ -53,7 +58,7 @@ impl Server {
     /// The words after its name, in a file and in `add server`. HAProxy 2.6 gives an added server no connection pool by default.
     pub(crate) fn settings(&self, protocol: RouteProtocol) -> String {
         format!(
-            "{} weight {} pool-max-conn -1 pool-purge-delay 5s{}",
+            "{} weight {} pool-max-conn -1 pool-purge-delay 5s {MARK_DOWN}{}",
             self.address,
             self.weight,
             protocol_option(protocol)
@@ -124,7 +129,7 @@ impl Backend {
             let change = match self.servers.insert(name.clone(), new) {
                 Some(old) if old == new => continue,
                 Some(_) => format!("set weight {id} {weight}"),
-                None => format!("add server {id} {}", server.settings(self.protocol)),
+                None => format!("add server {id} {}; enable health {id}", server.settings(self.protocol)),
             };
             commands.push(format!("{change}; set server {id} state ready"));
         }
