@@ -97,7 +97,7 @@ echo "--- more requests wait than the room has places, and a reload comes"
 late='  late: {domain: late.test, https: off, service: late, wait: 1m}'
 has 'route/late leads to the service .late., which is neither' apply "$late"
 regrow status --wait 1m
-get -fZ --parallel-immediate --parallel-max 300 'http://late.test/[1-300]' >waited &
+get -fZ --no-progress-meter --parallel-immediate --parallel-max 300 'http://late.test/[1-300]' >waited &
 waiting=$!
 soon has 'regrow_route_open_requests\{route="late"\} 300' curl -s 127.0.0.1:8500/metrics
 apply "$late" "$good}"
@@ -107,9 +107,10 @@ wait $waiting
 is 300 grep -c '^web-0' waited
 
 echo "--- HAProxy is killed, and stops with the last route"
-pids 1 haproxy | xargs kill -KILL
+master=$(pgrep --oldest --ns $$ --nslist net -x haproxy)
+kill -KILL "$master"
+soon grep 'HAProxy killed by SIGKILL' n1.log
 soon serves
-grep 'HAProxy killed by SIGKILL' n1.log
 echo 'cluster: shop' >regrow.yaml
 regrow apply
 soon is 0 count 1 haproxy
