@@ -50,6 +50,8 @@ pub struct SpecGenerator {
     needs: bool,
     /// The group [`SINGLETON`] is there.
     singleton: bool,
+    /// The backends have a route.
+    route: bool,
 }
 
 /// One group.
@@ -88,6 +90,7 @@ impl SpecGenerator {
             notes: rng.chance(500),
             needs: false,
             singleton: false,
+            route: false,
         }
     }
 
@@ -111,6 +114,7 @@ impl SpecGenerator {
             docker,
             needs: rng.chance(500),
             singleton: rng.chance(500),
+            route: false,
         }
     }
 
@@ -166,6 +170,10 @@ impl SpecGenerator {
         self.singleton
     }
 
+    pub(crate) fn add_route(&mut self) {
+        self.route = true;
+    }
+
     /// The names of its groups.
     pub fn groups(&self) -> Vec<Name> {
         let parts = [("web", true), ("jobs", self.jobs.is_some()), ("proxy", self.proxy.is_some())];
@@ -189,6 +197,9 @@ impl SpecGenerator {
                 (true, false) => web.data = vec!["data/${SLOT}".to_owned()],
                 (false, _) => {}
             }
+        }
+        if self.route {
+            spec.routes.insert(name("web"), read(r#"{"domain": ["shop.test"], "service": "web"}"#));
         }
         if self.per_node {
             let mut group = self.web.group(None, (23_000, 23_000));

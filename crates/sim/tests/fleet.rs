@@ -31,12 +31,14 @@ fn every_rule_holds() {
                 all.superseded += tally.superseded;
                 all.frozen += tally.frozen;
                 all.fenced += tally.fenced;
+                all.drains += tally.drains;
                 all.crowded += tally.crowded;
             }
             Err(broken) => panic!("{broken}"),
         }
     }
-    let each = [all.verdicts, all.deaths, all.relocations, all.returns, all.superseded, all.frozen, all.fenced];
+    let each =
+        [all.verdicts, all.deaths, all.relocations, all.returns, all.superseded, all.frozen, all.fenced, all.drains];
     assert!(each.iter().all(|count| u64::from(*count) > seeds() / 10), "what never happens shows nothing: {all:?}");
     assert!(all.crowded > 0, "there was always room: {all:?}");
 }
@@ -183,4 +185,23 @@ impl Seam for Oblivious {
 #[test]
 fn a_sick_node_that_keeps_its_instances_is_found() {
     finds(Rule::Size, || Oblivious);
+}
+
+/// The proxies report every draining instance as idle.
+struct Idle;
+
+impl Seam for Idle {
+    fn commit(&mut self, _: &View, mut transaction: Transaction) -> Transaction {
+        for change in &mut transaction.changes {
+            if let Change::Put(Record::Proxy(_, state)) = change {
+                state.drains.values_mut().for_each(|drain| drain.is_busy = false);
+            }
+        }
+        transaction
+    }
+}
+
+#[test]
+fn a_stop_during_a_request_is_found() {
+    finds(Rule::Drained, || Idle);
 }

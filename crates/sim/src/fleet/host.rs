@@ -1,6 +1,7 @@
 //! A node: its agent, and the processes that it runs.
 
 use super::network::Opinion;
+use super::proxy::Proxy;
 use super::sickness::Sickness;
 use super::watchdog::Watchdog;
 use super::{BEAT, CHECKS, Fleet, LEASE, Step};
@@ -39,6 +40,7 @@ pub(super) struct Host {
     pub(super) memory_mib: u64,
     pub(super) sickness: Option<Sickness>,
     pub(super) watchdog: Watchdog,
+    pub(super) proxy: Proxy,
     pub(super) agent: Option<Reconciler>,
     /// Which of its agents this is.
     pub(super) life: u64,
@@ -67,6 +69,7 @@ impl Host {
             memory_mib,
             sickness: None,
             watchdog: Watchdog::default(),
+            proxy: Proxy::default(),
             agent: None,
             life: 0,
             started: Time(0),
@@ -208,9 +211,12 @@ impl Fleet<'_> {
                 }
             }
             Output::Check(targets) => self.hosts[host].targets = targets,
-            // A node that is to be drained may not be there.
+            // A node that is to be drained may not be there, and a report may not reach the store.
             Output::Answer { ticket, result } => {
-                assert!(result.is_ok() || ticket == super::DRAIN, "the spec is good: {result:?}");
+                assert!(
+                    result.is_ok() || [super::DRAIN, super::REPORT].contains(&ticket),
+                    "the spec is good: {result:?}"
+                );
             }
             Output::BadRecord(error) => panic!("the reconciler cannot read a record of its own: {error}"),
         }

@@ -32,6 +32,9 @@ pub enum Rule {
     Room,
     /// The instance of a group with `at_most_one` never runs on two machines, unless one of them is paused as a whole.
     AtMostOne,
+    /// Before its route's time-out, a draining instance is not stopped while a proxy has a request on it, unless the proxy's node
+    /// counts as failed.
+    Drained,
     /// While a node is sick, no group stays below its size if a healthy node has room. Slots whose data is on the sick
     /// node wait for it.
     Size,
@@ -96,7 +99,12 @@ impl Fleet<'_> {
                         self.breaks(Rule::OneRemoval, format!("{key} is removed, and is not there"));
                     }
                 }
-                Change::Put(Record::Assignment(id, next)) if is_backend(id) => self.judge_room(id, &next.node),
+                Change::Put(Record::Assignment(id, next)) if is_backend(id) => {
+                    self.judge_room(id, &next.node);
+                    if next.goal == Goal::Stop {
+                        self.judge_drain(id, next.incarnation);
+                    }
+                }
                 Change::Put(Record::Listing(key, _)) => drop(self.listed.insert(key.clone())),
                 Change::Put(Record::Member(name, next)) => {
                     let before = self.store.truth().members.get(name).map(|before| (**before).clone());

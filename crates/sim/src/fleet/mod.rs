@@ -3,13 +3,14 @@
 //! Each node runs the real `Reconciler`. Its gossip is a model of one ([`network`]): who gets no answer from a member, direct
 //! or through others, calls it dead after a while of its own; so verdicts come at different times, some are wrong, and
 //! some never come. Leases, the leader and its fence are etcd's. Processes start at once and are healthy,
-//! unless their node is sick. Nodes have different amounts of memory.
+//! unless their node is sick. Nodes have different amounts of memory. With odd seeds, each runs a proxy.
 //!
 //! What must hold is in [`Rule`]; a run is its seed.
 
 mod host;
 pub mod judge;
 mod network;
+mod proxy;
 mod sickness;
 mod trouble;
 mod watchdog;
@@ -47,6 +48,8 @@ const CHECKS: Duration = Duration::from_millis(300);
 const MEMORY_MIB: [u64; 4] = [512, 512, 1_024, 2_048];
 /// The ticket of orders to drain a node.
 const DRAIN: Ticket = Ticket(2);
+/// The ticket of the proxies' reports.
+const REPORT: Ticket = Ticket(3);
 /// Lines of a trace that are shown.
 const TRACE_LINES: usize = 300;
 
@@ -90,6 +93,8 @@ pub struct Tally {
     pub frozen: u32,
     /// Instances that a watchdog killed.
     pub fenced: u32,
+    /// Instances that were stopped when the proxies had released them.
+    pub drains: u32,
     /// Runs that ended with more instances than room.
     pub crowded: u32,
 }
@@ -152,6 +157,9 @@ fn attempt(seed: u64, seam: &mut dyn Seam, traced: bool) -> Result<Tally, Broken
     let mut rng = Rng::new(seed);
     let trouble = rng.millis(TROUBLE.0 * 1_000, TROUBLE.1 * 1_000);
     let mut fleet = Fleet::new(rng, seam, traced);
+    if seed % 2 == 1 {
+        fleet.generator.add_route();
+    }
     match fleet.through(trouble) {
         Ok(()) => Ok(fleet.tally),
         Err((rule, what)) => Err(Broken { seed, rule, what, trace: fleet.trace.unwrap_or_default() }),

@@ -51,6 +51,7 @@ impl Fleet<'_> {
                 self.lease_ends(host);
             }
             self.run_watchdog(host);
+            self.run_proxy(host);
         }
         self.judge_singleton();
         for host in 0..self.hosts.len() {
