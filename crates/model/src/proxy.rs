@@ -102,6 +102,9 @@ pub struct CertificateFailure {
     pub reason: String,
     /// How many.
     pub count: u32,
+    /// How many of them failed on our side, and so do not lengthen the pauses for the authority.
+    #[serde(default)]
+    pub unready: u32,
     /// The earliest next attempt.
     pub retry_at: Time,
     /// The authority has asked for this pause.

@@ -159,23 +159,26 @@ pub(crate) fn attempted(
     now: Time,
 ) -> Certificate {
     let (mut record, settings) = (record.clone(), settings(issuer, proxy));
-    let count = record.failure.take().filter(|it| it.settings == settings).map_or(1, |it| it.count.saturating_add(1));
-    let is_demanded = matches!(result, Err(Failure::Limited(..)));
+    let before = record.failure.take().filter(|it| it.settings == settings);
+    let (count, unready) = before.map_or((1, 0), |it| (it.count.saturating_add(1), it.unready));
+    let unready = unready.saturating_add(matches!(result, Err(Failure::NotReady(_))).into());
+    let asked = count.saturating_sub(unready);
+    let is_demanded = matches!(result, Err(Failure::Limited(_, Some(_))));
     let (reason, wait) = match result {
         Ok(issued) => return Certificate { issued: Some(issued), order: None, ..record },
-        Err(Failure::NotReady(reason)) => (reason, NOT_READY.after(count)),
-        Err(Failure::Unavailable(reason) | Failure::NoAccount(reason)) => (reason, UNAVAILABLE.after(count)),
-        Err(Failure::Limited(reason, wait)) => (reason, wait.unwrap_or(HOUR).clamp(UNAVAILABLE.after(count), 7 * DAY)),
+        Err(Failure::NotReady(reason)) => (reason, NOT_READY.after(unready)),
+        Err(Failure::Unavailable(reason) | Failure::NoAccount(reason)) => (reason, UNAVAILABLE.after(asked)),
+        Err(Failure::Limited(reason, wait)) => (reason, wait.unwrap_or(HOUR).clamp(UNAVAILABLE.after(asked), 7 * DAY)),
         Err(Failure::Rejected(reason)) => {
             let orders =
                 record.ordered.iter().filter(|at| record.issued.as_ref().is_none_or(|it| it.at < **at)).count();
-            let rejections = if record.order.take().is_some() { orders as u32 } else { count };
+            let rejections = if record.order.take().is_some() { orders as u32 } else { asked };
             (reason, REJECTED.after(rejections.max(1)))
         }
     };
     let reason = regrow_model::limits::truncated_output(&reason);
     Certificate {
-        failure: Some(CertificateFailure { reason, count, retry_at: now.after(wait), is_demanded, settings }),
+        failure: Some(CertificateFailure { reason, count, unready, retry_at: now.after(wait), is_demanded, settings }),
         ..record
     }
 }

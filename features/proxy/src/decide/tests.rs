@@ -2,7 +2,7 @@
 
 use super::renewal::{self, Advice, Failure, Job, Step};
 use regrow_model::key::Record;
-use regrow_model::proxy::{Certificate, IssuedCertificate, PendingOrder};
+use regrow_model::proxy::{Certificate, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::secret::SealedValue;
 use regrow_model::spec::{Proxy, Route};
 use regrow_model::{CauseId, Digest, Domain, Name, Revision, Time, View, desired};
@@ -133,5 +133,23 @@ fn advice_is_followed_within_bounds() {
         let mut simulation = Simulation { advised_age: Some(age_days * DAY), ..Simulation::with_domains(1) };
         simulation.pass(days * DAY, Weather::Fine);
         assert_eq!(simulation.issued, certificates, "advised at {age_days} days");
+    }
+}
+
+#[test]
+fn a_wait_for_dns_does_not_lengthen_the_pauses_for_the_authority() {
+    let fail = |record: &Certificate, failure| {
+        renewal::attempted(record, &Issuer::Acme(String::new()), &Proxy::default(), Err(failure), Time(0))
+    };
+    let waited = (0..20).fold(Certificate::default(), |record, _| fail(&record, Failure::NotReady(String::new())));
+    for (failure, seconds, may_retry) in [
+        (Failure::Unavailable(String::new()), 2, true),
+        (Failure::Rejected(String::new()), 180, true),
+        (Failure::Limited(String::new(), Some(Duration::from_secs(60))), 60, false),
+        (Failure::Limited(String::new(), None), 3_600, true),
+    ] {
+        let record = fail(&waited, failure.clone());
+        assert_eq!(renewal::retried(&record, Time(0)).is_some(), may_retry, "{failure:?}");
+        assert_eq!(record.failure.map(|it| (it.count, it.retry_at)), Some((21, Time(seconds * 1_000))), "{failure:?}");
     }
 }

@@ -35,6 +35,10 @@ impl From<Error> for Failure {
                 match kind {
                     "badNonce" | "orderNotReady" => Failure::Unavailable(said),
                     "accountDoesNotExist" => Failure::NoAccount(said),
+                    // RFC 8555, 7.3.6 has no type for this. An account that the authority has revoked is not replaced.
+                    "unauthorized" if said.contains("Account") && said.contains("deactivated") => {
+                        Failure::NoAccount(said)
+                    }
                     _ => Failure::Rejected(format!("{said}; remove the cause, then run `regrow route retry`")),
                 }
             }
@@ -174,4 +178,19 @@ fn contact(acme: &Acme) -> Option<String> {
 
 fn identify(chain: &str) -> Option<CertificateIdentifier<'static>> {
     CertificateIdentifier::try_from(regrow_text::pem::certificates_in("", chain).ok()?.first()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_deactivated_account_is_replaced() {
+        for (status, is_replaced) in [("deactivated", true), ("revoked", false)] {
+            let detail = format!("Account is not valid, has status {status:?}");
+            let problem = serde_json::json!({"type": "urn:ietf:params:acme:error:unauthorized", "detail": detail});
+            let failure = Failure::from(Error::Api(serde_json::from_value(problem).expect("a problem")));
+            assert_eq!(matches!(failure, Failure::NoAccount(_)), is_replaced, "{failure:?}");
+        }
+    }
 }

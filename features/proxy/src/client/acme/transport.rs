@@ -46,11 +46,13 @@ async fn send(request: http::Request<BodyWrapper<Bytes>>, tls: Tls) -> Result<By
             .headers
             .get(RETRY_AFTER)
             .and_then(|it| retry_after::unbounded(it.to_str().ok()?, jiff::Timestamp::now()));
-        return Err(match response.code == 429 || wait.is_some() {
-            true => {
-                Failure::Limited(format!("{said}. Regrow waits as long as it asks; you need not do anything"), wait)
+        return Err(match wait {
+            Some(_) => Failure::Limited(format!("{said} (Regrow waits as long as it asks)"), wait),
+            // Let's Encrypt answers so for a paused name, with a link that the user must open.
+            None if response.code == 429 => {
+                Failure::Limited(format!("{said} (`regrow route retry` ends the pause)"), None)
             }
-            false => Failure::Unavailable(format!("{said}. Regrow keeps trying")),
+            None => Failure::Unavailable(format!("{said}. Regrow keeps trying")),
         });
     }
     let (mut parts, ()) = http::Response::new(()).into_parts();
