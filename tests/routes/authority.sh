@@ -12,6 +12,7 @@ cat >set-txt <<'END'
 #!/bin/sh
 [ -e dns-works ] || { echo "bad token $TOKEN"; exit 1; }
 echo "$1 $2" >>dns-calls
+[ "$1" = cleanup ] || touch busy
 [ "$1" = cleanup ] || curl -fsS 10.77.0.2:8055/set-txt -d "{\"host\": \"$2\", \"value\": \"$3\"}"
 END
 chmod +x set-txt
@@ -70,11 +71,14 @@ curl -fsS 10.77.0.2:8055/clear-a -d '{"host": "split.example.com"}'
 soon retried is 200 code https://split.example.com
 is 4 orders
 
-echo "--- a wildcard"
+echo "--- a wildcard, whose record stays until the authority has answered"
 route any '*.example.com'
 soon explains any 'proxy.acme.dns.* failed.*bad token'
 exits 1 grep -r hunter2 n1 n1.log
 touch dns-works
+soon retried explains any '503.*busy'
+exits 1 grep cleanup dns-calls
+rm busy
 soon retried is 200 code https://whatever.example.com
 is $'present _acme-challenge.example.com.\ncleanup _acme-challenge.example.com.' uniq <(tail -n 2 dns-calls)
 

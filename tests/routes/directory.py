@@ -2,6 +2,7 @@
 
 The file `limited` has the seconds of a Retry-After. The file `revoked` moves the next renewal window into the past.
 While the file `held` exists, orders hang after their first step. With the argument `plain`, there is no renewal information.
+While the file `busy` exists, the state of an order cannot be read.
 """
 
 import base64
@@ -36,6 +37,8 @@ class Handler(BaseHTTPRequestHandler):
             return self.answer(429, {"Retry-After": Path("limited").read_text().strip()}, problem)
         if self.path.startswith(("/chalZ/", "/finalize-order/")) and Path("held").exists():
             return self.rfile.read()
+        if self.path.startswith("/my-order/") and Path("busy").exists():
+            return self.answer(503, {}, {"detail": "busy"})
         address = self.connection.getsockname()[0]
         pebble = http.client.HTTPSConnection(address, 14000, context=ssl.create_default_context(cafile="pebble.pem"))
         pebble.request(self.command, self.path, request, dict(self.headers))

@@ -94,16 +94,16 @@ pub(crate) async fn complete(
     key: &Secret,
     dns: Option<&DnsCommand<'_>>,
 ) -> Result<String, Failure> {
-    if order.state().status == OrderStatus::Pending {
-        let mut record = None;
-        let validated = validate(&mut order, domain, dns, &mut record).await;
-        if let Some((dns, value)) = dns.zip(record)
-            && let Err(why) = dns.run("cleanup", domain, &value).await
-        {
-            tracing::warn!("the TXT record for {domain} stays: {why}");
-        }
-        validated?;
+    let status = order.state().status;
+    let validated = if status == OrderStatus::Pending { validate(&mut order, domain, dns).await } else { Ok(()) };
+    // The authority may look for the record for as long as the order goes on.
+    let goes_on = matches!(validated, Err(Failure::Unavailable(_) | Failure::Limited(..)));
+    if let Some(dns) = dns.filter(|_| !goes_on && !matches!(status, OrderStatus::Processing | OrderStatus::Valid))
+        && let Err(why) = remove_record(&mut order, domain, dns).await
+    {
+        tracing::warn!("the TXT record for {domain} stays: {why}");
     }
+    validated?;
     match order.state().status {
         OrderStatus::Ready => order.finalize_csr(&super::x509::request(domain, key)?).await?,
         OrderStatus::Invalid => return Err(rejection(&mut order).await),
@@ -125,13 +125,7 @@ pub(crate) async fn advice(account: &Account, chain: &str) -> Advice {
     }
 }
 
-/// `record` gets the value of a TXT record that must be removed afterwards.
-async fn validate(
-    order: &mut Order,
-    domain: &Domain,
-    dns: Option<&DnsCommand<'_>>,
-    record: &mut Option<String>,
-) -> Result<(), Failure> {
+async fn validate(order: &mut Order, domain: &Domain, dns: Option<&DnsCommand<'_>>) -> Result<(), Failure> {
     let (kind, word) = if dns.is_some() { (ChallengeType::Dns01, "DNS") } else { (ChallengeType::Http01, "HTTP") };
     // An order for one name has one authorization.
     let mut authorizations = order.authorizations();
@@ -140,16 +134,25 @@ async fn validate(
     {
         let missing = || Failure::Rejected(format!("the authority offers no challenge by {word}"));
         let mut challenge = authorization.challenge(kind).ok_or_else(missing)?;
-        let value = record.insert(challenge.key_authorization().dns_value());
         if challenge.status == ChallengeStatus::Pending {
             if let Some(dns) = dns {
-                dns.run("present", domain, value).await.map_err(Failure::Unavailable)?;
+                let value = challenge.key_authorization().dns_value();
+                dns.run("present", domain, &value).await.map_err(Failure::Unavailable)?;
                 tokio::time::sleep(dns.hook.wait.0).await;
             }
             challenge.set_ready().await?;
         }
     }
     order.poll_ready(&POLLING).await?;
+    Ok(())
+}
+
+async fn remove_record(order: &mut Order, domain: &Domain, dns: &DnsCommand<'_>) -> Result<(), Failure> {
+    if let Some(mut authorization) = order.authorizations().next().await.transpose()?
+        && let Some(challenge) = authorization.challenge(ChallengeType::Dns01)
+    {
+        dns.run("cleanup", domain, &challenge.key_authorization().dns_value()).await?;
+    }
     Ok(())
 }
 
