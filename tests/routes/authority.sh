@@ -63,10 +63,11 @@ soon retried is 200 code https://limited.example.com
 awk '/^limited/ { at = $2 } /^ordered .* limited/ { exit $2 - at < 8 }' directory.log
 is 2 orders
 
-echo "--- a name that leads elsewhere only for the authority"
+echo "--- a name that also leads to a failed node, which the authority tries"
+echo '10.77.0.2 split.example.com' >>hosts
 curl -fsS 10.77.0.2:8055/add-a -d '{"host": "split.example.com", "addresses": ["10.77.0.2"]}'
 route split
-soon explains split 'the authority refuses: .*connection refused.*regrow route retry.*next attempt to get one in [23]m'
+soon explains split 'also leads to 10.77.0.2.*the authority refuses: .*connection refused.*regrow route retry.*next attempt to get one in [23]m'
 curl -fsS 10.77.0.2:8055/clear-a -d '{"host": "split.example.com"}'
 soon retried is 200 code https://split.example.com
 is 4 orders
@@ -88,6 +89,26 @@ regrow apply --wait 1m
 route split
 regrow status --wait 1m
 is 5 orders
+
+echo "--- behind a CDN that redirects to HTTPS"
+cat >cdn.cfg <<'END'
+frontend http
+  mode http
+  bind :80
+  http-request redirect scheme https
+listen https
+  bind :443
+  server origin 10.77.0.1:443
+END
+start 3 cdn haproxy -db -n 100 -f cdn.cfg
+echo '10.77.0.3 cdn.example.com new.example.org' >>hosts
+curl -fsS 10.77.0.2:8055/add-a -d '{"host": "cdn.example.com", "addresses": ["10.77.0.3"]}'
+# For the first name, the wildcard stands for the certificate that a renewal would replace.
+route cdn
+route new new.example.org
+soon has 'cdn.example.com has a certificate' regrow events
+soon explains new 'redirects to HTTPS.*let it pass /.well-known/acme-challenge/ on by HTTP'
+is 6 orders
 
 echo "--- the authority has lost the account, and asks for an early renewal"
 stop TERM pebble

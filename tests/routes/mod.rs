@@ -38,7 +38,7 @@ fn a_cluster_orders_each_certificate_once() {
 #[test]
 fn troubles_with_the_authority() {
     needs!(ACME, "busybox");
-    run("routes/authority.sh", 2, &[], &[]);
+    run("routes/authority.sh", 3, &[], &[]);
 }
 
 #[test]

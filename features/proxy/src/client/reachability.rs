@@ -6,11 +6,12 @@ use futures_util::future::join_all;
 use http::HeaderValue;
 use http::header::HOST;
 use regrow_control::features::route;
-use regrow_http::Target;
+use regrow_http::tls::{Tls, Trust};
+use regrow_http::{Response, Target};
 use regrow_model::{Domain, View};
-use regrow_node::http::{Request, send};
+use regrow_node::http::{ReadMode, Request, send};
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 const TOKEN: &str = "regrow-check";
@@ -31,6 +32,8 @@ pub(crate) struct DomainCheck {
 enum Answer {
     Ours,
     Other(String),
+    /// To HTTPS, where the challenge failed.
+    Redirected(String),
     Silence(String),
 }
 
@@ -64,6 +67,12 @@ impl DomainCheck {
                         "{record}, where another server answers ({status}); remove that record, or change it to {hint}"
                     ));
                 }
+                Answer::Redirected(why) => {
+                    return Err(format!(
+                        "{record}, where another server redirects to HTTPS, which does not reach this cluster ({why}); let it pass \
+                         {CHALLENGE_PATH} on by HTTP, or change the record to {hint}"
+                    ));
+                }
                 Answer::Silence(_) if is_reached => silent.push(ip),
                 Answer::Silence(why) => {
                     return Err(format!(
@@ -79,17 +88,17 @@ impl DomainCheck {
     async fn ask(&self, domain: &Domain, ip: IpAddr, thumbprint: &str) -> Answer {
         let ports = BTreeSet::from([80, self.port]);
         let mut answers = join_all(ports.into_iter().map(async |port| {
-            let request = async {
-                let target = Target::endpoint(&ip.to_string(), port, &format!("{CHALLENGE_PATH}{TOKEN}"))?;
-                let headers = vec![(HOST, HeaderValue::from_str(domain.as_str()).map_err(|error| error.to_string())?)];
-                let (tls, mode) = (Default::default(), regrow_node::http::ReadMode::Whole);
-                send(Request { target: &target, method: "GET", headers, body: &[], tls, mode }, 16 << 10).await
-            };
-            match tokio::time::timeout(ANSWER_MAX, request).await {
-                Ok(Ok(response)) if response.body == format!("{TOKEN}.{thumbprint}").as_bytes() => Answer::Ours,
-                Ok(Ok(response)) => Answer::Other(response.status),
-                Ok(Err(why)) => Answer::Silence(why),
-                Err(_) => Answer::Silence("timed out".to_owned()),
+            let is_ours = |response: &Response| response.body == format!("{TOKEN}.{thumbprint}").as_bytes();
+            match get(domain, "http", SocketAddr::new(ip, port)).await {
+                Ok(response) if is_ours(&response) => Answer::Ours,
+                Ok(response) if redirects_to_https(domain, &response) => {
+                    match get(domain, "https", SocketAddr::new(ip, 443)).await {
+                        Ok(response) if is_ours(&response) => Answer::Ours,
+                        Ok(Response { status: why, .. }) | Err(why) => Answer::Redirected(why),
+                    }
+                }
+                Ok(response) => Answer::Other(response.status),
+                Err(why) => Answer::Silence(why),
             }
         }))
         .await;
@@ -102,4 +111,18 @@ impl DomainCheck {
             own => format!("the public address of a node ({own} in the cluster)"),
         }
     }
+}
+
+/// Requests a challenge. Like an authority, it accepts any certificate.
+async fn get(domain: &Domain, scheme: &str, address: SocketAddr) -> Result<Response, String> {
+    let target = Target::url(&format!("{scheme}://{address}{CHALLENGE_PATH}{TOKEN}"))?;
+    let headers = vec![(HOST, HeaderValue::from_str(domain.as_str()).map_err(|error| error.to_string())?)];
+    let tls = Tls { server_name: Some(domain.to_string()), ..Tls::new(Trust::Any) };
+    let request = Request { target: &target, method: "GET", headers, body: &[], tls, mode: ReadMode::Whole };
+    tokio::time::timeout(ANSWER_MAX, send(request, 16 << 10)).await.unwrap_or_else(|_| Err("timed out".to_owned()))
+}
+
+fn redirects_to_https(domain: &Domain, response: &Response) -> bool {
+    let urls = ["", ":443"].map(|port| format!("https://{domain}{port}{CHALLENGE_PATH}{TOKEN}"));
+    response.location.as_ref().is_some_and(|location| urls.contains(location))
 }

@@ -23,9 +23,7 @@ pub(super) fn http(out: &mut Files, config: &Config) {
         log(out, &request, config.client());
         put!(out, "  http-request set-var(txn.host) req.hdr(host),field(1,:/),rtrim(.),lower");
         forwarded(out, config, scheme);
-        if scheme == "http" {
-            challenge(out, config);
-        }
+        challenge(out, config);
         choose_route(out, config);
         // An old worker takes no commands, so its servers are outdated. It passes new requests to the current one.
         put!(out, "  use_backend successor:{scheme} if {{ stopping }}");
@@ -88,13 +86,14 @@ fn forwarded(out: &mut Files, config: &Config, scheme: &str) {
 }
 
 /// The answer to an HTTP challenge is its token and the account's thumbprint, so a node needs to know nothing of an order.
+/// It comes by HTTPS if a CDN has redirected the authority.
 fn challenge(out: &mut Files, config: &Config) {
     let ordered =
         config.routes.values().filter(|it| it.spec.certificate.is_none()).flat_map(|it| it.spec.secure_domains());
     let domains = out.list("domains with challenges", ordered.filter(|domain| !domain.is_private()));
     let answer = format!("%[path,field(-1,/)].%[str(thumbprint),map({ACCOUNT_MAP})]");
-    let is_challenge =
-        format!("{{ var(txn.host) -m str -f {domains} }} {{ path_reg '^{CHALLENGE_PATH}[-_A-Za-z0-9]+$' }}");
+    let is_token = format!("{{ path_reg '^{CHALLENGE_PATH}[-_A-Za-z0-9]+$' }}");
+    let is_challenge = format!("{{ path_beg {CHALLENGE_PATH} }} {{ var(txn.host) -m str -f {domains} }} {is_token}");
     put!(out, "  http-request return status 200 content-type text/plain lf-string {answer} if {is_challenge}");
 }
 

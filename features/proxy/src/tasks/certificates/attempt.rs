@@ -118,12 +118,15 @@ impl<'a> Attempt<'a> {
         if dns.is_none() {
             self.wait_for_proxies().await;
         }
-        if is_checked {
-            domain_check.check(self.domain, account.key_thumbprint()).await?;
-        }
-        let result = self.order(&account, issuer, new_key, dns.as_ref()).await;
+        let silent =
+            if is_checked { domain_check.check(self.domain, account.key_thumbprint()).await? } else { Vec::new() };
+        let mut result = self.order(&account, issuer, new_key, dns.as_ref()).await;
         if let Err(Failure::NoAccount(_)) = result {
             self.keys.forget(&account).await?;
+        }
+        // An authority may try only one address.
+        if let (Err(Failure::Rejected(why)), Some(ip)) = (&mut result, silent.first()) {
+            *why = format!("it also leads to {ip}, where port 80 does not answer, so remove that record; {why}");
         }
         result
     }
