@@ -75,6 +75,14 @@ soon is 200 code https://own.example --cacert second.pem
 serves
 is "$before" loads 1
 
+echo "--- one's own RSA certificate below a wildcard, which serves until it is there"
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=rsa -addext subjectAltName=DNS:pay.shop.test -out rsa.pem -keyout rsa.key 2>/dev/null
+apply '  any: {domain: "*.shop.test", service: web}' '  pay: {domain: pay.shop.test, service: web, certificate: {secret: tls}}'
+soon is 200 code https://pay.shop.test
+cat rsa.{pem,key} | regrow secret set tls
+soon is 200 code https://pay.shop.test --cacert rsa.pem
+is 200 code https://any.shop.test
+
 echo "--- requests wait for the only instance, and its websocket does not make them fail"
 pid() { regrow status --json | jq -e '.groups[0].instances[0] | select(.healthy) | .pid'; }
 is_replaced() { local new && new=$(pid) && [ "$new" != "$1" ]; }

@@ -2,7 +2,7 @@
 
 use crate::decide::config::{ACCOUNT_MAP, ADMIN_SOCKET, BACKEND_PREFIX, CERTIFICATE_LIST, MASTER_SOCKET};
 use crate::decide::stat::{self, Stat};
-use regrow_model::{Domain, Name};
+use regrow_model::Name;
 use regrow_node::haproxy;
 use regrow_text::Secret;
 use std::path::Path;
@@ -58,8 +58,8 @@ impl Sockets {
         self.tell(&[format!("set map {ACCOUNT_MAP} thumbprint {thumbprint}")]).await
     }
 
-    /// Adds or replaces the certificate of a domain.
-    pub(crate) async fn set_certificate(&self, file: &str, domain: &Domain, pem: &Secret) -> Result<(), String> {
+    /// Adds or replaces the certificate for the names in `filters`.
+    pub(crate) async fn set_certificate(&self, file: &str, filters: &str, pem: &Secret) -> Result<(), String> {
         let expect = |word, answer: String| if answer.contains(word) { Ok(()) } else { Err(unexpected(&answer)) };
         let send = async |command: String, payload: &str| {
             haproxy::ask_with(&self.admin, &command, payload).await.map_err(|it| it.text)
@@ -69,12 +69,12 @@ impl Sockets {
         // An answer to a payload that was too long could quote it.
         let staged = send(format!("set ssl cert {file}"), pem.expose()).await?;
         expect("Transaction", staged)
-            .map_err(|_| format!("HAProxy does not take the certificate of {domain} at its socket"))?;
+            .map_err(|_| format!("HAProxy does not take the certificate of {filters} at its socket"))?;
         expect("Success!", ask(&self.admin, &format!("commit ssl cert {file}")).await?)?;
         if ask(&self.admin, &format!("show ssl cert {file}")).await?.contains("Status: Used") {
             return Ok(());
         }
-        let entry = format!("{file} {domain}");
+        let entry = format!("{file} {filters}");
         expect("Success!", send(format!("add ssl crt-list {CERTIFICATE_LIST}"), &entry).await?)
     }
 }

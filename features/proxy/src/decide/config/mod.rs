@@ -39,6 +39,9 @@ pub(crate) const ONCE: &str = "once";
 pub(crate) const HANDOVER: &str = "handover";
 pub(crate) const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
 
+/// So many of the longest names fit into a line of the list of certificates.
+const EXCEPTIONS_MAX: usize = 250;
+
 /// All that only a reload can change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Config {
@@ -46,6 +49,9 @@ pub(crate) struct Config {
     pub(crate) http: Vec<SocketAddr>,
     pub(crate) https: Vec<SocketAddr>,
     pub(crate) routes: BTreeMap<Name, ServedRoute>,
+    /// For a wildcard, the names below it that have a user's certificate. HAProxy would prefer the wildcard's ECDSA to their RSA.
+    #[serde(default)]
+    pub(crate) exceptions: BTreeMap<Domain, BTreeSet<Domain>>,
 }
 
 /// A route with what this node adds to it.
@@ -79,6 +85,25 @@ impl Config {
 
     pub(crate) fn secure_domains(&self) -> BTreeSet<&Domain> {
         self.routes.values().flat_map(|route| route.spec.secure_domains()).collect()
+    }
+
+    /// Sets `exceptions`. Until a name has its certificate, the wildcard serves it.
+    pub(crate) fn except_own_certificates(&mut self, is_present: impl Fn(&Domain) -> bool) {
+        let (secure, mut exceptions) = (self.secure_domains(), BTreeMap::<_, BTreeSet<_>>::new());
+        let own = self.routes.values().filter(|it| it.spec.certificate.is_some());
+        for domain in own.flat_map(|it| it.spec.secure_domains()).filter(|it| !it.is_wildcard() && is_present(it)) {
+            let wildcard = domain.as_str().split_once('.').and_then(|(_, zone)| format!("*.{zone}").parse().ok());
+            if let Some(wildcard) = wildcard.filter(|it: &Domain| secure.contains(it)) {
+                exceptions.entry(wildcard).or_default().insert(domain.clone());
+            }
+        }
+        self.exceptions = exceptions;
+    }
+
+    /// The names that a domain's certificate serves, as filters in the list of certificates.
+    pub(crate) fn filters(&self, domain: &Domain) -> String {
+        let exceptions = self.exceptions.get(domain).into_iter().flatten().take(EXCEPTIONS_MAX);
+        exceptions.fold(domain.to_string(), |filters, name| filters + " !" + name.as_str())
     }
 
     pub(crate) fn ports(&self) -> BTreeSet<u16> {
@@ -121,6 +146,9 @@ impl Config {
             lua = lua,
             longest_ms = longest.as_millis()
         );
+        if !self.exceptions.is_empty() {
+            put!(out, "# Exceptions in {CERTIFICATE_LIST}: {}", Digest::of_json(&self.exceptions));
+        }
         frontend::http(&mut out, self);
         for (name, route) in &self.routes {
             let servers = route.spec.service.as_ref().map(servers).unwrap_or_default();

@@ -52,10 +52,11 @@ impl Certificates {
     }
 
     /// Each certificate serves only its own domain, whatever other names it has.
-    pub(super) fn list(&self, folder: &Folder, config: &Config) -> Result<(), String> {
+    pub(super) fn list(&self, folder: &Folder, config: &mut Config) -> Result<(), String> {
+        config.except_own_certificates(|domain| folder.has(&file(domain)));
         let present = config.secure_domains().into_iter().filter(|domain| folder.has(&file(domain)));
-        folder
-            .write(CERTIFICATE_LIST, &present.map(|domain| format!("{} {domain}\n", file(domain))).collect::<String>())
+        let lines = present.map(|domain| format!("{} {}\n", file(domain), config.filters(domain)));
+        folder.write(CERTIFICATE_LIST, &lines.collect::<String>())
     }
 
     /// `false`: HAProxy must be reloaded instead.
@@ -63,7 +64,7 @@ impl Certificates {
         let sent = async {
             sockets.set_thumbprint(&self.thumbprint).await?;
             for (domain, pem) in self.unsent.iter().filter(|_| !config.https.is_empty()) {
-                sockets.set_certificate(&file(domain), domain, pem).await?;
+                sockets.set_certificate(&file(domain), &config.filters(domain), pem).await?;
             }
             Ok::<_, String>(())
         };

@@ -152,8 +152,8 @@ impl Supervisor {
         };
         let own_ports = if self.runs() { self.loaded.ports() } else { Default::default() };
         self.certificates.write(&proxy.agent, &folder, view, &self.loaded, state).await?;
-        let config = self.checks.usable(&proxy.agent, &folder, view, (&self.loaded, &own_ports), state).await?;
-        self.certificates.list(&folder, &config)?;
+        let mut config = self.checks.usable(&proxy.agent, &folder, view, (&self.loaded, &own_ports), state).await?;
+        self.certificates.list(&folder, &mut config)?;
         let is_loaded = is_attached && worker.is_some_and(|worker| worker.config == config.digest());
         if !is_loaded || !self.certificates.send(&sockets, &config).await {
             return self.load(&folder, config).await;
