@@ -21,7 +21,7 @@ routes:
   limited: {domain: limited.test, https: off, service: api, rate_limit: {requests: 2, per: 1h}}
   closed: {domain: closed.test, https: optional, service: api, maintenance: 'Back at "10" %[src] \$HOME'}
   hasty: {domain: hasty.test, https: off, service: api, timeout: 1s}
-  legacy: {domain: legacy.test, https: off, service: legacy, wait: 100ms}
+  legacy: {domain: legacy.test, https: off, service: legacy, wait: 100ms, haproxy: [balance source]}
   tcp: {port: 81, service: api, allow: [10.77.0.1]}
 END
 regrow apply --wait 1m
