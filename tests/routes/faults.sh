@@ -12,7 +12,7 @@ apply() { # LINE…: the spec with these lines below `routes`
 serves() { has web-0 get https://shop.test; }
 echo '10.77.0.1 shop.test' >>hosts
 
-echo "--- HAProxy is missing, and then its port is taken"
+echo "--- HAProxy is missing, its port is taken, and it says that it is old"
 mkdir upper work
 mount -t overlay overlay -o "lowerdir=/usr/sbin,upperdir=$PWD/upper,workdir=$PWD/work" /usr/sbin
 mv /usr/sbin/haproxy{,.away}
@@ -20,12 +20,21 @@ start 1 squatter busybox httpd -f -p 80
 agent 1
 apply
 soon has 'degraded.*haproxy.* is not installed; install the package haproxy' regrow status
-mv /usr/sbin/haproxy{.away,}
+mkdir /usr/sbin/real
+mv /usr/sbin/{haproxy.away,real/haproxy}
+install /dev/stdin /usr/sbin/haproxy <<'END'
+#!/bin/sh
+[ "$1" = -v ] || exec /usr/sbin/real/haproxy "$@"
+echo 'HAProxy version 2.4.24-0ubuntu0.22.04.1 2023/10/31'
+END
 soon has 'port 80 .* is taken by pid [0-9]+ \(busybox\): stop that' regrow status
 has 'proxy: .*port 80' exits 1 regrow doctor
 regrow proxy ca >roots.pem
 soon serves
 stop TERM squatter
+soon has 'HAProxy 2.4 .*install 2.6 or later' regrow status
+serves
+ln -sf real/haproxy /usr/sbin/haproxy
 regrow status --wait 1m
 is 308 code http://shop.test
 

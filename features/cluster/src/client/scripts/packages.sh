@@ -28,4 +28,8 @@ for pair in etcd:etcd-server haproxy:haproxy; do
     echo "cannot install $name, so install it yourself: $(tail -n 1 $notes/log)" >&2
     status=1
 done
+if haproxy -v 2>/dev/null | grep -Eq '^HA-?Proxy version (1|2\.[0-5])\.'; then
+    echo "this system's HAProxy is too old for domains; install 2.6 or later" >&2
+    status=1
+fi
 exit $status

@@ -8,7 +8,7 @@ mod routes;
 pub(crate) use certificates::thumbprint;
 
 use crate::Proxy;
-use crate::client::haproxy::{Folder, MAIN_FILE, Master, Sockets, Worker};
+use crate::client::haproxy::{self, Folder, MAIN_FILE, Master, Sockets, Worker};
 use crate::decide::config::{Config, DATA_PREFIX};
 use crate::decide::rotation::{Rotation, servers};
 use certificates::Certificates;
@@ -132,7 +132,7 @@ impl Supervisor {
         let mut state = ProxyState { version: Some(route::version(&view)), ..ProxyState::default() };
         let result = self.converge(&view, &mut state).await;
         ticker.report(&result);
-        state.problem = result.err().or(state.problem);
+        state.problem = result.err().or(state.problem).or(haproxy::too_old().await);
         if !self.runs() {
             self.detach().await;
         }
