@@ -201,8 +201,10 @@ fn compare_names(pair: &Pair) {
             .collect()
     };
     let told: BTreeSet<String> = pages.iter().flat_map(metrics).collect();
+    // The tests of routes compare that guide with a node that has a proxy.
+    let known = &told | &names(&file("docs/guide/routes.md"));
     for page in ["packaging/monitoring/regrow.rules.yml", "packaging/monitoring/regrow-dashboard.json"] {
-        let unknown: Vec<String> = names(&file(page)).difference(&told).cloned().collect();
+        let unknown: Vec<String> = names(&file(page)).difference(&known).cloned().collect();
         assert!(unknown.is_empty(), "{page} uses {unknown:?}, which no agent tells");
     }
     assert_eq!(names(&file("docs/guide/monitoring.md")), told, "the guide lists what agents tell");

@@ -55,6 +55,22 @@ groups:
           summary: "Instances of group {{ $labels.group }} fail again and again. Type: regrow explain group/{{ $labels.group }}"
           description: "`regrow logs {{ $labels.group }}` shows what they printed."
 
+      - alert: RegrowProxyDown
+        expr: regrow_proxy_up == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The proxy at {{ $labels.instance }} does not serve as the spec says. There, type: regrow doctor"
+
+      - alert: RegrowCertificateFailing
+        expr: max without (instance) (regrow_route_certificate_failures) > 0
+        for: 60m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.domain }} gets no new certificate. Type: regrow route ls"
+
       - alert: RegrowTemplateRefused
         expr: sum without (instance) (regrow_templates{state="refused"}) > 0
         for: 5m

@@ -29,6 +29,7 @@ echo 'HAProxy version 2.4.24-0ubuntu0.22.04.1 2023/10/31'
 END
 soon has 'port 80 .* is taken by pid [0-9]+ \(busybox\): stop that' regrow status
 has 'proxy: .*port 80' exits 1 regrow doctor
+has 'regrow_proxy_up 0' curl -s 127.0.0.1:8500/metrics
 regrow proxy ca >roots.pem
 soon serves
 stop TERM squatter
