@@ -3,16 +3,14 @@
 /// CRC64 after Jones: polynomial 0xad93d23594c935a9, reflected, start 0. `crc`: that of the bytes before, 0 at the start.
 pub fn crc64(crc: u64, bytes: &[u8]) -> u64 {
     let mut crc = crc;
-    let mut chunks = bytes.chunks_exact(8);
-    for chunk in &mut chunks {
-        crc ^= u64::from_le_bytes(chunk.try_into().expect("chunks_exact(8) gives 8 bytes"));
-        let mut next = 0;
-        for (index, byte) in crc.to_le_bytes().into_iter().enumerate() {
-            next ^= TABLES[7 - index][usize::from(byte)];
-        }
-        crc = next;
+    let (words, rest) = bytes.as_chunks();
+    for word in words {
+        // Without an inner loop, which is many times slower in an unoptimised build.
+        let [a, b, c, d, e, f, g, h] = (crc ^ u64::from_le_bytes(*word)).to_le_bytes();
+        crc = TABLES[7][a as usize] ^ TABLES[6][b as usize] ^ TABLES[5][c as usize] ^ TABLES[4][d as usize];
+        crc ^= TABLES[3][e as usize] ^ TABLES[2][f as usize] ^ TABLES[1][g as usize] ^ TABLES[0][h as usize];
     }
-    chunks.remainder().iter().fold(crc, |crc, byte| TABLES[0][usize::from(crc as u8 ^ byte)] ^ (crc >> 8))
+    rest.iter().fold(crc, |crc, byte| TABLES[0][usize::from(crc as u8 ^ byte)] ^ (crc >> 8))
 }
 
 /// Eight bytes at a time, because a snapshot is read at the speed of its checksum.
