@@ -22,7 +22,6 @@ git ls-files '*.sh' .ci/run | xargs shellcheck || status=1
 ruff check -q . || status=1
 mypy --no-error-summary || status=1
 
-# Last, because it alone can use all cores when the tests have ended.
-# In a folder of its own, so that it does not wait for a build, nor a build for it.
-CARGO_INCREMENTAL=0 cargo clippy --workspace --all-targets --locked --target-dir "$target/clippy" -- -D warnings || status=1
+# Last, because it locks the folder of builds, which the tests need at their start.
+MALLOC_CONF=thp:always cargo clippy --workspace --all-targets --locked --profile test -- -D warnings || status=1
 exit $status

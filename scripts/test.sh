@@ -30,17 +30,18 @@ else
     scripts/install.sh "$size"
 fi
 
-# The linters use the processor time that the build and the tests leave.
+# Huge pages for the compiler's allocator.
+MALLOC_CONF=thp:always cargo test --locked --no-run "${targets[@]}"
+[ -z "$install" ] || wait "$install"
+install=''
+
+# The linters use the processor time that the tests leave. Clippy reuses the macros and build scripts of their build.
 if [ $# = 0 ] && [ "$size" != soak ]; then
     set -m
-    nice -n 8 scripts/lint.sh </dev/null >"$work/lint" 2>&1 &
+    nice -n 10 scripts/lint.sh </dev/null >"$work/lint" 2>&1 &
     lint=$!
     set +m
 fi
-
-cargo test --locked --no-run "${targets[@]}"
-[ -z "$install" ] || wait "$install"
-install=''
 
 # A version manager's `python3` can be a script that takes ten times as long to start as Python itself.
 if python=$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))' 2>/dev/null); then

@@ -1,10 +1,15 @@
-//! Gives the program the commit that it is built from, for `--version`.
+//! Gives the program the commit that it is built from, for `--version`, and lets the build for tests start quickly.
 
 use std::path::Path;
 use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
+    let is = |name, value| std::env::var(name).is_ok_and(|it| it == value);
+    // At a fixed address, it needs no half a million relocations at each start. Only the profile `test` matches.
+    if is("OPT_LEVEL", "0") && is("DEBUG", "false") && is("CARGO_CFG_TARGET_ENV", "gnu") {
+        println!("cargo::rustc-link-arg-bins=-no-pie");
+    }
     let version = env!("CARGO_PKG_VERSION");
     // An unpacked archive has no commit, although it can lie inside another repository.
     let commit = Path::new("../../.git").exists().then(|| git(&["--short=7", "HEAD"])).flatten();

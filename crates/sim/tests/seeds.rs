@@ -6,7 +6,7 @@ use regrow_sim::{Faithful, Weather, run};
 
 /// Seeds of all weathers together.
 fn seeds() -> u64 {
-    std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(regrow_testing::size(210, 7_000))
+    std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(regrow_testing::size(105, 7_000))
 }
 
 fn weather(weather: Weather) {

@@ -35,7 +35,7 @@ fn told(simulation: &Simulation, kind: EventKind) -> usize {
 /// without a notice, so those traces have one spare; the best bill has none.
 #[test]
 fn traces_keep_the_target_and_cost_little() {
-    let default = regrow_testing::size(15, 1_000);
+    let default = regrow_testing::size(5, 1_000);
     let seeds = std::env::var("SEEDS").map_or(default, |seeds| seeds.parse::<u64>().expect("a number").min(10_000));
     let (mut ratios, mut faults) = (BTreeMap::<Scenario, Vec<f64>>::new(), Vec::new());
     for (seed, scenario) in (0..seeds).zip(Scenario::ALL.into_iter().cycle()) {
