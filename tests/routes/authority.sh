@@ -40,7 +40,7 @@ echo "--- DNS, and an authority that is down"
 regrow apply
 soon explains web 'no address in DNS.*add an A record for shop.example.com .*10.77.0.1'
 soon has route/web curl -s 127.0.0.1:8500/api/notify
-has 'regrow_route_certificate_failures\{domain="shop.example.com"\} [1-9]' curl -s 127.0.0.1:8500/metrics
+soon has 'regrow_route_certificate_failures\{domain="shop.example.com"\} [1-9]' curl -s 127.0.0.1:8500/metrics
 echo '10.77.0.2 shop.example.com' >hosts
 soon retried explains web 'cannot reach the authority 10.77.0.2.*keeps trying'
 start 2 directory python3 directory.py

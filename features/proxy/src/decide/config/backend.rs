@@ -39,6 +39,11 @@ pub(super) fn of_route(out: &mut Files, config: &Config, name: &Name, route: &Se
     if let Some(url) = &spec.redirect {
         put!(out, "  http-request redirect prefix {url} code 308");
     }
+    // HAProxy warns of each rule that stands behind these.
+    if spec.port.is_none() && spec.service.is_some() {
+        put!(out, "  use-server {ONCE} if !regrow_is_safe !regrow_is_back");
+        put!(out, "  use-server {HANDOVER} if {{ fe_id 1 }} {{ stopping }}");
+    }
     servers.iter().for_each(|(name, server)| put!(out, "  server {name} {}", server.settings(spec.protocol)));
     put!(out, "");
 }
@@ -76,19 +81,11 @@ fn at_most_once(out: &mut Files, route: &Route) {
     put!(out, "  retry-on conn-failure empty-response");
     put!(out, "  http-request disable-l7-retry unless regrow_is_safe");
     put!(out, "  server {ONCE} unix@run/once weight 0 {DETOUR}");
-    put!(out, "  use-server {ONCE} if !regrow_is_safe !regrow_is_back");
     // For the access log.
     put!(out, "  http-response set-var(txn.server) res.hdr(regrow-server) unless regrow_is_safe");
     put!(out, "  http-response del-header regrow-server unless regrow_is_safe");
     match route.protocol {
-        // It gets a new connection, which no server is about to close. Those must not pile up. But a server that closes during an
-        // upload resets the connection, and its early answer would be lost.
-        RouteProtocol::Http => {
-            put!(out, "  acl regrow_streams req.hdr_val(content-length) gt 8192");
-            put!(out, "  acl regrow_streams req.hdr(transfer-encoding) -m found");
-            put!(out, "  acl regrow_streams req.hdr(upgrade) -m found");
-            put!(out, "  http-request set-header connection close if {{ fe_id 2 }} !regrow_streams");
-        }
+        RouteProtocol::Http => {}
         RouteProtocol::Http2 | RouteProtocol::Grpc => {
             put!(out, "  http-reuse always");
             // A gRPC error can end with its headers, and must not get an empty body on the detour.
@@ -105,7 +102,6 @@ fn waiting_room(out: &mut Files, backend: &str, route: &Route) {
     put!(out, "  server {WAITING_ROOM} unix@run/waiting backup maxconn {WAITING_MAX} {DETOUR}");
     // A waiting request has a place in the room, and must not need a second one to get to a new worker.
     put!(out, "  server {HANDOVER} unix@run/waiting weight 0 {DETOUR}");
-    put!(out, "  use-server {HANDOVER} if {{ fe_id 1 }} {{ stopping }}");
     put!(out, "  timeout queue {}", wait_ms(route));
     put!(out, "  http-request lua.wait {backend} {} if {{ fe_id 1 }}", wait_ms(route));
     let answer = format!(r#"status 503 content-type text/plain string "{UNAVAILABLE}\n" hdr cache-control no-store"#);
