@@ -61,6 +61,14 @@ macro_rules! records {
             pub unknown: BTreeMap<Key, Unknown>,
             /// What this node alone knows.
             pub local: Local,
+            /// For readers that would otherwise compare a whole table at each change of the view.
+            pub stamps: Box<Stamps>,
+        }
+
+        /// The [`Stamp`] of each table of a [`View`].
+        #[derive(Clone, Debug, Default)]
+        pub struct Stamps {
+            $($(#[$doc])* pub $field: Stamp,)*
         }
 
         impl Key {
@@ -137,6 +145,7 @@ macro_rules! records {
                 match record {
                     $(Record::$kind($($($part,)+)? record) => {
                         Keep::put(&mut self.$field, ($($($part,)+)?), Entry { revision, value: record.into() });
+                        self.stamps.$field.advance(self.revision);
                     })*
                     Record::Listing(..) => {}
                 }
@@ -145,7 +154,10 @@ macro_rules! records {
             /// Forgets a record.
             pub fn delete(&mut self, key: &Key) {
                 match key {
-                    $(Key::$kind $(($($part),+))? => Keep::remove(&mut self.$field, &($($($part.clone(),)+)?)),)*
+                    $(Key::$kind $(($($part),+))? => {
+                        Keep::remove(&mut self.$field, &($($($part.clone(),)+)?));
+                        self.stamps.$field.advance(self.revision);
+                    })*
                     Key::Listing(_) => {}
                 }
             }

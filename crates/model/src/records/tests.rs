@@ -48,3 +48,14 @@ fn keys_stay() {
     let id = InstanceId { group: Name::new("web").expect("a name"), slot: 0 };
     assert_eq!(Key::parse("/regrow/desired/instance/web-0"), Some(Key::Assignment(id)));
 }
+
+#[test]
+fn a_stamp_changes_only_with_its_table() {
+    let (mut view, node) = (super::View::default(), crate::Name::new("n1").expect("a name"));
+    let empty = view.stamps.clone();
+    view.put(super::Record::Proxy(node.clone(), Default::default()), crate::Revision(1));
+    let written = view.stamps.proxies;
+    view.delete(&super::Key::Proxy(node));
+    assert!(empty.proxies != written && written != view.stamps.proxies && view.stamps.proxies != empty.proxies);
+    assert_eq!(view.stamps.routes, empty.routes);
+}

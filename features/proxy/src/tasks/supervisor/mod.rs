@@ -13,7 +13,7 @@ use crate::decide::config::{Config, DATA_PREFIX};
 use crate::decide::rotation::{Rotation, servers};
 use certificates::Certificates;
 use regrow_agent::Ticker;
-use regrow_control::features::route;
+use regrow_control::features::route::{self, Inputs};
 use regrow_model::proxy::ProxyState;
 use regrow_model::{Digest, Key, Name, View};
 use regrow_node::clock::now;
@@ -45,12 +45,13 @@ pub(crate) struct Supervisor {
 pub(crate) async fn run(supervisor: Arc<Mutex<Supervisor>>, mut ticker: Ticker) {
     let mut supervisor = supervisor.lock().await;
     let agent = supervisor.proxy.agent.clone();
+    let mut known = None;
     while let Ok((version, is_halting)) =
-        agent.inspect(|it| (wanted(it.view(), it.node()), it.view().halt.is_some())).await
+        agent.inspect(move |it| (wanted(it.view(), it.node(), known), it.view().halt.is_some())).await
     {
-        supervisor.is_halting = is_halting;
+        (known, supervisor.is_halting) = (version, is_halting);
         match version {
-            Some(version) if supervisor.is_current(version).await => {}
+            Some((_, version)) if supervisor.is_current(version).await => {}
             Some(_) => supervisor.round(&ticker).await,
             None => supervisor.stop().await,
         }
@@ -58,10 +59,12 @@ pub(crate) async fn run(supervisor: Arc<Mutex<Supervisor>>, mut ticker: Ticker) 
     }
 }
 
-/// The version to serve; `None`: this node needs no proxy.
-fn wanted(view: &View, node: &Name) -> Option<Digest> {
+/// The version to serve, with the inputs that it is for; `None`: this node needs no proxy.
+fn wanted(view: &View, node: &Name, known: Option<(Inputs, Digest)>) -> Option<(Inputs, Digest)> {
     let may_have_routes = view.routes.is_empty() && view.unknown.keys().any(|key| matches!(key, Key::DesiredRoute(_)));
-    (route::runs_proxy(view, node) || may_have_routes).then(|| route::version(view))
+    let inputs = route::inputs(view);
+    let version = || known.filter(|(old, _)| *old == inputs).unwrap_or_else(|| (inputs, route::version(view)));
+    (route::runs_proxy(view, node) || may_have_routes).then(version)
 }
 
 impl Supervisor {
