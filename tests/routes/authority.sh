@@ -96,7 +96,7 @@ cat >cdn.cfg <<'END'
 frontend http
   mode http
   bind :80
-  http-request redirect scheme https
+  http-request redirect location https://%[hdr(host),field(1,:)]%[path]
 listen https
   bind :443
   server origin 10.77.0.1:443
