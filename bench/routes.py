@@ -60,9 +60,7 @@ def peers(folder: Path, servers: list[str]) -> dict[str, tuple[int, list[str]]]:
     subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost "
                    "-addext subjectAltName=DNS:localhost -out tls.pem -keyout tls.pem.key".split(),
                    cwd=folder, check=True, capture_output=True)
-    (folder / "haproxy.cfg").write_text(f"""global
-  ssl-default-bind-curves X25519:P-256:P-384
-{DEFAULTS}  option redispatch 1
+    (folder / "haproxy.cfg").write_text(f"""{DEFAULTS}  option redispatch 1
   retry-on conn-failure empty-response
 frontend https
   bind 127.0.0.1:{haproxy} ssl crt tls.pem alpn h2,http/1.1

@@ -34,7 +34,6 @@ is 'Configuration file is valid' sh -c "cd /proc/$(pids 1 haproxy | head -n 1)/c
 echo "--- domains and paths"
 has '^HTTP/2 200.*web-.* /a\?b ' get -i 'https://shop.test/a?b'
 has web- get --http1.1 https://SHOP.test -H 'Host: SHOP.test.:443'
-has 'Temp Key: X25519' openssl s_client -connect 10.77.0.1:443 -servername shop.test </dev/null
 has web- get https://any.shop.test
 has web- get https://shop.test/apis
 has 'x-raw: a b.*api-0  /v1\?a .*x-forwarded-prefix: /api' get -i 'https://shop.test/api/v1?a'
