@@ -97,7 +97,7 @@ def answers(port: int) -> bool:
 
 
 def requests_a_second(port: int, *flags: str) -> float:
-    output = subprocess.check_output(["wrk", "-t1", "-c32", "-d2s", *flags, f"https://localhost:{port}/"], text=True)
+    output = subprocess.check_output(["wrk", "-t1", "-c32", "-d5s", *flags, f"https://localhost:{port}/"], text=True)
     if re.search("Socket errors|Non-2xx", output):
         raise SystemExit(f"requests failed:\n{output}")
     return float(output.split("Requests/sec:")[1].split()[0])
@@ -117,7 +117,7 @@ def throughput(folder: Path, rounds: int) -> Table:
         runs = [{name: requests_a_second(port) for name, port in list(ports.items())[::(-1) ** n]} for n in range(rounds)]
         (folder / "post.lua").write_text('wrk.method = "POST"\nwrk.body = "hello"\n')
         script = f"-s{folder}/post.lua"
-        posts = [{name: requests_a_second(port, script) for name, port in ports.items()} for _ in range(rounds // 4 + 1)]
+        posts = [{name: requests_a_second(port, script) for name, port in ports.items()} for _ in range(rounds // 6 + 1)]
     table = Table("HTTPS", "requests a second", "Regrow's ratio", "wanted", "met")
     table.row("Regrow", spread([run["Regrow"] for run in runs], "{:,.0f}"), "", "", "")
     for name, wanted in {"HAProxy by hand": 0.95, "Caddy": 2, "Traefik": 2}.items():
@@ -157,7 +157,7 @@ def kills(folder: Path, routes: int, count: int) -> tuple[list[float], float]:
 
 def section(quick: bool) -> str:
     with tempfile.TemporaryDirectory() as name:
-        speed = throughput(Path(name), 2 if quick else 20)
+        speed = throughput(Path(name), 1 if quick else 12)
         table = Table("SIGKILL of an instance", "ms until out of rotation", "wanted", "met", "agent's CPU ms until back")
         for routes in (10, 100 if quick else 1000):
             times, cpu_ms = kills(Path(name), routes, 5 if quick else 50)
