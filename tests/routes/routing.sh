@@ -29,7 +29,7 @@ regrow proxy ca >roots.pem
 is haproxy sh -c "ps -o user= -p $(pids 1 haproxy | paste -sd,) | sort -u"
 exits 1 grep -rq 'PRIVATE KEY' n1 n1.log
 # Warnings for each route would push the reason for a refusal out of HAProxy's output.
-is 'Configuration file is valid' sh -c "cd /proc/$(pids 1 haproxy | head -n 1)/cwd && haproxy -W -c -f haproxy.cfg 2>&1"
+is 'Configuration file is valid' sh -c "cd /proc/$(pids 1 haproxy | tail -n 1)/cwd && haproxy -W -c -f haproxy.cfg 2>&1"
 
 echo "--- domains and paths"
 has '^HTTP/2 200.*web-.* /a\?b ' get -i 'https://shop.test/a?b'
