@@ -245,6 +245,7 @@ impl Fleet<'_> {
 
     /// Writes, and has every agent told.
     pub(super) fn write(&mut self, transaction: Transaction) -> Revision {
+        self.note_failed_proxies();
         let Ok(revision) = self.store.commit(transaction) else { return self.store.revision() };
         let (changes, _) = self.store.deliver();
         for host in 0..self.hosts.len() {

@@ -33,10 +33,7 @@ impl Fleet<'_> {
             return;
         }
         if !one.up {
-            one.proxy = Proxy::default();
-        }
-        if !truth.nodes.contains_key(&one.name) || truth.is_unreachable(&one.name) {
-            one.proxy.failed_at = now;
+            one.proxy = Proxy { failed_at: one.proxy.failed_at, ..Proxy::default() };
         }
         if one.paused {
             return;
@@ -66,8 +63,19 @@ impl Fleet<'_> {
         }
     }
 
+    /// Call it before each commit: a wrong verdict can be withdrawn within milliseconds.
+    pub(super) fn note_failed_proxies(&mut self) {
+        let truth = self.store.truth();
+        for host in &mut self.hosts {
+            if !truth.nodes.contains_key(&host.name) || truth.is_unreachable(&host.name) {
+                host.proxy.failed_at = self.timeline.now();
+            }
+        }
+    }
+
     /// Judges the order to stop an instance. See [`Rule::Drained`].
     pub(super) fn judge_drain(&mut self, id: &InstanceId, incarnation: u64) {
+        self.note_failed_proxies();
         let (now, truth, server) = (self.timeline.now(), self.store.truth(), (id.clone(), incarnation));
         let endpoint = truth.endpoints.values().find_map(|all| all.get(id)).filter(|it| it.incarnation == incarnation);
         let has_time = endpoint
@@ -76,11 +84,7 @@ impl Fleet<'_> {
             return;
         }
         self.tally.drains += 1;
-        let mut awaited = self.hosts.iter().filter(|host| {
-            truth.nodes.contains_key(&host.name)
-                && !truth.is_unreachable(&host.name)
-                && now.since(host.proxy.failed_at) > RETURN
-        });
+        let mut awaited = self.hosts.iter().filter(|host| now.since(host.proxy.failed_at) > RETURN);
         if let Some(host) = awaited.find(|host| host.proxy.requests.contains_key(&server)) {
             self.breaks(Rule::Drained, format!("{id} is stopped, and the proxy on {} has a request on it", host.name));
         }
