@@ -22,7 +22,7 @@ pub(super) struct Proxy {
     rotation: Vec<Server>,
     /// When the request on each server ends.
     requests: BTreeMap<Server, Time>,
-    /// When its node last counted as failed. Nobody waits for the proxy of such a node.
+    /// When its node was last without a lease. Nobody waits for the proxy of such a node.
     failed_at: Time,
 }
 
@@ -63,11 +63,11 @@ impl Fleet<'_> {
         }
     }
 
-    /// Call it before each commit: a wrong verdict can be withdrawn within milliseconds.
+    /// Call it before each commit: a node can have a new lease within milliseconds.
     pub(super) fn note_failed_proxies(&mut self) {
         let truth = self.store.truth();
         for host in &mut self.hosts {
-            if !truth.nodes.contains_key(&host.name) || truth.is_unreachable(&host.name) {
+            if !truth.nodes.contains_key(&host.name) {
                 host.proxy.failed_at = self.timeline.now();
             }
         }

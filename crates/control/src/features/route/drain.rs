@@ -1,6 +1,6 @@
 //! A draining instance is stopped when no proxy has a request on it.
 
-use super::proxy_nodes;
+use super::runs_proxy;
 use regrow_model::observed::Endpoint;
 use regrow_model::spec::Route;
 use regrow_model::{Entry, Name, Time, View};
@@ -16,7 +16,8 @@ pub(crate) fn hold(view: &View, service: &Name, endpoint: &Entry<Endpoint>, now:
     let routes = view.routes.values().map(|it| &it.spec).filter(|route| route.service.as_ref() == Some(service));
     let timeout = routes.clone().map(|route| route.timeout.0).max();
     let (mut limit, mut why) = (timeout.unwrap_or(Route::default().timeout.0), None);
-    for node in proxy_nodes(view) {
+    // Gossip can be wrong about a node, so its proxy counts until its lease ends.
+    for node in view.nodes.keys().filter(|node| runs_proxy(view, node)) {
         let report = view.proxies.get(node).and_then(|proxy| proxy.drains.get(&endpoint.instance));
         let report = report.filter(|it| it.endpoint == endpoint.revision);
         if report.is_some_and(|it| it.is_busy) {

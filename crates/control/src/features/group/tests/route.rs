@@ -15,8 +15,14 @@ enum Report {
     Awaited,
 }
 
+#[derive(PartialEq)]
+enum Fault {
+    StaleReports,
+    WrongVerdict,
+}
+
 /// The seconds until `web-0` is stopped, with a route to `service` and these reports of two nodes.
-fn drain_seconds(service: &str, reports: [Option<Report>; 2], is_stale: bool) -> usize {
+fn drain_seconds(service: &str, reports: [Option<Report>; 2], fault: Option<Fault>) -> usize {
     let (mut world, instance) = (World::web(json!({"size": 1})), id("web-0"));
     world.nodes(2);
     let spec = serde_json::from_value(json!({"domain": ["a.test"], "service": service, "timeout": "30s"}));
@@ -27,13 +33,16 @@ fn drain_seconds(service: &str, reports: [Option<Report>; 2], is_stale: bool) ->
     let before = revision(&world);
     world.group("web", json!({"size": 0, "drain": "1s"}));
     world.settle();
-    let endpoint = if is_stale { before } else { revision(&world) };
+    let endpoint = if fault == Some(Fault::StaleReports) { before } else { revision(&world) };
     for (node, report) in ["n1", "n2"].into_iter().zip(reports) {
         let drains = report
             .map(|it| (instance.clone(), DrainReport { endpoint, is_busy: it == Busy, is_awaited: it == Awaited }))
             .into_iter()
             .collect();
         world.put(Record::Proxy(name(node), ProxyState { drains, ..ProxyState::default() }));
+    }
+    if fault == Some(Fault::WrongVerdict) {
+        world.cut_off("n2");
     }
     let stopped = (1..100).find(|_| {
         world.pass(Duration::from_secs(1));
@@ -53,11 +62,16 @@ fn an_instance_drains_until_the_proxies_release_it() {
         ("other", [None, None], 1),
         ("other", [None, Some(Busy)], 60),
     ] {
-        assert_eq!(drain_seconds(service, reports, false), seconds, "{service} {reports:?}");
+        assert_eq!(drain_seconds(service, reports, None), seconds, "{service} {reports:?}");
     }
 }
 
 #[test]
 fn a_report_on_an_earlier_drain_does_not_count() {
-    assert_eq!(drain_seconds("web", [Some(Idle); 2], true), 30);
+    assert_eq!(drain_seconds("web", [Some(Idle); 2], Some(Fault::StaleReports)), 30);
+}
+
+#[test]
+fn a_proxy_counts_while_its_node_has_a_lease() {
+    assert_eq!(drain_seconds("web", [Some(Idle), Some(Busy)], Some(Fault::WrongVerdict)), 30);
 }
