@@ -14,6 +14,8 @@ use tokio::sync::mpsc;
 
 /// HAProxy takes half as many connections as it may open files, and reserves memory for each in every worker.
 const OPEN_FILES_MAX: u64 = 200_000;
+/// Each request touches several buffers of 16 KiB. On huge pages, they miss the processor's address cache less often.
+const HUGE_PAGES: &str = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=4194304";
 /// Longest start or reload.
 const LOAD_MAX: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
@@ -103,7 +105,7 @@ impl Master {
         let process = Process {
             command: ["haproxy", "-W", "-db", "-S", &socket, "-f", MAIN_FILE].map(str::to_owned).into(),
             directory: folder.path.display().to_string(),
-            environment: Default::default(),
+            environment: [("GLIBC_TUNABLES".to_owned(), HUGE_PAGES.to_owned())].into(),
             secrets: Default::default(),
             user: folder.owner.map(|(user, _)| user.to_string()),
             binds_low_ports: true,
