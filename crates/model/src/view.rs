@@ -7,7 +7,7 @@ use crate::{InstanceId, Name, Peers, Revision, Standing, Time, desired, observed
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub use crate::records::{Stamps, View};
+pub use crate::records::{TableVersions, View};
 
 /// A record and the revision that wrote it.
 #[derive(Clone, Debug, PartialEq)]
@@ -27,15 +27,15 @@ impl<T> std::ops::Deref for Entry<T> {
 
 /// Changes whenever a record of one table is written or removed. It means nothing to another agent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stamp {
+pub struct TableVersion {
     changes: u64,
     /// A view that is read again from the store counts its changes from zero.
     revision: Revision,
 }
 
-impl Stamp {
+impl TableVersion {
     pub(crate) fn advance(&mut self, revision: Revision) {
-        *self = Stamp { changes: self.changes + 1, revision };
+        *self = TableVersion { changes: self.changes + 1, revision };
     }
 }
 

@@ -22,7 +22,7 @@ use crate::pool::PoolState;
 use crate::proxy::{Certificate, ProxyKeys, ProxyState};
 use crate::registry::{Id, PreparedQuery, RegisteredNode, Registration, Registrations};
 use crate::secret::{Keyring, NodeKeys, StoredSecret};
-use crate::view::{Entry, Local, Stamp, UserKey};
+use crate::view::{Entry, Local, TableVersion, UserKey};
 use crate::{Digest, Domain, Event, EventId, InstanceId, Name, Revision, desired, observed};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -62,13 +62,13 @@ macro_rules! records {
             /// What this node alone knows.
             pub local: Local,
             /// For readers that would otherwise compare a whole table at each change of the view.
-            pub stamps: Box<Stamps>,
+            pub versions: Box<TableVersions>,
         }
 
-        /// The [`Stamp`] of each table of a [`View`].
+        /// The [`TableVersion`] of each table of a [`View`].
         #[derive(Clone, Debug, Default)]
-        pub struct Stamps {
-            $($(#[$doc])* pub $field: Stamp,)*
+        pub struct TableVersions {
+            $($(#[$doc])* pub $field: TableVersion,)*
         }
 
         impl Key {
@@ -145,7 +145,7 @@ macro_rules! records {
                 match record {
                     $(Record::$kind($($($part,)+)? record) => {
                         Keep::put(&mut self.$field, ($($($part,)+)?), Entry { revision, value: record.into() });
-                        self.stamps.$field.advance(self.revision);
+                        self.versions.$field.advance(self.revision);
                     })*
                     Record::Listing(..) => {}
                 }
@@ -156,7 +156,7 @@ macro_rules! records {
                 match key {
                     $(Key::$kind $(($($part),+))? => {
                         Keep::remove(&mut self.$field, &($($($part.clone(),)+)?));
-                        self.stamps.$field.advance(self.revision);
+                        self.versions.$field.advance(self.revision);
                     })*
                     Key::Listing(_) => {}
                 }

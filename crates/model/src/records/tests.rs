@@ -50,12 +50,12 @@ fn keys_stay() {
 }
 
 #[test]
-fn a_stamp_changes_only_with_its_table() {
+fn a_version_changes_only_with_its_table() {
     let (mut view, node) = (super::View::default(), crate::Name::new("n1").expect("a name"));
-    let empty = view.stamps.clone();
+    let empty = view.versions.clone();
     view.put(super::Record::Proxy(node.clone(), Default::default()), crate::Revision(1));
-    let written = view.stamps.proxies;
+    let written = view.versions.proxies;
     view.delete(&super::Key::Proxy(node));
-    assert!(empty.proxies != written && written != view.stamps.proxies && view.stamps.proxies != empty.proxies);
-    assert_eq!(view.stamps.routes, empty.routes);
+    assert!(empty.proxies != written && written != view.versions.proxies && view.versions.proxies != empty.proxies);
+    assert_eq!(view.versions.routes, empty.routes);
 }

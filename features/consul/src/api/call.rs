@@ -106,7 +106,7 @@ impl Call {
         if self.is_for_some_services() {
             Arc::make_mut(&mut catalog)
                 .services
-                .retain(|name, _| **name == *SERVERS || self.context.caller().reads(Kind::Service, name));
+                .retain(|name| name == SERVERS || self.context.caller().reads(Kind::Service, name));
         }
         catalog
     }

@@ -56,7 +56,7 @@ fn servers(call: &Call) -> Vec<Value> {
 pub(super) async fn usage(call: Call) -> Result {
     let (index, catalog) = call.block(|catalog| catalog.index).await?;
     let usage = json!({
-        "Nodes": catalog.nodes.len(), "Services": catalog.services.len(), "ServiceInstances": catalog.endpoints().count(),
+        "Nodes": catalog.nodes.len(), "Services": catalog.services.values().count(), "ServiceInstances": catalog.endpoints().count(),
     });
     let is_led = !leader_address(&call).is_empty();
     Ok(call.indexed(index, call.json(json!({"Usage": {call.datacenter(): usage}, "KnownLeader": is_led}))))

@@ -4,7 +4,7 @@ use crate::RegistryApi;
 use regrow_agent::Ticker;
 use regrow_agent::task::TaskSet;
 
-use regrow_control::features::registry::{Catalog, CheckRef, Operation, Request, Streak, targets};
+use regrow_control::features::registry::{Catalog, CheckRef, Operation, Request, Streak, target_inputs, targets};
 use regrow_model::Digest;
 use regrow_model::registry::{Definition, Health, Id, Probe};
 use regrow_node::Prober;
@@ -24,15 +24,29 @@ pub(crate) async fn run(registry: Arc<RegistryApi>, mut ticker: Ticker) {
     let prober = Prober::new(registry.agent.world.clone());
     let (prober, mut catalogs, mut tasks) = (Arc::new(prober), registry.catalogs(), TaskSet::new());
     let mut running: BTreeMap<CheckRef, (Definition, AbortHandle)> = BTreeMap::new();
-    while let Ok(wanted) = registry.agent.inspect(|it| targets(&it.local_view(), it.node())).await {
-        let outdated = running.extract_if(.., |check, (definition, _)| wanted.get(check) != Some(definition));
-        outdated.for_each(|(_, (_, task))| task.abort());
-        for (check, definition) in wanted {
-            running.entry(check.clone()).or_insert_with(|| {
-                let task =
-                    Task { registry: registry.clone(), check, definition: definition.clone(), critical_since: None };
-                (definition, tasks.spawn(task.run(prober.clone())))
-            });
+    let mut known = None;
+    loop {
+        let looked = registry.agent.inspect(move |it| {
+            // The versions do not cover what a node changes while it is cut off.
+            let inputs = it.overlay().is_empty().then(|| target_inputs(it.view()));
+            (inputs.is_none() || inputs != known).then(|| (inputs, targets(&it.local_view(), it.node())))
+        });
+        let Ok(changed) = looked.await else { return };
+        if let Some((inputs, wanted)) = changed {
+            known = inputs;
+            let outdated = running.extract_if(.., |check, (definition, _)| wanted.get(check) != Some(definition));
+            outdated.for_each(|(_, (_, task))| task.abort());
+            for (check, definition) in wanted {
+                running.entry(check.clone()).or_insert_with(|| {
+                    let task = Task {
+                        registry: registry.clone(),
+                        check,
+                        definition: definition.clone(),
+                        critical_since: None,
+                    };
+                    (definition, tasks.spawn(task.run(prober.clone())))
+                });
+            }
         }
         ticker.tick_within(LIST_PAUSE).await;
         tokio::select! {

@@ -38,12 +38,12 @@ pub(crate) struct Server {
 pub(crate) struct Rotation {
     pub(crate) worker: u32,
     backends: BTreeMap<Name, Backend>,
+    routes_by_service: BTreeMap<Name, Vec<Name>>,
     /// The catalog that the servers are from; `None`: every backend must be compared.
     catalog: Option<Arc<Catalog>>,
 }
 
 struct Backend {
-    service: Name,
     protocol: RouteProtocol,
     servers: BTreeMap<String, State>,
 }
@@ -69,26 +69,36 @@ impl Server {
 impl Rotation {
     /// The servers that a worker with this configuration has reported.
     pub(crate) fn new(worker: u32, config: &Config, stats: &[Stat], now: Time) -> Rotation {
-        let backends = config.routes.iter().filter_map(|(name, route)| {
-            let (service, protocol) = (route.spec.service.clone()?, route.spec.protocol);
-            Some((name.clone(), Backend { service, protocol, servers: BTreeMap::new() }))
-        });
-        let mut backends: BTreeMap<_, _> = backends.collect();
+        let (mut backends, mut routes_by_service) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
+        for (name, route) in &config.routes {
+            let Some(service) = &route.spec.service else { continue };
+            backends.insert(name.clone(), Backend { protocol: route.spec.protocol, servers: BTreeMap::new() });
+            routes_by_service.entry(service.clone()).or_default().push(name.clone());
+        }
         for stat in stats {
             if let (Some(backend), Subject::Server(name)) = (backends.get_mut(&stat.route), &stat.of) {
                 let state = stat.weight.map_or(State::Parked { since: now }, |weight| State::InRotation { weight });
                 backend.servers.insert(name.clone(), state);
             }
         }
-        Rotation { worker, backends, catalog: None }
+        Rotation { worker, backends, routes_by_service, catalog: None }
     }
 
     /// The commands for the services that have changed. They count as done: after a failure, start with [`Rotation::new`].
     pub(crate) fn follow(&mut self, catalog: Arc<Catalog>, resolve: Resolve<'_>, now: Time) -> Vec<String> {
-        let (changed, mut commands) = (self.catalog.as_ref().map(|old| changed_services(old, &catalog)), Vec::new());
-        for (route, backend) in &mut self.backends {
-            if changed.as_ref().is_none_or(|changed| changed.binary_search(&backend.service.as_str()).is_ok()) {
-                backend.follow(route, &servers(&catalog, &backend.service, resolve), now, &mut commands);
+        let changed: Vec<_> = match &self.catalog {
+            Some(old) => {
+                let services = catalog.services.changed_since(&old.services).into_iter();
+                services.filter_map(|service| self.routes_by_service.get_key_value(&Name::new(service).ok()?)).collect()
+            }
+            None => self.routes_by_service.iter().collect(),
+        };
+        let mut commands = Vec::new();
+        for (service, routes) in changed {
+            let wanted = servers(&catalog, service, resolve);
+            for route in routes {
+                let backend = self.backends.get_mut(route).expect("each route with a service has a backend");
+                backend.follow(route, &wanted, now, &mut commands);
             }
         }
         self.catalog = Some(catalog);
@@ -197,17 +207,4 @@ fn protocol_option(protocol: RouteProtocol) -> &'static str {
         RouteProtocol::Http => "",
         RouteProtocol::Http2 | RouteProtocol::Grpc => " proto h2",
     }
-}
-
-/// In order. Catalogs share the services that have not changed.
-fn changed_services<'a>(old: &'a Catalog, new: &'a Catalog) -> Vec<&'a str> {
-    let (mut old, mut changed) = (old.services.iter().peekable(), Vec::new());
-    for (name, service) in &new.services {
-        changed.extend(std::iter::from_fn(|| old.next_if(|(other, _)| *other < name)).map(|(removed, _)| &**removed));
-        if !old.next_if(|(other, _)| *other == name).is_some_and(|(_, other)| Arc::ptr_eq(other, service)) {
-            changed.push(name);
-        }
-    }
-    changed.extend(old.map(|(removed, _)| &**removed));
-    changed
 }

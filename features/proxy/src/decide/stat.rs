@@ -32,8 +32,11 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
     let header: Vec<&str> = lines.next()?.strip_prefix("# ")?.split(',').collect();
     let columns = ["status", "weight", "scur", "stot", "hrsp_5xx", "econ", "eresp", "rtime"];
     let columns = columns.map(|name| header.iter().position(|it| *it == name));
-    let row = |line: &str| {
-        let fields: Vec<&str> = line.strip_prefix(BACKEND_PREFIX)?.split(',').collect();
+    // A row has some 200 fields, and most of them come after these.
+    let (last, mut fields) = (columns.into_iter().flatten().fold(1, Ord::max), Vec::new());
+    let row = |line| {
+        fields.clear();
+        fields.extend(str::strip_prefix(line, BACKEND_PREFIX)?.split([',']).take(last + 1));
         let [status, numbers @ ..] = columns.map(|column| fields.get(column?).copied());
         let [weight, active, requests, answered_5xx, unreached, unanswered, response_ms] =
             numbers.map(|text| text.and_then(|text| text.parse::<u64>().ok()).unwrap_or(0));

@@ -1,6 +1,6 @@
 //! A snapshot of all services for the listeners, which share it without a lock.
 
-use super::{Endpoint, Node, Origin};
+use super::{Endpoint, Node, Origin, Services};
 use regrow_model::registry::{Id, PreparedQuery, Registration};
 use regrow_model::{Entry, Key, Name, Revision, View};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +16,8 @@ pub struct Catalog {
     pub index: Revision,
     /// The nodes, by name.
     pub nodes: Arc<BTreeMap<Id, Arc<Node>>>,
-    /// The services that have endpoints, by their names in lower case.
-    pub services: BTreeMap<Arc<str>, Arc<Service>>,
+    /// The services that have endpoints.
+    pub services: Services,
     /// The prepared queries, by id.
     pub queries: Arc<BTreeMap<Id, Entry<PreparedQuery>>>,
     /// The revision at which a service disappeared last.
@@ -103,7 +103,7 @@ impl Catalog {
                 if service.is_none() {
                     next.removed = view.revision;
                 }
-                set(&mut next.services, name.into(), service.map(Arc::new));
+                next.services.set(&name, service);
             }
         }
         next

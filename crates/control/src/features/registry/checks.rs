@@ -2,6 +2,7 @@
 
 use super::node::has_agent;
 use regrow_model::registry::{Definition, Health, Id};
+use regrow_model::view::TableVersion;
 use regrow_model::{Digest, Name, View};
 use std::collections::BTreeMap;
 
@@ -14,6 +15,11 @@ pub struct CheckRef {
     pub endpoint: Option<Id>,
     /// Its id.
     pub id: Id,
+}
+
+/// While these stay the same, so do the [`targets`].
+pub fn target_inputs(View { versions, .. }: &View) -> [TableVersion; 4] {
+    [versions.nodes, versions.members, versions.registered_nodes, versions.registrations]
 }
 
 /// The checks that `own` runs: those on itself, and those on its share of the external nodes.

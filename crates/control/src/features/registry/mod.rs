@@ -19,14 +19,16 @@ mod node;
 mod query;
 mod reach;
 mod request;
+mod services;
 #[cfg(test)]
 mod tests;
 
 pub use catalog::{Catalog, SERVERS, Service, Stale};
-pub use checks::{CheckRef, Streak, targets};
+pub use checks::{CheckRef, Streak, target_inputs, targets};
 pub use endpoint::{Endpoint, Origin, in_rotation, registered};
 pub use error::RegistryError;
 pub use node::{AGENT_CHECK, Node};
 pub use query::template_pattern;
 pub use reach::Reach;
 pub use request::{Definitions, Operation, Request};
+pub use services::Services;

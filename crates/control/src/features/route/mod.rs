@@ -13,7 +13,7 @@ pub use status::{CertificateStatus, ProxyStatus, RouteState, RouteStatus, proble
 
 use regrow_model::proxy::Issuer;
 use regrow_model::spec::{Placement, Proxy, Spec};
-use regrow_model::view::Stamp;
+use regrow_model::view::TableVersion;
 use regrow_model::{Digest, Domain, Kind, Name, Ref, View};
 use std::collections::BTreeMap;
 
@@ -46,12 +46,12 @@ pub fn version(view: &View) -> Digest {
     Digest::of([numbers.flat_map(u64::to_le_bytes).collect::<Vec<u8>>().as_slice()])
 }
 
-/// The stamps of the tables that [`version`] reads.
-pub type Inputs = [Stamp; 5];
+/// The versions of the tables that [`version`] reads.
+pub type Inputs = [TableVersion; 5];
 
 /// While these stay the same, so does [`version`]. Their cost does not grow with the routes.
-pub fn inputs(View { stamps, .. }: &View) -> Inputs {
-    [stamps.routes, stamps.secrets, stamps.certificates, stamps.proxy_keys, stamps.cluster]
+pub fn inputs(View { versions, .. }: &View) -> Inputs {
+    [versions.routes, versions.secrets, versions.certificates, versions.proxy_keys, versions.cluster]
 }
 
 /// The domains that need a certificate, and where it should come from. One's own comes first.
