@@ -1,6 +1,7 @@
 """What the kernel says of a process: processor time and memory."""
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
 TICK_S = 1 / os.sysconf("SC_CLK_TCK")
@@ -10,6 +11,15 @@ def cpu_s(pid):
     """Seconds of processor time that a process has taken, all its threads together."""
     words = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
     return (int(words[11]) + int(words[12])) * TICK_S
+
+
+def thread_times_ns(pid: int) -> dict[str, int]:
+    """The processor time of each living thread. `cpu_s` counts in ticks of 10 ms."""
+    times = {}
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            times[thread.name] = int((thread / "schedstat").read_text().split()[0])
+    return times
 
 
 def memory_mb(pid, field="Rss"):

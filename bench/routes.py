@@ -17,10 +17,12 @@ from pathlib import Path
 
 from cluster import Cluster, free_port, until
 from figures import Table, spread, version
-from proc import cpu_s
+from proc import thread_times_ns
 
 TITLE = "Domains and HTTPS"
 TRAEFIK = "/usr/local/lib/regrow-tests/traefik/bin/traefik"
+# The agent reads the counters of all routes once in this time.
+TRAFFIC_PERIOD_S = 10
 DEFAULTS = "defaults\n  mode http\n  timeout connect 2s\n  timeout client 1m\n  timeout server 1m\n"
 APP = f"""global
   nbthread 1
@@ -97,7 +99,7 @@ def answers(port: int) -> bool:
 
 
 def requests_a_second(port: int, *flags: str) -> float:
-    output = subprocess.check_output(["wrk", "-t1", "-c32", "-d5s", *flags, f"https://localhost:{port}/"], text=True)
+    output = subprocess.check_output(["wrk", "-t1", "-c32", "-d10s", *flags, f"https://localhost:{port}/"], text=True)
     if re.search("Socket errors|Non-2xx", output):
         raise SystemExit(f"requests failed:\n{output}")
     return float(output.split("Requests/sec:")[1].split()[0])
@@ -117,7 +119,7 @@ def throughput(folder: Path, rounds: int) -> Table:
         runs = [{name: requests_a_second(port) for name, port in list(ports.items())[::(-1) ** n]} for n in range(rounds)]
         (folder / "post.lua").write_text('wrk.method = "POST"\nwrk.body = "hello"\n')
         script = f"-s{folder}/post.lua"
-        posts = [{name: requests_a_second(port, script) for name, port in ports.items()} for _ in range(rounds // 6 + 1)]
+        posts = [{name: requests_a_second(port, script) for name, port in ports.items()} for _ in range(rounds // 8 or 1)]
     table = Table("HTTPS", "requests a second", "Regrow's ratio", "wanted", "met")
     table.row("Regrow", spread([run["Regrow"] for run in runs], "{:,.0f}"), "", "", "")
     for name, wanted in {"HAProxy by hand": 0.95, "Caddy": 2, "Traefik": 2}.items():
@@ -136,31 +138,39 @@ def is_in_rotation(admin: str, instance: str) -> bool:
         return bool(re.search(rf" {instance}:\S+ \S+ 2 0 ", connection.makefile().read()))
 
 
-def kills(folder: Path, routes: int, count: int) -> tuple[list[float], float]:
-    """The milliseconds until each killed instance is out of rotation, and the agent's processor time for one."""
-    https, times, busy = free_port(), [], 0.0
+def cpu_ms_since(pid: int, before: dict[str, int]) -> float:
+    return sum(ns - before.get(thread, 0) for thread, ns in thread_times_ns(pid).items()) / 1e6
+
+
+def kills(folder: Path, routes: int, count: int) -> tuple[list[float], list[float], float]:
+    """Milliseconds: until each killed instance is out of rotation, of the agent's CPU for each, and of it in an idle second."""
+    https, times, busy = free_port(), [], []
     with regrow(routes, https, folder) as cluster:
         listener = subprocess.check_output(["ss", "-Hltnp", f"sport = {https}"], text=True)
         admin = f"/proc/{listener.split('pid=')[1].split(',')[0]}/cwd/run/admin"
         for number in range(count):
             victim = cluster.instances("web")[number % 3]
             time.sleep(0.3)
-            before, start = cpu_s(cluster.agent.pid), time.monotonic()
+            before, start = thread_times_ns(cluster.agent.pid), time.monotonic()
             os.kill(victim["pid"], signal.SIGKILL)
             until("out of rotation", lambda: not is_in_rotation(admin, victim["id"]), 0.0005)
             times.append((time.monotonic() - start) * 1000)
             until("back in rotation", lambda: is_in_rotation(admin, victim["id"]))
             time.sleep(0.2)
-            busy += cpu_s(cluster.agent.pid) - before
-    return times, busy / count * 1000
+            busy.append(cpu_ms_since(cluster.agent.pid, before))
+        before = thread_times_ns(cluster.agent.pid)
+        time.sleep(TRAFFIC_PERIOD_S)
+        return times, busy, cpu_ms_since(cluster.agent.pid, before) / TRAFFIC_PERIOD_S
 
 
 def section(quick: bool) -> str:
     with tempfile.TemporaryDirectory() as name:
-        speed = throughput(Path(name), 1 if quick else 12)
-        table = Table("SIGKILL of an instance", "ms until out of rotation", "wanted", "met", "agent's CPU ms until back")
+        speed = throughput(Path(name), 1 if quick else 8)
+        table = Table("SIGKILL of an instance", "ms until out of rotation", "wanted", "met", "agent's CPU ms until back",
+                      "idle, CPU ms a second")
         for routes in (10, 100 if quick else 1000):
-            times, cpu_ms = kills(Path(name), routes, 5 if quick else 50)
-            table.row(f"{routes:,} routes", spread(times, "{:.1f}"), "≤ 20", statistics.median(times) <= 20, f"{cpu_ms:.0f}")
+            times, cpu_ms, idle_ms = kills(Path(name), routes, 5 if quick else 50)
+            table.row(f"{routes:,} routes", spread(times, "{:.1f}"), "≤ 20", statistics.median(times) <= 20,
+                      spread(cpu_ms, "{:.1f}"), f"{idle_ms:.1f}")
     haproxy, traefik = version("haproxy", "-v").split()[2], version(TRAEFIK, "version").split()[-1]
     return f"HAProxy {haproxy}, Caddy {version('caddy', 'version')}, Traefik {traefik}.\n\n{speed}\n\n{table}\n"
