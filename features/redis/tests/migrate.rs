@@ -8,7 +8,7 @@ use std::process::{Command as Program, Stdio};
 use std::time::Duration;
 
 use crate::world::client::Client;
-use crate::world::content::contents;
+use crate::world::content::{both, contents, differences};
 use crate::world::data::every_kind;
 use crate::world::migrator::{Migrator, alone, cluster, equal, fail_over, fill, masters, server, url};
 use crate::world::writers::{Dice, Writers};
@@ -481,6 +481,23 @@ async fn from_a_cluster() -> Result<()> {
     let state = state.path().join("s").display().to_string();
     regrow_ok(&["migrate", "--from", &from, "--to", &url(&one), "--once", "--yes", "--state", &state])?;
     equal(&masters(&source).await?, &alone(&one), &[0]).await?;
+    Ok(())
+}
+
+/// For these tests, a key that expires between the readings of the two sides is no difference. One that is lost, or expires early, is.
+#[tokio::test]
+async fn expiry_between_two_readings() -> Result<()> {
+    needs!(REDIS);
+    let (source, target) = (server(&[])?, server(&[])?);
+    let soon = regrow_sys::clock::now_ms() + 1000;
+    let late = soon + 3_600_000;
+    let set = |key: &str, at: u64| Command::new("SET").arg(key).args(["x", "PXAT"]).number(at);
+    send(&mut open(&source).await?, &[set("same", soon), set("early", late), set("lost", late)]).await?;
+    let pause = Command::new("CLIENT PAUSE").args(["1100", "ALL"]);
+    send(&mut open(&target).await?, &[set("same", soon), set("early", soon), pause]).await?;
+    let (a, b) = both(&alone(&source), &alone(&target), &[0]).await?;
+    let found = differences(&a, &b);
+    assert!(found.len() == 2 && found[0].contains("early") && found[1].contains("lost"), "{found:?}");
     Ok(())
 }
 

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::{Connection, Dialer};
 use regrow_redis_client::resp::{Command, Value};
+use regrow_sys::clock::now_ms;
 
 /// Every key of some servers, by database and name: its type, value and expiry as text.
 pub(crate) type Contents = BTreeMap<(u32, Bytes), String>;
@@ -19,6 +20,21 @@ pub(crate) async fn contents(servers: &[Address], databases: &[u32]) -> Result<C
 /// The same without expiries and what streams tell since 7.0, to be compared with what an older server holds.
 pub(crate) async fn values(servers: &[Address], databases: &[u32]) -> Result<Contents> {
     read_all(servers, databases, true).await
+}
+
+/// The contents of two sides as of one moment. They are read one after the other, so keys that have expired by the end are left out.
+pub(crate) async fn both(source: &[Address], target: &[Address], databases: &[u32]) -> Result<(Contents, Contents)> {
+    let (mut a, mut b) = (contents(source, databases).await?, contents(target, databases).await?);
+    let now = now_ms();
+    for side in [&mut a, &mut b] {
+        side.retain(|_, content| expiry(content).is_none_or(|at| at > now));
+    }
+    Ok((a, b))
+}
+
+/// The expiry in a key's text, in milliseconds since 1970.
+fn expiry(content: &str) -> Option<u64> {
+    content.split_once(" expires Int(")?.1.split_once(')')?.0.parse().ok()
 }
 
 async fn read_all(servers: &[Address], databases: &[u32], old: bool) -> Result<Contents> {

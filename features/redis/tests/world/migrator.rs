@@ -12,7 +12,7 @@ use regrow_redis_client::connection::Dialer;
 use regrow_redis_client::resp::Command;
 use tempfile::TempDir;
 
-use super::content::{contents, differences};
+use super::content::{both, differences};
 use super::data::every_kind;
 use super::{PROGRAM, Patience, Ran, Server, open, regrow, send};
 
@@ -184,11 +184,11 @@ pub(crate) fn url(server: &Server) -> String {
     format!("redis://{}", server.address)
 }
 
-/// Both sides hold the same. Keys that expire between the two readings are a reason to read again, not a difference.
+/// Waits until both sides hold the same; how many keys.
 pub(crate) async fn equal(source: &[Address], target: &[Address], databases: &[u32]) -> Result<u64> {
     let patience = Patience::new("both sides the same");
     loop {
-        let (a, b) = (contents(source, databases).await?, contents(target, databases).await?);
+        let (a, b) = both(source, target, databases).await?;
         let found = differences(&a, &b);
         if found.is_empty() {
             return Ok(a.len() as u64);
