@@ -67,6 +67,32 @@ async fn right_after_a_long_value() -> Result<()> {
     Ok(())
 }
 
+/// A key that the journal says is to be copied again is copied, also when the source has written nothing since the checkpoint.
+#[tokio::test]
+async fn copied_again_from_an_idle_source() -> Result<()> {
+    needs!(REDIS);
+    // A ping would move the source's position.
+    let (source, target) = (server(&["--repl-ping-replica-period", "3600"])?, server(&[])?);
+    source.cli(&["SET", "k", "x"])?;
+    let mut migrator = Migrator::new(&url(&source), &url(&target), &[])?;
+    migrator.start()?;
+    migrator.until("in sync").await?;
+    migrator.kill()?;
+
+    let journal = migrator.state().join("feed-0").join("journal.json");
+    let mut read: serde_json::Value = serde_json::from_slice(&std::fs::read(&journal)?)?;
+    read["anew"] = serde_json::json!([[0, hex::encode("k")]]);
+    std::fs::write(&journal, serde_json::to_vec(&read)?)?;
+    target.cli(&["DEL", "k"])?;
+    migrator.start()?;
+    let patience = Patience::new("the key is copied again");
+    while target.cli(&["GET", "k"])? != "x" {
+        patience.or_fail().with_context(|| migrator.said())?;
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    Ok(())
+}
+
 /// A master of a target, and its replica, which is held still so that it gets nothing more.
 struct Stale {
     target: Vec<Server>,

@@ -116,7 +116,8 @@ fn looked(checkpoint: &Checkpoint, found: Value, from: &Address) -> Option<Step>
         Value::Error(message) => Some(refusal(&message, from).unwrap_or_else(|| Step::Retry(lossy(&message)))),
         found => {
             let found = found.bytes().cloned().unwrap_or_default();
-            if found == checkpoint.value {
+            // A checkpoint that the request does not move is there whether the request was executed or not.
+            if found == checkpoint.value && checkpoint.before.as_ref() != Some(&found) {
                 Some(Step::Done(Answer::Done))
             } else {
                 (checkpoint.before.as_ref().is_some_and(|before| *before != found))
@@ -247,6 +248,8 @@ mod tests {
         let bulk = |text: &'static str| Value::Bulk(text.into());
         assert_eq!(look(Some("1"), bulk("2")).as_deref(), Some("Done"));
         assert_eq!(look(Some("1"), bulk("1")), None);
+        assert_eq!(look(Some("2"), bulk("2")), None);
+        assert_eq!(look(Some("2"), bulk("1")).as_deref(), Some("Behind"));
         assert_eq!(look(Some("1"), bulk("0")).as_deref(), Some("Behind"));
         assert_eq!(look(Some("1"), Value::Null).as_deref(), Some("Behind"));
         assert_eq!(look(None, Value::Null), None);

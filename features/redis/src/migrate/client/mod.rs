@@ -55,7 +55,7 @@ pub struct Request {
 pub struct Checkpoint {
     /// Its key, in the partition.
     pub key: Bytes,
-    /// Its value after the request.
+    /// Its value after the request. If that is the same as before, the request may be executed more than once.
     pub value: Bytes,
     /// Its value before the request. If the partition has changed server and the checkpoint there differs, the
     /// server has lost writes: the answer is [`Answer::Behind`]. `None`: the value is not checked.
