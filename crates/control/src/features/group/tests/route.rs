@@ -4,6 +4,7 @@ use crate::world::{World, id, name};
 use Report::{Awaited, Busy, Idle};
 use regrow_model::desired;
 use regrow_model::key::Record;
+use regrow_model::observed::Node;
 use regrow_model::proxy::{DrainReport, ProxyState};
 use serde_json::json;
 use std::time::Duration;
@@ -42,7 +43,9 @@ fn drain_seconds(service: &str, reports: [Option<Report>; 2], fault: Option<Faul
         world.put(Record::Proxy(name(node), ProxyState { drains, ..ProxyState::default() }));
     }
     if fault == Some(Fault::WrongVerdict) {
+        let lease = Node::clone(&world.view.nodes[&name("n2")]);
         world.cut_off("n2");
+        world.put(Record::Node(name("n2"), lease));
     }
     let stopped = (1..100).find(|_| {
         world.pass(Duration::from_secs(1));
