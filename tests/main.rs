@@ -7,6 +7,7 @@
 
 mod access;
 mod ansible;
+mod apps;
 mod backups;
 mod bad_input;
 mod chat;

@@ -436,10 +436,19 @@ impl World {
 
     /// The end of a process that nobody asked for.
     pub fn kill(&mut self, instance: &InstanceId) {
+        self.end(instance, &self.exit(9));
+    }
+
+    /// A process exits by itself.
+    pub fn finish(&mut self, instance: &InstanceId, code: i32) {
+        self.end(instance, &Exit { code: Some(code), signal: None, ..self.exit(0) });
+    }
+
+    fn end(&mut self, instance: &InstanceId, exit: &Exit) {
         let Some((life, _)) = self.processes.remove(instance) else { return };
-        let (exit, cause) = (self.exit(9), self.cause());
+        let cause = self.cause();
         let node = self.view.instances[instance].node.clone();
-        let recorded = instance::exited(&self.view, &node, instance, life, &exit, self.now, &cause);
+        let recorded = instance::exited(&self.view, &node, instance, life, exit, self.now, &cause);
         self.commit(recorded);
     }
 

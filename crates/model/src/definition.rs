@@ -60,18 +60,18 @@ pub struct SpecFolder {
 
 impl Definition {
     /// The stored secrets that it names.
-    pub fn secrets(&self) -> Vec<&Name> {
+    pub fn secrets(&self) -> Vec<Name> {
         match self {
             Definition::Group { spec, .. } => {
-                let login = spec.registry.iter().filter_map(|registry| registry.password.secret.as_ref());
-                spec.secret_variables().map(|(_, variable)| &variable.secret).chain(login).collect()
+                let login = spec.registry.iter().filter_map(|registry| registry.password.secret.clone());
+                spec.secrets().into_iter().chain(login).collect()
             }
-            Definition::Machines { spec, .. } => spec.secret().and_then(|it| it.secret.as_ref()).into_iter().collect(),
-            Definition::Template { spec, .. } => spec.secrets.values().map(|it| &it.secret).collect(),
+            Definition::Machines { spec, .. } => spec.secret().and_then(|it| it.secret.clone()).into_iter().collect(),
+            Definition::Template { spec, .. } => spec.secrets.values().map(|it| it.secret.clone()).collect(),
             Definition::Job { spec, .. } => {
-                spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.secret.as_ref()).collect()
+                spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.secret.clone()).collect()
             }
-            Definition::Route(spec) => spec.secrets().collect(),
+            Definition::Route(spec) => spec.secrets().cloned().collect(),
             Definition::Service(_) | Definition::Schedule(_) => Vec::new(),
         }
     }

@@ -1,7 +1,7 @@
 //! The half of the store that users, git and the cluster planners write.
 
 use crate::secret::Pins;
-use crate::{CauseId, Digest, Name, Time, Workload, spec};
+use crate::{CauseId, Digest, Name, Time, Workload, deploy, spec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -220,6 +220,9 @@ pub struct Schedule {
 pub struct Deploy {
     /// What the spec says.
     pub spec: spec::Deploy,
+    /// Where its releases come from.
+    #[serde(default, skip_serializing_if = "deploy::Source::is_git")]
+    pub source: deploy::Source,
     /// The folder that its own relative paths start from, absolute.
     pub root: String,
     /// Its folder on each node, absolute.
@@ -229,6 +232,15 @@ pub struct Deploy {
 }
 
 impl Deploy {
+    /// A deploy from a folder. It may use all secrets, because the rights of each uploader are checked.
+    pub fn of_folder(folder: &str, cause: CauseId) -> Deploy {
+        let settings = serde_json::json!({
+            "git": "", "branch": "", "path": "regrow.yaml", "healthy_for": "500ms", "drift": "report", "secrets": ["*"]
+        });
+        let spec = serde_json::from_value(settings).expect("all other keys have defaults");
+        Deploy { spec, source: deploy::Source::Folder, root: folder.to_owned(), folder: folder.to_owned(), cause }
+    }
+
     /// The folder with a folder for each tree.
     pub fn trees_folder(&self) -> String {
         format!("{}/releases", self.folder)

@@ -2,6 +2,10 @@
 
 use serde::Serialize;
 use std::fmt;
+use std::io::{self, Read};
+
+/// Bytes that are copied at a time.
+const COPY_BYTES: u64 = 256 << 10;
 
 /// The first 16 bytes of a BLAKE3 hash, as 32 hex digits in text.
 ///
@@ -17,6 +21,24 @@ impl Digest {
             hasher.update(&(part.len() as u64).to_le_bytes());
             hasher.update(part);
         }
+        Digest::finish(&hasher)
+    }
+
+    /// Copies exactly `length` bytes, and returns the same as [`Digest::of`] would for them.
+    pub fn copy(from: impl io::Read, length: u64, mut to: impl io::Write) -> io::Result<Digest> {
+        let (mut hasher, mut from) = (blake3::Hasher::new(), from.take(length));
+        let mut buffer = vec![0; length.min(COPY_BYTES) as usize];
+        hasher.update(&length.to_le_bytes());
+        while from.limit() > 0 {
+            let part = &mut buffer[..from.limit().min(COPY_BYTES) as usize];
+            from.read_exact(part)?;
+            hasher.update(part);
+            to.write_all(part)?;
+        }
+        Ok(Digest::finish(&hasher))
+    }
+
+    fn finish(hasher: &blake3::Hasher) -> Digest {
         let mut out = [0; 16];
         out.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
         Digest(out)

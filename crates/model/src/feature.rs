@@ -31,10 +31,16 @@ pub enum Feature {
     JoinByToken,
     /// `routes`, `proxy`, and `domain` of a group.
     Routes,
+    /// `once` of a group, and `release` of an app.
+    Once,
+    /// `${secret.NAME}` inside a value.
+    InlineSecrets,
+    /// `regrow deploy` from a folder.
+    Uploads,
 }
 
 impl Feature {
-    const ALL: [Feature; 11] = [
+    const ALL: [Feature; 14] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -46,6 +52,9 @@ impl Feature {
         Feature::StoreReplace,
         Feature::JoinByToken,
         Feature::Routes,
+        Feature::Once,
+        Feature::InlineSecrets,
+        Feature::Uploads,
     ];
 
     /// Its name in records and messages.
@@ -62,6 +71,9 @@ impl Feature {
             Feature::StoreReplace => "store replace",
             Feature::JoinByToken => "join without store",
             Feature::Routes => "routes",
+            Feature::Once => "once",
+            Feature::InlineSecrets => "${secret.NAME}",
+            Feature::Uploads => "deploy from a folder",
         }
     }
 
@@ -76,6 +88,9 @@ impl Feature {
             | Feature::Expulsion
             | Feature::JoinByToken
             | Feature::Routes
+            | Feature::Once
+            | Feature::InlineSecrets
+            | Feature::Uploads
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
@@ -93,12 +108,13 @@ impl Feature {
             Record::DesiredService(_, service) => Feature::of_service(&service.spec),
             Record::DesiredRoute(..) => [Feature::Routes].into(),
             Record::Cluster(cluster) if !cluster.proxy.is_default() => [Feature::Routes].into(),
+            Record::DesiredDeploy(_, deploy) if !deploy.source.is_git() => [Feature::Uploads].into(),
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
             Record::StoreMembers(..) => [Feature::ReplicatedStore].into(),
             Record::DesiredGroup(_, group) => Feature::of_group(&group.spec),
             Record::DesiredMachines(_, group) => Feature::of_machines(&group.spec),
             Record::Release(_, _, release) => {
-                let used = release.objects.values().flat_map(|object| match &object.definition {
+                let used = release.all().flat_map(|(_, object)| match &object.definition {
                     Definition::Service(service) => Feature::of_service(service),
                     Definition::Group { spec, .. } => Feature::of_group(spec),
                     Definition::Machines { spec, .. } => Feature::of_machines(spec),
@@ -126,8 +142,12 @@ impl Feature {
     }
 
     fn of_group(group: &spec::Group) -> BTreeSet<Feature> {
-        let used =
-            [(!group.needs.is_empty()).then_some(Feature::Needs), group.at_most_one.then_some(Feature::AtMostOne)];
+        let used = [
+            (!group.needs.is_empty()).then_some(Feature::Needs),
+            group.at_most_one.then_some(Feature::AtMostOne),
+            group.once.then_some(Feature::Once),
+            group.inline_secrets().next().map(|_| Feature::InlineSecrets),
+        ];
         used.into_iter().flatten().collect()
     }
 }

@@ -119,6 +119,12 @@ pub const RELEASE_BYTES_MAX: usize = 1 << 20;
 pub const TREE_FILES_MAX: usize = 10_000;
 /// Most bytes of them: they reach the nodes through the store.
 pub const TREE_BYTES_MAX: usize = 64 << 20;
+/// Most files of a folder that is deployed, with its dependencies.
+pub const UPLOAD_FILES_MAX: usize = 200_000;
+/// Largest of them, bytes.
+pub const UPLOAD_FILE_BYTES_MAX: u64 = 8 << 30;
+/// Most bytes of the list of their names and digests.
+pub const MANIFEST_BYTES_MAX: usize = 64 << 20;
 /// Largest secret, bytes: a key or a chain of certificates, not an archive.
 pub const SECRET_BYTES_MAX: usize = 64 << 10;
 /// Newest versions of a secret that are kept, beside those that instances use.

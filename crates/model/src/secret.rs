@@ -69,6 +69,9 @@ pub struct SecretVariable {
     pub secret: SecretVersion,
     /// The variable has the path of a file in memory, which has the value.
     pub file: bool,
+    /// It is no variable of its own. Its name is a [`Placeholder`] in the values of others, which is replaced in this encoding.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inline: Option<Encoding>,
 }
 
 /// What stands for a secret in a rendered file, until the node writes that file to its destination.

@@ -126,6 +126,7 @@ impl desired::Group {
             labels,
             service,
             logs,
+            once,
             size: _,
             placement: _,
             needs: _,
@@ -157,6 +158,7 @@ impl desired::Group {
                 volumes.iter().any(|volume| volume.source.starts_with('.')).then(|| self.folder()),
             )),
         };
+        let version = if *once { Digest::of_json(&(version, once)) } else { version };
         if self.secrets.is_empty() { version } else { Digest::of_json(&(version, &self.secrets)) }
     }
 
@@ -189,6 +191,7 @@ impl desired::Group {
             labels: kept.labels,
             service: kept.service,
             logs: kept.logs,
+            once: kept.once,
             size: newest.size,
             placement: newest.placement,
             needs: newest.needs,

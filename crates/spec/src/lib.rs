@@ -3,7 +3,8 @@
 //! **Flow.** `yaml` makes a tree with positions, [`load`] merges the files, `shape` compares the tree with the schema, and
 //! `validate` applies the rules that a schema cannot express. Each reports all that it finds as [`Diagnostic`]s.
 
-pub mod diagnostic;
+pub mod app;
+mod diagnostic;
 mod load;
 mod lookalike;
 mod near;

@@ -3,7 +3,7 @@
 use super::diagnostic::{Diagnostic, Wrong, Wrongs};
 use super::shape::{Here, Shapes};
 use super::tree::{At, Member, Node, Position, Value};
-use super::{lookalike, near, short_forms, validate, yaml};
+use super::{app, lookalike, near, short_forms, validate, yaml};
 use regrow_model::Name;
 use regrow_model::limits::{DIAGNOSTICS_MAX, OBJECTS_MAX, SPEC_BYTES_MAX, SPEC_FILES_MAX, SPEC_NODES_MAX};
 use regrow_model::spec::Spec;
@@ -56,6 +56,7 @@ pub fn load_within(files: &[SourceFile], values: usize) -> Result<Spec, Vec<Diag
     if matches!(&root.value, Value::Map(sections) if sections.is_empty()) && !wrong.is_empty() {
         return Err(told(files, wrong));
     }
+    app::expand(&mut root, &mut wrong);
     short_forms::expand(&mut root, &mut wrong);
     let spec = shaped(&root, &mut wrong);
     if let Some(mut spec) = spec {
@@ -63,6 +64,7 @@ pub fn load_within(files: &[SourceFile], values: usize) -> Result<Spec, Vec<Diag
         validate::check(&spec, &At::root(&root), whole, &mut wrong);
         if wrong.is_empty() {
             short_forms::complete(&mut spec, &At::root(&root));
+            app::complete(&mut spec);
             return Ok(spec);
         }
     }

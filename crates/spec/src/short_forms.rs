@@ -85,6 +85,9 @@ pub(super) fn complete(spec: &mut Spec, root: &At<'_>) {
     }
     let written = root.get("groups").entries();
     for (name, group) in &mut spec.groups {
+        if group.once {
+            group.size = 0;
+        }
         let has_domain = group.service.as_ref().and_then(|it| routes.get(it)).is_some_and(|it| it.port.is_none());
         let is_single = group.size == 1 && group.placement.per_node.is_none();
         let can_run_twice = !group.has_data() && !group.at_most_one && group.node_ports().fixed().is_none();
@@ -136,7 +139,7 @@ impl Section {
     }
 }
 
-fn members(node: &mut Node) -> Option<&mut Vec<Member>> {
+pub(super) fn members(node: &mut Node) -> Option<&mut Vec<Member>> {
     match &mut node.value {
         Value::Map(members) => Some(members),
         Value::Scalar(..) | Value::List(_) => None,
@@ -144,19 +147,19 @@ fn members(node: &mut Node) -> Option<&mut Vec<Member>> {
 }
 
 /// Removes a key. One without a value counts as missing.
-fn take(node: &mut Node, key: &str) -> Option<Member> {
+pub(super) fn take(node: &mut Node, key: &str) -> Option<Member> {
     let members = members(node)?;
     Some(members.remove(members.iter().position(|it| it.key == key)?)).filter(|it| !it.node.is_nothing())
 }
 
-fn member(key: &str, node: Node) -> Member {
+pub(super) fn member(key: &str, node: Node) -> Member {
     Member { key: key.to_owned(), key_place: node.place, node }
 }
 
-fn scalar(text: &str, scalar: Scalar, place: Position) -> Node {
+pub(super) fn scalar(text: &str, scalar: Scalar, place: Position) -> Node {
     Node { place, value: Value::Scalar(text.to_owned(), scalar) }
 }
 
-fn map(only: Member) -> Node {
+pub(super) fn map(only: Member) -> Node {
     Node { place: only.node.place, value: Value::Map(vec![only]) }
 }

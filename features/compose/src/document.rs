@@ -26,7 +26,9 @@ pub(crate) fn translate(input: &Input<'_>) -> Result<(Value, Vec<Note>), Error> 
         if bytes > variables::EXPANDED_BYTES_MAX {
             return Err(service.invalid(variables::TOO_LARGE));
         }
-        if let Some(check) = health::translate(&project, service, &mut group) {
+        if group["once"].is_null()
+            && let Some(check) = health::translate(&project, service, &mut group)
+        {
             group["service"] = json!(name);
             spec["services"][name] = json!({"checks": [check]});
         }

@@ -7,6 +7,8 @@ use regrow_model::duration::Span;
 use regrow_model::spec::Stop;
 use serde_json::{Value, json};
 
+const COMPLETED: &str = "service_completed_successfully";
+
 pub(crate) fn translate(project: &Project<'_>, name: &str, service: &Node) -> Result<Value, Error> {
     // The nulls fix the order of keys that are set later.
     let mut group = json!({
@@ -14,6 +16,7 @@ pub(crate) fn translate(project: &Project<'_>, name: &str, service: &Node) -> Re
         "image": image(project, service),
         "service": null,
         "size": null,
+        "once": null,
         "placement": null,
         "entrypoint": command::entrypoint(service)?,
         "command": command::words(service, "command")?,
@@ -52,6 +55,11 @@ fn size(project: &Project<'_>, service: &Node, group: &mut Value) {
     let replicas = service.number("deploy.replicas").or(service.number("scale"));
     service.accept("deploy.mode", "replicated");
     let is_global = service.parse("deploy.mode", |mode| (mode == "global").then_some(())).is_some();
+    if project.awaits(service, COMPLETED) {
+        service.accept("restart", "no");
+        group["once"] = json!(true);
+        return;
+    }
     if runs_once(project, service) {
         let advice = "This seems to run once, and Regrow would restart it for ever, so its group has `size: 0`. Run it \
                       with `docker compose run --rm SERVICE` or as a job. If it should keep running, raise `size`.";
@@ -74,7 +82,6 @@ fn runs_once(project: &Project<'_>, service: &Node) -> bool {
     let is_server = ["ports", "expose", "healthcheck.test"].into_iter().any(|key| service.get(key).is_some())
         || project.awaits(service, "service_healthy");
     (restarts_always(service) == Some(false) && !is_server)
-        || project.awaits(service, "service_completed_successfully")
         || service.parse("deploy.mode", |mode| mode.ends_with("-job").then_some(())).is_some()
 }
 
@@ -96,6 +103,7 @@ fn after(project: &Project<'_>, service: &Node) -> Vec<String> {
         match project.services.iter().find(|(_, other)| other.key == name) {
             None if !is_required => node.skip(),
             None => node.lose("The service that this names is not imported. Import it too, or start it first."),
+            Some((group, other)) if project.awaits(other, COMPLETED) => after.push(format!("group/{group}")),
             Some((_, other)) if runs_once(project, other) => {
                 node.lose("The group does not wait for a service that runs once. Run that service before you apply.");
             }

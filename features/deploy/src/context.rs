@@ -1,6 +1,7 @@
 //! The shared context of the deploy tasks.
 
 use super::file_store::FileStore;
+use crate::client::blobs::Blobs;
 use crate::client::{Mirror, Remote};
 use regrow_agent::Agent;
 use regrow_api::AgentError;
@@ -24,6 +25,8 @@ pub(crate) struct Context {
     store: Arc<dyn Store>,
     /// The folder with a mirror for each deploy.
     folder: PathBuf,
+    /// The folder with the [`Blobs`] of each app.
+    pub(super) uploads: PathBuf,
     mirrors: Mutex<BTreeMap<Name, Arc<Mirror>>>,
 }
 
@@ -45,7 +48,7 @@ pub(super) struct Task {
 
 impl Context {
     pub(super) fn new(agent: Agent, store: Arc<dyn Store>, folder: PathBuf) -> Context {
-        Context { agent, store, folder, mirrors: Mutex::default() }
+        Context { uploads: agent.data.join("uploads"), agent, store, folder, mirrors: Mutex::default() }
     }
 
     pub(super) async fn snapshot(&self) -> Result<Arc<Snapshot>, AgentError> {
@@ -55,6 +58,21 @@ impl Context {
     pub(super) fn mirror(&self, name: &Name) -> Arc<Mirror> {
         let mut mirrors = self.mirrors.lock().unwrap_or_else(PoisonError::into_inner);
         mirrors.entry(name.clone()).or_insert_with(|| Arc::new(Mirror::open(self.folder.join(name.as_str())))).clone()
+    }
+
+    pub(super) fn blobs(&self, app: &Name) -> Blobs {
+        Blobs { folder: self.uploads.join(app.as_str()) }
+    }
+
+    /// Also those of apps that were removed, or never deployed. Blocks.
+    pub(super) fn all_blobs(&self) -> impl Iterator<Item = Blobs> {
+        std::fs::read_dir(&self.uploads).into_iter().flatten().flatten().map(|entry| Blobs { folder: entry.path() })
+    }
+
+    /// The folder of a new app is beside the data folder, which other users cannot enter.
+    pub(super) fn folder_of_new(&self, app: &Name) -> String {
+        let data = std::path::absolute(&self.agent.data).unwrap_or_else(|_| self.agent.data.clone());
+        format!("{}-apps/{app}", data.components().as_path().display())
     }
 
     pub(super) fn files<'a>(&'a self, deploy: &'a Name) -> FileStore<'a> {

@@ -1,6 +1,6 @@
 //! The work of deploys that needs git, files or the network. `control::features::deploy` decides.
 //!
-//! For each deploy the leader runs three tasks (`fetcher`, `builder`, `reporter`), and every node runs `checkout`.
+//! For each deploy the leader runs `builder`, and for git also `fetcher` and `reporter`. Every node runs `checkout`.
 //! They do not wait for each other: a forge that is down holds up no rollout. Each reads the records and submits what
 //! it found, so it can be stopped at any time.
 
@@ -11,6 +11,7 @@ pub mod client;
 mod context;
 pub mod decide;
 mod file_store;
+mod peers;
 mod requests;
 mod tasks;
 
@@ -36,13 +37,17 @@ struct Running {
     tasks: TaskSet<Option<()>>,
 }
 
-/// Starts deploys from git.
+/// Starts the deploys.
 pub fn start(agent: &Agent) -> Feature {
     let context = Arc::new(Context::new(agent.clone(), agent.store.clone(), agent.data.join("git")));
     let backend = api::http::Backend { deploys: context.clone(), agent: agent.clone() };
-    let apis = vec![api::http::api(backend.clone()), api::webhook::api(backend)];
+    context.all_blobs().for_each(|blobs| blobs.remove_incoming());
+    let apis = vec![api::apps::api(backend.clone()), api::http::api(backend.clone()), api::webhook::api(backend)];
     Feature {
-        tasks: vec![regrow_agent::Task::new("deploys", context, supervise).on_change(TICK)],
+        tasks: vec![
+            regrow_agent::Task::new("uploads", context.clone(), tasks::uploads::run).every(tasks::uploads::PERIOD),
+            regrow_agent::Task::new("deploys", context, supervise).on_change(TICK),
+        ],
         apis,
         ..Feature::default()
     }
@@ -68,8 +73,10 @@ async fn supervise(context: Arc<Context>, mut ticker: Ticker) {
             }
             let (task, mut tasks) = (Task::new(context.clone(), name.clone(), snapshots.subscribe()), TaskSet::new());
             if *leads {
-                tasks.spawn(tasks::fetcher::run(task.clone()));
                 tasks.spawn(tasks::builder::run(task.clone()));
+            }
+            if *leads && wanted.source.is_git() {
+                tasks.spawn(tasks::fetcher::run(task.clone()));
                 tasks.spawn(tasks::reporter::run(task.clone()));
             }
             tasks.spawn(tasks::checkout::run(task));

@@ -23,14 +23,19 @@ impl Context {
             return Err(AgentError::Usage("the revision must be a commit's id, a branch or a tag".to_owned()));
         }
         let view = &self.snapshot().await?.view;
+        if view.deploys.get(&name).is_some_and(|deploy| !deploy.source.is_git()) {
+            return Err(refusal(DeployError::FromFolder(name)));
+        }
         let (Ok(deploy), Some(cluster)) = (Deploy::of(view, &name), &view.cluster) else {
             return Err(refusal(DeployError::NotFound(name)));
         };
         let commit = self.fetch(deploy, revision.as_deref()).await.map_err(AgentError::Unavailable)?;
         let result = match builder::read(self, &cluster.name, deploy, &commit).await {
             Ok((build, _)) => {
-                self.inspect(name, move |deploy| Ok(build.release(deploy).and_then(|it| deploy.preview(&it, now()))))
-                    .await?
+                self.inspect(name, move |deploy| {
+                    Ok(build.release(deploy).and_then(|it| deploy.preview_new(&it, now())))
+                })
+                .await?
             }
             Err(BuildError::Refused(why)) => Err(why),
             Err(BuildError::Unavailable(why)) => return Err(AgentError::Unavailable(why)),

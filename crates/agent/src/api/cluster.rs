@@ -358,7 +358,7 @@ fn instance(text: &str) -> Result<InstanceId, Refusal> {
 }
 
 /// Refuses a caller without the right to a secret.
-pub(crate) fn may_use(context: &RequestContext, secret: &str) -> Result<(), Refusal> {
+pub fn may_use(context: &RequestContext, secret: &str) -> Result<(), Refusal> {
     Ok(context.may(&Asked::Secret(secret), "use", || Target::Named(format!("secret/{secret}"))).map(drop)?)
 }
 

@@ -220,6 +220,16 @@ impl Client {
         self.each_line(response, each).await
     }
 
+    /// Sends a POST request with a JSON body and returns the parts of the response as they arrive.
+    pub async fn download(
+        &self,
+        path: &str,
+        body: serde_json::Value,
+    ) -> Result<impl Stream<Item = std::io::Result<Bytes>> + use<>, Failure> {
+        let response = self.send(Method::POST, path, body.to_string().into()).await?;
+        Ok(response.into_body().into_data_stream().map_err(std::io::Error::other))
+    }
+
     async fn each_line(
         &self,
         response: Response<Incoming>,

@@ -103,7 +103,7 @@ impl Writer<'_> {
         let spec = with_size(view, old.map(|old| &*old.value), spec);
         let folder = (&folder.root, &folder.real_root);
         let pinned = spec.image.as_ref().and_then(|image| pinned(view, &object.name, image).or(looked_up)).cloned();
-        let secrets = pins(view, spec.secret_variables().map(|(_, variable)| &variable.secret));
+        let secrets = pins(view, spec.secrets().iter());
         let in_folder = old.filter(|old| (&old.root, &old.real_root) == folder);
         if in_folder.is_some_and(|old| old.spec == spec && old.pinned == pinned && old.secrets == secrets) {
             return None;

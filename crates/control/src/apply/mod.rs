@@ -37,8 +37,11 @@ use regrow_model::event::{Draft, EventKind};
 use regrow_model::{CauseId, Kind, Ref, Time, View};
 
 /// Refuses a spec of another cluster than the one that is there, unless it was said that it may take its place: what the
-/// other spec does not name would be removed, and that is everything.
+/// other spec does not name would be removed, and that is everything. The same goes for the spec of an app.
 pub fn same_cluster(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
+    if let Some(app) = &resolved.spec.app {
+        return Err(deploy::DeployError::AppApplied(app.clone()).into());
+    }
     let wanted = &resolved.spec.cluster;
     match &view.cluster {
         Some(there) if there.name != *wanted && resolved.replace_cluster.as_ref() != Some(&there.name) => {
@@ -66,7 +69,7 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
         applied.define(view, object, definition, cause, now);
     }
     let is_deployed =
-        |object: &Ref| deploy::owner(view, object).is_some_and(|it| resolved.spec.deploy.contains_key(it));
+        |object: &Ref| deploy::owner(view, object).is_some_and(|it| deploy::settings::stays(view, resolved, it));
     for object in view.defined().filter(|object| !definitions.contains_key(object) && !is_deployed(object)) {
         applied.undefine(view, &object, cause);
     }

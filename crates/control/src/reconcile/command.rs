@@ -54,6 +54,8 @@ pub enum Command {
     Registry(Box<registry::Request>),
     /// Change the state of a deploy.
     Deploy(Name, Box<deploy::Request>),
+    /// Queue a folder that was uploaded for this deploy.
+    Upload(Name, Box<deploy::Upload>),
     /// Change the records of cloud machines.
     Machines(Box<machines::Request>),
     /// Change the claims of an address pool.
@@ -151,6 +153,7 @@ impl Command {
             Command::StoreMembers { record, why } => plain(apply::change_members(view, record.as_deref(), why, cause)?),
             Command::Registry(request) => plain(request.work_out(view, cause)?),
             Command::Deploy(name, request) => plain(request.work_out(view, name, cause, now)?),
+            Command::Upload(name, upload) => plain(upload.work_out(view, name, cause, now)?),
             Command::Machines(request) => plain(request.work_out(view)?),
             Command::Pool(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Route(request) => plain(request.work_out(view, cause)?),

@@ -286,7 +286,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
 }
 
 fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) -> Overall {
-    if view.cluster.is_none() {
+    if view.cluster.is_none() && view.deploys.is_empty() {
         return Overall::Empty;
     }
     let broken = |group: &GroupStatus| {

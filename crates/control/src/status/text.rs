@@ -134,7 +134,8 @@ fn unknown_records(out: &mut String, status: &Status, paint: &Paint) {
 }
 
 fn header(out: &mut String, status: &Status, paint: &Paint) {
-    let Some(cluster) = &status.cluster else {
+    let unnamed = (!status.deploys.is_empty()).then_some("(unnamed)");
+    let Some(cluster) = status.cluster.as_ref().map(|name| name.as_str()).or(unnamed) else {
         let _ = writeln!(out, "No spec was applied yet: `regrow apply regrow.yaml` does it.");
         return;
     };
@@ -144,7 +145,7 @@ fn header(out: &mut String, status: &Status, paint: &Paint) {
         Overall::Changing => "changing",
         Overall::Degraded => "degraded",
     };
-    let _ = write!(out, "{}  {}", paint.paint("1", cluster.as_str()), paint.state(word, 0));
+    let _ = write!(out, "{}  {}", paint.paint("1", cluster), paint.state(word, 0));
     let nodes = if status.nodes.len() == 1 { "1 node".to_owned() } else { format!("{} nodes", status.nodes.len()) };
     let _ = writeln!(out, "{}", paint.dim(&format!("  {nodes}, revision {}", status.revision)));
     if let Some(why) = &status.paused {

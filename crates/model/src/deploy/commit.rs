@@ -9,7 +9,18 @@ use std::fmt;
 #[serde(try_from = "String")]
 pub struct CommitId(String);
 
-/// What git says of a commit.
+/// Where the releases of a deploy come from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Source {
+    /// The commits of a branch.
+    #[default]
+    Git,
+    /// The uploads of `regrow deploy`. Each is recorded as a commit.
+    Folder,
+}
+
+/// The description of a commit, by git or by the one who uploaded it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitInfo {
     /// Its id.
@@ -18,6 +29,9 @@ pub struct CommitInfo {
     pub author: String,
     /// The first line of its message, without control characters.
     pub subject: String,
+    /// The tree of an upload.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload: Option<Digest>,
 }
 
 /// A commit of a deploy's branch.
@@ -62,7 +76,27 @@ pub enum Verdict {
     Skipped,
 }
 
+impl Source {
+    /// Whether it is the default.
+    pub fn is_git(&self) -> bool {
+        *self == Source::Git
+    }
+
+    /// The word for people for one entry of the history.
+    pub fn noun(self) -> &'static str {
+        match self {
+            Source::Git => "commit",
+            Source::Folder => "release",
+        }
+    }
+}
+
 impl CommitId {
+    /// An id for an upload. The same tree gets another one each time.
+    pub fn of_upload(tree: Digest, cause: &CauseId) -> CommitId {
+        CommitId(format!("{}{tree}", Digest::of_json(&(tree, cause))))
+    }
+
     /// All its digits.
     pub fn as_str(&self) -> &str {
         &self.0

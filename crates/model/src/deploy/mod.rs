@@ -1,4 +1,4 @@
-//! The records of deploys from git.
+//! The records of deploys.
 //!
 //! A [`Commit`] becomes a [`Release`]: the objects of its spec, each with the [`Tree`] of files that it runs in.
 //! [`DeployState`] says which release runs and which one is rolled out. A node's [`Checkout`] lists the trees that it has.
@@ -9,8 +9,8 @@ mod release;
 mod state;
 mod tree;
 
-pub use commit::{Commit, CommitId, CommitInfo, Verdict};
+pub use commit::{Commit, CommitId, CommitInfo, Source, Verdict};
 pub use git_url::{GitUrl, is_ref_name};
 pub use release::{Release, ReleaseObject, UsedFiles};
 pub use state::{Checkout, Current, DeployState, Phase, Rollout};
-pub use tree::{CommitFile, CommitFiles, Encryption, Tree, TreeEntry, join};
+pub use tree::{BuiltImage, CommitFile, CommitFiles, Encryption, LAUNCHER, Tree, TreeEntry, join};

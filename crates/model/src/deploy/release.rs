@@ -9,6 +9,9 @@ use std::collections::BTreeMap;
 pub struct Release {
     /// By kind and name.
     pub objects: BTreeMap<Ref, ReleaseObject>,
+    /// The groups that run once before `objects` are applied.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub commands: BTreeMap<Ref, ReleaseObject>,
 }
 
 /// One object of a release.
@@ -36,9 +39,19 @@ impl Release {
         Digest::of_json(self)
     }
 
+    /// Its objects and its commands.
+    pub fn all(&self) -> impl Iterator<Item = (&Ref, &ReleaseObject)> {
+        self.objects.iter().chain(&self.commands)
+    }
+
+    /// One of them.
+    pub fn get(&self, object: &Ref) -> Option<&ReleaseObject> {
+        self.objects.get(object).or_else(|| self.commands.get(object))
+    }
+
     /// The same for two releases that differ only in files that no object watches.
     pub fn effect(&self) -> Digest {
-        let objects = self.objects.iter().map(|(object, ReleaseObject { definition, files })| {
+        let objects = self.all().map(|(object, ReleaseObject { definition, files })| {
             (object, definition.clone().moved_to(String::new()), files.as_ref().map(|files| &files.watched))
         });
         Digest::of_json(&objects.collect::<Vec<_>>())
@@ -46,6 +59,6 @@ impl Release {
 
     /// The trees that its objects run in, once for each object.
     pub fn trees(&self) -> impl Iterator<Item = Digest> {
-        self.objects.values().filter_map(|object| Some(object.files.as_ref()?.tree))
+        self.all().filter_map(|(_, object)| Some(object.files.as_ref()?.tree))
     }
 }

@@ -59,6 +59,9 @@ pub struct Rollout {
     pub commit: CommitId,
     /// Its release.
     pub release: Digest,
+    /// It returns to an earlier release, whose commands do not run again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_return: bool,
     /// How far it is.
     pub phase: Phase,
     /// When the time of this phase began to count. `None` while the cluster is paused or stopped.
@@ -73,6 +76,11 @@ pub struct Rollout {
 pub enum Phase {
     /// The nodes check out its files. Nothing has changed yet.
     CheckingOut,
+    /// Its release commands run. Nothing that was there has changed.
+    Releasing {
+        /// The commands, and the new objects that they wait for.
+        created: BTreeSet<Ref>,
+    },
     /// It is applied, and must become healthy.
     Applied {
         /// A release with the objects that it changed or removed, as they were before.

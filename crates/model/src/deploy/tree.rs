@@ -4,6 +4,9 @@ use crate::Digest;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// In an upload, the script that runs a command with the app's dependencies.
+pub const LAUNCHER: &str = ".regrow-run";
+
 /// The spec's folder in a commit, by relative path.
 pub type CommitFiles = BTreeMap<String, CommitFile>;
 
@@ -21,7 +24,8 @@ pub enum CommitFile {
     Link(String),
 }
 
-/// A folder as nodes create it. Its id is the digest of its JSON, which is kept in the store like the content of a file.
+/// A folder as nodes create it. For a commit, its id is the digest of its JSON, which is kept in the store like the content
+/// of a file. For an upload, it is the digest of its manifest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tree {
     /// By relative path. No path is inside another one.
@@ -64,6 +68,22 @@ pub enum Encryption {
     Age,
     /// `sops`. The decrypted file has the same name.
     Sops,
+}
+
+/// The image in an upload.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BuiltImage {
+    /// With a tag that no other image has.
+    pub name: String,
+    /// As `sha256:…`.
+    pub id: String,
+}
+
+impl BuiltImage {
+    /// The file that has this as JSON.
+    pub const FILE: &str = ".regrow-image.json";
+    /// The folder with the unpacked archive of `docker save`. So a layer is sent only once.
+    pub const FOLDER: &str = ".regrow-image";
 }
 
 impl Tree {

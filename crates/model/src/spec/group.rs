@@ -22,6 +22,10 @@ pub struct Group {
     #[serde(default = "default_size")]
     #[schemars(range(min = 0, max = limits::GROUP_SIZE_MAX))]
     pub size: u32,
+    /// It has no `size`: each version runs one time, to its end, and is not restarted. Groups that name it in `after` wait
+    /// until it has exited with code 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub once: bool,
     /// On which nodes they run.
     #[serde(default, skip_serializing_if = "Placement::is_default")]
     pub placement: Placement,
@@ -41,7 +45,7 @@ pub struct Group {
     #[serde(default)]
     pub provider: Provider,
     /// With `provider: docker`, the image, such as `registry.example/web:1.4`. What a tag means is looked up when the spec is
-    /// applied; `regrow group replace --pull` looks it up again.
+    /// applied; `regrow group replace --pull` looks it up again. In an app, `.` is the image of its Dockerfile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
     /// Name and password for the image's registry. Without it nodes log in as `docker login` left it for their agent's user.
@@ -59,11 +63,12 @@ pub struct Group {
     /// container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<String>,
-    /// In a spec from git, the files and folders whose change replaces its instances, relative to the spec's folder. What
+    /// In a deployed spec, the files and folders whose change replaces its instances, relative to the spec's folder. What
     /// `command`, `environment` and `volumes` name always counts. Default for processes: all of `directory`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch: Option<Vec<String>>,
     /// Environment variables in addition to `PATH`, `HOME`, `LANG` and those that Regrow sets: text, or `{secret: NAME}`.
+    /// A text can have `${secret.NAME}` in it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, EnvironmentValue>,
     /// User to run as, by name; Regrow itself must run as root for it. Default: Regrow's own user. With `provider: docker`, a
@@ -200,6 +205,11 @@ impl Group {
     /// Whether each of its instances has data that ties it to a node.
     pub fn has_data(&self) -> bool {
         !self.data.is_empty() || self.volumes.iter().any(Volume::is_data)
+    }
+
+    /// Whether its image is built from the app's Dockerfile.
+    pub fn has_own_image(&self) -> bool {
+        self.image.as_deref() == Some(".")
     }
 
     /// Whether its containers use the node's own network.

@@ -14,6 +14,7 @@ mod deploy;
 mod extra_port;
 mod governor;
 mod group;
+pub mod inline_secret;
 mod job;
 mod logs;
 mod machines;
@@ -80,9 +81,16 @@ use std::collections::BTreeMap;
 /// A whole spec: `regrow.yaml`, or the sum of the files of a folder.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(transform = add_short_forms)]
 pub struct Spec {
-    /// The cluster's name.
+    /// The cluster's name. The spec of an app can leave it out, and then fits any cluster.
     pub cluster: Name,
+    /// The name of the app that this spec describes. Such a spec is deployed, not applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<Name>,
+    /// A command that `regrow deploy` runs in a copy of the app's folder, after it has installed the dependencies.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub build: Vec<String>,
     /// Names with healthy endpoints.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub services: BTreeMap<Name, Service>,
@@ -152,4 +160,29 @@ impl Spec {
     pub fn empty(cluster: &Name) -> Spec {
         serde_json::from_value(serde_json::json!({"cluster": cluster})).expect("every section has a default")
     }
+}
+
+/// A file can have these keys. Reading it moves them into its groups.
+fn add_short_forms(schema: &mut schemars::Schema) {
+    schema.remove("required");
+    schema.insert("anyOf".to_owned(), serde_json::json!([{"required": ["cluster"]}, {"required": ["app"]}]));
+    let Some(keys) = schema.get_mut("properties") else { return };
+    let command = serde_json::json!({"type": "array", "items": {"type": "string"}});
+    keys["environment"] = serde_json::json!({
+        "description": "Environment variables of all groups of this spec. A group's own come first.",
+        "type": "object",
+        "additionalProperties": {"$ref": "#/$defs/EnvironmentValue"}
+    });
+    keys["release"] = serde_json::json!({
+        "description": "A command that runs once before a release of the app changes any group, such as a migration.",
+        "anyOf": [command, {
+            "type": "object",
+            "properties": {
+                "in": {"description": "The group whose files or image, environment and user it gets.", "type": "string"},
+                "command": command
+            },
+            "required": ["command"],
+            "additionalProperties": false
+        }]
+    });
 }

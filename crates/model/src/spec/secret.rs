@@ -78,7 +78,18 @@ impl super::Group {
         })
     }
 
-    /// Those that are secrets.
+    /// The secrets inside those texts.
+    pub fn inline_secrets(&self) -> impl Iterator<Item = (Name, Encoding)> {
+        self.text_variables().flat_map(|(_, text)| super::inline_secret::all(text))
+    }
+
+    /// All secrets of its environment.
+    pub fn secrets(&self) -> Vec<Name> {
+        let whole = self.secret_variables().map(|(_, variable)| variable.secret.clone());
+        whole.chain(self.inline_secrets().map(|(name, _)| name)).collect()
+    }
+
+    /// Its environment variables that are secrets.
     pub fn secret_variables(&self) -> impl Iterator<Item = (&String, &EnvironmentSecret)> {
         self.environment.iter().filter_map(|(name, value)| match value {
             EnvironmentValue::Text(_) => None,

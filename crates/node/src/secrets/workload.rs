@@ -27,10 +27,14 @@ pub(crate) fn fill_workload(
         let value = reader.read(&variable.secret)?;
         let text =
             if variable.file { add_file(workload, memory, &folder, &name, &value)? } else { value.expose().to_owned() };
-        match workload {
-            Workload::Process(process) => process.environment.insert(name, text),
-            Workload::Docker(container) => container.environment.insert(name, text),
+        let environment = match workload {
+            Workload::Process(process) => &mut process.environment,
+            Workload::Docker(container) => &mut container.environment,
         };
+        match variable.inline.map(|encoding| super::encoded(&text, encoding)) {
+            Some(text) => environment.values_mut().for_each(|other| *other = other.replace(&name, &text)),
+            None => drop(environment.insert(name, text)),
+        }
         values.push(value);
     }
     if let Workload::Process(process) = workload {

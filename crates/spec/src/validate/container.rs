@@ -38,6 +38,7 @@ pub(super) fn group(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
             let message = format!("`image` is missing in `{}`: `provider: docker` needs one", at.path);
             wrong.key(at, message, "for example `image: nginx:1.27`");
         }
+        Some(_) if group.has_own_image() => {}
         Some(image) => {
             if let Err(why) = ImageName::of(image).check() {
                 let message = format!("{} is not the name of an image: {why}", quoted(image));

@@ -7,7 +7,7 @@ use super::{Written, container, field};
 use regrow_model::limits::{COMMAND_WORDS_MAX, GROUP_NAME_LENGTH_MAX};
 use regrow_model::spec::command::{ExpandError, GIVEN, expand};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{EnvironmentValue, Group, Provider};
+use regrow_model::spec::{EnvironmentValue, Group, Provider, inline_secret};
 use regrow_model::{Kind, Name};
 use std::collections::BTreeMap;
 
@@ -38,6 +38,7 @@ pub(super) fn check(name: &Name, group: &Group, at: &At<'_>, written: &Written<'
     if let Some(directory) = &group.directory {
         field::path(&at.get("directory"), directory, wrong);
     }
+    once(group, at, wrong);
     placement(group, at, wrong);
     change(group, at, wrong);
     field::span(&at.get("drain"), group.drain, wrong);
@@ -57,6 +58,16 @@ pub(super) fn check(name: &Name, group: &Group, at: &At<'_>, written: &Written<'
         let message =
             format!("the longest wait, {}, is shorter than the first, {}", group.backoff.max, group.backoff.first);
         wrong.value(&backoff.get("max"), message, "raise `backoff.max` or lower `backoff.first`");
+    }
+}
+
+fn once(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
+    if !group.once {
+        return;
+    }
+    let keys = ["size", "service", "hooks", "update", "min_healthy"].map(|key| at.get(key));
+    for key in keys.iter().chain([&at.get("placement").get("per_node")]).filter(|key| key.is_written()) {
+        wrong.key(key, "this is for groups that keep running", "leave it out, or remove `once`");
     }
 }
 
@@ -127,7 +138,13 @@ fn command(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
         }
         // Values know only what Regrow gives: one that knew another would need an order.
         if let Some(EnvironmentValue::Text(text)) = group.environment.get(name) {
-            placeholders(text, None, &at, wrong);
+            let expanded =
+                expand(text, |name| (GIVEN.contains(&name) || inline_secret::named(name).is_some()).then_some(""));
+            match expanded {
+                Ok(_) => {}
+                Err(ExpandError::Unknown { name }) => placeholders(&format!("${{{name}}}"), None, &at, wrong),
+                Err(ExpandError::Unclosed) => placeholders("${", None, &at, wrong),
+            }
         }
     }
 }
@@ -141,7 +158,11 @@ pub(super) fn placeholders(
 ) {
     let known = || GIVEN.into_iter().chain(own.into_iter().flat_map(|own| own.keys().map(String::as_str)));
     let value = |name: &str| own.and_then(|own| own.get(name));
-    let is_secret = |name: &str| matches!(value(name), Some(EnvironmentValue::Secret(secret)) if !secret.as_file);
+    let is_secret = |name: &str| match value(name) {
+        Some(EnvironmentValue::Secret(secret)) => !secret.as_file,
+        Some(EnvironmentValue::Text(text)) => text.split("$$").any(|part| part.contains("${secret.")),
+        None => inline_secret::named(name).is_some(),
+    };
     let lookup = |name: &str| ((GIVEN.contains(&name) || value(name).is_some()) && !is_secret(name)).then_some("");
     let Err(error) = expand(text, lookup) else { return };
     let help = match &error {

@@ -1,6 +1,7 @@
 //! The rules that a spec of the right shape must still keep: values in range, names that exist, an order that ends.
 
 mod access;
+mod app;
 mod build;
 mod chat;
 mod container;
@@ -70,6 +71,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
         }
     }
     template::destinations(spec, &written, wrong);
+    app::check(spec, root, &written, wrong);
     port::check(spec, &written, wrong);
     route::check(spec, root, &written, wrong);
     container::checks(spec, &written, wrong);

@@ -1,11 +1,13 @@
 //! An app with a Procfile, and the tree of files that runs it: `/opt/APP` with its dependencies, and `/usr/bin/APP`.
 
 mod language;
-mod procfile;
+pub mod procfile;
 mod shell;
+mod slug;
 
 pub use language::Language;
 pub use procfile::Process;
+pub use slug::{Slug, SlugFile};
 
 use crate::Scratch;
 use crate::error::{Cannot, Error, Result};

@@ -21,7 +21,7 @@ impl Process {
     }
 
     /// The command without its comment, so that arguments can follow. A single one replaces its shell, and so gets the signals.
-    pub(crate) fn shell_line(&self) -> String {
+    pub fn shell_line(&self) -> String {
         let ShellWords { mut words, is_single } = ShellWords::of(&self.command);
         let program = words.iter().position(|word| !is_assignment(word));
         if let Some(at) = program.filter(|at| is_single && words[*at] != "exec") {
@@ -31,7 +31,8 @@ impl Process {
     }
 }
 
-pub(super) fn read(folder: &Path) -> Result<Vec<Process>> {
+/// Reads the Procfile of a folder.
+pub fn read(folder: &Path) -> Result<Vec<Process>> {
     let path = folder.join("Procfile");
     match regrow_text::read(&path) {
         Err(error) if error.is_missing() => {

@@ -31,6 +31,11 @@ pub struct CacheFolder {
 }
 
 impl CacheFolder {
+    /// For a command that does not have the flag.
+    pub fn of_environment() -> CacheFolder {
+        CacheFolder { cache: std::env::var_os("REGROW_CACHE").map(PathBuf::from) }
+    }
+
     fn open(&self) -> Result<crate::cache::Cache, Failure> {
         let variable = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
         let default = || variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));

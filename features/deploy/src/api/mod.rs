@@ -1,4 +1,4 @@
-//! Deploys from git over HTTP.
+//! Deploys over HTTP.
 //!
 //! | request | response |
 //! |---|---|
@@ -7,11 +7,21 @@
 //! | `POST /api/deploys/{name}/back/plan` with [`Revision`] | [`Diff`] |
 //! | `POST /api/deploys/{name}/back` with [`Revision`], `/pause` with [`Pause`], `/resume`, `/sync`, `/retry` | as for `/api/apply` |
 //! | `POST /api/deploy-hooks/{name}`, signed by a forge | 202 |
+//! | `GET /api/apps/{name}` | [`App`] |
+//! | `POST /api/apps/{name}/missing` with the id of a tree | the digests to send next |
+//! | `PUT /api/apps/{name}/files` with a tar archive | 200 |
+//! | `POST /api/apps/{name}/files` with digests | a tar archive |
+//! | `POST /api/apps/{name}/plan`, `/releases` with [`NewRelease`] | [`Diff`], [`Queued`] |
+//! | `POST /api/apps/{name}/remove` | as for `/api/apply` |
 
+pub(crate) mod apps;
 pub mod http;
 pub mod webhook;
 
+use crate::decide::default_spec::Settings;
 use regrow_control::apply::Difference;
+use regrow_control::features::route::RouteStatus;
+use regrow_model::Digest;
 use regrow_model::deploy::CommitId;
 use serde::{Deserialize, Serialize};
 
@@ -40,6 +50,38 @@ pub struct Diff {
     pub differences: Vec<Difference>,
     /// Why it would be refused.
     pub refused: Option<String>,
+}
+
+/// An app as it runs; empty before its first release.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct App {
+    /// Its sizes and domains.
+    pub settings: Settings,
+    /// Its routes.
+    pub routes: Vec<RouteStatus>,
+}
+
+/// An upload that is to be deployed.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewRelease {
+    /// Its files.
+    pub tree: Digest,
+    /// As the client says. The audit log has the caller.
+    pub author: String,
+    /// One line about it.
+    pub subject: String,
+}
+
+/// An upload that waits for its rollout.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Queued {
+    /// Its id in the history.
+    pub commit: CommitId,
+    /// Its changes to the release that runs now.
+    pub differences: Vec<Difference>,
+    /// The store's revision that has it.
+    pub revision: Option<regrow_model::Revision>,
 }
 
 impl Diff {

@@ -13,7 +13,7 @@ pub(super) fn all(deploys: &[DeployDetails], json: bool) -> Result<(), Failure> 
         return print_json(&deploys);
     }
     if deploys.is_empty() {
-        say("Nothing is deployed from git. Add a section `deploy` to the spec.");
+        say("Nothing is deployed. Run `regrow deploy` in an app's folder, or add a section `deploy` to the spec.");
     }
     print(&deploys.iter().map(|deploy| text(deploy, RECENT, 1)).collect::<Vec<_>>().join("\n"))
 }
@@ -24,7 +24,8 @@ pub(super) fn one(deploy: &DeployDetails, json: bool) -> Result<(), Failure> {
 
 /// The newest `count` commits. Those that were not applied have `reason_lines` lines of their reason below them.
 fn text(DeployDetails { status, git, commits, .. }: &DeployDetails, count: usize, reason_lines: usize) -> String {
-    let mut out = format!("deploy/{}  {}  {}  {git}\n", status.name, status.state.as_str(), status.position());
+    let source = if status.source.is_git() { git } else { "from a folder" };
+    let mut out = format!("deploy/{}  {}  {}  {source}\n", status.name, status.state.as_str(), status.position());
     out.extend(status.notes.iter().map(|note| format!("  {note}\n")));
     let row = |Commit { info, verdict, at, .. }: &Commit| {
         let mark = if status.commit.as_ref() == Some(&info.id) { '*' } else { ' ' };
@@ -37,7 +38,10 @@ fn text(DeployDetails { status, git, commits, .. }: &DeployDetails, count: usize
         ]
     };
     let rows: Vec<_> = commits.iter().take(count).map(row).collect();
-    let table = format::columns(&["  COMMIT", "VERDICT", "AT", "AUTHOR", "SUBJECT"], &rows);
+    let table = format::columns(
+        &[&format!("  {}", status.source.noun().to_uppercase()), "VERDICT", "AT", "AUTHOR", "SUBJECT"],
+        &rows,
+    );
     let mut lines = table.split_inclusive('\n');
     out.extend(lines.next().filter(|_| !rows.is_empty()));
     for (line, commit) in lines.zip(commits) {

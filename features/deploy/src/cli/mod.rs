@@ -1,23 +1,33 @@
 mod diff;
+mod folder;
+mod follow;
 mod ls;
+mod ship;
 mod wait;
 
 use crate::api::{Diff, Pause, Revision};
 use clap::{Args, Subcommand};
 use regrow_api::wire::Applied;
+use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::target::Target;
 use regrow_control::features::deploy::{DeployDetails, DeployError};
 use regrow_model::Name;
+use regrow_model::deploy::Source;
 use wait::Wait;
 
-/// Show, pause and roll back what is deployed from git
+/// Deploy the app in this folder, or show, pause and roll back deploys
 ///
-/// The section `deploy` of the spec names the repositories. If it has only one
-/// deploy, its name can be left out.
+/// Without a command, it builds the app by its regrow.yaml, Procfile or Dockerfile,
+/// sends the files that the cluster lacks, and follows the rollout. The exit code is
+/// 1 if the release fails. Ctrl-C does not stop a rollout; `regrow deploy back` does.
+///
+/// The commands are also for the repositories in the section `deploy` of the spec.
+/// If there is only one deploy, its name can be left out.
 ///
 /// Examples:
+///   regrow deploy --domain shop.example.com
 ///   regrow deploy ls
 ///   git push && regrow deploy sync shop --wait 5m
 ///   regrow deploy diff shop my-branch
@@ -26,7 +36,9 @@ use wait::Wait;
 #[command(verbatim_doc_comment)]
 pub struct Deploy {
     #[command(subcommand)]
-    command: Command,
+    command: Option<Command>,
+    #[command(flatten)]
+    folder: folder::Folder,
 }
 
 #[derive(Subcommand)]
@@ -52,7 +64,7 @@ enum Command {
     },
     /// Fetch the branch now
     Sync(Change),
-    /// Return to an earlier healthy commit, and pause the deploy
+    /// Return to an earlier healthy release, and pause a deploy from git
     ///
     /// Without REVISION, it returns to the commit before the one that runs, or cancels the rollout that is under way.
     /// It works without the git server. To stay there, run `git revert` and then `regrow deploy resume`.
@@ -77,6 +89,14 @@ enum Command {
     Resume(Change),
     /// Try the newest commit again after it was refused or rolled back
     Retry(Change),
+    /// Stop and remove an app that was deployed from a folder. Its data stays on the nodes
+    Rm {
+        /// The app
+        name: Name,
+        /// Do not ask
+        #[arg(long, short)]
+        yes: bool,
+    },
 }
 
 #[derive(Args)]
@@ -99,8 +119,12 @@ impl Deploy {
     /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = &target.client()?;
+        let Some(command) = self.command else { return self.folder.run(client).await };
+        if self.folder.has_flags() {
+            return Err(Failure::usage("flags before the command are for deploying a folder: write them after it"));
+        }
         let all: Vec<DeployDetails> = client.get("/api/deploys").await?;
-        match self.command {
+        match command {
             Command::Ls { name: None, json } => ls::all(&all, json),
             Command::Ls { name, json } => ls::one(choose(&all, name)?, json),
             Command::Diff { commit, json } => {
@@ -111,22 +135,28 @@ impl Deploy {
                 let (deploy, revision) = commit.choose(&all)?;
                 let plan: Diff = client.post(&route(deploy, "back/plan"), &revision).await?;
                 if dry_run {
-                    return diff::show(&plan, wait.json);
+                    return diff::show(&plan, &format!("{} {}", deploy.status.source.noun(), plan.commit), wait.json);
                 }
                 let revision = Revision { revision: Some(plan.commit.as_str().to_owned()) };
                 let applied = client.post(&route(deploy, "back"), &revision).await?;
                 let (commit, name) = (&plan.commit, &deploy.status.name);
-                say(format!("Going back to {commit}. New commits wait until `regrow deploy resume {name}`."));
+                say(match deploy.status.source {
+                    Source::Git => {
+                        format!("Going back to {commit}. New commits wait until `regrow deploy resume {name}`.")
+                    }
+                    Source::Folder => format!("Going back to {commit}."),
+                });
                 wait.run(client, deploy, &applied, Some(commit)).await
             }
             Command::Pause { name, why } => {
                 let deploy = choose(&all, name)?;
                 let _: Applied = client.post(&route(deploy, "pause"), &Pause { why }).await?;
-                say(format!("New commits wait until `regrow deploy resume {}`.", deploy.status.name));
+                say(format!("Nothing is deployed until `regrow deploy resume {}`.", deploy.status.name));
                 Ok(())
             }
+            Command::Rm { name, yes } => remove(client, choose(&all, Some(name))?, yes).await,
             Command::Sync(change) => change.run(client, &all, "sync", "fetches its branch").await,
-            Command::Resume(change) => change.run(client, &all, "resume", "follows its branch again").await,
+            Command::Resume(change) => change.run(client, &all, "resume", "is resumed").await,
             Command::Retry(change) => change.run(client, &all, "retry", "tries its newest commit again").await,
         }
     }
@@ -156,6 +186,19 @@ impl WhichCommit {
     }
 }
 
+async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool) -> Result<(), Failure> {
+    let (name, objects) =
+        (&deploy.status.name, Vec::from_iter(deploy.objects.iter().map(ToString::to_string)).join(", "));
+    match (is_confirmed || objects.is_empty(), can_ask()) {
+        (true, _) => {}
+        (false, true) => confirm(&format!("Remove {objects}?"))?,
+        (false, false) => return Err(Failure::usage(format!("this would remove {objects}: add --yes"))),
+    }
+    let _: Applied = client.post(&format!("/api/apps/{name}/remove"), &()).await?;
+    say(format!("Deploy {name} is removed. Its data stays on the nodes."));
+    Ok(())
+}
+
 fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, Failure> {
     match (name, all) {
         (Some(name), _) => {
@@ -163,7 +206,10 @@ fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, F
             found.ok_or_else(|| Failure::new(Code::NotFound, DeployError::NotFound(name)))
         }
         (None, [only]) => Ok(only),
-        (None, []) => Err(Failure::new(Code::NotFound, "the spec has no section `deploy`")),
+        (None, []) => Err(Failure::new(
+            Code::NotFound,
+            "nothing is deployed, from a folder or by the section `deploy` of the spec",
+        )),
         (None, _) => {
             let names: Vec<&str> = all.iter().map(|deploy| deploy.status.name.as_str()).collect();
             Err(Failure::usage(format!("name one of the deploys: {}", names.join(", "))))

@@ -69,7 +69,7 @@ fn result(DeployDetails { status, head, commits, .. }: &DeployDetails, goal: Opt
             Some(commit) if status.commit.as_ref() != Some(&commit.info.id) => {
                 let (id, verdict, reason) =
                     (&commit.info.id, commit.verdict.as_str(), commit.reason.replace('\n', "\n  "));
-                Err(failure(Code::Failed, &format!("commit {id} was {verdict}: {reason}")))
+                Err(failure(Code::Failed, &format!("{} {id} was {verdict}: {reason}", status.source.noun())))
             }
             _ => {
                 say(format!("Deploy {} runs {}.", status.name, status.position()));

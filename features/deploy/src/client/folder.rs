@@ -16,13 +16,16 @@ use regrow_node::release::{DECRYPTED_MODE, Stamp, Stamps};
 use regrow_node::{durable, owner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, Permissions};
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown, symlink};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 /// An unused tree stays for this time, and so do this many of them: a job may still run in one.
 const UNUSED_KEPT: (Duration, usize) = (Duration::from_secs(3_600), 5);
+
+/// Writes the plain bytes of the content with this digest.
+pub type Fill<'a> = &'a dyn Fn(Digest, &mut File) -> io::Result<()>;
 
 /// The folder, locked against other agents on the same machine.
 #[derive(Debug)]
@@ -79,8 +82,14 @@ impl DeployFolder<'_> {
         tree.entries.iter().filter_map(find).collect()
     }
 
-    /// Checks out a tree, or restores its edited files. `contents`: the plain bytes of all its files.
-    pub fn install(&self, id: Digest, tree: &Tree, contents: &BTreeMap<Digest, Vec<u8>>) -> Result<(), String> {
+    /// The tree that was created last.
+    pub fn newest(&self) -> Option<Digest> {
+        let all = self.by_last_use().into_iter().map(|(_, id)| id);
+        all.max_by_key(|id| self.tree(*id).metadata().and_then(|it| it.modified()).ok())
+    }
+
+    /// Checks out a tree, or restores its edited files. Files that `base` has too, unedited, become hard links to those.
+    pub fn install(&self, id: Digest, tree: &Tree, base: Option<(Digest, Tree)>, fill: Fill<'_>) -> Result<(), String> {
         if let Some(path) = tree.unsafe_path() {
             return Err(format!("the path {path:?} is not safe to check out"));
         }
@@ -88,12 +97,17 @@ impl DeployFolder<'_> {
         let edited = self.edited(id);
         let wanted =
             tree.entries.iter().filter(|(path, _)| edited.as_ref().is_none_or(|edited| edited.contains(*path)));
+        let base = base.and_then(|(id, tree)| Some(Base { folder: self.tree(id), stamps: self.stamps(id)?, tree }));
         let install = || {
             self.prepare(tree)?;
             create_folders(&staging)?;
             let mut stamps = self.stamps(id).unwrap_or_default();
+            let parents: BTreeSet<_> = wanted.clone().filter_map(|(path, _)| Some(path.rsplit_once('/')?.0)).collect();
+            parents.iter().try_for_each(|parent| create_folders(&staging.join(parent)))?;
             for (path, entry) in wanted.clone() {
-                stamps.insert(path.clone(), write(&staging.join(path), entry, contents)?);
+                let target = staging.join(path);
+                let linked = base.as_ref().and_then(|base| base.link(path, entry, &target));
+                stamps.insert(path.clone(), linked.map_or_else(|| write(&target, entry, fill), Ok)?);
             }
             rustix::fs::syncfs(&self.folder)?;
             durable::write_json(&self.stamps_file(id), &stamps)?;
@@ -174,19 +188,33 @@ impl DeployFolder<'_> {
     }
 }
 
+/// A tree that is checked out already.
+struct Base {
+    folder: PathBuf,
+    stamps: Stamps,
+    tree: Tree,
+}
+
+impl Base {
+    fn link(&self, path: &str, entry: &TreeEntry, target: &Path) -> Option<Stamp> {
+        let (source, known) = (self.folder.join(path), *self.stamps.get(path)?);
+        let is_same = self.tree.entries.get(path) == Some(entry) && stamp(&source).ok() == Some(known);
+        (is_same && fs::hard_link(source, target).is_ok()).then_some(known)
+    }
+}
+
 fn stamp(path: &Path) -> io::Result<Stamp> {
     path.symlink_metadata().map(|file| (file.len(), file.mode(), file.mtime(), file.mtime_nsec()))
 }
 
-fn write(path: &Path, entry: &TreeEntry, contents: &BTreeMap<Digest, Vec<u8>>) -> io::Result<Stamp> {
-    path.parent().map(create_folders).transpose()?;
+fn write(path: &Path, entry: &TreeEntry, fill: Fill<'_>) -> io::Result<Stamp> {
     let (content, mode, owner) = match entry {
         TreeEntry::Link(target) => return symlink(target, path).and_then(|()| stamp(path)),
         TreeEntry::File { content, executable } => (content, if *executable { 0o755 } else { 0o644 }, None),
         TreeEntry::Encrypted { content, owner, .. } => (content, DECRYPTED_MODE, owner.as_deref()),
     };
     let mut file = durable::create_private(path)?;
-    file.write_all(contents.get(content).ok_or(io::ErrorKind::NotFound)?)?;
+    fill(*content, &mut file)?;
     file.set_permissions(Permissions::from_mode(mode))?;
     // A node that does not have the user does not run its group.
     let uid = |user: &str| user.parse().ok().or_else(|| Some(owner::user(user).ok()?.uid.as_raw()));

@@ -158,7 +158,10 @@ impl Mirror {
         let commit = |entry: &str| {
             let mut lines = entry.lines();
             let mut ids = lines.next()?.split(' ').map_while(|id| CommitId::try_from(id.to_owned()).ok());
-            Some((CommitInfo { id: ids.next()?, author: text(lines.next()), subject: text(lines.next()) }, ids.next()))
+            Some((
+                CommitInfo { id: ids.next()?, author: text(lines.next()), subject: text(lines.next()), upload: None },
+                ids.next(),
+            ))
         };
         Ok(String::from_utf8_lossy(&log).split('\0').filter_map(commit).collect())
     }

@@ -2,11 +2,13 @@
 //!
 //! `git`, `ssh`, `gpg`, `age` and `sops` do the work. Errors are sentences for people, without secrets.
 
+pub(crate) mod blobs;
 mod decrypt;
 pub mod folder;
 pub mod forge;
 mod mirror;
 mod objects;
+pub(crate) mod pipe;
 mod remote;
 mod signature;
 

@@ -17,11 +17,6 @@ pub(super) fn tree(files: &CommitFiles) -> Result<Tree, String> {
     let mut tree = Tree::default();
     for (path, file) in files {
         let (name, entry) = match file {
-            CommitFile::Link(target) if !target.starts_with('/') && link_target(path, target).is_none() => {
-                return Err(format!(
-                    "the link {path} leads to {target}, outside the spec's folder, which is not deployed"
-                ));
-            }
             CommitFile::Link(target) => (path.as_str(), TreeEntry::Link(target.clone())),
             CommitFile::File { content, .. } if content.starts_with(LFS_POINTER) => {
                 return Err(format!(
@@ -45,6 +40,15 @@ pub(super) fn tree(files: &CommitFiles) -> Result<Tree, String> {
         }
     }
     Ok(tree)
+}
+
+pub(super) fn check_links(tree: &Tree) -> Result<(), String> {
+    tree.entries.iter().try_for_each(|(path, entry)| match entry {
+        TreeEntry::Link(target) if !target.starts_with('/') && link_target(path, target).is_none() => {
+            Err(format!("the link {path} leads to {target}, outside the spec's folder, which is not deployed"))
+        }
+        TreeEntry::Link(_) | TreeEntry::File { .. } | TreeEntry::Encrypted { .. } => Ok(()),
+    })
 }
 
 /// Where a path leads after the links in it. `None`: out of the tree.

@@ -3,7 +3,12 @@
 //! Each object runs in the folder of the last commit that changed it or a file that it watches (`watch`). What
 //! objects write to is moved to a folder that all commits share (`shared`).
 
+mod built;
+pub mod default_spec;
 mod files;
+pub mod manifest;
+#[cfg(test)]
+mod release_tests;
 #[cfg(test)]
 mod rollout_tests;
 mod shared;
@@ -14,13 +19,16 @@ mod watch;
 
 use regrow_control::apply::{self, Resolved};
 use regrow_control::features::deploy::Deploy;
-use regrow_model::deploy::{CommitFiles, Release, ReleaseObject, Tree, UsedFiles};
+use regrow_model::deploy::{CommitFile, CommitFiles, Release, ReleaseObject, Source, Tree, UsedFiles};
 use regrow_model::limits::RELEASE_BYTES_MAX;
-use regrow_model::{Definition, Digest, Name, Ref, desired};
+use regrow_model::{Definition, Digest, Kind, Name, Ref, desired};
 use std::collections::BTreeMap;
 
 /// Turns the bytes of a text file into text with the same line ends. The error says what is wrong with its encoding.
 pub type Decode = fn(&[u8]) -> Result<String, String>;
+
+/// Returns the text of the file with this path and content.
+pub type ReadText<'a> = &'a dyn Fn(&str, Digest) -> Result<String, String>;
 
 /// A commit that was read and checked.
 #[derive(Clone, Debug)]
@@ -44,8 +52,23 @@ impl Build {
         files: &CommitFiles,
         decode: Decode,
     ) -> Result<Build, String> {
-        let mut tree = files::tree(files)?;
-        let mut resolved = spec_files::take(cluster, &wanted.spec, &mut tree, files, decode)?;
+        let read = |path: &str, _| match files.get(path) {
+            Some(CommitFile::File { content, .. }) => decode(content),
+            Some(CommitFile::Link(_)) | None => Err("it is not a file".to_owned()),
+        };
+        Build::of_tree(Some(cluster), wanted, files::tree(files)?, &read)
+    }
+
+    /// The same for files that are not in memory. `cluster` is `None` until the cluster has a spec of its own.
+    pub fn of_tree(
+        cluster: Option<&Name>,
+        wanted: &desired::Deploy,
+        mut tree: Tree,
+        read: ReadText<'_>,
+    ) -> Result<Build, String> {
+        files::check_links(&tree)?;
+        let mut resolved = spec_files::take(cluster, wanted, &mut tree, read)?;
+        built::connect(wanted.source, &mut resolved, &tree, read)?;
         shared::link(wanted, &mut resolved.spec, &mut tree)?;
         let definitions = resolved.definitions();
         files::check_secrets(&wanted.spec, &definitions, &tree)?;
@@ -54,7 +77,11 @@ impl Build {
         if let Some(path) = tree.unsafe_path() {
             return Err(format!("the path {path:?} is not safe to check out"));
         }
-        let (watched, tree_id) = (watch::digests(paths, &resolved, &tree), Digest::of_json(&tree));
+        let watched = watch::digests(paths, &resolved, &tree);
+        let tree_id = match wanted.source {
+            Source::Git => Digest::of_json(&tree),
+            Source::Folder => manifest::Manifest::of(&tree).id,
+        };
         resolved.root = wanted.tree_folder(tree_id);
         Ok(Build { resolved, tree, watched, tree_id })
     }
@@ -68,11 +95,21 @@ impl Build {
     ///
     /// Errors: it is too large for the store.
     pub fn release(&self, deploy: Deploy<'_>) -> Result<Release, String> {
-        let objects = self.resolved.definitions().into_iter().map(|(object, definition)| {
+        let groups = &self.resolved.spec.groups;
+        let is_command =
+            |object: &Ref| object.kind == Kind::Group && groups.get(&object.name).is_some_and(|it| it.once);
+        let all = self.resolved.definitions().into_iter().map(|(object, mut definition)| {
+            // The commands are gone by the time that the other groups are applied.
+            if let Definition::Group { spec, .. } = &mut definition
+                && !spec.once
+            {
+                spec.after.retain(|first| !is_command(first));
+            }
             let released = self.object(deploy, &object, definition);
             (object, released)
         });
-        let release = Release { objects: objects.collect() };
+        let (commands, objects) = all.partition(|(object, _)| is_command(object));
+        let release = Release { objects, commands };
         match serde_json::to_vec(&release).map_or(0, |json| json.len()) {
             0..=RELEASE_BYTES_MAX => Ok(release),
             bytes => Err(format!(
@@ -82,7 +119,7 @@ impl Build {
     }
 
     fn object(&self, deploy: Deploy<'_>, object: &Ref, mut definition: Definition) -> ReleaseObject {
-        let old = deploy.current().objects.get(object);
+        let old = deploy.current().get(object);
         if let Definition::Group { spec, pinned, .. } = &mut definition {
             let known = match old.map(|old| &old.definition) {
                 Some(Definition::Group { spec: old, pinned, .. }) if old.image == spec.image => pinned.as_ref(),

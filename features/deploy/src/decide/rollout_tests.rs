@@ -28,7 +28,7 @@ pub(super) fn files(spec: &str, others: &[(&str, &str)]) -> CommitFiles {
 }
 
 /// Two groups, with these programs. The program `broken` fails its check.
-fn spec(web: &str, api: &str) -> String {
+pub(super) fn spec(web: &str, api: &str) -> String {
     let group = |name, program| {
         format!("{name}: {{service: {name}, size: 2, command: [{program}], drain: 0s, update: {{health_within: 5s}}}}")
     };
@@ -64,7 +64,7 @@ impl Shop {
         Build::read(&name("prod"), self.deploy().wanted, files, |bytes| Ok(String::from_utf8_lossy(bytes).into_owned()))
     }
 
-    fn ask(&mut self, request: Request) {
+    pub(super) fn ask(&mut self, request: Request) {
         let cause = self.world.cause();
         self.world.commit(request.work_out(&self.world.view, &name("shop"), &cause, self.world.now).expect("accepted"));
     }
@@ -72,14 +72,16 @@ impl Shop {
     pub(super) fn push_files(&mut self, files: CommitFiles, continues: bool) -> &mut Shop {
         let id = CommitId::try_from(format!("{:08}", self.commits.len()).repeat(5)).expect("an id");
         self.commits.insert(id.clone(), files);
-        let result =
-            Ok(Fetched { commits: vec![CommitInfo { id, author: "ops".into(), subject: "change".into() }], continues });
+        let result = Ok(Fetched {
+            commits: vec![CommitInfo { id, author: "ops".into(), subject: "change".into(), upload: None }],
+            continues,
+        });
         let Deploy { wanted, state, .. } = self.deploy();
         self.ask(Request::Fetched { settings: wanted.cause.clone(), after: state.head.clone(), asked: 0, result });
         self
     }
 
-    fn push(&mut self, web: &str, api: &str) -> &mut Shop {
+    pub(super) fn push(&mut self, web: &str, api: &str) -> &mut Shop {
         self.push_files(files(&spec(web, api), &[]), true)
     }
 
@@ -89,7 +91,7 @@ impl Shop {
     }
 
     /// Simulates the agents' tasks.
-    fn work(&mut self) {
+    pub(super) fn work(&mut self) {
         let deploy = self.deploy();
         if let Some(commit) = next_to_build(deploy.state).cloned() {
             let result = self.build(&self.commits[&commit]).and_then(|build| build.release(deploy));
@@ -112,12 +114,12 @@ impl Shop {
     }
 
     /// The programs that serve, those of `api` first.
-    fn serving(&self) -> String {
+    pub(super) fn serving(&self) -> String {
         let serving = self.world.view.assignments.iter().filter(|(id, _)| self.world.serves(id));
         serving.map(|(_, assignment)| assignment.workload.command()[0].as_str()).collect::<Vec<_>>().join(" ")
     }
 
-    fn last(&self) -> String {
+    pub(super) fn last(&self) -> String {
         self.deploy().state.commits.last().expect("a commit").summary()
     }
 }

@@ -1,37 +1,26 @@
 //! The spec of a commit.
 
-use super::Decode;
+use super::ReadText;
 use super::files::follow;
 use regrow_control::apply::{self, ResolveErrors, Resolved};
-use regrow_model::Name;
-use regrow_model::deploy::{CommitFile, CommitFiles, Tree, TreeEntry};
+use regrow_model::deploy::{Source, Tree, TreeEntry};
 use regrow_model::spec::{self, Spec};
+use regrow_model::{Name, desired};
 use regrow_spec::{Diagnostic, SourceFile};
 use std::collections::BTreeMap;
 
 /// Reads the spec, and takes its files out of the tree: a change of the spec alone needs no new folder.
 pub(super) fn take(
-    cluster: &Name,
-    deploy: &spec::Deploy,
+    cluster: Option<&Name>,
+    deploy: &desired::Deploy,
     tree: &mut Tree,
-    files: &CommitFiles,
-    decode: Decode,
+    read: ReadText<'_>,
 ) -> Result<Resolved, String> {
-    let read = |name: &str| {
-        let path = follow(tree, name)
-            .ok_or_else(|| format!("{name} is outside the spec's folder, which is all that is deployed"))?;
-        match (tree.entries.get(&path), files.get(&path)) {
-            (Some(TreeEntry::Encrypted { .. }), _) => {
-                Err(format!("{name} is encrypted, but specs and templates are stored as plain text"))
-            }
-            (_, Some(CommitFile::File { content, .. })) => decode(content).map_err(|why| format!("{name}: {why}")),
-            _ => Err(format!("the commit has no file {name}")),
-        }
-    };
+    let read = |name: &str| text(tree, name, read);
     let source = |name: String| Ok(SourceFile { text: read(&name)?.replace("\r\n", "\n").replace('\r', "\n"), name });
-    let specs: Vec<SourceFile> = names(deploy, tree)?.into_iter().map(source).collect::<Result<_, String>>()?;
+    let specs: Vec<SourceFile> = names(&deploy.spec, tree)?.into_iter().map(source).collect::<Result<_, String>>()?;
     let spec = regrow_spec::load(&specs).map_err(|errors| described(errors.into(), specs.len()))?;
-    check_sections(cluster, &spec)?;
+    check_sections(cluster, deploy.source, &spec)?;
     let mut sources = BTreeMap::new();
     for (name, template) in &spec.templates {
         for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {
@@ -41,6 +30,18 @@ pub(super) fn take(
     let specs: Vec<(String, String)> = specs.into_iter().map(|file| (file.name, file.text)).collect();
     specs.iter().for_each(|(name, _)| _ = tree.entries.remove(name));
     apply::resolve("/", &specs, &sources).map_err(|errors| described(errors, 1))
+}
+
+pub(super) fn text(tree: &Tree, name: &str, read: ReadText<'_>) -> Result<String, String> {
+    let path = follow(tree, name)
+        .ok_or_else(|| format!("{name} is outside the spec's folder, which is all that is deployed"))?;
+    match tree.entries.get(&path) {
+        Some(TreeEntry::Encrypted { .. }) => {
+            Err(format!("{name} is encrypted, but specs and templates are stored as plain text"))
+        }
+        Some(TreeEntry::File { content, .. }) => read(&path, *content).map_err(|why| format!("{name}: {why}")),
+        Some(TreeEntry::Link(_)) | None => Err(format!("the commit has no file {name}")),
+    }
 }
 
 fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, String> {
@@ -59,8 +60,10 @@ fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, String> {
 }
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
-fn check_sections(cluster: &Name, spec: &Spec) -> Result<(), String> {
-    const FROM_GIT: [&str; 10] = [
+fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result<(), String> {
+    const DEPLOYED: [&str; 12] = [
+        "app",
+        "build",
         "services",
         "groups",
         "machine_groups",
@@ -73,14 +76,16 @@ fn check_sections(cluster: &Name, spec: &Spec) -> Result<(), String> {
         "replica",
     ];
     let named = &spec.cluster;
-    if named != cluster {
+    // An app that names no cluster has its own name there.
+    if let Some(cluster) = cluster.filter(|cluster| named != *cluster && Some(named) != spec.app.as_ref()) {
         return Err(format!("the spec is for cluster `{named}`, but this is cluster `{cluster}`"));
     }
-    let (sections, empty) = (serde_json::json!(spec), serde_json::json!(Spec::empty(cluster)));
+    let (sections, empty) = (serde_json::json!(spec), serde_json::json!(Spec::empty(named)));
     let mut sections = sections.as_object().into_iter().flatten();
-    match sections.find(|(key, value)| !FROM_GIT.contains(&key.as_str()) && empty.get(key) != Some(value)) {
+    match sections.find(|(key, value)| !DEPLOYED.contains(&key.as_str()) && empty.get(key) != Some(value)) {
         Some((key, _)) => {
-            Err(format!("`{key}` cannot come from git; move it to the spec that you apply with `regrow apply`"))
+            let source = if source.is_git() { "git" } else { "an app" };
+            Err(format!("`{key}` cannot come from {source}; move it to the spec that you apply with `regrow apply`"))
         }
         None => Ok(()),
     }

@@ -2,12 +2,15 @@
 
 use super::checkout;
 use crate::client::ReadError;
+use crate::client::pipe::blocking;
 use crate::context::{Context, Task};
 use crate::decide::Build;
+use crate::decide::manifest::Manifest;
 use crate::file_store::FileError;
 use regrow_control::features::deploy::{Deploy, Request, next_to_build};
 use regrow_model::deploy::{CommitFile, CommitFiles, CommitId, Release};
-use regrow_model::{Key, Name};
+use regrow_model::limits::SPEC_BYTES_MAX;
+use regrow_model::{Digest, Key, Name, View, desired};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -37,9 +40,9 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
     loop {
         let snapshot = task.next().await?;
         let view = &snapshot.view;
-        let (Ok(deploy), Some(cluster)) = (Deploy::of(view, &task.name), &view.cluster) else { continue };
+        let Ok(deploy) = Deploy::of(view, &task.name) else { continue };
         let trees: BTreeSet<_> = deploy.releases().flat_map(|(_, release)| release.trees()).collect();
-        if kept.as_ref() != Some(&trees) {
+        if deploy.wanted.source.is_git() && kept.as_ref() != Some(&trees) {
             let revision = view.revision_of(&Key::Deploy(task.name.clone()));
             match task.context.files(&task.name).keep_only(&trees, revision).await {
                 Ok(is_done) => kept = is_done.then_some(trees),
@@ -47,7 +50,7 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
             }
         }
         let Some(commit) = next_to_build(deploy.state) else { continue };
-        let result = match publish(&task.context, &cluster.name, deploy, commit).await {
+        let result = match publish(&task.context, deploy, commit).await {
             Ok(release) => Ok(release),
             Err(BuildError::Refused(why)) => Err(why),
             Err(BuildError::Unavailable(why)) => {
@@ -83,29 +86,34 @@ pub(crate) async fn read(
             BuildError::Unavailable(why)
         }
     })?;
-    let decode = |bytes: &[u8]| regrow_text::decode_exact(bytes.to_vec()).map_err(|error| error.to_string());
     let reading = tokio::task::spawn_blocking(move || Ok((Build::read(&cluster, &wanted, &files, decode)?, files)));
     reading.await.map_err(|error| error.to_string())?
 }
 
-/// Builds the release of a commit, and puts its files into the store if an object runs in them.
-async fn publish(
+/// Fetches, reads and checks an upload.
+pub(crate) async fn read_upload(
     context: &Context,
-    cluster: &Name,
-    deploy: Deploy<'_>,
-    commit: &CommitId,
-) -> Result<Release, BuildError> {
-    let (mut build, files) = read(context, cluster, deploy, commit).await?;
-    let contents = files.into_values().filter_map(|file| match file {
-        CommitFile::File { content, .. } => Some(content),
-        CommitFile::Link(_) => None,
-    });
-    if build.release(deploy)?.trees().any(|tree| tree == build.tree_id()) {
-        context.files(deploy.name).put(&build.tree, contents.collect()).await?;
-        // The password for a registry may be among them.
-        if build.resolved.spec.groups.values().any(|group| group.registry.is_some()) {
-            checkout::install(context, deploy, build.tree_id()).await?;
-        }
+    view: &View,
+    app: &Name,
+    wanted: desired::Deploy,
+    id: Digest,
+) -> Result<Build, String> {
+    let (tree, blobs) = (context.fetch_tree(app, id).await?, context.blobs(app));
+    let cluster = view.cluster.as_ref().map(|cluster| cluster.name.clone());
+    let read = move |_: &str, content| decode(&blobs.read(content, SPEC_BYTES_MAX).map_err(|error| error.to_string())?);
+    let reading = tokio::task::spawn_blocking(move || Build::of_tree(cluster.as_ref(), &wanted, tree, &read));
+    reading.await.map_err(|error| error.to_string())?
+}
+
+/// Builds the release of a commit, and puts its files where the nodes find them.
+async fn publish(context: &Context, deploy: Deploy<'_>, commit: &CommitId) -> Result<Release, BuildError> {
+    let mut build = match deploy.state.commit(commit).and_then(|commit| commit.info.upload) {
+        Some(upload) => publish_upload(context, deploy, upload).await?,
+        None => publish_commit(context, deploy, commit).await?,
+    };
+    // The password for a registry may be among the files.
+    if build.resolved.spec.groups.values().any(|group| group.registry.is_some()) && uses_own_tree(&build, deploy)? {
+        checkout::install(context, deploy, build.tree_id()).await?;
     }
     let name = deploy.name.clone();
     let no_image = |error| format!("{error}\n`regrow deploy retry {name}` tries again when the image is there");
@@ -113,4 +121,39 @@ async fn publish(
     let release =
         context.agent.report(move |it| build.release(Deploy::of(&it.view, &name).map_err(|error| error.to_string())?));
     Ok(release.await.map_err(|error| BuildError::Unavailable(error.to_string()))??)
+}
+
+async fn publish_commit(context: &Context, deploy: Deploy<'_>, commit: &CommitId) -> Result<Build, BuildError> {
+    let cluster =
+        deploy.view.cluster.as_ref().ok_or_else(|| BuildError::Unavailable("the cluster has no spec".to_owned()))?;
+    let (build, files) = read(context, &cluster.name, deploy, commit).await?;
+    let contents = files.into_values().filter_map(|file| match file {
+        CommitFile::File { content, .. } => Some(content),
+        CommitFile::Link(_) => None,
+    });
+    if uses_own_tree(&build, deploy)? {
+        context.files(deploy.name).put(&build.tree, contents.collect()).await?;
+    }
+    Ok(build)
+}
+
+/// The tree that runs has a manifest of its own: it has links to the shared folder, and no spec.
+async fn publish_upload(context: &Context, deploy: Deploy<'_>, upload: Digest) -> Result<Build, String> {
+    let on_this_node = |why| format!("node/{}: {why}", context.agent.node);
+    let build =
+        read_upload(context, deploy.view, deploy.name, deploy.wanted.clone(), upload).await.map_err(on_this_node)?;
+    let blobs = context.blobs(deploy.name);
+    let stored = blocking(move || {
+        blobs.keep(build.tree_id())?;
+        Manifest::of(&build.tree).blobs.iter().try_for_each(|(blob, json)| blobs.add(*blob, json)).map(|()| build)
+    });
+    stored.await.map_err(|error| on_this_node(format!("cannot keep its files: {error}")))
+}
+
+fn uses_own_tree(build: &Build, deploy: Deploy<'_>) -> Result<bool, String> {
+    Ok(build.release(deploy)?.trees().any(|tree| tree == build.tree_id()))
+}
+
+fn decode(bytes: &[u8]) -> Result<String, String> {
+    regrow_text::decode_exact(bytes.to_vec()).map_err(|error| error.to_string())
 }

@@ -1,12 +1,14 @@
 //! Keeps the trees of a deploy on this node, and reports the files in them that were edited.
 
-use crate::client::{DeployFolder, decrypt};
+use crate::client::{DeployFolder, decrypt, pipe};
 use crate::context::{Context, Task};
 use crate::file_store::FileError;
 use regrow_control::features::deploy::{Deploy, Request};
 use regrow_model::Digest;
-use regrow_model::deploy::{Checkout, TreeEntry};
+use regrow_model::deploy::{BuiltImage, Checkout, Source, TreeEntry};
 use std::collections::BTreeSet;
+use std::io::{self, Write};
+use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -44,8 +46,47 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
     }
 }
 
-/// Checks out a tree from the store, or restores its edited files.
+/// Checks out a tree, or restores its edited files.
 pub(super) async fn install(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), FileError> {
+    match deploy.wanted.source {
+        Source::Git => install_commit(context, deploy, id).await,
+        // The first attempt removes a damaged file, and the second one fetches it again.
+        Source::Folder => match install_upload(context, deploy, id).await? {
+            Ok(()) => Ok(()),
+            Err(_) => install_upload(context, deploy, id).await?,
+        },
+    }
+}
+
+/// The outer error is that of the fetch.
+async fn install_upload(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<Result<(), FileError>, FileError> {
+    let (tree, blobs) =
+        (context.fetch_tree(deploy.name, id).await.map_err(FileError::Node)?, context.blobs(deploy.name));
+    let installed = in_folder(deploy, move |folder| {
+        let base = folder.newest().and_then(|base| Some((base, blobs.tree(base).ok()?)));
+        folder.install(id, &tree, base, &|content, file| blobs.copy(content, file))
+    });
+    Ok(installed.await)
+}
+
+/// Gives Docker the image of an upload, unless it has that. A node without Docker runs no containers.
+async fn load_image(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), String> {
+    let (folder, docker) = (PathBuf::from(deploy.wanted.tree_folder(id)), context.agent.world.containers());
+    let Ok(json) = tokio::fs::read(folder.join(BuiltImage::FILE)).await else { return Ok(()) };
+    let image: BuiltImage = serde_json::from_slice(&json).map_err(|error| format!("{}: {error}", BuiltImage::FILE))?;
+    if !matches!(docker.local_image(&image.name).await, Ok(None)) {
+        return Ok(());
+    }
+    let archive = pipe::stream(move |to| {
+        let mut archive = tar::Builder::new(to);
+        archive.follow_symlinks(false);
+        archive.sparse(false);
+        archive.append_dir_all("", folder.join(BuiltImage::FOLDER)).and_then(|()| archive.finish())
+    });
+    docker.load(&image.name, &[&image.id], archive).await.map_err(|error| error.text)
+}
+
+async fn install_commit(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), FileError> {
     let files = context.files(deploy.name);
     let tree = files.tree(id).await?;
     let (mut contents, tree) = in_folder(deploy, |folder| Ok((folder.known_contents(&tree), tree))).await?;
@@ -61,7 +102,12 @@ pub(super) async fn install(context: &Context, deploy: Deploy<'_>, id: Digest) -
             .push((*content, decrypt(path, &contents[content], *encryption, &key).await.map_err(FileError::Node)?));
     }
     contents.extend(decrypted);
-    in_folder(deploy, move |folder| folder.install(id, &tree, &contents)).await
+    in_folder(deploy, move |folder| {
+        folder.install(id, &tree, None, &|content, file| {
+            file.write_all(contents.get(&content).ok_or(io::ErrorKind::NotFound)?)
+        })
+    })
+    .await
 }
 
 /// Errors: the store does not answer. Other failures are part of the result.
@@ -78,7 +124,11 @@ async fn update(context: &Context, deploy: Deploy<'_>, known: Option<&Checkout>)
                 Err(error) => _ = checkout.errors.insert(id, error.to_string()),
             }
         }
-        if let Some(edited) = edited {
+        if deploy.wanted.source == Source::Folder
+            && let Err(why) = load_image(context, deploy, id).await
+        {
+            checkout.errors.insert(id, why);
+        } else if let Some(edited) = edited {
             checkout.trees.insert(id);
             checkout.edited.extend(edited.into_iter().take(EDITED_MAX));
         }

@@ -4,3 +4,4 @@ pub(crate) mod builder;
 pub(crate) mod checkout;
 pub(crate) mod fetcher;
 pub(crate) mod reporter;
+pub(crate) mod uploads;

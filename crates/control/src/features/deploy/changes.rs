@@ -19,6 +19,17 @@ impl Deploy<'_> {
         Ok(self.write(&self.touched(release), release, &CauseId::new(now, 0), now).differences)
     }
 
+    /// The same for a new release, whose commands come first.
+    pub fn preview_new(self, release: &Release, now: Time) -> Result<Vec<Difference>, String> {
+        let commands = release.commands.keys().filter(|_| release != self.current());
+        let run = |object: &Ref| Difference {
+            object: object.clone(),
+            verb: Verb::Create,
+            fields: vec!["runs once, first".to_owned()],
+        };
+        Ok(commands.map(run).chain(self.preview(release, now)?).collect())
+    }
+
     /// The objects that a release adds, changes or removes.
     pub(super) fn touched(self, release: &Release) -> BTreeSet<Ref> {
         let (old, new) = (&self.current().objects, &release.objects);
@@ -27,18 +38,27 @@ impl Deploy<'_> {
 
     /// Refuses a release that would overwrite the objects or take the traffic of others, or that lacks a secret.
     pub fn check(self, release: &Release) -> Result<(), String> {
-        release
-            .objects
-            .iter()
-            .try_for_each(|(object, it)| secret::check_object(self.view, object, &it.definition))
-            .map_err(|error| match error {
-                secret::SecretError::Missing { .. } => format!("{error}, then `regrow deploy retry {}`", self.name),
+        release.all().try_for_each(|(object, it)| secret::check_object(self.view, object, &it.definition)).map_err(
+            |error| match error {
+                secret::SecretError::Missing { .. } if self.wanted.source.is_git() => {
+                    format!("{error}, then `regrow deploy retry {}`", self.name)
+                }
                 _ => error.to_string(),
-            })?;
+            },
+        )?;
+        let is_taken = |object: &&Ref| {
+            self.current().objects.contains_key(object) || self.view.definition(object).is_some() && !self.owns(object)
+        };
+        if let Some(object) = release.commands.keys().find(is_taken) {
+            return Err(format!("{object} exists already; give the group that runs once another name"));
+        }
         crate::features::route::check_release(self.view, self.name, release).map_err(|error| error.to_string())?;
-        release.objects.keys().try_for_each(|object| match owner(self.view, object) {
+        release.all().try_for_each(|(object, _)| match owner(self.view, object) {
             Some(other) if other != self.name => {
                 Err(format!("{object} belongs to deploy/{other}; rename one of the two"))
+            }
+            None if !self.wanted.source.is_git() && self.view.definition(object).is_some() => {
+                Err(format!("{object} is in the cluster's own spec; rename one of the two"))
             }
             None if !self.wanted.spec.adopt && self.view.definition(object).is_some() => Err(format!(
                 "{object} was applied by hand; rename it, or set `adopt: true` in the deploy to take it over"

@@ -59,7 +59,10 @@ impl<'a> Edit<'a> {
         (commit.verdict, commit.reason, commit.at, commit.cause) = (verdict, shortened(reason), at, cause);
         if verdict.is_bad() {
             commit.release = None;
-            self.event(EventKind::DeployFailed, &format!("commit {id} was {}: {reason}", verdict.as_str()));
+            self.event(
+                EventKind::DeployFailed,
+                &format!("{} was {}: {reason}", self.deploy.title(id), verdict.as_str()),
+            );
         }
     }
 

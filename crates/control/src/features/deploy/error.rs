@@ -15,16 +15,26 @@ pub enum DeployError {
     #[error("deploy {0} has no earlier healthy commit to go back to")]
     NoEarlierCommit(Name),
     #[error(
-        "cannot go back to commit {commit} ({}): it is not one of the last {RELEASES_KEPT} healthy releases; use `git revert`",
+        "cannot go back to commit {commit} ({}): it is not one of the last {RELEASES_KEPT} healthy releases; revert the change and deploy again",
         .verdict.as_str()
     )]
     NotKept { commit: CommitId, verdict: Verdict },
+    #[error(
+        "deploy {0} comes from git, by the section `deploy` of the cluster's spec; push a commit, or change that spec"
+    )]
+    FromGit(Name),
+    #[error("deploy {0} comes from a folder; run `regrow deploy` there, or remove it with `regrow deploy rm {0}`")]
+    FromFolder(Name),
+    #[error("this is the spec of the app {0}; nothing was changed\n  run `regrow deploy` in its folder")]
+    AppApplied(Name),
+    #[error("deploy {deploy} is paused: {why}\n  `regrow deploy resume {deploy}` ends the pause")]
+    Paused { deploy: Name, why: String },
     #[error("deploy {0} is not paused")]
     NotPaused(Name),
     #[error("the newest commit of deploy {0} has not failed, so there is nothing to retry")]
     NotFailed(Name),
     #[error(
-        "{object} comes from git, by deploy {deploy}; nothing was changed\n  \
+        "{object} belongs to deploy {deploy}; nothing was changed\n  \
          remove it from this spec; to change it by hand for a while, run `regrow deploy pause {deploy}` first"
     )]
     Owned { object: Ref, deploy: Name },

@@ -1,11 +1,12 @@
 //! Whether a rollout can go on. Only what the commit changed counts: a failure elsewhere is not its fault.
 
-use super::history;
 use super::records::Deploy;
+use super::{commands, history};
 use crate::features::instance::status::instance;
 use crate::features::machines::MachineGroupStatus;
+use crate::features::service::checks::has_checks;
 use crate::features::{Roster, group, route};
-use regrow_model::deploy::{Phase, Release, Rollout};
+use regrow_model::deploy::{Phase, Release, Rollout, Verdict};
 use regrow_model::desired::Goal;
 use regrow_model::observed::{EndpointState, Stage};
 use regrow_model::plan::Rule;
@@ -22,6 +23,12 @@ const TEMPLATE_GRACE: Duration = Duration::from_secs(30);
 /// How long an instance may wait for a node or a port that the same commit sets free.
 const PLACEMENT_GRACE: Duration = Duration::from_secs(20);
 
+/// How long a group without checks is watched, in a deploy from a folder. A worker can take seconds to load and then fail.
+const UNCHECKED_WATCH: Duration = Duration::from_secs(10);
+
+/// The lines of a failed instance's output that go into the verdict.
+const LAST_LINES: usize = 8;
+
 /// The worst is the greatest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Health {
@@ -31,10 +38,16 @@ pub(super) enum Health {
 }
 
 pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Release, now: Time) -> Health {
-    if rollout.phase == Phase::CheckingOut {
-        return of_checkouts(deploy, &release.trees().collect());
-    }
-    let (view, touched) = (deploy.view, deploy.touched(release));
+    let view = deploy.view;
+    let touched = match &rollout.phase {
+        Phase::CheckingOut => {
+            let earlier = commands::left_over(view, release).filter(|_| !rollout.is_return);
+            let earlier = earlier.map(|command| Health::Waiting(format!("the last run of {command} is still ending")));
+            return worst(earlier.into_iter().chain([of_checkouts(deploy, &release.trees().collect())]));
+        }
+        Phase::Releasing { created } => created.clone(),
+        Phase::Applied { .. } | Phase::RollingBack => deploy.touched(release),
+    };
     let names = |kind| touched.iter().filter(move |object| object.kind == kind).map(|object| &object.name);
     let (roster, since) = (Roster::of(view), rollout.since.unwrap_or(now));
     // A group may have gone back by itself, from the same version with a secret that fails.
@@ -51,7 +64,11 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
     let grace = if groups == Health::Healthy { Duration::ZERO } else { TEMPLATE_GRACE };
     let templates = names(Kind::Template).map(|name| of_template(view, name, grace, now));
     let services = names(Kind::Service).map(|name| of_service(view, name, since));
-    worst(templates.chain(services).chain([groups, of_routes(view, &names(Kind::Route).collect())]))
+    match (groups, worst(templates.chain(services).chain([of_routes(view, &names(Kind::Route).collect())]))) {
+        // The others mostly wait for the groups.
+        (groups @ Health::Waiting(_), Health::Waiting(_)) => groups,
+        (groups, others) => groups.max(others),
+    }
 }
 
 /// How long a release must stay healthy. A changed check of running instances needs the time to fail.
@@ -63,7 +80,36 @@ pub(super) fn watch_time(deploy: Deploy<'_>, release: &Release) -> Duration {
         _ => &[],
     });
     let times = checks.map(|check| (check.interval.0 + check.timeout.0).saturating_mul(check.fall + 1));
-    times.fold(deploy.wanted.spec.healthy_for.0, Duration::max).min(deploy.wanted.spec.timeout.0)
+    let is_unchecked = |object| match release.objects.get(object).map(|new| &new.definition) {
+        Some(Definition::Group { spec, .. }) => {
+            spec.size > 0 && spec.service.as_ref().is_none_or(|it| !has_checks(deploy.view, it))
+        }
+        _ => false,
+    };
+    let unchecked = (!deploy.wanted.source.is_git() && touched.iter().any(is_unchecked)).then_some(UNCHECKED_WATCH);
+    times.chain(unchecked).fold(deploy.wanted.spec.healthy_for.0, Duration::max).min(deploy.wanted.spec.timeout.0)
+}
+
+/// Why a group has gone back by itself from the version that the newest release gave it. The other groups must follow.
+pub(super) fn late_failure(deploy: Deploy<'_>) -> Option<String> {
+    let Deploy { view, state, .. } = deploy;
+    let head =
+        state.commit(state.head.as_ref()?).filter(|it| it.verdict == Verdict::Deployed && state.paused.is_none())?;
+    deploy.current().objects.keys().filter(|object| object.kind == Kind::Group).find_map(|object| {
+        let status = view.group_status.get(&object.name).filter(|status| !status.bad.is_empty())?;
+        let version = view.groups.get(&object.name).filter(|group| group.cause == head.cause)?.version();
+        let bad = status.bad.iter().find(|bad| bad.version == version)?;
+        let is_current = state.current.as_ref()?.commit == head.info.id;
+        is_current.then(|| format!("{object}: {}", bad.reason))
+    })
+}
+
+/// The end of the standard error of a failed instance, with a line break before each line.
+fn last_lines(view: &View, group: &Name, version: Digest) -> String {
+    let instances = view.assignments_of(group).filter_map(|(id, _)| view.instances.get(id));
+    let exit = instances.filter(|it| it.version == version).find_map(|it| it.exit.as_ref());
+    let lines: Vec<&str> = exit.iter().flat_map(|exit| exit.tail.lines()).collect();
+    lines[lines.len().saturating_sub(LAST_LINES)..].iter().flat_map(|line| ["\n", line]).collect()
 }
 
 fn worst(all: impl Iterator<Item = Health>) -> Health {
@@ -100,10 +146,14 @@ fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Tim
     let (object, version) = (Ref::new(Kind::Group, name), wanted.version());
     if let Some(bad) = view.group_status.get(name).and_then(|status| status.bad.iter().find(|it| it.version == version))
     {
-        return Health::Failed(format!("{object}: {}{}", bad.reason, new_secret(view, name).unwrap_or_default()));
+        let (secret, lines) = (new_secret(view, name).unwrap_or_default(), last_lines(view, name, version));
+        return Health::Failed(format!("{object}: {}{secret}{lines}", bad.reason));
     }
     if group::standing(view, roster, name, now).settled {
         return Health::Healthy;
+    }
+    if wanted.spec.once {
+        return Health::Waiting(format!("{object} has not finished; see `regrow logs {name}`"));
     }
     let new = || view.assignments_of(name).filter(|(_, it)| it.version == version && it.goal == Goal::Run);
     let Some((id, assignment)) = new().filter(|(id, _)| !view.is_healthy(id)).max_by_key(|(_, it)| it.crashes) else {
@@ -117,9 +167,10 @@ fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Tim
     let reason = status.reason.map(|reason| format!(": {reason}")).unwrap_or_default();
     match assignment.crashes >= CRASHES_MAX && assignment.at >= since {
         true => Health::Failed(format!(
-            "{object}: {id} exited {} times in a row{reason}{}",
+            "{object}: {id} exited {} times in a row{reason}{}{}",
             assignment.crashes,
-            new_secret(view, name).unwrap_or_default()
+            new_secret(view, name).unwrap_or_default(),
+            last_lines(view, name, version)
         )),
         false => Health::Waiting(format!("{object}: {id} is {}{reason}", status.state)),
     }

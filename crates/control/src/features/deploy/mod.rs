@@ -1,7 +1,7 @@
-//! Deploys from git: each commit of a branch is applied, watched, and kept or rolled back.
+//! Deploys: each commit of a branch, or each upload of a folder (`upload`), is applied, watched, and kept or rolled back.
 //!
 //! Flow: the leader fetches and queues commits (`history`). It reads the next one and builds its release. The
-//! planner waits until all nodes have the files, applies what differs from the current release, and watches it
+//! planner waits until all nodes have the files, runs the release `commands`, applies what differs from the current release, and watches it
 //! (`rollout`, `health`). Between commits it looks for changes by hand (`drift`).
 //!
 //! Guarantees: one commit at a time, in the order of the branch. Objects and the deploy's state change in the same
@@ -11,6 +11,7 @@
 //! Caveats: a rollback restores definitions and files, not the data that the failed version has changed.
 
 mod changes;
+mod commands;
 mod drift;
 mod edit;
 pub(crate) mod error;
@@ -21,12 +22,14 @@ mod request;
 mod rollout;
 pub mod settings;
 mod status;
+mod upload;
 
 pub use error::DeployError;
 pub use history::{Fetched, next_to_build};
 pub use records::{Deploy, owner};
 pub use request::Request;
 pub use status::{DeployDetails, DeployStatus, Progress};
+pub use upload::Upload;
 
 use edit::Edit;
 use regrow_model::{CauseId, Digest, Plan, Time, View};
@@ -41,10 +44,12 @@ pub fn plan(view: &View, now: Time) -> Plan {
         match (rollout, &deploy.state.back) {
             (Some(rollout), _) => rollout::advance(&mut edit, rollout),
             (None, Some(back)) => {
-                edit.state.back = None;
                 rollout::start(&mut edit, &back.commit, back.release);
             }
-            (None, None) => drift::follow(&mut edit),
+            (None, None) => match health::late_failure(deploy).zip(deploy.back_to(None).ok()) {
+                Some((why, earlier)) => rollout::withdraw(&mut edit, &why, earlier),
+                None => drift::follow(&mut edit),
+            },
         }
         edit.add_to(&mut plan);
     }

@@ -1,12 +1,12 @@
 //! The records of a deploy, and the objects and files that belong to it.
 
 use super::error::DeployError;
-use regrow_model::deploy::{Checkout, DeployState, Phase, Release, Rollout};
+use regrow_model::deploy::{Checkout, CommitId, DeployState, Phase, Release, ReleaseObject, Rollout};
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, Time, View, Workload, desired};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The empty release of a deploy before its first commit.
-static NO_RELEASE: Release = Release { objects: BTreeMap::new() };
+static NO_RELEASE: Release = Release { objects: BTreeMap::new(), commands: BTreeMap::new() };
 
 /// The records of one deploy.
 #[derive(Clone, Copy)]
@@ -23,9 +23,7 @@ pub struct Deploy<'a> {
 
 /// The deploy that an object belongs to.
 pub fn owner<'a>(view: &'a View, object: &Ref) -> Option<&'a Name> {
-    let owns =
-        |deploy: &Deploy<'_>| [deploy.current(), deploy.applied()].iter().any(|it| it.objects.contains_key(object));
-    Deploy::all(view).find(owns).map(|deploy| deploy.name)
+    Deploy::all(view).find(|deploy| deploy.owns(object)).map(|deploy| deploy.name)
 }
 
 /// The folder of a commit that an object runs in.
@@ -50,7 +48,7 @@ pub(crate) fn awaited_by_instance(view: &View, id: &InstanceId, assignment: &des
 }
 
 fn tree_of<'a>(view: &'a View, object: &Ref) -> Option<(Deploy<'a>, Digest)> {
-    Deploy::all(view).find_map(|deploy| Some((deploy, deploy.applied().objects.get(object)?.files.as_ref()?.tree)))
+    Deploy::all(view).find_map(|deploy| Some((deploy, deploy.written(object)?.files.as_ref()?.tree)))
 }
 
 impl<'a> Deploy<'a> {
@@ -106,6 +104,25 @@ impl<'a> Deploy<'a> {
 
     pub(super) fn object(self) -> Ref {
         Ref::new(Kind::Deploy, self.name)
+    }
+
+    /// As `commit 3f9a1c07`.
+    pub(super) fn title(self, id: &CommitId) -> String {
+        format!("{} {id}", self.wanted.source.noun())
+    }
+
+    pub(super) fn owns(self, object: &Ref) -> bool {
+        self.current().objects.contains_key(object) || self.written(object).is_some()
+    }
+
+    /// An object as this deploy has last written it.
+    fn written(self, object: &Ref) -> Option<&'a ReleaseObject> {
+        match &self.state.rollout {
+            Some(Rollout { release, phase: Phase::Releasing { created }, .. }) if created.contains(object) => {
+                self.release(*release)?.get(object)
+            }
+            _ => self.applied().objects.get(object),
+        }
     }
 
     /// The release of the last healthy commit.

@@ -4,11 +4,13 @@ use super::edit::{Edit, shortened};
 use super::error::DeployError;
 use super::history::{Fetched, next_to_build};
 use super::records::Deploy;
-use super::{history, rollout};
-use regrow_model::deploy::{Checkout, CommitId, Release, Verdict};
+use super::{history, rollout, upload};
+use regrow_model::deploy::{Checkout, CommitId, Release, Source, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Digest, Name, Recorded, Time, View};
+
+const CANCELLED: &str = "cancelled by `regrow deploy back`";
 
 /// A change of a deploy's state. A result that was computed from an older state changes nothing.
 #[derive(Clone, Debug, PartialEq)]
@@ -23,6 +25,8 @@ pub enum Request {
     Back(Option<String>),
     /// Try the head of the branch again, although it has failed.
     Retry,
+    /// Remove a deploy from a folder, and all its objects.
+    Remove,
     /// The leader has fetched.
     Fetched {
         /// The cause of the settings that it used.
@@ -62,6 +66,8 @@ impl Request {
         let deploy = Deploy::of(view, name)?;
         let (mut edit, state) = (Edit::new(deploy, cause.clone(), now), deploy.state);
         match self {
+            Request::Remove => return upload::remove(deploy, cause),
+            Request::Sync if !deploy.wanted.source.is_git() => return Err(DeployError::FromFolder(name.clone())),
             Request::Sync => edit.state.fetches_asked += 1,
             Request::Pause(why) => pause(&mut edit, why),
             Request::Resume => resume(&mut edit)?,
@@ -97,6 +103,10 @@ fn pause(edit: &mut Edit<'_>, why: &str) {
 fn resume(edit: &mut Edit<'_>) -> Result<(), DeployError> {
     let Deploy { name, state, .. } = edit.deploy;
     edit.state.paused.take().ok_or_else(|| DeployError::NotPaused(name.clone()))?;
+    if !edit.deploy.wanted.source.is_git() {
+        edit.event(EventKind::Resumed, "takes releases again");
+        return Ok(());
+    }
     edit.state.back = None;
     edit.event(EventKind::Resumed, "follows its branch again");
     // Changes that were made during the pause get their full time.
@@ -112,9 +122,12 @@ fn resume(edit: &mut Edit<'_>) -> Result<(), DeployError> {
 fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
     let target = edit.deploy.back_to(digits)?;
     if let Some(rollout) = &edit.deploy.state.rollout {
-        rollout::abort(edit, rollout, Verdict::Skipped, "cancelled by `regrow deploy back`");
+        rollout::abort(edit, rollout, Verdict::Skipped, CANCELLED);
     }
-    pause(edit, &format!("went back to {}", target.commit));
+    match edit.deploy.wanted.source {
+        Source::Git => pause(edit, &format!("went back to {}", target.commit)),
+        Source::Folder => history::skip_queued(edit, 0, CANCELLED),
+    }
     edit.state.back = Some(target).filter(|target| edit.state.current.as_ref() != Some(target));
     Ok(())
 }

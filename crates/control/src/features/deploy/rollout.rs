@@ -1,11 +1,13 @@
-//! The way of one commit: check out, apply, watch, and keep or roll back.
+//! The way of one commit: check out, run its commands, apply, watch, and keep or roll back.
 
+use super::commands;
 use super::edit::Edit;
 use super::health::{self, Health};
 use crate::apply::difference::Difference;
 use regrow_model::deploy::{CommitId, Current, Phase, Release, ReleaseObject, Rollout, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::{Digest, Kind, Ref, Time};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Objects that the first line of a verdict names.
@@ -17,11 +19,11 @@ const ROLLBACK_WAIT_MAX: Duration = Duration::from_secs(120);
 /// Takes the release of the next commit.
 pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
     let Edit { deploy, .. } = *edit;
-    if deploy.touched(release).is_empty() {
+    if deploy.touched(release).is_empty() && release.commands == deploy.current().commands {
         let id = edit.store(release);
         let before = deploy.state.commits.iter().take_while(|known| known.info.id != *commit);
         if before.filter(|known| known.verdict != Verdict::Skipped).last().is_some_and(|known| known.verdict.is_bad()) {
-            edit.event(EventKind::Deployed, &format!("commit {commit} matches what runs"));
+            edit.event(EventKind::Deployed, &format!("{} matches what runs", deploy.title(commit)));
         }
         edit.set_verdict(commit, Verdict::Unchanged, "");
         return make_current(edit, commit, id);
@@ -46,8 +48,9 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
 }
 
 pub(super) fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
-    let (since, cause) = (Some(edit.now), edit.cause.clone());
-    edit.state.rollout = Some(Rollout { commit: commit.clone(), release, phase: Phase::CheckingOut, since, cause });
+    let (since, cause, is_return) = (Some(edit.now), edit.cause.clone(), edit.state.back.take().is_some());
+    edit.state.rollout =
+        Some(Rollout { commit: commit.clone(), release, is_return, phase: Phase::CheckingOut, since, cause });
     edit.set_verdict(commit, Verdict::Deploying, "");
 }
 
@@ -69,9 +72,24 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
     // Some failures count only after a while.
     edit.is_due(now.after(Duration::from_secs(1)));
     match (&rollout.phase, health) {
-        (Phase::CheckingOut, Health::Healthy) => apply(edit, rollout, release),
-        (Phase::CheckingOut, Health::Waiting(_)) => {}
-        (Phase::CheckingOut, Health::Failed(why)) => abort(edit, rollout, Verdict::Refused, &why),
+        (Phase::CheckingOut | Phase::Releasing { .. }, Health::Healthy) if let Err(why) = deploy.check(release) => {
+            abort(edit, rollout, Verdict::Refused, &why);
+        }
+        (Phase::CheckingOut, Health::Healthy) if rollout.is_return || release.commands.is_empty() => {
+            apply(edit, rollout, release, &BTreeSet::new());
+        }
+        (Phase::CheckingOut, Health::Healthy) => {
+            let created = commands::start(edit, release);
+            set_phase(edit, rollout, Phase::Releasing { created }, now);
+        }
+        (Phase::Releasing { created }, Health::Healthy) => {
+            commands::remove(edit, &release.commands.keys().cloned().collect());
+            apply(edit, rollout, release, created);
+        }
+        (Phase::CheckingOut | Phase::Releasing { .. }, Health::Waiting(_)) => {}
+        (Phase::CheckingOut | Phase::Releasing { .. }, Health::Failed(why)) => {
+            abort(edit, rollout, Verdict::Refused, &why)
+        }
         (Phase::Applied { undo, healthy_since }, Health::Healthy) => {
             let healthy_since = healthy_since.unwrap_or(now);
             set_phase(edit, rollout, Phase::Applied { undo: *undo, healthy_since: Some(healthy_since) }, since);
@@ -101,6 +119,10 @@ pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, re
     edit.state.rollout = None;
     match rollout.phase {
         Phase::CheckingOut => edit.set_verdict(&rollout.commit, verdict, reason),
+        Phase::Releasing { ref created } => {
+            edit.set_verdict(&rollout.commit, verdict, reason);
+            commands::remove(edit, created);
+        }
         Phase::Applied { undo, .. } => {
             edit.set_verdict(&rollout.commit, verdict, reason);
             let Some((release, undo)) = deploy.release(rollout.release).zip(deploy.release(undo)) else { return };
@@ -111,20 +133,26 @@ pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, re
     }
 }
 
-fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release) {
+/// Takes back a release that has counted as deployed.
+pub(super) fn withdraw(edit: &mut Edit<'_>, why: &str, earlier: Current) {
+    let Some(Current { commit, .. }) = &edit.deploy.state.current else { return };
+    edit.set_verdict(commit, Verdict::RolledBack, why);
+    edit.state.back = Some(earlier);
+}
+
+/// `created`: the objects that were written ahead, for the release commands.
+fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release, created: &BTreeSet<Ref>) {
     let (deploy, now, commit) = (edit.deploy, edit.now, &rollout.commit);
-    if let Err(why) = deploy.check(release) {
-        return abort(edit, rollout, Verdict::Refused, &why);
-    }
     let touched = deploy.touched(release);
     let before = |object: &Ref| {
         Some((object.clone(), ReleaseObject { definition: deploy.view.definition(object)?, files: None }))
     };
-    let undo = edit.store(&Release { objects: touched.iter().filter_map(before).collect() });
+    let undo = edit
+        .store(&Release { objects: touched.difference(created).filter_map(before).collect(), ..Release::default() });
     let applied = deploy.write(&touched, release, &edit.cause, now);
     let changes = summary(&applied.differences);
     edit.set_verdict(commit, Verdict::Deploying, &changes);
-    edit.event(EventKind::DeployStarted, &format!("deploying commit {commit}: {changes}"));
+    edit.event(EventKind::DeployStarted, &format!("deploying {}: {changes}", deploy.title(commit)));
     edit.add(applied.recorded);
     set_phase(edit, rollout, Phase::Applied { undo, healthy_since: None }, now);
 }
@@ -133,7 +161,7 @@ fn succeed(edit: &mut Edit<'_>, Rollout { commit, release, .. }: &Rollout) {
     if let Some(known) = edit.deploy.state.commit(commit) {
         edit.set_verdict(commit, Verdict::Deployed, &known.reason);
         let (subject, author) = (&known.info.subject, &known.info.author);
-        edit.event(EventKind::Deployed, &format!("commit {commit} is deployed: {subject} ({author})"));
+        edit.event(EventKind::Deployed, &format!("{} is deployed: {subject} ({author})", edit.deploy.title(commit)));
     }
     edit.state.rollout = None;
     make_current(edit, commit, *release);

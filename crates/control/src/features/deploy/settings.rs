@@ -7,7 +7,7 @@ use super::records::{Deploy, owner};
 use crate::apply::applied::Applied;
 use crate::apply::difference::Difference;
 use crate::apply::resolved::Resolved;
-use regrow_model::deploy::Verdict;
+use regrow_model::deploy::{Source, Verdict};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Key, Kind, Name, Recorded, Ref, Time, View, desired, spec};
 use regrow_render::absolute;
@@ -16,13 +16,15 @@ use regrow_render::absolute;
 pub fn check(view: &View, resolved: &Resolved) -> Result<(), DeployError> {
     for deploy in Deploy::all(view) {
         let Some(spec) = resolved.spec.deploy.get(deploy.name) else { continue };
+        if !deploy.wanted.source.is_git() {
+            return Err(DeployError::FromFolder(deploy.name.clone()));
+        }
         let has_run = deploy.state.current.is_some() || deploy.state.rollout.is_some();
         if has_run && folder(view, &resolved.root, deploy.name, spec) != deploy.wanted.folder {
             return Err(DeployError::Moved { deploy: deploy.name.clone(), folder: deploy.wanted.folder.clone() });
         }
     }
-    let is_active =
-        |name: &&Name| resolved.spec.deploy.contains_key(*name) && view.deploy_states[*name].paused.is_none();
+    let is_active = |name: &&Name| stays(view, resolved, name) && view.deploy_states[*name].paused.is_none();
     resolved.definitions().into_keys().try_for_each(|object| match owner(view, &object).filter(is_active) {
         Some(deploy) => Err(DeployError::Owned { object, deploy: deploy.clone() }),
         None => Ok(()),
@@ -38,20 +40,30 @@ pub(crate) fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time
         let difference = Difference::between(Ref::new(Kind::Deploy, name), old.map(|old| &old.wanted.spec), spec);
         let difference = difference.with("folder of the spec", old.map(|old| old.wanted.root.as_str()), &root);
         let folder = folder(view, &root, name, spec);
-        let record = desired::Deploy { spec: spec.clone(), root, folder, cause: cause.clone() };
+        let record = desired::Deploy { spec: spec.clone(), source: Source::Git, root, folder, cause: cause.clone() };
         applied.put(difference, Record::DesiredDeploy(name.clone(), Box::new(record)));
         applied.recorded.changes.extend(match old {
             Some(old) => changed(Edit::new(old, cause.clone(), now), spec).changes,
             None => vec![Change::Put(Record::Deploy(name.clone(), Box::default()))],
         });
     }
-    for deploy in Deploy::all(view).filter(|deploy| !resolved.spec.deploy.contains_key(deploy.name)) {
-        applied.undefine(view, &deploy.object(), cause);
-        let releases = deploy.releases().map(|(id, _)| Key::Release(deploy.name.clone(), id));
-        let checkouts = deploy.checkouts().map(|(node, _)| Key::Checkout(deploy.name.clone(), node.clone()));
-        let keys = releases.chain(checkouts).chain([Key::Deploy(deploy.name.clone())]);
-        applied.recorded.changes.extend(keys.map(Change::Delete));
+    for deploy in Deploy::all(view).filter(|deploy| !stays(view, resolved, deploy.name)) {
+        remove(deploy, cause, applied);
     }
+}
+
+/// Whether a deploy is still there after a spec is applied. One from a folder is in no spec.
+pub(crate) fn stays(view: &View, resolved: &Resolved, name: &Name) -> bool {
+    resolved.spec.deploy.contains_key(name) || view.deploys.get(name).is_some_and(|deploy| !deploy.source.is_git())
+}
+
+/// Removes the deploy's own records.
+pub(super) fn remove(deploy: Deploy<'_>, cause: &CauseId, applied: &mut Applied) {
+    applied.undefine(deploy.view, &deploy.object(), cause);
+    let releases = deploy.releases().map(|(id, _)| Key::Release(deploy.name.clone(), id));
+    let checkouts = deploy.checkouts().map(|(node, _)| Key::Checkout(deploy.name.clone(), node.clone()));
+    let keys = releases.chain(checkouts).chain([Key::Deploy(deploy.name.clone())]);
+    applied.recorded.changes.extend(keys.map(Change::Delete));
 }
 
 /// New settings are used at once. With another source, or after a refusal, the deploy starts again at the head.

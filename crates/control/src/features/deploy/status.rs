@@ -4,7 +4,7 @@ use super::health::{self, Health};
 use super::history;
 use super::records::Deploy;
 use crate::apply::difference::Difference;
-use regrow_model::deploy::{Commit, CommitId, Phase, Rollout, Verdict};
+use regrow_model::deploy::{Commit, CommitId, Phase, Rollout, Source, Verdict};
 use regrow_model::{Name, Ref, Revision, Time};
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,10 @@ use serde::{Deserialize, Serialize};
 pub struct DeployStatus {
     /// Its name.
     pub name: Name,
-    /// Its branch.
+    /// Where its releases come from.
+    #[serde(default)]
+    pub source: Source,
+    /// Its branch; empty for a folder.
     pub branch: String,
     /// The last commit that became healthy.
     pub commit: Option<CommitId>,
@@ -53,6 +56,9 @@ pub struct DeployDetails {
     pub git: String,
     /// The newest commit of its branch.
     pub head: Option<CommitId>,
+    /// The commit that is being rolled out or back.
+    #[serde(default)]
+    pub rollout: Option<CommitId>,
     /// A fetch was asked for and has not ended.
     pub fetching: bool,
     /// What belongs to it.
@@ -84,9 +90,11 @@ impl Progress {
 impl DeployStatus {
     /// As `main at 3f9a1c07`.
     pub fn position(&self) -> String {
-        match &self.commit {
-            Some(commit) => format!("{} at {commit}", self.branch),
-            None => format!("{}, no commit yet", self.branch),
+        match (self.source, &self.commit) {
+            (Source::Git, Some(commit)) => format!("{} at {commit}", self.branch),
+            (Source::Git, None) => format!("{}, no commit yet", self.branch),
+            (Source::Folder, Some(commit)) => format!("release {commit}"),
+            (Source::Folder, None) => "no release yet".to_owned(),
         }
     }
 }
@@ -96,7 +104,14 @@ impl<'a> Deploy<'a> {
     pub fn status(self, now: Time) -> DeployStatus {
         let commit = self.state.current.as_ref().map(|current| current.commit.clone());
         let (name, branch) = (self.name.clone(), self.wanted.spec.branch.clone());
-        DeployStatus { name, branch, commit, state: self.progress(), notes: self.notes(now) }
+        DeployStatus {
+            name,
+            source: self.wanted.source,
+            branch,
+            commit,
+            state: self.progress(),
+            notes: self.notes(now),
+        }
     }
 
     /// The summary, the history and the drift.
@@ -106,6 +121,7 @@ impl<'a> Deploy<'a> {
             revision: self.view.revision,
             git: self.wanted.spec.git.clone(),
             head: self.state.head.clone(),
+            rollout: self.state.rollout.as_ref().map(|rollout| rollout.commit.clone()),
             fetching: self.state.fetches_asked > self.state.fetches_done,
             objects: self.applied().objects.keys().cloned().collect(),
             drift: self.drift(now),
@@ -159,11 +175,11 @@ impl<'a> Deploy<'a> {
         let mut notes = Vec::from_iter(state.rollout.as_ref().map(|rollout| self.activity(rollout, now)));
         notes.extend(state.paused.iter().map(|why| format!("paused until `regrow deploy resume {name}`: {why}")));
         notes.extend(state.fetch_error.clone());
-        notes.extend(self.failed_head().map(|head| format!("commit {} was {}", head.info.id, head.summary())));
+        notes.extend(self.failed_head().map(|head| format!("{} was {}", self.title(&head.info.id), head.summary())));
         match history::queued(state).count() {
             0 => {}
-            1 => notes.push("1 commit is queued".to_owned()),
-            count => notes.push(format!("{count} commits are queued")),
+            1 => notes.push(format!("1 {} is queued", self.wanted.source.noun())),
+            count => notes.push(format!("{count} {}s are queued", self.wanted.source.noun())),
         }
         notes.extend(state.drift.keys().map(|object| match *object == self.object() {
             true => format!("files were edited by hand; see `regrow deploy diff {name}`"),

@@ -14,6 +14,7 @@ pub(super) struct Cluster<'a> {
     pub(super) places: Placements<'a>,
     pub(super) pools: Pools<'a>,
     pub(super) ready: Ready<'a>,
+    /// No new version of the group whose turn it is may begin: the cluster is paused, or a group that runs once comes first.
     pub(super) paused: bool,
     /// Replacements of failed instances: they come first.
     pub(super) urgent: Vec<Planned>,

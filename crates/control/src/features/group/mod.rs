@@ -26,6 +26,7 @@ mod halt;
 mod home;
 mod keep;
 mod leave;
+pub(crate) mod once;
 mod placement;
 mod pool;
 mod ready;
@@ -64,6 +65,7 @@ pub fn plan(view: &View, now: Time) -> Plan {
     if let Some(halt) = &view.halt {
         return halt::plan(view, &roster, halt, now);
     }
+    let paused = view.pause.as_ref().is_some_and(|pause| pause.until.is_none_or(|until| until > now));
     let mut cluster = Cluster {
         view,
         now,
@@ -71,12 +73,13 @@ pub fn plan(view: &View, now: Time) -> Plan {
         places: Placements::of(view, now),
         pools: Pools::of(view),
         ready: Ready::of(view, &roster),
-        paused: view.pause.as_ref().filter(|pause| pause.until.is_none_or(|until| until > now)).is_some(),
+        paused,
         urgent: Vec::new(),
         plan: Plan::default(),
     };
     for (name, wanted) in &view.groups {
         cluster.places.begin();
+        cluster.paused = paused || wanted.spec.after.iter().any(|object| once::unfinished(view, object).is_some());
         if !keep::as_assigned(&mut cluster, name) {
             Turn::of(&mut cluster, name, wanted).take();
         }

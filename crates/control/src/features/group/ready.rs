@@ -1,5 +1,6 @@
 //! `after`: what must be ready before a group's first instance starts.
 
+use super::once;
 use crate::features::Roster;
 use regrow_model::desired::Goal;
 use regrow_model::{Kind, Name, Ref, Time, View};
@@ -36,6 +37,7 @@ impl<'a> Ready<'a> {
                 let written = status.is_some_and(|status| status.written.is_some());
                 (!written).then(|| format!("{object} is not written on {node}"))
             }
+            Kind::Group if once::is_set(self.view, &object.name) => once::unfinished(self.view, object),
             Kind::Group => {
                 let Some(group) = self.view.groups.get(&object.name) else {
                     return Some(format!("{object} is not there"));

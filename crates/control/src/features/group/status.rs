@@ -3,7 +3,7 @@
 use super::cluster::Cluster;
 use super::crash::{CRASHES_MAX, crashed, ending};
 use super::target::Target;
-use super::{home, trial};
+use super::{home, once, trial};
 use crate::features::service::checks::has_checks;
 use crate::features::{Member, Roster, condition, image, record, span};
 use regrow_model::desired::{self, Goal};
@@ -98,7 +98,7 @@ pub(super) fn update(
     } else if kept.iter().any(|member| member.assignment.version != version) {
         let begun = next.rollout.as_ref().is_some_and(|rollout| rollout.version == version);
         if !begun && cluster.paused {
-            hold_pause(cluster, &object, &short);
+            hold_pause(cluster, &object, wanted, &short);
         } else if !begun {
             next.rollout = Some(Rollout { version, since: cluster.now, cause: cause.clone() });
             tell(EventKind::RolloutStarted, format!("rolling out version {short}"), &cause);
@@ -168,6 +168,11 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
         return Progress { settled: roster.members(name).is_empty(), watched: false, on_trial: false, refused: None };
     };
     let status = view.group_status.get(name).map(|status| &*status.value);
+    if wanted.spec.once {
+        let result = once::result(view, name);
+        let refused = result.and_then(Result::err).map(str::to_owned);
+        return Progress { settled: result.is_some(), watched: false, on_trial: false, refused };
+    }
     let target = Target::of(wanted, status);
     let members = roster.members(name);
     let has_come = |member: &Member<'_>| {
@@ -237,11 +242,15 @@ fn ailing(member: &Member<'_>) -> Option<String> {
     failing.or_else(|| ending(member))
 }
 
-fn hold_pause(cluster: &mut Cluster<'_>, object: &Ref, short: &str) {
+fn hold_pause(cluster: &mut Cluster<'_>, object: &Ref, wanted: &desired::Group, short: &str) {
+    let what = format!("roll out version {short}");
+    if let Some(why) = wanted.spec.after.iter().find_map(|first| once::unfinished(cluster.view, first)) {
+        return cluster.plan.held.push(Held { object: object.clone(), what, rule: Rule::After, why, until: None });
+    }
     let Some(pause) = &cluster.view.pause else { return };
     cluster.plan.held.push(Held {
         object: object.clone(),
-        what: format!("roll out version {short}"),
+        what,
         rule: Rule::Pause,
         why: format!("paused: {}", pause.why),
         until: pause.until,

@@ -1,6 +1,8 @@
 //! `${NAME}` in commands and environments.
 
-use regrow_model::spec::{Group, Provider};
+use regrow_model::desired;
+use regrow_model::secret::{Placeholder, SecretVersion};
+use regrow_model::spec::{Group, Provider, inline_secret};
 use std::collections::BTreeMap;
 
 /// Replaces `${NAME}` by what `lookup` knows and `$$` by a dollar sign. What it does not know stays as it is written:
@@ -32,11 +34,12 @@ pub(super) fn substitute(text: &str, lookup: impl Fn(&str) -> Option<String>) ->
     out
 }
 
-/// The environment of the spec with what Regrow gives in its values, and under its own names.
-pub(super) fn environment(spec: &Group, given: &BTreeMap<&'static str, String>) -> BTreeMap<String, String> {
-    let lookup = |name: &str| given.get(name).cloned();
-    let named = spec.text_variables().map(|(name, value)| (name.clone(), substitute(value, lookup)));
-    named.chain(given.iter().map(|(name, value)| ((*name).to_owned(), value.clone()))).collect()
+/// A group's text variables, with what Regrow gives in their values, and with placeholders for secrets.
+pub(super) fn variables(group: &desired::Group, given: &BTreeMap<&'static str, String>) -> BTreeMap<String, String> {
+    let placeholder =
+        |name, encoding| Placeholder { secret: SecretVersion::pinned(&name, &group.secrets), encoding }.to_string();
+    let value = |text| substitute(&inline_secret::replace(text, placeholder), |name| given.get(name).cloned());
+    group.spec.text_variables().map(|(name, text)| (name.clone(), value(text))).collect()
 }
 
 /// Whether a group's instances are to listen on the port that Regrow draws: its command or environment asks for it, or it

@@ -5,7 +5,7 @@ use super::balance::Balance;
 use super::cluster::Cluster;
 use super::placement::{Demand, Placement};
 use super::target::Target;
-use super::{at_most_one, home, leave, status, trial};
+use super::{at_most_one, home, leave, once, status, trial};
 use crate::features::service::endpoint;
 use crate::features::{Member, condition, ending, image, record, span};
 use regrow_model::desired::{self, Assignment, Goal};
@@ -40,6 +40,9 @@ impl<'t, 'a> Turn<'t, 'a> {
 
     /// Everything that this group needs now.
     pub(super) fn take(mut self) {
+        if self.wanted.spec.once {
+            return self.run_once();
+        }
         let changing = self.rollout().is_some();
         let moving = self.members.iter().any(|member| self.is_displaced(member));
         let (kept, extra, missing) = match self.wanted.spec.placement.per_node {
@@ -174,7 +177,7 @@ impl<'t, 'a> Turn<'t, 'a> {
 
     /// Takes a slot one step on when there is but one: it is dead, waits, or is on its way out. Gives back whether
     /// there was; else a live instance that is to run.
-    fn settle(&mut self, member: &Member<'a>, others: u32) -> bool {
+    pub(super) fn settle(&mut self, member: &Member<'a>, others: u32) -> bool {
         let current = member.assignment.version == self.target.version;
         match member.assignment.goal {
             Goal::Drain if member.is_live() => leave::drain(self.cluster, member, others),
@@ -323,15 +326,23 @@ impl<'t, 'a> Turn<'t, 'a> {
     }
 
     /// Makes `count` new slots, at the lowest free numbers. Returns how many there will be.
-    fn create(&mut self, count: usize) -> usize {
+    pub(super) fn create(&mut self, count: usize) -> usize {
         let (view, group) = (self.cluster.view, self.name);
         let slots = (0..=u32::MAX).map(|slot| InstanceId { group: group.clone(), slot });
         let mut free = slots.filter(|id| !view.assignments.contains_key(id));
         for created in 0..count {
             let Some(id) = free.next() else { return created };
             let cause = self.target.cause.clone();
-            let life = Life { incarnation: 1, crashes: 0, not_before: Time::default(), cause };
-            let why = format!("the size of group {} is {}", self.name, self.wanted.spec.size);
+            let life = Life {
+                incarnation: once::first_incarnation(view, group),
+                crashes: 0,
+                not_before: Time::default(),
+                cause,
+            };
+            let why = match self.wanted.spec.once {
+                true => format!("group {group} has not run in this version"),
+                false => format!("the size of group {group} is {}", self.wanted.spec.size),
+            };
             if !self.assign(&id, None, life, why, Vec::new(), true) {
                 return created;
             }
@@ -378,7 +389,7 @@ impl<'t, 'a> Turn<'t, 'a> {
         }
         let now = self.cluster.now;
         let cause = life.cause.clone();
-        let first = life.incarnation == 1;
+        let first = before.is_none();
         let next = assignment(&self.target, id, place, life, now);
         let message = match first {
             true => format!("assigned to node {} port {}", next.node, next.port),
@@ -396,7 +407,7 @@ impl<'t, 'a> Turn<'t, 'a> {
         let mut planned = record(object.clone(), changes, why, &cause);
         // What was decided because a node is dead does not hold when it is back in this moment.
         let dead = before.filter(|(member, _)| member.lost).map(|(member, _)| member.assignment.node.clone());
-        if self.wanted.spec.at_most_one {
+        if self.wanted.spec.at_most_one || self.wanted.spec.once {
             planned.given.extend(dead.clone().map(Key::Node).into_iter().chain([Key::Instance(id.clone())]));
         }
         planned.given.extend(dead.map(Key::Member));

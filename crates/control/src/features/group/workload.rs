@@ -1,11 +1,11 @@
 //! What runs in a slot: everything looked up, nothing left to decide.
 
 use super::placement::Placement;
-use super::substitute::{environment, substitute};
+use super::substitute::{substitute, variables};
 use super::target::Target;
 use regrow_model::container::{Container, Mount, Publish};
 use regrow_model::process::Process;
-use regrow_model::secret::{SecretVariable, SecretVersion};
+use regrow_model::secret::{Placeholder, SecretVariable, SecretVersion};
 use regrow_model::spec::{Provider, Volume};
 use regrow_model::{InstanceId, Workload, desired};
 use regrow_render::absolute;
@@ -24,7 +24,8 @@ fn process(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Process {
     let group = &target.group;
     let spec = &group.spec;
     let given = given(id, place.port, &place.address);
-    let mut environment = environment(spec, &given);
+    let mut environment = variables(group, &given);
+    environment.extend(given.into_iter().map(|(name, value)| (name.to_owned(), value)));
     let lookup = |name: &str| environment.get(name).cloned();
     let command = spec.command.iter().map(|word| substitute(word, lookup)).collect();
     let data: Vec<String> = spec.data.iter().map(|folder| substitute(folder, lookup)).collect();
@@ -63,8 +64,7 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
         None => given(id, place.port, &place.address),
     };
     let own = |value: &String| substitute(value, |name| given.get(name).cloned());
-    let mut environment: BTreeMap<_, _> =
-        spec.text_variables().map(|(name, value)| (name.clone(), own(value))).collect();
+    let mut environment = variables(group, &given);
     let lookup = |name: &str| environment.get(name).or(given.get(name)).cloned();
     let words = |words: &[String]| words.iter().map(|word| substitute(word, lookup)).collect();
     let (entrypoint, command) = (words(&spec.entrypoint), words(&spec.command));
@@ -110,9 +110,20 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
 
 fn secrets(group: &desired::Group) -> BTreeMap<String, SecretVariable> {
     let variables = group.spec.secret_variables().map(|(name, it)| {
-        (name.clone(), SecretVariable { secret: SecretVersion::pinned(&it.secret, &group.secrets), file: it.as_file })
+        (
+            name.clone(),
+            SecretVariable {
+                secret: SecretVersion::pinned(&it.secret, &group.secrets),
+                file: it.as_file,
+                inline: None,
+            },
+        )
     });
-    variables.collect()
+    let inline = group.spec.inline_secrets().map(|(name, encoding)| {
+        let placeholder = Placeholder { secret: SecretVersion::pinned(&name, &group.secrets), encoding };
+        (placeholder.to_string(), SecretVariable { secret: placeholder.secret, file: false, inline: Some(encoding) })
+    });
+    variables.chain(inline).collect()
 }
 
 /// What Regrow puts into the environment, and into `${…}`.

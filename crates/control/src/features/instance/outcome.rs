@@ -1,6 +1,7 @@
 //! What came of starts and stops, and the ends that nobody asked for, as transactions.
 
 use super::stop::down;
+use crate::features::group::once;
 use crate::features::service::checks::has_checks;
 use crate::features::service::endpoint;
 use crate::features::{condition, hint, image, span, unasked};
@@ -214,6 +215,7 @@ fn ended(
     let mut recorded = Recorded::default();
     let mut exit = exit.clone();
     exit.tail.truncate(exit.tail.floor_char_boundary(limits::OUTPUT_BYTES_MAX));
+    let asked = asked || exit.code == Some(0) && once::is_set(view, &id.group);
     let ran = (seen.phase == Phase::Running).then(|| span(exit.at.since(seen.since)));
     let (kind, message) = match (asked, ran) {
         (true, _) => (EventKind::Stopped, exit.to_string()),

@@ -1,6 +1,6 @@
 //! Starting a life.
 
-use crate::features::group::{at_most_one, uses_port};
+use crate::features::group::{at_most_one, once, uses_port};
 use crate::features::service::endpoint;
 use crate::features::{Member, Roster};
 use regrow_model::key::{Change, Record};
@@ -71,13 +71,13 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
         },
         why: match (assignment.incarnation, member.life()) {
             (_, Some(_)) => format!("{id} is starting"),
-            (1, None) => format!("{id} is scheduled here"),
+            (life, None) if life == 1 || group.spec.once => format!("{id} is scheduled here"),
             (life, None) => format!("{id} is started again, incarnation {life}"),
         },
         cause: cause.clone(),
         disrupts: None,
         // A node that was cut off may not have seen yet that the instance went to another one.
-        given: at_most_one::is_set(view, &id.group).then(|| Key::Assignment(id.clone())).into_iter().collect(),
+        given: must_not_double(view, id).then(|| Key::Assignment(id.clone())).into_iter().collect(),
         intent,
         events: Vec::new(),
     })
@@ -93,10 +93,14 @@ pub(crate) fn restart_alone(view: &View, node: &Name, id: &InstanceId, why: Stri
     let is_wanted =
         member.assignment.goal == desired::Goal::Run && member.assignment.node == *node && view.halt.is_none();
     let life = member.life().filter(|life| life.phase == Phase::Running && life.node == *node)?;
-    if !is_wanted || at_most_one::is_set(view, &id.group) || life.hooks.contains_key(&Moment::OnBoot) {
+    if !is_wanted || must_not_double(view, id) || life.hooks.contains_key(&Moment::OnBoot) {
         return None;
     }
     Some(Planned { why, ..assigned(view, member, now)? })
+}
+
+fn must_not_double(view: &View, id: &InstanceId) -> bool {
+    at_most_one::is_set(view, &id.group) || once::is_set(view, &id.group)
 }
 
 /// Whether the slot has no data on its node yet: nothing of it has run there. The record of the data is written with the

@@ -3,6 +3,7 @@
 use super::RouteError;
 use crate::apply::resolved::Resolved;
 use crate::features::deploy::records::owner;
+use crate::features::deploy::settings::stays;
 use regrow_model::deploy::Release;
 use regrow_model::spec::{Proxy, Route, RouteMatch};
 use regrow_model::{Definition, Kind, Name, Ref, View};
@@ -10,7 +11,7 @@ use std::collections::BTreeMap;
 
 pub(crate) fn check_spec(view: &View, resolved: &Resolved) -> Result<(), RouteError> {
     let spec = &resolved.spec;
-    let mut routes = kept(view, |owner| owner.is_some_and(|it| spec.deploy.contains_key(it)));
+    let mut routes = kept(view, |owner| owner.is_some_and(|it| stays(view, resolved, it)));
     routes.extend(&spec.routes);
     check(&spec.proxy, &routes)
 }

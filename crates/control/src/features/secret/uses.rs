@@ -36,7 +36,7 @@ pub(crate) fn users(view: &View) -> BTreeMap<Name, BTreeSet<Ref>> {
         names.into_iter().for_each(|name| _ = all.entry(name).or_default().insert(object.clone()))
     };
     for object in view.defined() {
-        let names = view.definition(&object).iter().flat_map(Definition::secrets).cloned().collect();
+        let names = view.definition(&object).iter().flat_map(Definition::secrets).collect();
         add(object, names);
     }
     view.cluster.iter().for_each(|cluster| add(Ref::new(Kind::Cluster, &cluster.name), named_in(&**cluster)));

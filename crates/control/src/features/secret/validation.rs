@@ -26,8 +26,8 @@ pub(crate) fn check_object(view: &View, object: &Ref, definition: &Definition) -
     {
         return Err(SecretError::InVars { object: object.clone(), secret });
     }
-    match definition.secrets().into_iter().find(|name| !view.secrets.contains_key(*name)) {
-        Some(secret) => Err(SecretError::Missing { object: object.clone(), secret: secret.clone() }),
+    match definition.secrets().into_iter().find(|name| !view.secrets.contains_key(name)) {
+        Some(secret) => Err(SecretError::Missing { object: object.clone(), secret }),
         None => Ok(()),
     }
 }

@@ -10,9 +10,12 @@ use futures_util::stream::FuturesUnordered;
 use keys::Keys;
 use regrow_agent::{Agent, Ticker};
 use regrow_control::features::route;
-use regrow_model::{Domain, Time};
+use regrow_model::desired::Cluster;
+use regrow_model::spec::Spec;
+use regrow_model::{CauseId, Domain, Key, Name, Time, View};
 use regrow_node::clock::now;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Jobs at a time: so many that need an authority, and so many that do not.
@@ -60,10 +63,9 @@ pub(super) fn key_label(domain: &Domain) -> String {
 }
 
 async fn work(agent: &Agent, keys: &Keys, Job { domain, record, step }: Job, ticker: &Ticker) -> Domain {
-    let cluster = agent.published.role.borrow().cluster.clone();
-    let result = match cluster {
+    let result = match agent.inspect(|it| settings(it.view())).await.ok().flatten() {
         Some(cluster) => Attempt { agent, keys, cluster: &cluster, domain: &domain, record }.run(step).await,
-        None => Err("the cluster has no spec".to_owned()),
+        None => Err("the cluster's settings cannot be read".to_owned()),
     };
     if let Some(why) = ticker.report(&result) {
         tracing::warn!("cannot save the certificate of {domain}: {why}");
@@ -72,4 +74,16 @@ async fn work(agent: &Agent, keys: &Keys, Job { domain, record, step }: Job, tic
         tokio::time::sleep(UNSAVED_PAUSE).await;
     }
     domain
+}
+
+/// A cluster that has only apps has no spec of its own, and gets the defaults.
+fn settings(view: &View) -> Option<Arc<Cluster>> {
+    match &view.cluster {
+        Some(cluster) => Some(cluster.value.clone()),
+        None if view.unknown.contains_key(&Key::Cluster) => None,
+        None => {
+            let spec = Spec::empty(&Name::new("cluster").expect("a name"));
+            Some(Cluster::of(&spec, "/", CauseId::new(Time(0), 0), Time(0)).into())
+        }
+    }
 }

@@ -2,6 +2,7 @@
 
 mod change;
 mod heal;
+mod once;
 mod place;
 mod property;
 mod room;

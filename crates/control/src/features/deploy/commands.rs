@@ -1,0 +1,53 @@
+//! The release commands: groups that run once, before a release changes anything. They exist only while they run.
+
+use super::edit::Edit;
+use super::records::Deploy;
+use regrow_model::deploy::Release;
+use regrow_model::{Definition, Kind, Ref, View};
+use std::collections::BTreeSet;
+
+/// Creates the commands, and those objects that they wait for and that do not exist yet. Returns all of them.
+pub(super) fn start(edit: &mut Edit<'_>, release: &Release) -> BTreeSet<Ref> {
+    let Deploy { view, .. } = edit.deploy;
+    let (mut created, mut next) = (BTreeSet::new(), Vec::from_iter(release.commands.keys().cloned()));
+    while let Some(object) = next.pop() {
+        let Some(released) = release.get(&object).filter(|_| view.definition(&object).is_none()) else { continue };
+        if !created.insert(object.clone()) {
+            continue;
+        }
+        match &released.definition {
+            Definition::Group { spec, .. } => {
+                next.extend(
+                    spec.after.iter().cloned().chain(spec.service.iter().map(|it| Ref::new(Kind::Service, it))),
+                );
+                next.extend(spec.hooks.on_boot.iter().map(|hook| Ref::new(Kind::Job, &hook.job)));
+            }
+            Definition::Service(_) => next.extend(groups_of(release, &object).cloned()),
+            Definition::Machines { .. }
+            | Definition::Template { .. }
+            | Definition::Job { .. }
+            | Definition::Schedule(_)
+            | Definition::Route(_) => {}
+        }
+    }
+    let objects = release.all().map(|(object, released)| (object.clone(), released.clone())).collect();
+    edit.add(edit.deploy.write(&created, &Release { objects, ..Release::default() }, &edit.cause, edit.now).recorded);
+    created
+}
+
+pub(super) fn remove(edit: &mut Edit<'_>, objects: &BTreeSet<Ref>) {
+    edit.add(edit.deploy.write(objects, &Release::default(), &edit.cause, edit.now).recorded);
+}
+
+/// A command of which an earlier run is still stopping, or has left its result.
+pub(super) fn left_over<'a>(view: &View, release: &'a Release) -> Option<&'a Ref> {
+    let mut removed = release.commands.keys().filter(|it| !view.groups.contains_key(&it.name));
+    removed.find(|it| view.group_status.contains_key(&it.name) || view.assignments_of(&it.name).next().is_some())
+}
+
+fn groups_of<'a>(release: &'a Release, service: &'a Ref) -> impl Iterator<Item = &'a Ref> {
+    release.objects.iter().filter_map(|(object, released)| {
+        let Definition::Group { spec, .. } = &released.definition else { return None };
+        (spec.service.as_ref() == Some(&service.name)).then_some(object)
+    })
+}

@@ -1,0 +1,38 @@
+//! The keys of an app.
+
+use regrow_model::spec::Spec;
+use regrow_spec::{Diagnostic, SourceFile, load};
+use serde_json::json;
+
+fn read(text: &str) -> Result<Spec, Vec<Diagnostic>> {
+    load(&[SourceFile { name: "regrow.yaml".to_owned(), text: format!("{{{text}}}") }])
+}
+
+#[test]
+fn the_release_command_runs_like_web_and_after_the_data() {
+    let spec = read(
+        "app: shop, environment: {A: all, B: all}, release: [migrate], groups: {
+            db: {command: [db], data: [data]},
+            web: {command: [serve], size: 3, domain: shop.test, user: shop, environment: {B: own}}}",
+    );
+    let release = &json!(spec.expect("a spec"))["groups"]["shop-release"];
+    let keys = ["once", "command", "user", "environment", "after", "service"].map(|key| &release[key]);
+    assert_eq!(json!(keys), json!([true, ["migrate"], "shop", {"A": "all", "B": "own"}, ["group/db"], null]));
+}
+
+#[test]
+fn mistakes_are_named() {
+    for (top, web, expected) in [
+        ("cluster: a, release: [b]", "command: [c]", "for the spec of an app"),
+        ("app: a, release: {in: api, command: [b]}", "command: [c]", "none of the groups"),
+        ("app: a, release: [b]", "command: [c], data: [d]", "another node"),
+        ("app: a, environment: [A=b]", "command: [c]", "a map of variables"),
+        ("app: a, environment: {URL: 'a${secret.b}'}", "command: [c, '${URL}']", "is a secret"),
+        ("app: a", "command: [c, '${secret.b}']", "is a secret"),
+        ("app: a", "command: [c], once: true, size: 2", "groups that keep running"),
+        ("cluster: a", "provider: docker, image: .", "only `regrow deploy`"),
+    ] {
+        let errors = read(&format!("{top}, groups: {{web: {{{web}}}}}")).expect_err(expected);
+        assert!(matches!(&errors[..], [only] if only.message.contains(expected)), "{errors:?}");
+    }
+}

@@ -1,0 +1,21 @@
+app: shop
+environment:
+  DATABASE_URL: "postgres://shop:${secret.shop-db}@10.0.0.1:5433/postgres"
+release: [python, manage.py, migrate]
+groups:
+  web:
+    command: [gunicorn, shop.wsgi, --bind, "${ADDRESS}:${PORT}"]
+    user: www-data
+    size: 3
+    check: /up
+    domain: shop.example.com
+  worker: {command: [python, -m, shop.worker], user: www-data}
+  db:
+    command: [sh, postgres.sh]
+    user: postgres
+    environment: {PASSWORD_FILE: {secret: shop-db, as_file: true}}
+    placement: {nodes: [n1]}
+    port: 5433
+    check: {tcp: true}
+    data: [data/db]
+    watch: []

@@ -1,0 +1,167 @@
+//! A slug: the files of an app, with its dependencies and its image, in a form that runs from any folder.
+
+use super::{Language, NEVER};
+use crate::error::{Cannot, Error, Result};
+use crate::image::{self, Destination};
+use crate::tree::{self, Entry, Listing};
+use crate::{Scratch, docker, program, say};
+use regrow_model::Name;
+use regrow_model::deploy::{BuiltImage, LAUNCHER};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// These count beside those of git, and before them.
+const IGNORE_FILES: [&str; 2] = [".slugignore", ".regrowignore"];
+
+/// A slug while it is built. The app's own folder is never written to.
+pub struct Slug<'a> {
+    scratch: &'a Scratch,
+    folder: &'a Path,
+    /// By their paths in the release.
+    pub files: BTreeMap<String, SlugFile>,
+}
+
+/// One file of a slug.
+pub enum SlugFile {
+    /// A regular file.
+    File {
+        /// Where it is on this machine.
+        path: PathBuf,
+        /// Whether its owner may run it.
+        is_executable: bool,
+    },
+    /// A symbolic link, with its target.
+    Link(String),
+}
+
+impl<'a> Slug<'a> {
+    /// An empty one for the app in `folder`.
+    pub fn new(scratch: &'a Scratch, folder: &'a Path) -> Slug<'a> {
+        Slug { scratch, folder, files: BTreeMap::new() }
+    }
+
+    /// Adds the app's files, after its dependencies are installed if `installs`, and after `build` if that is not empty.
+    pub fn add_app(&mut self, installs: bool, build: &[String]) -> Result<()> {
+        let languages = Language::of(self.folder);
+        let installed = if installs { &languages[..] } else { &[] };
+        let (mut root, mut listing) = (self.folder.to_owned(), self.sources(installed)?);
+        if !installed.is_empty() || !build.is_empty() {
+            root = self.scratch.folder("app")?;
+            tree::copy(self.folder, &listing, &root)?;
+            self.build(&root, installed, build)?;
+            listing = tree::list(&root, Path::new(""), &|path| NEVER.iter().any(|it| tree::matches(it, path)))?;
+        }
+        // The installation needs it, and it may hold the token of a registry.
+        listing.retain(|path, _| !path.ends_with(".npmrc"));
+        self.add("", &root, listing)?;
+        if languages.is_empty() { Ok(()) } else { self.add_text(LAUNCHER, include_str!("slug_launcher.sh"), true) }
+    }
+
+    /// Builds and adds the image of the app's Dockerfile. Returns the TCP ports that it exposes.
+    pub fn add_image(&mut self, app: &Name) -> Result<Vec<u16>> {
+        let (scratch, repository) = (self.scratch, format!("regrow-app/{app}"));
+        let (context, unpacked) = (scratch.folder("context")?, scratch.folder("image")?);
+        tree::copy(self.folder, &self.sources(&[])?, &context)?;
+        // A tag of its own, because another deploy may be building the same app.
+        let building = format!("{repository}:building-{}", scratch.id());
+        let id = image::of_dockerfile(scratch, &context, &Destination::new(&building, None)?)?;
+        let name = format!("{repository}:{:.12}", id.trim_start_matches("sha256:"));
+        let docker = |words: &[&str]| program::output(scratch.command("docker").args(words), "");
+        docker(&["tag", &id, &name])?;
+        docker(&["rmi", &building])?;
+        let archive = scratch.root().join("image.tar");
+        docker::save(scratch, &[&name], &archive)?;
+        tree::unpack(&archive, &unpacked)?;
+        tree::remove(&archive)?;
+        self.add(BuiltImage::FOLDER, &unpacked, tree::list_all(&unpacked)?)?;
+        let config = docker(&["image", "inspect", "--format", "{{json .Config}}", &id])?;
+        self.add_text(BuiltImage::FILE, &serde_json::json!(BuiltImage { name, id }).to_string(), false)?;
+        let config: serde_json::Value = serde_json::from_str(&config).unwrap_or_default();
+        let exposed = config["ExposedPorts"].as_object().into_iter().flatten();
+        Ok(exposed.filter_map(|(port, _)| port.strip_suffix("/tcp")?.parse().ok()).collect())
+    }
+
+    /// Adds a file that is not in the app's folder, or replaces one that is.
+    pub fn add_text(&mut self, name: &str, text: &str, is_executable: bool) -> Result<()> {
+        let folder = self.scratch.root().join("generated");
+        tree::write(&folder, name, text, is_executable)?;
+        self.files.insert(name.to_owned(), SlugFile::File { path: folder.join(name), is_executable });
+        Ok(())
+    }
+
+    fn build(&self, root: &Path, languages: &[Language], command: &[String]) -> Result<()> {
+        for language in languages {
+            say(format!("Installing the dependencies for {language:?}."));
+            language.install(self.scratch, root, None).map_err(|error| error.of("cannot install the dependencies"))?;
+        }
+        // Debian has no `python`.
+        if languages.contains(&Language::Python) {
+            tree::write(root, "vendor/python/bin/python", "#!/bin/sh\nexec python3 \"$@\"\n", true)?;
+        }
+        if command.is_empty() {
+            return Ok(());
+        }
+        say("Running `build`.");
+        tree::write(root, LAUNCHER, include_str!("slug_launcher.sh"), true)?;
+        match program::status(self.scratch.command("sh").arg(LAUNCHER).args(command).current_dir(root))? {
+            status if status.success() => Ok(()),
+            status => {
+                Err(Error::Failed(format!("`build` failed with {}; nothing was changed", program::ending(status))))
+            }
+        }
+    }
+
+    /// The files that no ignore file names, without what a developer has installed for these languages.
+    fn sources(&self, languages: &[Language]) -> Result<Listing> {
+        let patterns: Vec<&str> = languages.iter().flat_map(|it| it.installed()).copied().chain(NEVER).collect();
+        let (folder, cache) = (self.folder.to_owned(), self.scratch.cache().root().canonicalize().unwrap_or_default());
+        // Outside a repository, an ignore file further up is somebody else's.
+        let is_in_git = self.folder.ancestors().any(|folder| folder.join(".git").exists());
+        let mut walk = ignore::WalkBuilder::new(self.folder);
+        walk.hidden(false).ignore(false).parents(is_in_git).require_git(is_in_git).filter_entry(move |entry| {
+            let path = entry.path().strip_prefix(&folder).unwrap_or(entry.path());
+            entry.path() != cache && !patterns.iter().any(|pattern| tree::matches(pattern, path))
+        });
+        IGNORE_FILES.iter().for_each(|name| _ = walk.add_custom_ignore_filename(name));
+        let mut listing = Listing::new();
+        for entry in walk.build() {
+            let entry = entry.map_err(|error| Error::Failed(format!("cannot read the app's folder: {error}")))?;
+            if entry.file_type().is_some_and(|kind| kind.is_dir()) {
+                check_ignore_files(entry.path())?;
+            } else if let Ok(path) = entry.path().strip_prefix(self.folder) {
+                listing.extend(tree::list(self.folder, path, &|_| false)?);
+            }
+        }
+        Ok(listing)
+    }
+
+    fn add(&mut self, prefix: &str, root: &Path, listing: Listing) -> Result<()> {
+        let text = |path: &Path| {
+            let not_text = || Error::Input(format!("the name {path:?} is not UTF-8: rename the file, or ignore it"));
+            path.to_str().map(str::to_owned).ok_or_else(not_text)
+        };
+        for (path, entry) in listing {
+            let file = match entry {
+                Entry::Folder => continue,
+                Entry::File { is_executable } => SlugFile::File { path: root.join(&path), is_executable },
+                Entry::Link(target) => SlugFile::Link(text(&target)?),
+            };
+            self.files.insert(text(&Path::new(prefix).join(path))?, file);
+        }
+        Ok(())
+    }
+}
+
+/// The walk passes over an ignore file that it cannot read, and the files that it names would be shipped.
+fn check_ignore_files(folder: &Path) -> Result<()> {
+    for path in IGNORE_FILES.iter().chain([&".gitignore"]).map(|name| folder.join(name)).filter(|path| path.is_file()) {
+        let bytes = std::fs::read(&path).cannot("read", &path)?;
+        if !str::from_utf8(&bytes).is_ok_and(|text| !text.replace("\r\n", "").contains(['\0', '\r'])) {
+            return Err(Error::Input(format!(
+                "cannot read {}: save it as UTF-8, with LF or CRLF line ends",
+                path.display()
+            )));
+        }
+    }
+    Ok(())
+}

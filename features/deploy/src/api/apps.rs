@@ -1,0 +1,151 @@
+//! The routes below `/api/apps`, by which a folder is deployed.
+
+use super::http::Backend;
+use super::{App, Diff, NewRelease, Queued};
+use crate::client::blobs::BATCH_MAX;
+use crate::client::pipe::{self, blocking};
+use crate::tasks::builder;
+use axum::body::{Body, Bytes};
+use axum::extract::{Path, State};
+use axum::response::IntoResponse;
+use axum::routing::{get, post, put};
+use axum::{Extension, Json};
+use futures_util::TryStreamExt;
+use regrow_agent::agent::order;
+use regrow_agent::api::cluster::{command, may_use};
+use regrow_api::AgentError;
+use regrow_api::access::RequestContext;
+use regrow_api::mount::{Api, Permission, name, read, usage};
+use regrow_api::wire::Refusal;
+use regrow_control::access::{Access, Asked};
+use regrow_control::features::deploy::{Deploy, DeployError, Request, Upload, owner};
+use regrow_control::features::route;
+use regrow_control::reconcile::Command;
+use regrow_model::deploy::{CommitId, CommitInfo};
+use regrow_model::{CauseId, Digest, Kind, Name, Ref, View};
+use regrow_node::clock::now;
+use std::collections::BTreeSet;
+use std::io;
+
+/// An upload runs any program on the nodes, so it needs as much as `apply`. The source code is for no one else.
+const PERMISSIONS: &[Permission] = &[("/api/apps/*", |_| Asked::Objects(Access::Write, Kind::Cluster))];
+
+/// Characters that the history keeps of an author or a subject.
+const TEXT_MAX: usize = 200;
+
+pub(crate) fn api(backend: Backend) -> Api {
+    Api::new("/api/apps", PERMISSIONS)
+        .route("/api/apps/{name}", get(show))
+        .route("/api/apps/{name}/missing", post(missing))
+        .route("/api/apps/{name}/files", put(receive).post(send))
+        .route("/api/apps/{name}/plan", post(plan))
+        .route("/api/apps/{name}/releases", post(release))
+        .route("/api/apps/{name}/remove", post(remove))
+        .with_state(backend)
+}
+
+async fn show(backend: State<Backend>, Path(app): Path<String>) -> Result<Json<App>, Refusal> {
+    let app = name(&app)?;
+    Ok(Json(backend.agent.report(move |it| running(&it.view, &app)).await?))
+}
+
+async fn missing(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    body: Bytes,
+) -> Result<Json<BTreeSet<Digest>>, Refusal> {
+    let (blobs, tree) = (backend.deploys.blobs(&name(&app)?), read(body)?);
+    blocking(move || blobs.missing(tree)).await.map(Json).map_err(|error| backend.not_stored(&error))
+}
+
+async fn receive(backend: State<Backend>, Path(app): Path<String>, body: Body) -> Result<(), Refusal> {
+    let blobs = backend.deploys.blobs(&name(&app)?);
+    let mut archive = pipe::reader(body.into_data_stream().map_err(io::Error::other));
+    // A client that is still sending would get a reset instead of the reason.
+    let received =
+        blocking(move || blobs.receive(&mut archive).inspect_err(|_| _ = io::copy(&mut archive, &mut io::sink())));
+    received.await.map(drop).map_err(|error| backend.not_stored(&error))
+}
+
+async fn send(backend: State<Backend>, Path(app): Path<String>, body: Bytes) -> Result<Body, Refusal> {
+    let (blobs, wanted): (_, BTreeSet<Digest>) = (backend.deploys.blobs(&name(&app)?), read(body)?);
+    if wanted.len() > BATCH_MAX {
+        return Err(usage(format!("ask for at most {BATCH_MAX} files at a time")));
+    }
+    Ok(Body::from_stream(pipe::stream(move |archive| blobs.send(&wanted, archive))))
+}
+
+async fn plan(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    caller: Extension<RequestContext>,
+    body: Bytes,
+) -> Result<Json<Diff>, Refusal> {
+    Ok(Json(backend.preview(&caller, name(&app)?, read::<NewRelease>(body)?.tree).await?))
+}
+
+async fn release(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    caller: Extension<RequestContext>,
+    body: Bytes,
+) -> Result<(Extension<CauseId>, Json<Queued>), Refusal> {
+    let (app, NewRelease { tree, author, subject }) = (name(&app)?, read(body)?);
+    let Diff { commit, differences, refused } = backend.preview(&caller, app.clone(), tree).await?;
+    if let Some(why) = refused {
+        return Err(AgentError::Refused(format!("{app} was not deployed: {why}")).into());
+    }
+    let line = |text: String| text.chars().filter(|c| !c.is_control()).take(TEXT_MAX).collect();
+    let info = CommitInfo { id: commit.clone(), author: line(author), subject: line(subject), upload: Some(tree) };
+    let upload = Box::new(Upload { info, folder: backend.deploys.folder_of_new(&app) });
+    let answer = backend.agent.command(Command::Upload(app, upload)).await?;
+    Ok((Extension(answer.cause), Json(Queued { commit, differences, revision: answer.revision })))
+}
+
+async fn remove(backend: State<Backend>, Path(app): Path<String>) -> impl IntoResponse {
+    command(&backend.agent, Command::Deploy(name(&app)?, Box::new(Request::Remove))).await
+}
+
+impl Backend {
+    /// Also refuses a caller who has no right to one of the app's secrets.
+    async fn preview(&self, caller: &RequestContext, app: Name, tree: Digest) -> Result<Diff, Refusal> {
+        let (snapshot, folder) = (self.deploys.snapshot().await?, self.deploys.folder_of_new(&app));
+        let cause = CauseId::new(now(), regrow_sys::random::random());
+        let (id, refusal) = (CommitId::of_upload(tree, &cause), |error: DeployError| order(&error.into()));
+        let wanted =
+            Deploy::for_upload(&snapshot.view, &app, &folder, &cause, |it| it.wanted.clone()).map_err(refusal)?;
+        let build = match builder::read_upload(&self.deploys, &snapshot.view, &app, wanted, tree).await {
+            Ok(build) => build,
+            Err(why) => return Ok(Diff::new(id, Err(why))),
+        };
+        build
+            .resolved
+            .definitions()
+            .values()
+            .flat_map(|it| it.secrets())
+            .try_for_each(|it| may_use(caller, it.as_str()))?;
+        let planned = self.agent.dry_run(move |it| {
+            Deploy::for_upload(&it.view, &app, &folder, &cause, |deploy| {
+                deploy.preview_new(&build.release(deploy)?, now())
+            })
+        });
+        Ok(Diff::new(id, planned.await?.map_err(refusal)?))
+    }
+
+    fn not_stored(&self, error: &io::Error) -> Refusal {
+        let text = format!("node/{} cannot take the files: {error}", self.agent.node);
+        if error.kind() == io::ErrorKind::InvalidData { usage(text) } else { AgentError::Refused(text).into() }
+    }
+}
+
+fn running(view: &View, app: &Name) -> App {
+    let (is_own, mut found) = (|kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app), App::default());
+    for (name, group) in view.groups.iter().filter(|(name, _)| is_own(Kind::Group, name)) {
+        found.settings.sizes.insert(name.to_string(), group.spec.size);
+    }
+    for route in route::statuses(view).into_iter().filter(|route| is_own(Kind::Route, &route.name)) {
+        found.settings.domains.insert(route.name.to_string(), view.routes[&route.name].spec.domain.to_vec());
+        found.routes.push(route);
+    }
+    found
+}

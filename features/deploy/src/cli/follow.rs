@@ -1,0 +1,121 @@
+//! Follows a release from a folder to its verdict.
+
+use crate::api::{App, Queued};
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, print, print_json, say};
+use regrow_control::features::deploy::{DeployDetails, DeployError};
+use regrow_control::features::route::{RouteState, RouteStatus};
+use regrow_model::Name;
+use regrow_model::deploy::{Commit, Verdict};
+use serde::de::DeserializeOwned;
+use std::time::{Duration, Instant};
+
+const POLL: Duration = Duration::from_millis(100);
+/// How long the agent may be away, as for a restart.
+const OUTAGE_MAX: Duration = Duration::from_secs(60);
+/// How long a new domain may take to get its certificate.
+const CERTIFICATE_WAIT_MAX: Duration = Duration::from_secs(60);
+
+pub(super) async fn run(client: &Client, app: &Name, queued: &Queued, json: bool) -> Result<(), Failure> {
+    let mut follower = Follower { client, app, last_line: String::new() };
+    let (Commit { info, verdict, reason, .. }, position) = follower.verdict(queued).await?;
+    let is_running = matches!(verdict, Verdict::Deployed | Verdict::Unchanged);
+    let routes = if is_running { follower.routes().await? } else { Vec::new() };
+    let urls: Vec<&String> = routes.iter().flat_map(|route| &route.urls).collect();
+    if json {
+        print_json(
+            &serde_json::json!({"app": app, "release": info.id, "verdict": verdict, "reason": reason, "urls": urls}),
+        )?;
+    }
+    let (id, word) = (info.id, verdict.as_str());
+    if !is_running {
+        let reason = reason.replace('\n', "\n    ");
+        return Err(Failure::failed(format!("release {id} was {word}: {reason}\n  {app} has {position}")));
+    }
+    say(format!("Release {id} is {word}."));
+    for route in &routes {
+        if route.state == RouteState::Starting {
+            say(format!("warning: route/{0} does not serve yet; see `regrow explain route/{0}`", route.name));
+        }
+        route.problems.iter().for_each(|problem| say(format!("warning: route/{}: {problem}", route.name)));
+    }
+    match (json, urls.is_empty()) {
+        (true, _) => {}
+        (false, true) => say("It has no domain."),
+        (false, false) => urls.iter().try_for_each(|url| print(&format!("{url}\n")))?,
+    }
+    Ok(())
+}
+
+struct Follower<'a> {
+    client: &'a Client,
+    app: &'a Name,
+    last_line: String,
+}
+
+impl Follower<'_> {
+    /// Also waits for the end of a rollback, and returns the deploy's position then.
+    async fn verdict(&mut self, queued: &Queued) -> Result<(Commit, String), Failure> {
+        let start = Instant::now();
+        let mut was_seen = false;
+        loop {
+            tokio::time::sleep(POLL).await;
+            let deploy: DeployDetails = match self.get("deploys").await {
+                // The agent may not have seen its own write yet.
+                Err(failure) if failure.code == Code::NotFound && !was_seen && start.elapsed() < OUTAGE_MAX => continue,
+                answer => answer?,
+            };
+            was_seen = true;
+            match deploy.commits.iter().find(|it| it.info.id == queued.commit) {
+                Some(own) if !own.verdict.is_pending() && deploy.rollout.as_ref() != Some(&queued.commit) => {
+                    return Ok((own.clone(), deploy.status.position()));
+                }
+                None if Some(deploy.revision) >= queued.revision => {
+                    return Err(Failure::failed(DeployError::NoCommit {
+                        deploy: self.app.clone(),
+                        digits: queued.commit.to_string(),
+                    }));
+                }
+                Some(_) | None => deploy.status.notes.into_iter().take(1).for_each(|note| self.report(note)),
+            }
+        }
+    }
+
+    async fn routes(&mut self) -> Result<Vec<RouteStatus>, Failure> {
+        let start = Instant::now();
+        loop {
+            let App { routes, .. } = self.get("apps").await?;
+            match routes.iter().find(|it| it.state == RouteState::Starting && start.elapsed() < CERTIFICATE_WAIT_MAX) {
+                Some(route) => self.report(format!("route/{} waits for its certificate", route.name)),
+                None => return Ok(routes),
+            }
+            tokio::time::sleep(5 * POLL).await;
+        }
+    }
+
+    async fn get<T: DeserializeOwned>(&mut self, collection: &str) -> Result<T, Failure> {
+        let (app, start) = (self.app, Instant::now());
+        loop {
+            match self.client.get(&format!("/api/{collection}/{app}")).await {
+                Err(Failure { code: code @ (Code::Unreachable | Code::TimedOut), message }) => {
+                    if start.elapsed() > OUTAGE_MAX {
+                        return Err(Failure::new(
+                            code,
+                            format!("{message}\n  the release goes on: see `regrow deploy ls {app}`"),
+                        ));
+                    }
+                    self.report("the agent does not answer; the release goes on".to_owned());
+                }
+                answer => return answer,
+            }
+            tokio::time::sleep(5 * POLL).await;
+        }
+    }
+
+    fn report(&mut self, line: String) {
+        if line != self.last_line {
+            say(format!("  {line}"));
+            self.last_line = line;
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! Connects the groups of an app with the results of its build: the launcher for its dependencies, and its image.
+
+use super::ReadText;
+use regrow_control::apply::Resolved;
+use regrow_model::deploy::{BuiltImage, LAUNCHER, Source, Tree, join};
+use regrow_model::spec::{Group, Provider};
+
+pub(super) fn connect(source: Source, resolved: &mut Resolved, tree: &Tree, read: ReadText<'_>) -> Result<(), String> {
+    let groups = &mut resolved.spec.groups;
+    if source == Source::Git {
+        return match resolved.spec.build.is_empty() && !groups.values().any(Group::has_own_image) {
+            true => Ok(()),
+            false => {
+                Err("commits are not built: for `build` or `image: .`, run `regrow deploy` in a checkout".to_owned())
+            }
+        };
+    }
+    for group in groups.values_mut() {
+        if group.has_own_image() {
+            let json = super::spec_files::text(tree, BuiltImage::FILE, read)?;
+            let BuiltImage { name, id } =
+                serde_json::from_str(&json).map_err(|error| format!("{}: {error}", BuiltImage::FILE))?;
+            resolved.images.insert(name.clone(), id);
+            group.image = Some(name);
+            group.watch.get_or_insert_default().push(BuiltImage::FILE.to_owned());
+        } else if group.provider == Provider::Process
+            && tree.entries.contains_key(LAUNCHER)
+            && let Some(directory) = join("", group.directory.as_deref().unwrap_or_default())
+        {
+            group.command.insert(0, format!("./{}{LAUNCHER}", "../".repeat(directory.split_terminator('/').count())));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,20 @@
+#!/bin/bash
+# Nodes that share none of an app's files. The app is in ./shop.
+# shellcheck source=tests/routes/lib.sh
+. "$REPOSITORY/tests/routes/lib.sh"
+export HOME=$PWD REGROW_CACHE=$PWD/cache
+regrow secret new-key master.key
+mkdir shop n1-apps
+
+own_node() { # HOST: its agent sees ./filesHOST as the folder of apps
+    [ -e "n$1/keys" ] || keys "$1"
+    mkdir -p "files$1"
+    mount --bind "files$1" n1-apps
+    node "$1"
+    umount n1-apps
+}
+mount --make-rprivate /
+
+deploy() { regrow deploy -C shop "$@"; }
+verdicts() { regrow deploy ls shop --json | jq -r "[.commits[:$1] | reverse[].verdict] | join(\" \")"; }
+group_pids() { regrow status --json | jq -c ".groups[] | select(.name == \"$1\") | [.instances[].pid]"; }
