@@ -16,7 +16,7 @@ from figures import version
 
 RESULTS = ROOT / "bench/RESULTS.md"
 # Modules beside this one, each with a TITLE and `section(quick)`, in the order of the page.
-SECTIONS = ["first_run", "loop", "routes", "readers", "containers", "scrape", "page", "node_death", "engine", "etcd",
+SECTIONS = ["first_run", "loop", "routes", "deploy", "readers", "containers", "scrape", "page", "node_death", "engine", "etcd",
             "gossip", "jobs", "inventory", "logs", "registry", "redis_proxy", "redis_migrate"]
 HEAD = """# Results
 

@@ -66,7 +66,7 @@ soak)
 bench)
     packages=(
         ansible-core bind9 caddy clustershell curl dnsperf docker-compose etcd-client etcd-server haproxy iproute2 jq knot nftables
-        openssh-client openssh-server openssl procps pssh python3 python3-rq redis-server serf wrk
+        openssh-client openssh-server openssl procps pssh python3 python3-rq redis-server rsync serf wrk
     )
     for_docker
     extras=("traefik conda traefik")
