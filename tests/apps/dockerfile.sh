@@ -22,9 +22,14 @@ get() { curl -sS --cacert ca.pem "https://shop.localhost$1"; }
 is one get /
 has 404 get /.env
 first=$(docker ps --latest --format '{{.Image}}')
+regrow deploy -C shop --print >shop/regrow.yaml
+echo stays-at-home >shop/prod.key
+echo prod.key >shop/.dockerignore
+echo .dockerignore >shop/.gitignore
 echo two >shop/index.html
 regrow deploy -C shop
 is two get /
+exits 1 grep -r stays-at-home n1/uploads
 soon docker rmi "$first"
 regrow deploy back --wait 1m
 is one get /

@@ -9,7 +9,7 @@ mount -t tmpfs -o size=140M none n3/uploads
 for host in 1 2 3; do own_node $host; done
 cat >shop/regrow.yaml <<END
 app: shop
-environment: {TOP: "$PWD"}
+environment: {TOP: "$PWD", KEY: {secret: key}}
 release: [sh, release.sh]
 groups:
   web: &server
@@ -38,6 +38,7 @@ hold() { # VERSION: starts a deploy, and waits until its release command runs
     soon test -s runner
 }
 
+echo first-key | regrow secret set key
 version 1
 deploy
 is '6 1' versions
@@ -62,8 +63,9 @@ for host in 1 2 3; do own_node $host; done
 soon is deployed verdicts 1
 soon is '6 3' versions
 
-# Two deploys at once take turns.
+# Two deploys at once take turns, and a new secret does not restart the command.
 hold 4
+echo second-key | regrow secret set key
 version 5
 start 2 second regrow deploy -C shop --data n2
 soon is 'deploying queued' verdicts 2
@@ -85,5 +87,8 @@ rm -r shop
 for blob in n1/uploads/shop/blobs/*; do echo rot >>"$blob"; done
 own_node 4
 soon is '6 5' versions
+chmod go+w files4/shop
+has 'regrow node drain n4' exits 1 regrow deploy back --wait 1m
+chmod go-w files4/shop
 regrow deploy back --wait 1m
 is '6 4' versions

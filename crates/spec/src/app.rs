@@ -4,7 +4,7 @@ use super::diagnostic::{Wrong, Wrongs};
 use super::short_forms::{map, member, members, scalar, take};
 use super::tree::{Member, Node, Scalar, Value};
 use regrow_model::limits::SPEC_BYTES_MAX;
-use regrow_model::spec::Spec;
+use regrow_model::spec::{Group, Spec};
 use regrow_model::{Kind, Name, Ref};
 use std::collections::BTreeSet;
 
@@ -48,14 +48,20 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
     }
 }
 
-/// A migration needs its database, so the release command waits for the groups with data.
+/// A migration needs its database, so the release command waits for the servers that have data and no domain.
 pub(super) fn complete(spec: &mut Spec) {
     let Some(name) = spec.app.as_ref().and_then(|app| Name::new(&group_name(app.as_str())).ok()) else { return };
-    let databases = spec.groups.iter().filter(|(_, group)| group.has_data() && group.after.is_empty() && !group.once);
-    let databases: Vec<Ref> = databases.map(|(name, _)| Ref::new(Kind::Group, name)).collect();
-    if let Some(group) = spec.groups.get_mut(&name).filter(|it| it.once && it.after.is_empty() && !it.has_data()) {
-        group.after = databases;
-    }
+    let Some(release) = spec.groups.get(&name).filter(|it| it.once && it.after.is_empty()) else { return };
+    let public: BTreeSet<&Name> =
+        spec.routes.values().filter(|it| it.port.is_none()).flat_map(|it| &it.service).collect();
+    let is_database = |group: &Group| {
+        let has_own_data = group.has_data() && (&group.data, &group.volumes) != (&release.data, &release.volumes);
+        let is_server = group.service.as_ref().map_or(group.port.fixed().is_some(), |it| !public.contains(it));
+        has_own_data && is_server && group.after.is_empty() && !group.once
+    };
+    let databases = spec.groups.iter().filter(|(_, group)| is_database(group));
+    let databases = databases.map(|(name, _)| Ref::new(Kind::Group, name)).collect();
+    spec.groups.entry(name).and_modify(|release| release.after = databases);
 }
 
 /// A group's own variables come first.

@@ -51,6 +51,9 @@ pub struct Commit {
     /// Its release, if it was healthy and the store still has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<Digest>,
+    /// The deploy has gone back to an earlier commit. It returns to this one only if that is named.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub abandoned: bool,
     /// The forge does not have this verdict yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unreported: bool,

@@ -12,8 +12,10 @@ fn read(text: &str) -> Result<Spec, Vec<Diagnostic>> {
 fn the_release_command_runs_like_web_and_after_the_data() {
     let spec = read(
         "app: shop, environment: {A: all, B: all}, release: [migrate], groups: {
-            db: {command: [db], data: [data]},
-            web: {command: [serve], size: 3, domain: shop.test, user: shop, environment: {B: own}}}",
+            db: {command: [db], data: [data], port: 5432},
+            worker: {command: [work], data: [spool]},
+            web: {command: [serve], size: 3, domain: shop.test, user: shop, environment: {B: own},
+                  data: [uploads], placement: {nodes: [n1]}}}",
     );
     let release = &json!(spec.expect("a spec"))["groups"]["shop-release"];
     let keys = ["once", "command", "user", "environment", "after", "service"].map(|key| &release[key]);

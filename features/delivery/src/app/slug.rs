@@ -13,6 +13,9 @@ use std::path::{Path, PathBuf};
 /// These count beside those of git, and before them.
 const IGNORE_FILES: [&str; 2] = [".slugignore", ".regrowignore"];
 
+/// `docker build` gets these even if they are ignored.
+const DOCKER_FILES: [&str; 3] = ["Dockerfile", ".dockerignore", "Dockerfile.dockerignore"];
+
 /// A slug while it is built. The app's own folder is never written to.
 pub struct Slug<'a> {
     scratch: &'a Scratch,
@@ -61,7 +64,12 @@ impl<'a> Slug<'a> {
     pub fn add_image(&mut self, app: &Name) -> Result<Vec<u16>> {
         let (scratch, repository) = (self.scratch, format!("regrow-app/{app}"));
         let (context, unpacked) = (scratch.folder("context")?, scratch.folder("image")?);
-        tree::copy(self.folder, &self.sources(&[])?, &context)?;
+        let mut sources = self.sources(&[])?;
+        // With `COPY .`, each change of the spec would make a new image.
+        sources.remove(Path::new(regrow_client::bundle::DEFAULT));
+        let own = DOCKER_FILES.iter().filter(|name| self.folder.join(name).is_file());
+        sources.extend(own.map(|name| (name.into(), Entry::File { is_executable: false })));
+        tree::copy(self.folder, &sources, &context)?;
         // A tag of its own, because another deploy may be building the same app.
         let building = format!("{repository}:building-{}", scratch.id());
         let id = image::of_dockerfile(scratch, &context, &Destination::new(&building, None)?)?;

@@ -9,9 +9,10 @@ use regrow_client::bundle::{self, DEFAULT};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::plan::differences;
+use regrow_control::apply::Resolved;
 use regrow_delivery::app::{Slug, procfile};
 use regrow_delivery::cli::CacheFolder;
-use regrow_model::spec::{Group, Provider, Spec};
+use regrow_model::spec::{Group, Provider};
 use regrow_model::{Domain, Name};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -77,7 +78,8 @@ impl Folder {
         }
         self.build(&mut slug, &app, &definition)?;
         slug.add_text(DEFAULT, &text, false)?;
-        let tree = Shipment::of(slug.files)?.send(client, &app).await?;
+        let spec = if let AppFile::Spec(spec, _) = &definition { Some(&**spec) } else { None };
+        let tree = Shipment::of(slug.files, spec)?.send(client, &app).await?;
         drop(scratch);
 
         let author = git(&folder, &["config", "user.name"])
@@ -104,9 +106,14 @@ impl Folder {
         if has(DEFAULT) && !is_output {
             let mut bundle = bundle::read(&folder.join(DEFAULT))?;
             let resolved = bundle.resolve().map_err(|errors| Failure::usage(errors.render(&bundle.files, false)))?;
-            Ok(AppFile::Spec(resolved.spec.into(), bundle.files.remove(0).1))
+            Ok(AppFile::Spec(resolved.into(), bundle.files.remove(0).1))
         } else if has("regrow.yml") {
             Err(Failure::usage(format!("rename regrow.yml to {DEFAULT}")))
+        } else if has("Procfile") && has("Dockerfile") && !self.print {
+            Err(Failure::usage(
+                "there is a Procfile and a Dockerfile, so a spec must say whether the app runs in containers\n  \
+                 run `regrow deploy --print >regrow.yaml`; for containers, add `provider: docker`, `image: .` and a `port`",
+            ))
         } else if has("Procfile") {
             Ok(AppFile::Procfile(procfile::read(folder)?.iter().map(|it| (it.name.clone(), it.shell_line())).collect()))
         } else if has("Dockerfile") {
@@ -130,7 +137,7 @@ impl Folder {
             AppFile::Spec(..) if self.name.is_some() || !self.domain.is_empty() => Err(Failure::usage(format!(
                 "this app has a {DEFAULT}: write `app` and `domain` there, instead of --name and --domain"
             ))),
-            AppFile::Spec(spec, _) => spec.app.clone().ok_or_else(|| {
+            AppFile::Spec(resolved, _) => resolved.spec.app.clone().ok_or_else(|| {
                 Failure::usage(format!(
                     "{DEFAULT} is the spec of a cluster\n  run `regrow apply`, or change its `cluster:` to `app:`"
                 ))
@@ -152,7 +159,8 @@ impl Folder {
 
     fn build(&self, slug: &mut Slug<'_>, app: &Name, definition: &AppFile) -> Result<(), Failure> {
         match definition {
-            AppFile::Spec(spec, _) => {
+            AppFile::Spec(resolved, _) => {
+                let spec = &resolved.spec;
                 let has_processes = spec.groups.values().any(|group| group.provider == Provider::Process);
                 slug.add_app(has_processes && !self.no_install, &spec.build)?;
                 if spec.groups.values().any(Group::has_own_image) {
@@ -170,7 +178,7 @@ impl Folder {
 /// The file that describes an app.
 enum AppFile {
     /// With its text.
-    Spec(Box<Spec>, String),
+    Spec(Box<Resolved>, String),
     /// Each type of process with its line for the shell.
     Procfile(Vec<(String, String)>),
     Dockerfile,

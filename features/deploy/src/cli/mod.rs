@@ -11,6 +11,7 @@ use regrow_api::wire::Applied;
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
+use regrow_client::plan::differences;
 use regrow_client::target::Target;
 use regrow_control::features::deploy::{DeployDetails, DeployError};
 use regrow_model::Name;
@@ -21,7 +22,8 @@ use wait::Wait;
 ///
 /// Without a command, it builds the app by its regrow.yaml, Procfile or Dockerfile,
 /// sends the files that the cluster lacks, and follows the rollout. The exit code is
-/// 1 if the release fails. Ctrl-C does not stop a rollout; `regrow deploy back` does.
+/// 3 if the plan is not accepted, and 1 if the release fails after that.
+/// Ctrl-C does not stop a rollout; `regrow deploy back` does.
 ///
 /// The commands are also for the repositories in the section `deploy` of the spec.
 /// If there is only one deploy, its name can be left out.
@@ -77,7 +79,7 @@ enum Command {
         #[command(flatten)]
         wait: Wait,
     },
-    /// Apply no more commits, and keep changes that are made by hand
+    /// Deploy nothing new, and keep changes that are made by hand
     Pause {
         /// The deploy
         name: Option<Name>,
@@ -85,9 +87,9 @@ enum Command {
         #[arg(long, value_name = "TEXT", default_value = "no reason was given")]
         why: String,
     },
-    /// Follow the branch again
+    /// End a pause
     Resume(Change),
-    /// Try the newest commit again after it was refused or rolled back
+    /// Try the newest release again after it was refused or rolled back
     Retry(Change),
     /// Stop and remove an app that was deployed from a folder. Its data stays on the nodes
     Rm {
@@ -144,7 +146,9 @@ impl Deploy {
                     Source::Git => {
                         format!("Going back to {commit}. New commits wait until `regrow deploy resume {name}`.")
                     }
-                    Source::Folder => format!("Going back to {commit}."),
+                    Source::Folder => {
+                        format!("Going back to {commit}.\n{}", differences(&plan.differences)).trim_end().to_owned()
+                    }
                 });
                 wait.run(client, deploy, &applied, Some(commit)).await
             }
@@ -157,7 +161,7 @@ impl Deploy {
             Command::Rm { name, yes } => remove(client, choose(&all, Some(name))?, yes).await,
             Command::Sync(change) => change.run(client, &all, "sync", "fetches its branch").await,
             Command::Resume(change) => change.run(client, &all, "resume", "is resumed").await,
-            Command::Retry(change) => change.run(client, &all, "retry", "tries its newest commit again").await,
+            Command::Retry(change) => change.run(client, &all, "retry", "tries its newest release again").await,
         }
     }
 }

@@ -2,11 +2,13 @@
 
 use crate::client::blobs::append;
 use crate::client::pipe;
+use crate::decide::built::remove_unused;
 use crate::decide::manifest::Manifest;
 use futures_util::TryStreamExt;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, say};
 use regrow_client::progress::Progress;
+use regrow_control::apply::Resolved;
 use regrow_delivery::app::SlugFile;
 use regrow_model::deploy::{Tree, TreeEntry};
 use regrow_model::limits::{UPLOAD_FILE_BYTES_MAX, UPLOAD_FILES_MAX};
@@ -32,7 +34,7 @@ enum Blob {
 }
 
 impl Shipment {
-    pub(super) fn of(files: BTreeMap<String, SlugFile>) -> Result<Shipment, Failure> {
+    pub(super) fn of(files: BTreeMap<String, SlugFile>, spec: Option<&Resolved>) -> Result<Shipment, Failure> {
         if files.len() > UPLOAD_FILES_MAX {
             let count = files.len();
             return Err(Failure::usage(format!(
@@ -51,6 +53,10 @@ impl Shipment {
                 }
             };
             tree.entries.insert(name, entry);
+        }
+        if let Some(spec) = spec {
+            remove_unused(spec, &mut tree);
+            blobs = tree.contents().filter_map(|content| blobs.remove_entry(&content)).collect();
         }
         let manifest = Manifest::of(&tree);
         blobs.extend(manifest.blobs.into_iter().map(|(digest, json)| (digest, Blob::Manifest(json))));

@@ -1,6 +1,6 @@
 //! Connects the groups of an app with the results of its build: the launcher for its dependencies, and its image.
 
-use super::ReadText;
+use super::{ReadText, watch};
 use regrow_control::apply::Resolved;
 use regrow_model::deploy::{BuiltImage, LAUNCHER, Source, Tree, join};
 use regrow_model::spec::{Group, Provider};
@@ -31,4 +31,19 @@ pub(super) fn connect(source: Source, resolved: &mut Resolved, tree: &Tree, read
         }
     }
     Ok(())
+}
+
+/// Of an app that has only containers, keeps the files that its spec names. The others may be in `.dockerignore` for a reason.
+pub fn remove_unused(resolved: &Resolved, tree: &mut Tree) {
+    let has_processes = resolved.spec.groups.values().any(|group| group.provider == Provider::Process);
+    // An error is reported when the agent reads the upload.
+    let Some(watched) = watch::paths(&resolved.definitions(), tree).ok().filter(|_| !has_processes) else { return };
+    let sources = resolved.sources.values().flatten().map(|source| &source.name);
+    let named = watched.values().flatten().chain(sources).map(String::as_str).chain([
+        "regrow.yaml",
+        BuiltImage::FILE,
+        BuiltImage::FOLDER,
+    ]);
+    let used = named.flat_map(|path| watch::entries(tree, path));
+    tree.entries = used.map(|(path, entry)| (path.clone(), entry.clone())).collect();
 }

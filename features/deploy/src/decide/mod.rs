@@ -3,7 +3,7 @@
 //! Each object runs in the folder of the last commit that changed it or a file that it watches (`watch`). What
 //! objects write to is moved to a folder that all commits share (`shared`).
 
-mod built;
+pub mod built;
 pub mod default_spec;
 mod files;
 pub mod manifest;

@@ -38,7 +38,8 @@ fn a_failed_command_changes_nothing_and_the_way_back_runs_none() {
 #[test]
 fn a_first_release_starts_its_database_before_its_command() {
     let mut shop = Shop::new("");
-    let spec = "app: shop, release: [migrate], groups: {db: {command: [db], data: [data]}, web: {command: [web]}}";
+    let spec =
+        "app: shop, release: [migrate], groups: {db: {command: [db], data: [data], port: 5432}, web: {command: [web]}}";
     for (code, expected) in [(1, ""), (0, "db web")] {
         shop.push_files(files(spec, &[]), true).pass(10);
         assert_eq!(shop.serving(), "db migrate");
@@ -93,5 +94,18 @@ fn no_command_starts_twice_when_transactions_are_lost_and_agents_restart() {
         shop.pass(20);
         let last = succeeded.last().expect("the first succeeds").as_str();
         assert_eq!((ended.len(), shop.serving()), (3, [last; 4].join(" ")), "seed {seed}");
+    }
+}
+
+#[test]
+fn the_way_back_passes_over_a_release_that_was_left() {
+    let mut shop = Shop::new("");
+    shop.push("v1", "v1").push("v2", "v2").pass(20);
+    shop.ask(Request::Back(None));
+    shop.push("v3", "v3").pass(10);
+    for (request, expected) in [(Request::Resume, "v3 v3 v3 v3"), (Request::Back(None), "v1 v1 v1 v1")] {
+        shop.ask(request);
+        shop.pass(10);
+        assert_eq!(shop.serving(), expected);
     }
 }

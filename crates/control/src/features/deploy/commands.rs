@@ -39,6 +39,14 @@ pub(super) fn remove(edit: &mut Edit<'_>, objects: &BTreeSet<Ref>) {
     edit.add(edit.deploy.write(objects, &Release::default(), &edit.cause, edit.now).recorded);
 }
 
+pub(super) fn is_running(view: &View, release: &Release) -> bool {
+    release.commands.keys().any(|it| view.assignments_of(&it.name).any(|(id, _)| view.instances.contains_key(id)))
+}
+
+pub(super) fn have_begun(view: &View, release: &Release) -> bool {
+    is_running(view, release) || release.commands.keys().any(|it| view.group_status.contains_key(&it.name))
+}
+
 /// A command of which an earlier run is still stopping, or has left its result.
 pub(super) fn left_over<'a>(view: &View, release: &'a Release) -> Option<&'a Ref> {
     let mut removed = release.commands.keys().filter(|it| !view.groups.contains_key(&it.name));

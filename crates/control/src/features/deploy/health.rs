@@ -45,6 +45,8 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
             let earlier = earlier.map(|command| Health::Waiting(format!("the last run of {command} is still ending")));
             return worst(earlier.into_iter().chain([of_checkouts(deploy, &release.trees().collect())]));
         }
+        // Nothing else may cut a migration short.
+        Phase::Releasing { .. } if commands::is_running(view, release) => release.commands.keys().cloned().collect(),
         Phase::Releasing { created } => created.clone(),
         Phase::Applied { .. } | Phase::RollingBack => deploy.touched(release),
     };
@@ -126,7 +128,9 @@ fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>) -> Health {
     let of_tree = |node: &Name, tree: &Digest| match deploy.checkout(node) {
         Some(checkout) if checkout.trees.contains(tree) => Health::Healthy,
         checkout => match checkout.and_then(|checkout| checkout.errors.get(tree)) {
-            Some(error) => Health::Failed(format!("node/{node}: {error}")),
+            Some(error) => Health::Failed(format!(
+                "node/{node}: {error}\nto deploy without this node, run `regrow node drain {node}`"
+            )),
             None => Health::Waiting(format!("node/{node} does not have the files yet")),
         },
     };

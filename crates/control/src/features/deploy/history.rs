@@ -62,6 +62,7 @@ pub(super) fn queue(edit: &mut Edit<'_>, info: &CommitInfo) {
         at: edit.now,
         cause: edit.cause.clone(),
         release: known.and_then(|known| known.release),
+        abandoned: false,
         unreported: edit.deploy.wanted.spec.status.is_some(),
     };
     edit.state.commits.retain(|commit| commit.info.id != info.id);
@@ -100,7 +101,7 @@ impl<'a> Deploy<'a> {
             (None, Some(current)) => {
                 let earlier = self.state.commits.iter().take_while(|commit| commit.info.id != current.commit);
                 earlier
-                    .filter(|commit| commit.release.is_some_and(|id| id != current.release))
+                    .filter(|commit| !commit.abandoned && commit.release.is_some_and(|id| id != current.release))
                     .last()
                     .ok_or_else(none)?
             }

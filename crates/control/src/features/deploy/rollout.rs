@@ -63,8 +63,12 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
     edit.state.rollout = Some(Rollout { since, ..rollout.clone() });
     let Some(since) = since else { return };
     let timeout = deploy.wanted.spec.timeout;
+    // A deploy from a folder has no setting for it, and a migration can take hours.
+    let is_unlimited = !deploy.wanted.source.is_git()
+        && matches!(rollout.phase, Phase::Releasing { .. })
+        && commands::have_begun(deploy.view, release);
     let health = match health::of_rollout(deploy, rollout, release, now) {
-        Health::Waiting(why) if edit.is_due(since.after(timeout.0)) => {
+        Health::Waiting(why) if !is_unlimited && edit.is_due(since.after(timeout.0)) => {
             Health::Failed(format!("after {timeout}, {why}"))
         }
         health => health,
@@ -118,7 +122,13 @@ pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, re
     let Edit { deploy, now, .. } = *edit;
     edit.state.rollout = None;
     match rollout.phase {
-        Phase::CheckingOut => edit.set_verdict(&rollout.commit, verdict, reason),
+        Phase::CheckingOut => {
+            edit.set_verdict(&rollout.commit, verdict, reason);
+            // The earlier release was not tried, so it is as good as it was.
+            if let Some(commit) = edit.commit(&rollout.commit).filter(|_| rollout.is_return) {
+                commit.release = Some(rollout.release);
+            }
+        }
         Phase::Releasing { ref created } => {
             edit.set_verdict(&rollout.commit, verdict, reason);
             commands::remove(edit, created);
@@ -170,9 +180,11 @@ fn succeed(edit: &mut Edit<'_>, Rollout { commit, release, .. }: &Rollout) {
 fn make_current(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
     edit.state.current = Some(Current { commit: commit.clone(), release });
     edit.state.failed = None;
-    if let Some(commit) = edit.commit(commit) {
-        commit.release = Some(release);
+    let mut from_here = edit.state.commits.iter_mut().skip_while(|known| known.info.id != *commit);
+    if let Some(commit) = from_here.next() {
+        (commit.release, commit.abandoned) = (Some(release), false);
     }
+    from_here.for_each(|later| later.abandoned = later.release.is_some());
 }
 
 fn set_phase(edit: &mut Edit<'_>, rollout: &Rollout, phase: Phase, since: Time) {

@@ -2,6 +2,7 @@
 
 use super::uses::users;
 use crate::apply::cluster::cluster_ref;
+use crate::features::deploy::records::owner;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::{OBJECTS_MAX, SECRET_VERSIONS_KEPT};
@@ -110,7 +111,9 @@ fn set(view: &View, values: &BTreeMap<Name, SealedValue>, cause: &CauseId, now: 
         let new: Pins = old.iter().map(|(name, number)| (name.clone(), *numbers.get(name).unwrap_or(number))).collect();
         (new != *old).then_some(new)
     };
-    let groups = view.groups.iter().filter_map(|(name, old)| {
+    // A new version would stop a release command, and start it again.
+    let is_command = |name: &Name| view.groups[name].spec.once && owner(view, &Ref::new(Kind::Group, name)).is_some();
+    let groups = view.groups.iter().filter(|(name, _)| !is_command(name)).filter_map(|(name, old)| {
         let new =
             desired::Group { secrets: repinned(&old.secrets)?, cause: cause.clone(), ..desired::Group::clone(old) };
         Some(Record::DesiredGroup(name.clone(), Box::new(new)))
