@@ -21,7 +21,7 @@ getent passwd admin || useradd --create-home --home-dir /var/lib/admin --no-user
 mkdir -p /run/sshd /etc/sudoers.d && echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin
 printf '#!/bin/sh\nfind %s -name key.pub | xargs cat\n' "$top" >/etc/keys && chmod 755 /etc/keys
 ssh-keygen -q -t ed25519 -N '' -f host-key
-start 1 sshd unshare --mount sh -c "mount -t tmpfs none /var/tmp && exec /usr/sbin/sshd -De -f /dev/null -h $top/host-key \
+start 1 sshd unshare --mount sh -c "mount -t tmpfs none /var/tmp && exec /usr/sbin/sshd -De -f /dev/null -o SetEnv=HOME=$top/home -h $top/host-key \
     -o AuthorizedKeysCommand=/etc/keys -o AuthorizedKeysCommandUser=root -o 'Subsystem sftp internal-sftp'"
 
 cp -r "$REPOSITORY/examples/"{packer,web} . && cd packer

@@ -49,7 +49,7 @@ start_sshd() {
     echo "10.77.0.2 $(<host_key.pub)" >known_hosts
     echo "restrict,command=\"git upload-pack $PWD/server/team/shop.git\" $(<deploy_key.pub)" >authorized_keys
     mkdir -p /run/sshd
-    start 2 sshd /usr/sbin/sshd -De -f /dev/null -h "$PWD/host_key" -o PidFile=none -o StrictModes=no \
+    start 2 sshd /usr/sbin/sshd -De -f /dev/null -o "SetEnv=HOME=$PWD" -h "$PWD/host_key" -o PidFile=none -o StrictModes=no \
         -o "AuthorizedKeysFile=$PWD/authorized_keys"
     soon grep listening sshd.log
 }

@@ -12,7 +12,7 @@ for host in 1 2; do
     mount --bind "ssh$host" /etc/ssh
     mount --make-rprivate /
     ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
-    start "$host" "sshd$host" /usr/sbin/sshd -De -f /dev/null -o PidFile=none -o StrictModes=no -o "AuthorizedKeysFile=$PWD/id.pub"
+    start "$host" "sshd$host" /usr/sbin/sshd -De -f /dev/null -o "SetEnv=HOME=$PWD" -o PidFile=none -o StrictModes=no -o "AuthorizedKeysFile=$PWD/id.pub"
     soon grep listening "sshd$host.log"
     member "$host" --tag 'note={{ 6 * 7 }}'
     umount /etc/ssh
