@@ -1,6 +1,6 @@
 #!/bin/bash
 # The example of the guide on three nodes. Under load, no release loses a request, whether it works or not. Host 4 has the clients.
-# shellcheck source=tests/apps/lib.sh
+# shellcheck source=tests/apps/lib.sh disable=SC2119
 . "$REPOSITORY/tests/apps/lib.sh"
 
 export PIP_NO_INDEX=1 PIP_FIND_LINKS=$WHEELS

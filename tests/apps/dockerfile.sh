@@ -48,3 +48,7 @@ END
 regrow import compose --output regrow.yaml
 regrow apply --wait 1m
 is 'migrated web' xargs -a db/log
+has 'runs once' exits 3 regrow group scale migrate 2
+sed -i 's/echo migrated/exit 5; &/; s/echo web/&2/' regrow.yaml
+has 'code 5' exits 1 regrow apply --wait 1m
+is 'migrated web' xargs -a db/log

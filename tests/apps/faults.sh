@@ -1,6 +1,6 @@
 #!/bin/bash
 # Whatever fails during a deploy, the app ends on one whole release, and no release command runs twice.
-# shellcheck source=tests/apps/lib.sh
+# shellcheck source=tests/apps/lib.sh disable=SC2119
 . "$REPOSITORY/tests/apps/lib.sh"
 
 mkdir -p n3/uploads

@@ -35,7 +35,14 @@ is 2 stat -c %h "$(find files1 -name large.bin -print -quit)"
 has 'deployed .* second' regrow deploy ls
 
 has 'write them after it' exits 2 regrow deploy --dry-run back
-regrow deploy back --wait 1m
+mkdir blog
+echo 'worker: sleep 600' >blog/Procfile
+has 'no deploy `blog`' exits 4 env -C blog regrow deploy back
+has 'would remove all groups' exits 1 regrow deploy -C blog --name shop
+echo 'release: false' >>blog/Procfile
+exits 1 regrow deploy -C blog
+regrow apply --wait 1m
+env -C shop regrow deploy back --wait 1m
 is one get https://shop.test
 is 'production production' xargs -a releases
 
@@ -45,8 +52,8 @@ echo 'environment: {URL: "pg://shop:${secret.db}@db"}' >>shop/regrow.yaml
 has 'secret `db`' exits 3 deploy --no-install
 echo 'p@ss/word-123' | regrow secret set db
 as() { # FLAG…: plans a release with such a token
-    regrow token create "ci-$RANDOM" "$@" >token
-    deploy --no-install --dry-run --agent https://10.77.0.1:8500 --token-file token
+    regrow token create "ci-$RANDOM" "$@" >ci.token
+    deploy --no-install --dry-run --agent https://10.77.0.1:8500 --token-file ci.token
 }
 exits 3 as --role reader
 exits 3 as --role operator --kind deploy

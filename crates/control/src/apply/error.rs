@@ -90,6 +90,9 @@ pub enum OrderError {
         /// The instance.
         instance: InstanceId,
     },
+    /// This group runs once.
+    #[error("group `{0}` runs once, and has no size; `regrow group replace {0}` runs it again")]
+    Once(Name),
     /// The size follows the number of nodes.
     #[error("group `{group}` has `placement.per_node`, so its size follows the number of nodes")]
     PerNode {

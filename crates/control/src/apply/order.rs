@@ -24,6 +24,9 @@ pub fn scale(view: &View, name: &Name, size: u32, cause: &CauseId) -> Result<Rec
     if size > limits::GROUP_SIZE_MAX {
         return Err(OrderError::Size { size });
     }
+    if old.spec.once {
+        return Err(OrderError::Once(name.clone()));
+    }
     if old.spec.placement.per_node.is_some() {
         return Err(OrderError::PerNode { group: name.clone() });
     }

@@ -6,6 +6,7 @@ use crate::features::deploy::{Deploy, owner};
 use crate::features::member::{OTHER_STORE, on_other_store};
 use crate::features::{Member, Roster, backup, condition, ending, image};
 use crate::status::RegisteredStatus;
+use regrow_model::deploy::Source;
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::registry::Health;
@@ -50,10 +51,11 @@ fn deploy(deploy: Deploy<'_>, now: Time) -> State {
     let (status, wanted) = (deploy.status(now), deploy.wanted);
     let summary = format!("{}: {}", status.state.as_str(), status.position());
     let mut lines = status.notes;
-    lines.push(format!(
-        "fetches {} every {}; its files are in {}",
-        wanted.spec.git, wanted.spec.interval, wanted.folder
-    ));
+    let source = match wanted.source {
+        Source::Git => format!("fetches {} every {}", wanted.spec.git, wanted.spec.interval),
+        Source::Folder => "comes from a folder".to_owned(),
+    };
+    lines.push(format!("{source}; its files are in {}", wanted.folder));
     let newest = deploy.state.commits.iter().rev().take(5);
     lines.extend(newest.map(|commit| format!("{} \"{}\" {}", commit.info.id, commit.info.subject, commit.summary())));
     State { summary, lines, parts: Vec::new(), cause: deploy.state.rollout.as_ref().map(|it| it.cause.clone()) }

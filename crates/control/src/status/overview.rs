@@ -413,6 +413,7 @@ fn group_status(
     let refused = bad.map(|bad| {
         let end = match status.and_then(|status| status.good.as_ref()) {
             Some(good) => format!("failed and was rolled back to {}", good.version.short()),
+            None if group::once::is_set(view, name) => "failed, and is not started again".to_owned(),
             None => "failed, and there is no earlier version to return to".to_owned(),
         };
         format!("version {} {end}: {}", bad.version.short(), bad.reason)

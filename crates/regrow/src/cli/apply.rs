@@ -185,9 +185,14 @@ fn refused(status: &Status) -> Option<String> {
         let why = group.refused.as_ref()?;
         let (name, version) = (&group.name, &group.version);
         let hint = format!("`regrow logs {name}` shows the output of its instances");
-        Some(format!("version {version} of group {name} failed and was rolled back: {why}\n  {hint}"))
+        // A group that runs once has no size, and nothing to roll back.
+        let end = if group.size == 0 { "" } else { " and was rolled back" };
+        Some(format!("version {version} of group {name} failed{end}: {why}\n  {hint}"))
     });
-    let never_ran = status.deploys.iter().filter(|deploy| deploy.commit.is_none() && deploy.state == Progress::Failed);
+    let never_ran = status
+        .deploys
+        .iter()
+        .filter(|deploy| deploy.source.is_git() && deploy.commit.is_none() && deploy.state == Progress::Failed);
     let machines = status.machine_groups.iter().filter_map(|group| {
         Some(format!("version {} of group {} failed: {}", group.version, group.name, group.refused.as_ref()?))
     });

@@ -143,12 +143,7 @@ impl Folder {
                 ))
             }),
             AppFile::Procfile(_) | AppFile::Dockerfile => {
-                let own = folder
-                    .file_name()
-                    .unwrap_or_default()
-                    .to_string_lossy()
-                    .to_lowercase()
-                    .replace([' ', '_', '.'], "-");
+                let own = default_name(folder);
                 let name = self.name.clone().or(Name::new(&own).ok());
                 name.ok_or_else(|| {
                     Failure::usage(format!("`{own}` cannot be the name of an app: give one with --name"))
@@ -182,6 +177,20 @@ enum AppFile {
     /// Each type of process with its line for the shell.
     Procfile(Vec<(String, String)>),
     Dockerfile,
+}
+
+/// The app whose folder is the working directory.
+pub(super) fn app_here() -> Option<Name> {
+    let folder = std::env::current_dir().ok()?;
+    let has_app = [DEFAULT, "Procfile", "Dockerfile"].iter().any(|file| folder.join(file).exists());
+    match bundle::read(&folder.join(DEFAULT)) {
+        Ok(bundle) => bundle.resolve().ok()?.spec.app,
+        Err(_) => Name::new(&default_name(&folder)).ok().filter(|_| has_app),
+    }
+}
+
+fn default_name(folder: &Path) -> String {
+    folder.file_name().unwrap_or_default().to_string_lossy().to_lowercase().replace([' ', '_', '.'], "-")
 }
 
 fn git(folder: &Path, words: &[&str]) -> Option<String> {

@@ -30,7 +30,7 @@ pub(super) async fn run(client: &Client, app: &Name, queued: &Queued, json: bool
     let (id, word) = (info.id, verdict.as_str());
     if !is_running {
         let reason = reason.replace('\n', "\n    ");
-        return Err(Failure::failed(format!("release {id} was {word}: {reason}\n  {app} has {position}")));
+        return Err(Failure::failed(format!("release {id} was {word}: {reason}\n  {app} stays {position}")));
     }
     say(format!("Release {id} is {word}."));
     for route in &routes {

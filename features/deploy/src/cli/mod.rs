@@ -26,7 +26,7 @@ use wait::Wait;
 /// Ctrl-C does not stop a rollout; `regrow deploy back` does.
 ///
 /// The commands are also for the repositories in the section `deploy` of the spec.
-/// If there is only one deploy, its name can be left out.
+/// The name can be left out in the app's folder, or if there is only one deploy.
 ///
 /// Examples:
 ///   regrow deploy --domain shop.example.com
@@ -176,11 +176,11 @@ impl Change {
 }
 
 impl WhichCommit {
-    /// A single word is the revision, if there is only one deploy and that has another name.
+    /// A single word that names no deploy is the revision, if the deploy's name can be left out.
     fn choose(self, all: &[DeployDetails]) -> Result<(&DeployDetails, Revision), Failure> {
-        match (all, self.name, self.revision) {
-            ([only], Some(word), None) if word != only.status.name.as_str() => {
-                Ok((only, Revision { revision: Some(word) }))
+        match (choose(all, None), self.name, self.revision) {
+            (Ok(default), Some(word), None) if all.iter().all(|it| word != it.status.name.as_str()) => {
+                Ok((default, Revision { revision: Some(word) }))
             }
             (_, name, revision) => {
                 let name = name.as_deref().map(Name::new).transpose().map_err(Failure::usage)?;
@@ -204,7 +204,8 @@ async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool) -> 
 }
 
 fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, Failure> {
-    match (name, all) {
+    let has_apps = all.iter().any(|deploy| !deploy.status.source.is_git());
+    match (name.or_else(|| folder::app_here().filter(|_| has_apps)), all) {
         (Some(name), _) => {
             let found = all.iter().find(|deploy| deploy.status.name == name);
             found.ok_or_else(|| Failure::new(Code::NotFound, DeployError::NotFound(name)))

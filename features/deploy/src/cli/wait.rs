@@ -60,8 +60,10 @@ impl Wait {
 }
 
 fn result(DeployDetails { status, head, commits, .. }: &DeployDetails, goal: Option<&CommitId>) -> Result<(), Failure> {
-    let failure =
-        |code, why: &str| Failure::new(code, format!("deploy {} stays on {}\n  {why}", status.name, status.position()));
+    let on = if status.source.is_git() { "on " } else { "" };
+    let failure = |code, why: &str| {
+        Failure::new(code, format!("deploy {} stays {on}{}\n  {why}", status.name, status.position()))
+    };
     match (status.state, goal) {
         (Progress::Unreachable, None) => Err(failure(Code::Failed, &status.notes.join("\n  "))),
         (Progress::Paused, None) => Err(failure(Code::Refused, &status.notes.join("\n  "))),

@@ -26,8 +26,8 @@ const PLACEMENT_GRACE: Duration = Duration::from_secs(20);
 /// How long a group without checks is watched, in a deploy from a folder. A worker can take seconds to load and then fail.
 const UNCHECKED_WATCH: Duration = Duration::from_secs(10);
 
-/// The lines of a failed instance's output that go into the verdict.
-const LAST_LINES: usize = 8;
+/// So much of a failed instance's output fits into a verdict.
+const LAST_LINES_BYTES: usize = 1_100;
 
 /// The worst is the greatest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,8 +110,9 @@ pub(super) fn late_failure(deploy: Deploy<'_>) -> Option<String> {
 fn last_lines(view: &View, group: &Name, version: Digest) -> String {
     let instances = view.assignments_of(group).filter_map(|(id, _)| view.instances.get(id));
     let exit = instances.filter(|it| it.version == version).find_map(|it| it.exit.as_ref());
-    let lines: Vec<&str> = exit.iter().flat_map(|exit| exit.tail.lines()).collect();
-    lines[lines.len().saturating_sub(LAST_LINES)..].iter().flat_map(|line| ["\n", line]).collect()
+    let tail = exit.map_or("", |exit| &exit.tail);
+    let start = tail.ceil_char_boundary(tail.len().saturating_sub(LAST_LINES_BYTES));
+    tail[start..].lines().skip((start > 0).into()).flat_map(|line| ["\n", line]).collect()
 }
 
 fn worst(all: impl Iterator<Item = Health>) -> Health {

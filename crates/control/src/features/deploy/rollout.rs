@@ -4,7 +4,7 @@ use super::commands;
 use super::edit::Edit;
 use super::health::{self, Health};
 use crate::apply::difference::Difference;
-use regrow_model::deploy::{CommitId, Current, Phase, Release, ReleaseObject, Rollout, Verdict};
+use regrow_model::deploy::{CommitId, Current, Phase, Release, ReleaseObject, Rollout, Source, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::{Digest, Kind, Ref, Time};
 use std::collections::BTreeSet;
@@ -37,7 +37,12 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
     }
     // More often a file in the wrong folder than the end of an app.
     let has_groups = |release: &Release| release.objects.keys().any(|object| object.kind == Kind::Group);
-    if has_groups(deploy.current()) && !has_groups(release) && deploy.state.confirmed.as_ref() != Some(commit) {
+    let goes_on = match deploy.wanted.source {
+        Source::Git => has_groups(release),
+        // Another app can be in a folder of the same name.
+        Source::Folder => release.objects.keys().any(|it| it.kind == Kind::Group && deploy.owns(it)),
+    };
+    if has_groups(deploy.current()) && !goes_on && deploy.state.confirmed.as_ref() != Some(commit) {
         edit.state.unconfirmed = Some(commit.clone());
         let name = deploy.name;
         let reason = format!("it would remove all groups; if that is intended, run `regrow deploy retry {name}`");

@@ -93,8 +93,8 @@ impl DeployStatus {
         match (self.source, &self.commit) {
             (Source::Git, Some(commit)) => format!("{} at {commit}", self.branch),
             (Source::Git, None) => format!("{}, no commit yet", self.branch),
-            (Source::Folder, Some(commit)) => format!("release {commit}"),
-            (Source::Folder, None) => "no release yet".to_owned(),
+            (Source::Folder, Some(commit)) => format!("on release {commit}"),
+            (Source::Folder, None) => "without a release".to_owned(),
         }
     }
 }
@@ -153,7 +153,8 @@ impl<'a> Deploy<'a> {
     /// fails goes on running a healthy commit of that source.
     pub fn has_never_worked(self) -> bool {
         match self.progress() {
-            Progress::Failed => self.state.current.is_none(),
+            // No spec asks for an app from a folder, and its user has seen the failure.
+            Progress::Failed => self.state.current.is_none() && self.wanted.source.is_git(),
             Progress::Unreachable => self.state.current.is_none() || self.state.head.is_none(),
             Progress::Deploying | Progress::Paused | Progress::Drifted | Progress::Current => false,
         }

@@ -20,6 +20,10 @@ pub(crate) fn result<'a>(view: &'a View, group: &Name) -> Option<Result<(), &'a 
     failure.or(status.good.as_ref().filter(|good| good.version == version).map(|_| Ok(())))
 }
 
+pub(super) fn has_failed(view: &View, object: &Ref) -> bool {
+    object.kind == Kind::Group && is_set(view, &object.name) && matches!(result(view, &object.name), Some(Err(_)))
+}
+
 /// Why nothing that comes after this object may begin, if it is a group that runs once.
 pub(super) fn unfinished(view: &View, object: &Ref) -> Option<String> {
     if object.kind != Kind::Group || !is_set(view, &object.name) {

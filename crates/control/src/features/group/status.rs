@@ -168,10 +168,12 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
         return Progress { settled: roster.members(name).is_empty(), watched: false, on_trial: false, refused: None };
     };
     let status = view.group_status.get(name).map(|status| &*status.value);
+    // It will not come further by itself.
+    let is_blocked = wanted.spec.after.iter().any(|first| once::has_failed(view, first));
     if wanted.spec.once {
         let result = once::result(view, name);
         let refused = result.and_then(Result::err).map(str::to_owned);
-        return Progress { settled: result.is_some(), watched: false, on_trial: false, refused };
+        return Progress { settled: is_blocked || result.is_some(), watched: false, on_trial: false, refused };
     }
     let target = Target::of(wanted, status);
     let members = roster.members(name);
@@ -186,9 +188,10 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
         status.rollout.is_none() && status.good.as_ref().is_some_and(|good| good.version == target.version)
     });
     Progress {
-        settled: members.len() == wanted.spec.size as usize
-            && members.iter().all(has_come)
-            && (is_good || wanted.spec.size == 0),
+        settled: is_blocked
+            || members.len() == wanted.spec.size as usize
+                && members.iter().all(has_come)
+                && (is_good || wanted.spec.size == 0),
         watched: members.iter().any(|member| trial::is_watched(view, status, member, now)),
         on_trial: is_good && wanted.spec.update.rollback && status.and_then(trial::ends_at).is_some(),
         refused: target.refused.map(|bad| bad.reason.clone()),
