@@ -18,7 +18,7 @@ use regrow_model::Name;
 use regrow_model::deploy::Source;
 use wait::Wait;
 
-/// Deploy the app in this folder, or show, pause and roll back deploys
+/// Deploy the app in this folder, or list and roll back releases
 ///
 /// Without a command, it builds the app by its regrow.yaml, Procfile or Dockerfile,
 /// sends the files that the cluster lacks, and follows the rollout. The exit code is
