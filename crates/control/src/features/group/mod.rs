@@ -31,6 +31,7 @@ mod placement;
 mod pool;
 mod ready;
 pub(crate) mod room;
+mod run_once;
 mod status;
 mod substitute;
 pub(crate) mod target;
