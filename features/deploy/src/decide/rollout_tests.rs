@@ -225,6 +225,20 @@ fn back_cancels_a_rollout_and_then_walks_the_history() {
 }
 
 #[test]
+fn an_old_error_of_a_node_does_not_refuse_the_next_try() {
+    let mut shop = Shop::new("");
+    shop.slow.insert(name("n1"));
+    shop.push("v1", "v1").pass(1);
+    let errors = shop.deploy().needed_trees().into_iter().map(|tree| (tree, "disk full".to_owned())).collect();
+    shop.ask(Request::CheckedOut(name("n1"), Checkout { errors, ..Checkout::default() }));
+    shop.pass(1);
+    assert_eq!(shop.last(), "refused: node/n1: disk full");
+    shop.ask(Request::Retry);
+    shop.pass(1);
+    assert_eq!(shop.last(), "deploying");
+}
+
+#[test]
 fn a_paused_cluster_uses_up_no_timeout() {
     let mut shop = Shop::new("timeout: 10s");
     shop.world.pause(Some(shop.world.now.after(Duration::from_secs(30))));

@@ -25,7 +25,9 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
         let Ok(deploy) = Deploy::of(&snapshot.view, &task.name) else { continue };
         let known = deploy.checkout(&snapshot.node);
         let wanted = (deploy.needed_trees(), deploy.state.restores);
-        if known.is_some() && done.as_ref() == Some(&wanted) && Instant::now() < due {
+        let has_result =
+            known.is_some_and(|it| wanted.0.iter().all(|id| it.trees.contains(id) || it.errors.contains_key(id)));
+        if has_result && done.as_ref() == Some(&wanted) && Instant::now() < due {
             continue;
         }
         let checkout = match update(&task.context, deploy, known).await {

@@ -4,8 +4,9 @@ use super::commands;
 use super::edit::Edit;
 use super::health::{self, Health};
 use crate::apply::difference::Difference;
-use regrow_model::deploy::{CommitId, Current, Phase, Release, ReleaseObject, Rollout, Source, Verdict};
+use regrow_model::deploy::{Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, Source, Verdict};
 use regrow_model::event::EventKind;
+use regrow_model::key::{Change, Record};
 use regrow_model::{Digest, Kind, Ref, Time};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -57,6 +58,11 @@ pub(super) fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
     edit.state.rollout =
         Some(Rollout { commit: commit.clone(), release, is_return, phase: Phase::CheckingOut, since, cause });
     edit.set_verdict(commit, Verdict::Deploying, "");
+    // The cause of an earlier error may be mended, so those nodes must try again.
+    for (node, checkout) in edit.deploy.checkouts().filter(|(_, checkout)| !checkout.errors.is_empty()) {
+        let checkout = Checkout { errors: Default::default(), ..checkout.clone() };
+        edit.recorded.changes.push(Change::Put(Record::Checkout(edit.deploy.name.clone(), node.clone(), checkout)));
+    }
 }
 
 pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
