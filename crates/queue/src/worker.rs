@@ -143,6 +143,7 @@ impl WorkerLease {
         // Kept from turn to turn: a claim that is given up half way would be found again only later.
         let mut claiming: Option<BoxFuture<'_, Result<Vec<Claim>, Error>>> = None;
         let mut cancelled = session.cancelled();
+        let mut telling = JoinSet::new();
         loop {
             let free = room.saturating_sub(runs.len());
             if claiming.is_none() && !draining && free > 0 {
@@ -161,9 +162,13 @@ impl WorkerLease {
                 () = until(&mut stopped, |call| *call == Call::Stop) => break,
                 () = until(&mut call, |call| *call != Call::Work), if !draining => {
                     draining = true;
-                    if let Err(error) = self.session.drain().await {
-                        tracing::debug!(%error, "cannot tell the queue that this worker is draining");
-                    }
+                    // In a task of its own: it may need a connection that `claiming` or `cancelled` has.
+                    let session = self.session.clone();
+                    telling.spawn(async move {
+                        if let Err(error) = session.drain().await {
+                            tracing::debug!(%error, "cannot tell the queue that this worker is draining");
+                        }
+                    });
                 }
                 () = &mut patience, if draining => break,
                 Some(ended) = runs.join_next() => {
@@ -194,6 +199,9 @@ impl WorkerLease {
                 }
             }
         }
+        // Nothing polls these any more, and one that has the connection would keep it for ever.
+        drop((claiming, cancelled));
+        telling.shutdown().await;
         // Kill the remaining runs before releasing the lease, so that no other worker starts one while it still runs.
         for halt in halts.values() {
             halt.send_replace(Halt::Lost);

@@ -1,8 +1,11 @@
 //! Every queue passes the one suite: on the embedded store, on a real etcd, on a real Redis.
 
+use regrow_control::features::job::policy::End;
+use regrow_model::run::{Line, Run};
 use regrow_model::{RunId, Time};
 use regrow_queue::suite::{self, ManualClock};
-use regrow_queue::{Queue, RedisQueue, StoreQueue, Submission};
+use regrow_queue::worker::{Call, Settings, work};
+use regrow_queue::{BoxFuture, Output, Queue, RedisQueue, Runner, Stop, StoreQueue, Submission};
 use regrow_store::{Engine, Options, Remote, Store};
 use regrow_testing::{Process, needs};
 use serde_json::json;
@@ -118,4 +121,44 @@ async fn the_queue_on_redis_passes() {
     let clock = ManualClock::default();
     let queue = RedisQueue::new(&format!("redis://{address}"), clock.clock()).expect("a place");
     suite::run(Arc::new(queue), clock).await;
+}
+
+struct NoRuns;
+
+impl Runner for NoRuns {
+    fn run(&self, _: Arc<Run>, _: Vec<Line>, _: Output, _: Stop) -> BoxFuture<'_, End> {
+        unreachable!("the queue is empty")
+    }
+}
+
+/// Shows that a worker ends although one of its requests has the connection when it is told to.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_worker_ends_while_redis_is_slow() {
+    needs!("redis-server", "redis-cli");
+    let folder = tempfile::tempdir().expect("a folder");
+    let (_server, address) = redis(folder.path());
+    let ask = |words: &[&str]| {
+        let output = Command::new("redis-cli").args(["-u", &format!("redis://{address}")]).args(words).output();
+        String::from_utf8(output.expect("redis-cli runs").stdout).expect("UTF-8")
+    };
+    for order in [Call::Drain, Call::Stop] {
+        let clock = ManualClock::default().clock();
+        let queue = Arc::new(RedisQueue::new(&format!("redis://{address}"), clock.clone()).expect("a place"));
+        let settings = Settings { node: "n1".parse().expect("a name"), labels: Vec::new(), room: 1, drain: LONG };
+        let (call, called) = tokio::sync::watch::channel(Call::Work);
+        let working = tokio::spawn(work(queue, Arc::new(NoRuns), settings, clock, called));
+        let until = |words: &[&str], holds: fn(&str) -> bool| {
+            let start = Instant::now();
+            while !holds(&ask(words)) {
+                assert!(start.elapsed() < LONG, "{}", ask(words));
+                std::thread::sleep(Duration::from_millis(10));
+            }
+        };
+        until(&["CLIENT", "LIST"], |clients| clients.contains("cmd=xread"));
+        ask(&["CLIENT", "PAUSE", "60000", "WRITE"]);
+        until(&["CLIENT", "LIST"], |clients| clients.lines().any(|it| it.contains("flags=b") && !it.contains("xread")));
+        call.send_replace(order);
+        ask(&["CLIENT", "UNPAUSE"]);
+        tokio::time::timeout(LONG / 3, working).await.expect("it ends").expect("without a panic");
+    }
 }
