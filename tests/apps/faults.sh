@@ -25,10 +25,6 @@ echo "${REGROW_NODE#n}" >"$TOP/runner"
 while [ -e "$TOP/held" ]; do sleep 0.1; done
 if [ -e "$TOP/broken" ]; then echo 'relation "orders" exists' >&2; exit 3; fi
 END
-versions() {
-    regrow status --json | jq -r '.services[].endpoints[] | select(.state == "passing") | .address' |
-        xargs -I{} curl -s {}/version | sort | uniq -c | xargs
-}
 version() { echo "$1" >shop/version; }
 hold() { # VERSION: starts a deploy, and waits until its release command runs
     version "$1"

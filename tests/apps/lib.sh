@@ -18,3 +18,8 @@ mount --make-rprivate /
 deploy() { regrow deploy -C shop "$@"; }
 verdicts() { regrow deploy ls shop --json | jq -r "[.commits[:$1] | reverse[].verdict] | join(\" \")"; }
 group_pids() { regrow status --json | jq -c ".groups[] | select(.name == \"$1\") | [.instances[].pid]"; }
+# How many endpoints in rotation have each text in their file `version`.
+versions() {
+    regrow status --json | jq -r '.services[].endpoints[] | select(.state == "passing") | .address' |
+        xargs -I{} curl -s {}/version | sort | uniq -c | xargs
+}

@@ -37,6 +37,7 @@ async fn main() {
         prefixes: vec!["bench/".to_owned()],
         kinds: Vec::new(),
         secrets: Default::default(),
+        shells: Vec::new(),
     };
     let (seal, created) = (Seal::of(TOKEN), Time(0));
     let token = Token {

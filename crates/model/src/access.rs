@@ -201,12 +201,15 @@ pub struct Grant {
     /// The secrets that an operator may set and use, as patterns: see [`crate::secret::is_covered`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<String>,
+    /// The groups in which an operator may run commands, as patterns too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shells: Vec<String>,
 }
 
 impl Grant {
     /// A role that is not narrowed.
     pub fn whole(role: Role) -> Grant {
-        Grant { role, prefixes: Vec::new(), kinds: Vec::new(), secrets: Default::default() }
+        Grant { role, prefixes: Vec::new(), kinds: Vec::new(), secrets: Vec::new(), shells: Vec::new() }
     }
 
     /// Whether it is narrowed.
@@ -230,6 +233,9 @@ impl fmt::Display for Grant {
         }
         if !self.secrets.is_empty() {
             write!(f, " with the secrets {}", self.secrets.join(", "))?;
+        }
+        if !self.shells.is_empty() {
+            write!(f, " with a shell in {}", self.shells.join(", "))?;
         }
         Ok(())
     }
@@ -407,6 +413,7 @@ mod tests {
                 prefixes: vec!["app/".into()],
                 kinds: vec![Kind::Group.into(), "job/deploy-*".parse().expect("a scope")],
                 secrets: Default::default(),
+                shells: Vec::new(),
             },
             note: "ci".into(),
             created: Time(7),

@@ -319,6 +319,9 @@ pub struct Assignment {
     pub goal: Goal,
     /// The group's version that it is of.
     pub version: Digest,
+    /// It is a canary, in addition to the group's size, and gets at most this share of the requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub canary: Option<spec::Share>,
     /// What to run.
     #[serde(flatten)]
     pub workload: Workload,

@@ -126,6 +126,8 @@ pub enum EventKind {
     Stopped,
     /// A rolling replacement has begun.
     RolloutStarted,
+    /// A canary serves, or there is a decision on it.
+    Canary,
     /// It is complete: the new version is the last good one.
     RolloutDone,
     /// A version failed; the last good one comes back.
@@ -150,6 +152,8 @@ pub enum EventKind {
     BackupFailed,
     /// They succeed again.
     BackupRecovered,
+    /// Somebody has uploaded a release, or asked for a retry or the way back.
+    DeployAsked,
     /// A commit was applied, and must now become healthy.
     DeployStarted,
     /// It has become healthy.

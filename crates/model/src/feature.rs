@@ -37,10 +37,14 @@ pub enum Feature {
     InlineSecrets,
     /// `regrow deploy` from a folder.
     Uploads,
+    /// `update.canary` of a group.
+    Canary,
+    /// `regrow shell`, and `in` of a job.
+    Shell,
 }
 
 impl Feature {
-    const ALL: [Feature; 14] = [
+    const ALL: [Feature; 16] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -55,6 +59,8 @@ impl Feature {
         Feature::Once,
         Feature::InlineSecrets,
         Feature::Uploads,
+        Feature::Canary,
+        Feature::Shell,
     ];
 
     /// Its name in records and messages.
@@ -74,6 +80,8 @@ impl Feature {
             Feature::Once => "once",
             Feature::InlineSecrets => "${secret.NAME}",
             Feature::Uploads => "deploy from a folder",
+            Feature::Canary => "update.canary",
+            Feature::Shell => "shell, in",
         }
     }
 
@@ -91,6 +99,8 @@ impl Feature {
             | Feature::Once
             | Feature::InlineSecrets
             | Feature::Uploads
+            | Feature::Canary
+            | Feature::Shell
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
@@ -112,12 +122,14 @@ impl Feature {
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
             Record::StoreMembers(..) => [Feature::ReplicatedStore].into(),
             Record::DesiredGroup(_, group) => Feature::of_group(&group.spec),
+            Record::DesiredJob(_, job) => job.spec.group.iter().map(|_| Feature::Shell).collect(),
             Record::DesiredMachines(_, group) => Feature::of_machines(&group.spec),
             Record::Release(_, _, release) => {
                 let used = release.all().flat_map(|(_, object)| match &object.definition {
                     Definition::Service(service) => Feature::of_service(service),
                     Definition::Group { spec, .. } => Feature::of_group(spec),
                     Definition::Machines { spec, .. } => Feature::of_machines(spec),
+                    Definition::Job { spec, .. } => spec.group.iter().map(|_| Feature::Shell).collect(),
                     Definition::Route(_) => [Feature::Routes].into(),
                     _ => BTreeSet::new(),
                 });
@@ -146,6 +158,7 @@ impl Feature {
             (!group.needs.is_empty()).then_some(Feature::Needs),
             group.at_most_one.then_some(Feature::AtMostOne),
             group.once.then_some(Feature::Once),
+            group.update.canary.map(|_| Feature::Canary),
             group.inline_secrets().next().map(|_| Feature::InlineSecrets),
         ];
         used.into_iter().flatten().collect()

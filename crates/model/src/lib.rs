@@ -11,6 +11,7 @@ mod as_text;
 
 pub mod access;
 pub mod action;
+pub mod canary;
 pub mod cause;
 pub mod condition;
 pub mod container;

@@ -285,6 +285,9 @@ pub struct Group {
     pub previous: Option<GoodGroup>,
     /// The change under way.
     pub rollout: Option<Rollout>,
+    /// The canary of the newest version, unless that has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub canary: Option<crate::canary::Canary>,
     /// Versions that failed and are not tried again, newest last, at most [`crate::limits::BAD_VERSIONS_KEPT`].
     pub bad: Vec<Bad>,
 }

@@ -29,6 +29,7 @@ pub mod http;
 mod logs;
 pub mod lookup;
 mod notify;
+pub mod one_off;
 pub mod open_files;
 pub mod output;
 mod own_usage;

@@ -4,11 +4,13 @@ use crate::checks::Checks;
 use crate::error::{error, failed, io_error};
 use crate::files::Files;
 use crate::logs::Reader;
+use crate::one_off::{Running, Size};
 use crate::provider::docker::Containers;
 use crate::provider::{Providers, ShimCommand};
 use crate::secrets::SecretReader;
 use crate::{durable, haproxy, notify, probe};
 use futures_util::future::BoxFuture;
+use regrow_control::features::group::one_off::OneOff;
 use regrow_control::status::usage::NodeUsage;
 use regrow_model::action::Tell;
 use regrow_model::observed::{Data, Stage, WorldError, WorldErrorKind};
@@ -125,6 +127,16 @@ impl LocalNode {
                 Err(error) => failed(Stage::Write, error),
             },
         }
+    }
+
+    /// Starts a command that runs like an instance.
+    pub fn start_one_off(&self, one_off: OneOff, terminal: Option<Size>) -> BoxFuture<'_, Result<Running, WorldError>> {
+        Box::pin(self.inner.providers.start_one_off(one_off, terminal))
+    }
+
+    /// Removes the containers and secret files of the one-off commands of an earlier agent.
+    pub fn remove_old_one_offs(&self) -> BoxFuture<'_, Result<(), WorldError>> {
+        Box::pin(self.inner.providers.remove_old_one_offs())
     }
 
     /// The node's Docker, for images and maintenance.

@@ -52,6 +52,8 @@ pub struct SpecGenerator {
     singleton: bool,
     /// The backends have a route.
     route: bool,
+    /// A new version of the backends has a canary.
+    canary: bool,
 }
 
 /// One group.
@@ -81,6 +83,7 @@ impl SpecGenerator {
             // One in three, by what is drawn already.
             per_node: false,
             data: web.version.is_multiple_of(3),
+            canary: web.version % 3 == 1,
             web,
             jobs: rng.chance(500).then(|| Part::draw(rng, 2)),
             socket: proxy.size == 1 && rng.chance(500),
@@ -114,6 +117,7 @@ impl SpecGenerator {
             docker,
             needs: rng.chance(500),
             singleton: rng.chance(500),
+            canary: false,
             route: false,
         }
     }
@@ -192,6 +196,7 @@ impl SpecGenerator {
                 web.host_port = Some(std::mem::replace(&mut web.port, Ports { first: 80, last: 80 }));
             }
             web.needs.memory_mib = self.needs.then_some(NEEDS_MIB);
+            web.update.canary = self.canary.then(|| read(r#"{"for": "5s"}"#));
             match (self.data, self.docker) {
                 (true, true) => web.volumes = vec!["data-${SLOT}:/data".parse().expect("a volume")],
                 (true, false) => web.data = vec!["data/${SLOT}".to_owned()],
@@ -291,6 +296,7 @@ impl Part {
                 max_surge: self.max_surge,
                 health_within: Span::secs(8),
                 rollback: true,
+                canary: None,
             },
             drain: Span(self.drain),
             stop: Stop { signal: "TERM".to_owned(), grace: Span(self.grace) },

@@ -77,6 +77,7 @@ async fn roles() {
                 prefixes: Vec::new(),
                 kinds: vec![Kind::Job.into()],
                 secrets: Default::default(),
+                shells: Vec::new(),
             },
         ),
         (
@@ -86,6 +87,7 @@ async fn roles() {
                 prefixes: Vec::new(),
                 kinds: vec![Kind::Group.into()],
                 secrets: Default::default(),
+                shells: Vec::new(),
             },
         ),
     ];

@@ -2,13 +2,15 @@
 //! |---|---|
 //! | `GET /api/routes` | a list of [`RouteStatus`] |
 //! | `GET /api/routes/traffic`, `/api/routes/traffic/own` | the [`Traffic`] of all nodes, or of this one |
+//! | `GET /api/routes/counters/{group}` | for the leader: this node's counters of a group's servers |
 //! | `GET /api/routes/authority` | the certificate of the authority for private names, as a string |
 //! | `POST /api/routes/retry` | the domains whose failed certificates are tried again now |
 
+use crate::decide::canary::Reading;
 use crate::decide::renewal;
 use crate::{Proxy, Traffic, submit};
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use regrow_api::mount::{Api, Permission, not_found};
 use regrow_api::wire::Refusal;
@@ -21,6 +23,7 @@ use std::sync::Arc;
 pub(crate) const ROUTES: &str = "/api/routes";
 pub(crate) const TRAFFIC: &str = "/api/routes/traffic";
 pub(crate) const OWN_TRAFFIC: &str = "/api/routes/traffic/own";
+pub(crate) const COUNTERS: &str = "/api/routes/counters";
 pub(crate) const AUTHORITY: &str = "/api/routes/authority";
 pub(crate) const RETRY: &str = "/api/routes/retry";
 
@@ -33,6 +36,7 @@ pub(crate) fn api(proxy: Arc<Proxy>) -> Api {
         .route(ROUTES, get(routes))
         .route(TRAFFIC, get(traffic))
         .route(OWN_TRAFFIC, get(async |proxy: Backend| Json(proxy.own_traffic().await)))
+        .route(&format!("{COUNTERS}/{{group}}"), get(counters))
         .route(AUTHORITY, get(authority))
         .route(RETRY, post(retry))
         .with_state(proxy)
@@ -44,6 +48,10 @@ async fn routes(proxy: Backend) -> Result<Json<Vec<RouteStatus>>, Refusal> {
 
 async fn traffic(proxy: Backend) -> Result<Json<Traffic>, Refusal> {
     Ok(Json(proxy.traffic().await?))
+}
+
+async fn counters(proxy: Backend, Path(group): Path<String>) -> Result<Json<Reading>, Refusal> {
+    Ok(Json(proxy.counters(regrow_api::mount::name(&group)?).await?))
 }
 
 async fn authority(proxy: Backend) -> Result<Json<String>, Refusal> {

@@ -64,6 +64,9 @@ pub fn start(agent: &Agent) -> (Feature, Arc<Proxy>) {
             Task::new("proxy-endpoints", proxy.clone(), tasks::endpoints::run).every(idle),
             Task::new("proxy-report", proxy.clone(), tasks::report::run).every(idle).on_change(gap),
             Task::new("proxy-traffic", proxy.clone(), tasks::traffic::run).every(idle),
+            Task::new("proxy-canaries", proxy.clone(), tasks::canaries::run)
+                .on_leader()
+                .on_change(tasks::canaries::PERIOD),
             Task::new("proxy-certificates", agent.clone(), tasks::certificates::run).on_leader().on_change(gap),
         ],
         apis: vec![api::api(proxy.clone())],

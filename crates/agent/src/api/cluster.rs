@@ -9,7 +9,7 @@
 //! | `GET /api/plan` | what the agent would do now: [`Applied`] |
 //! | `POST /api/plan` of a [`Bundle`] | what applying it would do: [`Applied`] |
 //! | `POST /api/apply` of a [`Bundle`] | [`Applied`] |
-//! | `POST /api/groups/{name}/scale` of a [`Scale`], `…/replace` of a [`Replace`], `…/restart` | [`Applied`] |
+//! | `POST /api/groups/{name}/scale` of a [`Scale`], `…/replace` of a [`Replace`], `…/restart`, `…/promote`, `…/abort` | [`Applied`] |
 //! | `POST /api/instances/{id}/restart`, `…/move` of a [`Move`] | [`Applied`] |
 //! | `GET /api/nodes/{name}/drain` | what draining it does to each instance there: a list of [`Drained`] |
 //! | `POST /api/nodes/{name}/drain` of a [`NodeOrder`], `…/leave`, `…/stop`, `…/ready` | [`Applied`] |
@@ -41,6 +41,7 @@ use regrow_api::wire::{
 use regrow_control::access::{Access, Asked};
 use regrow_control::apply::{Replication, Resolved, SizeLimit};
 use regrow_control::explain::Explanation;
+use regrow_control::features::canary;
 use regrow_control::features::secret;
 use regrow_control::reconcile::{Command, Restart};
 use regrow_control::status::hosts::ClusterHosts;
@@ -110,6 +111,8 @@ pub fn api(agent: Agent) -> Api {
         .route("/api/groups/{name}/scale", post(scale))
         .route("/api/groups/{name}/replace", post(replace))
         .route("/api/groups/{name}/restart", post(restart_group))
+        .route("/api/groups/{name}/promote", decide(canary::Request::Promote))
+        .route("/api/groups/{name}/abort", decide(canary::Request::Abort))
         .route("/api/groups/{name}/logs", get(group_logs))
         .route("/api/instances/{id}/restart", post(restart_instance))
         .route("/api/instances/{id}/move", post(move_instance))
@@ -198,6 +201,12 @@ async fn replace(State(agent): State<Agent>, Path(group): Path<String>, body: By
 
 async fn restart_group(State(agent): State<Agent>, Path(group): Path<String>) -> Changed {
     command(&agent, Command::Restart(Restart::Group(name(&group)?))).await
+}
+
+fn decide(request: canary::Request) -> axum::routing::MethodRouter<Agent> {
+    post(async move |State(agent): State<Agent>, context: Extension<RequestContext>, Path(group): Path<String>| {
+        command(&agent, by(&context, Command::Canary(name(&group)?, request))).await
+    })
 }
 
 async fn restart_instance(State(agent): State<Agent>, Path(id): Path<String>) -> Changed {
@@ -327,6 +336,11 @@ async fn group_logs(
     Query(query): Query<LogsQuery>,
 ) -> Result<Response, Refusal> {
     Ok(lines(agent.logs(OutputOf::Group(name(&group)?), query).await?))
+}
+
+/// A command whose events name the caller.
+pub fn by(context: &RequestContext, command: Command) -> Command {
+    Command::By(context.caller().name().to_string(), Box::new(command))
 }
 
 /// Carries out a command, and answers with what it changed.

@@ -135,7 +135,7 @@ fn is_change(asked: &Asked<'_>) -> bool {
     match asked {
         Asked::Objects(access, _) | Asked::Credentials(access) | Asked::Leases(access) => *access == Access::Write,
         Asked::Keys(access, _) | Asked::SomeObjects(access, _) | Asked::Object(access, ..) => *access == Access::Write,
-        Asked::Members(_) | Asked::Maintenance(_) | Asked::Secret(_) | Asked::Signed => true,
+        Asked::Members(_) | Asked::Maintenance(_) | Asked::Secret(_) | Asked::Shell(_) | Asked::Signed => true,
         Asked::Health | Asked::Public | Asked::Script(_) | Asked::Store | Asked::Logs => false,
         Asked::Overview(_) | Asked::SomeOverview(_) => false,
     }

@@ -186,6 +186,18 @@ impl Client {
         self.send_within(SLOW_TIMEOUT, Method::PUT, path, body).await.map(drop)
     }
 
+    /// Sends a PUT request, and returns the parts of the response while its body is still being sent.
+    pub async fn converse<S: Stream<Item = std::io::Result<Bytes>> + Send + 'static>(
+        &self,
+        path: &str,
+        body: S,
+    ) -> Result<impl Stream<Item = std::io::Result<Bytes>> + use<S>, Failure> {
+        let content = StreamBody::new(body.map_ok(Frame::data)).boxed_unsync();
+        let body = Body { content, content_type: "application/octet-stream" };
+        let response = self.send_within(ANSWER_TIMEOUT, Method::PUT, path, body).await?;
+        Ok(response.into_body().into_data_stream().map_err(std::io::Error::other))
+    }
+
     /// Sends a GET request and calls `each` for every line of the response.
     pub async fn lines(&self, path: &str, each: impl FnMut(&str) -> Result<(), Failure>) -> Result<(), Failure> {
         let response = self.send(Method::GET, path, Bytes::new()).await?;

@@ -49,6 +49,12 @@ impl Refusal {
             {
                 format!("this concerns all of them, and requires a token with `--kind {}`", kind.as_str())
             }
+            (_, Asked::Shell(group), _) => {
+                format!(
+                    "this requires the role admin, or an operator's token with `--shell {}`",
+                    group.unwrap_or("GROUP")
+                )
+            }
             (_, _, Some(role)) => format!("this requires the role {role}"),
             (_, Asked::Secret(name), None) => {
                 format!("this requires the role admin, or a token with `--secret {name}`")
@@ -87,6 +93,8 @@ fn words(asked: &Asked<'_>) -> String {
         Asked::Public => "read what is public".to_owned(),
         Asked::Script(_) => "call this script".to_owned(),
         Asked::Secret(name) => format!("set or use the secret {name}"),
+        Asked::Shell(Some(group)) => format!("run commands in the group {group}"),
+        Asked::Shell(None) => "run commands in groups".to_owned(),
         Asked::Signed => "send a signed request".to_owned(),
         Asked::Keys(Access::Read, span) => format!("read {span}"),
         Asked::Keys(Access::Write, span) => format!("write {span}"),

@@ -119,6 +119,8 @@ pub enum Asked<'a> {
     Members(&'static str),
     /// Setting, removing or using the secret with this name, or all that this pattern covers.
     Secret(&'a str),
+    /// Running commands in the group with this name; `None`: in at least one. It shows the group's secrets.
+    Shell(Option<&'a str>),
     /// Tokens and the audit log.
     Credentials(Access),
 }

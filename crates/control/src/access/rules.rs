@@ -57,6 +57,12 @@ pub(super) fn by_grant(grant: &Grant, asked: &Asked<'_>) -> Result<Visibility, O
             let is_admin = grant.role == Role::Admin && !grant.is_narrowed();
             (Role::Operator, is_admin || regrow_model::secret::is_covered(&grant.secrets, name))
         }
+        Asked::Shell(group) => {
+            let is_admin = grant.role == Role::Admin && !grant.is_narrowed();
+            let is_named =
+                group.map_or(!grant.shells.is_empty(), |it| regrow_model::secret::is_covered(&grant.shells, it));
+            (Role::Operator, is_admin || is_named)
+        }
         Asked::Store => (Role::Reader, true),
         Asked::Logs => {
             (Role::Reader, [Kind::Group, Kind::Instance, Kind::Job].into_iter().any(|kind| reaches_some(grant, kind)))
@@ -86,6 +92,7 @@ pub(super) fn with_own_keys(asked: &Asked<'_>) -> Option<Visibility> {
         Asked::Keys(Access::Read, span) if !span.is_within(ROOT.as_bytes()) => Some(Visibility::WithoutRecords),
         Asked::Script(_)
         | Asked::Secret(_)
+        | Asked::Shell(_)
         | Asked::Keys(..)
         | Asked::Logs
         | Asked::Maintenance(_)

@@ -12,6 +12,7 @@ fn token(role: Role, prefixes: &[&str], kinds: &[Kind]) -> Identity {
             prefixes,
             kinds: kinds.iter().copied().map(Into::into).collect(),
             secrets: Default::default(),
+            shells: Vec::new(),
         },
     }
 }

@@ -21,6 +21,9 @@ pub enum OrderError {
     /// It does not fit the routes or certificates.
     #[error(transparent)]
     Route(#[from] crate::features::route::RouteError),
+    /// There is no canary to decide on.
+    #[error(transparent)]
+    Canary(#[from] crate::features::canary::CanaryError),
     /// An address pool refuses it.
     #[error(transparent)]
     Pool(#[from] crate::features::pool::PoolError),

@@ -251,6 +251,7 @@ fn group(view: &View, name: &Name, now: Time) -> Option<State> {
             summary = format!("{summary}, {changing}");
             lines.push(changing);
         }
+        lines.extend(crate::features::canary::CanaryStatus::of(view, name, now).map(|canary| canary.summary));
         let failed = wanted
             .map(|wanted| desired::Group::version(wanted))
             .filter(|version| status.bad.iter().any(|bad| bad.version == *version));
@@ -261,7 +262,10 @@ fn group(view: &View, name: &Name, now: Time) -> Option<State> {
             lines.push(format!("version {} failed {} ago: {}", bad.version.short(), ago(bad.since, now), bad.reason));
         }
     }
-    lines.extend(members.iter().map(|member| format!("{}: {}", member.id, standing(member, now))));
+    lines.extend(members.iter().map(|member| {
+        let canary = member.assignment.canary.map(|share| format!("; a canary with up to {share} of the requests"));
+        format!("{}: {}{}", member.id, standing(member, now), canary.unwrap_or_default())
+    }));
     let troubled = members.iter().find(|member| !member.is_healthy()).and_then(|member| member.instance);
     let cause = troubled.map(|seen| &seen.cause).or(wanted.map(|wanted| &wanted.cause));
     let parts = members.iter().map(|member| Ref::instance(member.id)).collect();

@@ -4,6 +4,7 @@
 //! plan out. What must be remembered is a record.
 
 pub mod backup;
+pub mod canary;
 pub mod condition;
 pub mod deploy;
 pub mod group;

@@ -56,6 +56,10 @@ pub enum Command {
     Deploy(Name, Box<deploy::Request>),
     /// Queue a folder that was uploaded for this deploy.
     Upload(Name, Box<deploy::Upload>),
+    /// Change the canary of this group.
+    Canary(Name, crate::features::canary::Request),
+    /// Another command, whose events name this caller.
+    By(String, Box<Command>),
     /// Change the records of cloud machines.
     Machines(Box<machines::Request>),
     /// Change the claims of an address pool.
@@ -154,6 +158,12 @@ impl Command {
             Command::Registry(request) => plain(request.work_out(view, cause)?),
             Command::Deploy(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Upload(name, upload) => plain(upload.work_out(view, name, cause, now)?),
+            Command::Canary(group, request) => plain(request.work_out(view, group, cause)?),
+            Command::By(caller, command) => {
+                let (differences, mut recorded) = command.work_out(view, cause, now)?;
+                recorded.events.iter_mut().for_each(|event| event.message += &format!(" (by {caller})"));
+                Ok((differences, recorded))
+            }
             Command::Machines(request) => plain(request.work_out(view)?),
             Command::Pool(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Route(request) => plain(request.work_out(view, cause)?),

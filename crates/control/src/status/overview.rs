@@ -4,6 +4,7 @@ use super::backups::{self, BackupStatus};
 use super::drain::{Drained, Effect, drained};
 use super::services::{ServiceStatus, services};
 use super::store_members::{self, StoreMemberStatus};
+use crate::features::canary::CanaryStatus;
 use crate::features::deploy::{Deploy, DeployStatus, Progress};
 use crate::features::instance::status::{InstanceStatus, instance};
 use crate::features::machines::{self, MachineGroupStatus};
@@ -406,7 +407,11 @@ fn group_status(
         view.assignments_of(name).map(|(id, assignment)| instance(view, id, assignment, now)).collect();
     let status = view.group_status.get(name);
     let rolling = status.and_then(|status| status.rollout.as_ref()).map(|rollout| {
-        let done = instances.iter().filter(|instance| instance.version == rollout.version.short()).count();
+        if let Some(canary) = CanaryStatus::of(view, name, now).filter(|canary| canary.verdict.is_none()) {
+            return format!("trying {}: {}", rollout.version.short(), canary.summary);
+        }
+        let done = view.assignments_of(name).filter(|(_, it)| it.version == rollout.version && it.canary.is_none());
+        let done = done.count();
         format!("rolling to {}, {done} of {size} replaced", rollout.version.short())
     });
     let bad = status.and_then(|status| status.bad.iter().rfind(|bad| Some(bad.version) == version));

@@ -416,11 +416,14 @@ pub struct Update {
     pub health_within: Span,
     /// Whether a version that has failed is replaced by the last good one and remembered as bad. Default true.
     pub rollback: bool,
+    /// A new version first gets a share of the requests, and is rolled back if it does worse than the old one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub canary: Option<super::Canary>,
 }
 
 impl Default for Update {
     fn default() -> Update {
-        Update { max_unavailable: 1, max_surge: 0, health_within: Span::secs(30), rollback: true }
+        Update { max_unavailable: 1, max_surge: 0, health_within: Span::secs(30), rollback: true, canary: None }
     }
 }
 

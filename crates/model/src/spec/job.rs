@@ -25,6 +25,9 @@ pub struct Job {
     /// playbook's environment only.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, Secret>,
+    /// The group whose files or image, environment, secrets and user its `exec` commands get, as in `regrow shell`.
+    #[serde(default, rename = "in", skip_serializing_if = "Option::is_none")]
+    pub group: Option<Name>,
     /// A command on the worker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     exec: Option<Exec>,

@@ -7,6 +7,7 @@
 
 mod access;
 mod build;
+mod canary;
 mod chat;
 mod check;
 pub mod command;
@@ -41,6 +42,7 @@ mod volume;
 pub use crate::workload::Provider;
 pub use access::{Access, Ldap, LdapBind, Oidc, is_loopback_url};
 pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_path};
+pub use canary::{Canary, Share};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
 pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Signers, is_spec_file};

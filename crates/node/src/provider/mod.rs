@@ -22,10 +22,10 @@ use tokio::sync::mpsc;
 /// The instances of one node, whatever runs them.
 #[derive(Debug)]
 pub(crate) struct Providers {
-    processes: Instances,
+    pub(crate) processes: Instances,
     /// Shared with the checks that look inside.
     pub(crate) containers: Arc<Containers>,
-    secrets: SecretReader,
+    pub(crate) secrets: SecretReader,
     pub(crate) memory: MemoryFolder,
 }
 
@@ -65,7 +65,8 @@ impl Providers {
             (workload.clone(), instance.clone(), self.secrets.clone(), self.memory.clone());
         let filled = crate::blocking(move || {
             secrets::remove_files(&memory, |other, older| *other == id && older < incarnation);
-            secrets::fill_workload(&mut workload, (&id, incarnation), &reader, &memory).map(|values| (workload, values))
+            secrets::fill_workload(&mut workload, &secrets::folder_of(&id, incarnation), &reader, &memory)
+                .map(|values| (workload, values))
         });
         let (workload, values) = match filled.await.flatten() {
             Ok(filled) => filled,

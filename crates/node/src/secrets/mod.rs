@@ -8,7 +8,7 @@ mod workload;
 
 pub use mask::Mask;
 pub use memory::MemoryFolder;
-pub(crate) use workload::{fill_workload, remove_files};
+pub(crate) use workload::{fill_workload, folder_of, remove_files};
 
 use crate::error::error;
 use crate::release::Release;

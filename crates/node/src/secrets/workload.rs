@@ -15,18 +15,19 @@ use std::path::Path;
 /// Where a container has the files, as with Docker's own secrets.
 const INSIDE: &str = "/run/secrets";
 
-/// Puts the secrets into a workload that is about to start, and returns the values to mask in its output. Blocks.
+/// Puts the secrets into a workload that is about to start, and returns the values to mask in its output. Its files go
+/// into `folder`. Blocks.
 pub(crate) fn fill_workload(
     workload: &mut Workload,
-    (instance, incarnation): (&InstanceId, u64),
+    folder: &str,
     reader: &SecretReader,
     memory: &MemoryFolder,
 ) -> Result<Vec<Secret>, WorldError> {
-    let (folder, mut values) = (format!("{instance}.{incarnation}"), Vec::new());
+    let mut values = Vec::new();
     for (name, variable) in workload.secrets().clone() {
         let value = reader.read(&variable.secret)?;
         let text =
-            if variable.file { add_file(workload, memory, &folder, &name, &value)? } else { value.expose().to_owned() };
+            if variable.file { add_file(workload, memory, folder, &name, &value)? } else { value.expose().to_owned() };
         let environment = match workload {
             Workload::Process(process) => &mut process.environment,
             Workload::Docker(container) => &mut container.environment,
@@ -41,6 +42,11 @@ pub(crate) fn fill_workload(
         values.extend(Release::around(&process.directory).iter().flat_map(Release::decrypted));
     }
     Ok(values)
+}
+
+/// The folder of an incarnation's files.
+pub(crate) fn folder_of(instance: &InstanceId, incarnation: u64) -> String {
+    format!("{instance}.{incarnation}")
 }
 
 /// Removes the files of the instances and incarnations that `which` chooses.

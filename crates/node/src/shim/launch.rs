@@ -5,6 +5,7 @@ use crate::provider::process::record::Launch;
 use nix::sys::signal::{SigHandler, SigSet};
 use nix::unistd::User;
 use regrow_model::observed::{WorldError, WorldErrorKind};
+use regrow_model::process::Process;
 use regrow_model::spec::Limits;
 use regrow_sys::error::reason;
 use rustix::process::{Resource, Rlimit, Signal};
@@ -29,42 +30,41 @@ pub(super) fn launch() -> ExitCode {
         // The holder died while it wrote, and nobody is left to be told.
         _ => return ExitCode::FAILURE,
     };
-    let refusal = become_program(&launch);
+    let refusal = become_program(&launch.process, launch.shim, Stdio::null());
+    let refusal = error(refusal.kind, format!("cannot start {}: {refusal}", launch.instance));
     let _ = serde_json::to_vec(&refusal).map(|answer| holder.write_all(&answer));
     ExitCode::FAILURE
 }
 
-/// Returns only when it failed.
-fn become_program(launch: &Launch) -> WorldError {
-    let process = &launch.process;
+/// Returns only when it failed. `shim`: the process id of its parent.
+pub(super) fn become_program(process: &Process, shim: u32, input: Stdio) -> WorldError {
     let Some((program, arguments)) = process.command.split_first() else {
-        return refuse(launch, WorldErrorKind::NotFound, "its command is empty");
+        return error(WorldErrorKind::NotFound, "its command is empty");
     };
     if let Err(refused) = set_limits(&process.limits) {
-        return refuse(launch, refused.kind, &refused.text);
+        return refused;
     }
     let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null());
+    command.args(arguments).stdin(input);
     if let Some(user) = &process.user {
         match become_user(user, process.binds_low_ports) {
             Ok(user) => {
                 command.envs(crate::exec::user_environment(&user));
             }
-            Err(refused) => return refuse(launch, refused.kind, &refused.text),
+            Err(refused) => return refused,
         }
     }
     command.envs(&process.environment);
     if let Err(source) = std::env::set_current_dir(&process.directory) {
-        let refused = io_error(format!("cannot enter its working directory {}", process.directory), &source);
-        return refuse(launch, refused.kind, &refused.text);
+        return io_error(format!("cannot enter its working directory {}", process.directory), &source);
     }
     default_signals();
     // Behind the change of user, which clears it.
     if let Err(source) = rustix::process::set_parent_process_death_signal(Some(Signal::KILL)) {
-        return refuse(launch, WorldErrorKind::Other, &format!("cannot tie it to its shim: {source}"));
+        return error(WorldErrorKind::Other, format!("cannot tie it to its shim: {source}"));
     }
-    if rustix::process::getppid().map(|parent| parent.as_raw_pid().unsigned_abs()) != Some(launch.shim) {
-        return refuse(launch, WorldErrorKind::Other, "its shim is gone");
+    if rustix::process::getppid().map(|parent| parent.as_raw_pid().unsigned_abs()) != Some(shim) {
+        return error(WorldErrorKind::Other, "its shim is gone");
     }
     let source = command.exec();
     let why = match source.kind() {
@@ -82,7 +82,7 @@ fn become_program(launch: &Launch) -> WorldError {
         }
         _ => format!("cannot run {program}: {}", reason(&source)),
     };
-    refuse(launch, kind_of(&source), &why)
+    error(kind_of(&source), why)
 }
 
 /// Undoes what the agent inherited: a shell that starts it in the background, or `nohup`, has it ignore signals, and
@@ -94,10 +94,6 @@ pub(crate) fn default_signals() {
         // SAFETY: no handler is set, and this process has one thread. That SIGKILL and SIGSTOP refuse is as it should be.
         let _ = unsafe { nix::sys::signal::signal(signal, SigHandler::SigDfl) };
     }
-}
-
-fn refuse(launch: &Launch, kind: WorldErrorKind, why: &str) -> WorldError {
-    error(kind, format!("cannot start {}: {why}", launch.instance))
 }
 
 fn set_limits(limits: &Limits) -> Result<(), WorldError> {

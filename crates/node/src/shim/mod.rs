@@ -15,6 +15,7 @@ mod hold;
 mod keep;
 mod launch;
 pub(crate) mod line;
+pub(crate) mod one_off;
 
 pub(crate) use hold::note;
 pub(crate) use keep::Keep;
@@ -36,6 +37,8 @@ pub fn shim_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     match args.next().as_ref().and_then(|role| role.to_str()) {
         Some(HOLD) => hold::hold(),
         Some(LAUNCH) => launch::launch(),
+        Some(one_off::HOLD) => one_off::hold(args.next()),
+        Some(one_off::LAUNCH) => one_off::launch(args.next()),
         Some(crate::fence::WATCHDOG) => {
             args.next().map_or(ExitCode::from(2), |data| crate::fence::watchdog(data.as_ref()))
         }

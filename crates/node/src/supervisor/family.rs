@@ -13,7 +13,7 @@ const LOOKS_MAX: usize = 1_000;
 
 /// The processes that are not killed.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Spare {
+pub(crate) enum Spare {
     /// Connections that `ssh` keeps open.
     Connections,
     /// None.
@@ -21,7 +21,7 @@ pub(super) enum Spare {
 }
 
 /// Kills all that this process, which reaps orphans, is an ancestor of, until none is left.
-pub(super) fn end_all(spare: Spare) {
+pub(crate) fn end_all(spare: Spare) {
     loop {
         // Orphans of a run are children of ours, so without a child there is nobody.
         let childless = loop {

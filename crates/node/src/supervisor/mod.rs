@@ -13,7 +13,7 @@
 //!
 //! Connections that `ssh` keeps open for the next run live on when the program ends by itself.
 
-mod family;
+pub(crate) mod family;
 mod hold;
 mod launch;
 

@@ -37,6 +37,7 @@ pub(crate) fn callers() -> Vec<(&'static str, Option<Token>)> {
             prefixes: prefixes.iter().map(|prefix| (*prefix).to_owned()).collect(),
             kinds: kinds.iter().copied().map(Into::into).collect(),
             secrets: Default::default(),
+            shells: Vec::new(),
         },
         note: String::new(),
         created: Time(0),

@@ -131,6 +131,7 @@ pub(super) async fn until_healthy(target: &Target, since: Option<Revision>, wait
         if lines.len() > NAMED_MAX {
             text.push_str(&format!("\n  and {} more", lines.len() - NAMED_MAX));
         }
+        text.extend(last.as_ref().and_then(refused).map(|refused| format!("\n  {refused}")));
         Err(Failure::new(Code::TimedOut, text))
     })
 }

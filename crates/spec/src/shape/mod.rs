@@ -12,7 +12,7 @@ pub(super) use message::no_name;
 use message::{bad_name, bad_span, example, last, mismatch};
 use regrow_model::spec::quoted::{clipped, quoted};
 use regrow_model::spec::{
-    ExtraPort, HeaderName, Network, NodeSelector, PathPrefix, Ports, RawLine, RedirectUrl, Volume,
+    ExtraPort, HeaderName, Network, NodeSelector, PathPrefix, Ports, RawLine, RedirectUrl, Share, Volume,
 };
 use regrow_model::{Domain, Name, Ref};
 use serde_json::{Map, Value as Json};
@@ -305,6 +305,7 @@ impl Shapes {
                 "PathPrefix" => return (Wanted::Form(is_a::<PathPrefix>), schema),
                 "RawLine" => return (Wanted::Form(is_a::<RawLine>), schema),
                 "RedirectUrl" => return (Wanted::Form(is_a::<RedirectUrl>), schema),
+                "Share" => return (Wanted::Form(is_a::<Share>), schema),
                 "Volume" => return (Wanted::Form(is_a::<Volume>), schema),
                 _ => at = &self.root["$defs"][name],
             }

@@ -41,6 +41,7 @@ pub(super) fn check(name: &Name, group: &Group, at: &At<'_>, written: &Written<'
     once(group, at, wrong);
     placement(group, at, wrong);
     change(group, at, wrong);
+    canary(group, &at.get("update").get("canary"), wrong);
     field::span(&at.get("drain"), group.drain, wrong);
     field::span(&at.get("grace"), group.grace, wrong);
     if let Some(age) = group.logs.archive_for.filter(|age| age.0.as_secs() == 0) {
@@ -241,5 +242,20 @@ fn change(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
     {
         let message = format!("`min_healthy` is {min}, and the group has only {}", group.size);
         wrong.value(&at.get("min_healthy"), message, format!("at most {}, or raise `size`", group.size));
+    }
+}
+
+fn canary(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
+    let Some(canary) = group.update.canary else { return };
+    field::positive(&at.get("for"), canary.length, wrong);
+    let refusals = [
+        (group.service.is_none(), "a canary needs a group that serves requests", "add `check` or `domain`"),
+        (group.has_data(), "a canary would start without the group's data", "leave it out"),
+        (group.at_most_one, "a canary and `at_most_one` exclude each other", "leave it out"),
+        (group.placement.per_node.is_some(), "a canary has no place with `placement.per_node`", "use `size`"),
+        (!group.update.rollback, "a canary that fails must be rolled back", "remove `rollback: false`"),
+    ];
+    if let Some((_, message, help)) = refusals.into_iter().find(|(applies, ..)| *applies) {
+        wrong.key(at, message, help);
     }
 }

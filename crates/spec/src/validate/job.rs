@@ -13,7 +13,7 @@ use regrow_model::spec::{
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-pub(super) fn check(job: &Job, at: &At<'_>, wrong: &mut Wrongs) {
+pub(super) fn check(job: &Job, at: &At<'_>, written: &super::Written<'_>, wrong: &mut Wrongs) {
     let kinds: Vec<JobKind<'_>> = job.kinds().collect();
     let key = |kind: &JobKind<'_>| match kind {
         JobKind::Single(step) => step.key(),
@@ -22,6 +22,7 @@ pub(super) fn check(job: &Job, at: &At<'_>, wrong: &mut Wrongs) {
     one_of("job", job_keys, &kinds.iter().map(key).collect::<Vec<_>>(), at, wrong);
     parameters(job, at, wrong);
     secrets(job, at, wrong);
+    group(job, &at.get("in"), written, wrong);
     for kind in kinds {
         match kind {
             JobKind::Single(step) => step_kind(job, step, at, wrong),
@@ -45,6 +46,21 @@ pub(super) fn check(job: &Job, at: &At<'_>, wrong: &mut Wrongs) {
     }
     if job.grace.0 > Duration::from_secs(600) {
         wrong.value(&at.get("grace"), format!("a grace of {} is too long", job.grace), "the longest is 10m");
+    }
+}
+
+fn group(job: &Job, at: &At<'_>, written: &super::Written<'_>, wrong: &mut Wrongs) {
+    let Some(group) = &job.group else { return };
+    field::reference(at, "group", group, &written.groups, wrong);
+    let steps: Vec<StepKind<'_>> = match job.kind() {
+        Some(JobKind::Single(step)) => vec![step],
+        Some(JobKind::Steps(steps)) => steps.iter().filter_map(Step::kind).collect(),
+        None => return,
+    };
+    if steps.iter().any(|step| matches!(step, StepKind::Checkout(_))) {
+        wrong.key(at, "`in` and `checkout` exclude each other", "leave one out: `in` runs in the group's own files");
+    } else if !steps.iter().any(|step| matches!(step, StepKind::Exec(_))) {
+        wrong.key(at, "`in` is for `exec`, which this job does not have", "leave it out");
     }
 }
 

@@ -62,7 +62,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     }
     for (name, object) in &spec.jobs {
         if let Some(at) = written.jobs.get(name.as_str()) {
-            job::check(object, at, wrong);
+            job::check(object, at, &written, wrong);
         }
     }
     for (name, object) in &spec.schedules {

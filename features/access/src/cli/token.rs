@@ -50,6 +50,9 @@ enum Verb {
         /// Allow an operator to set and use this secret, or with `NAME*` all that begin so; can be repeated
         #[arg(long, value_name = "NAME", value_parser = secret)]
         secret: Vec<String>,
+        /// Allow an operator to use `regrow shell` in this group, or with `NAME*` in all that begin so; can be repeated
+        #[arg(long, value_name = "GROUP", value_parser = shell)]
+        shell: Vec<String>,
         /// Time until the token expires, such as 12h or 30d. Default: it does not expire
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
         expires: Option<Duration>,
@@ -81,6 +84,10 @@ enum Verb {
     },
 }
 
+fn shell(text: &str) -> Result<String, &'static str> {
+    secret(text).map_err(|_| "write the name of a group, or its start and `*`")
+}
+
 fn secret(text: &str) -> Result<String, &'static str> {
     regrow_model::secret::is_pattern(text)
         .then(|| text.to_owned())
@@ -92,11 +99,17 @@ impl Token {
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {
-            Verb::Create { name, role, prefix, kind, job, service, secret, expires, note, json } => {
+            Verb::Create { name, role, prefix, kind, job, service, secret, shell, expires, note, json } => {
                 let seconds = expires.map(|expires| expires.as_secs());
                 let request = TokenRequest {
                     id: name,
-                    grant: Grant { role, prefixes: prefix, kinds: [kind, job, service].concat(), secrets: secret },
+                    grant: Grant {
+                        role,
+                        prefixes: prefix,
+                        kinds: [kind, job, service].concat(),
+                        secrets: secret,
+                        shells: shell,
+                    },
                     note,
                     seconds,
                 };
@@ -205,6 +218,7 @@ mod tests {
             prefixes: vec!["app/".to_owned()],
             kinds: Vec::new(),
             secrets: Default::default(),
+            shells: Vec::new(),
         };
         let all = [
             token("ann", Grant::whole(Role::Admin), TokenState::Good, None),

@@ -12,7 +12,7 @@ use axum::routing::{get, post, put};
 use axum::{Extension, Json};
 use futures_util::TryStreamExt;
 use regrow_agent::agent::order;
-use regrow_agent::api::cluster::{command, may_use};
+use regrow_agent::api::cluster::{by, command, may_use};
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, name, read, usage};
@@ -98,12 +98,16 @@ async fn release(
     let line = |text: String| text.chars().filter(|c| !c.is_control()).take(TEXT_MAX).collect();
     let info = CommitInfo { id: commit.clone(), author: line(author), subject: line(subject), upload: Some(tree) };
     let upload = Box::new(Upload { info, folder: backend.deploys.folder_of_new(&app) });
-    let answer = backend.agent.command(Command::Upload(app, upload)).await?;
+    let answer = backend.agent.command(by(&caller, Command::Upload(app, upload))).await?;
     Ok((Extension(answer.cause), Json(Queued { commit, differences, revision: answer.revision })))
 }
 
-async fn remove(backend: State<Backend>, Path(app): Path<String>) -> impl IntoResponse {
-    command(&backend.agent, Command::Deploy(name(&app)?, Box::new(Request::Remove))).await
+async fn remove(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    caller: Extension<RequestContext>,
+) -> impl IntoResponse {
+    command(&backend.agent, by(&caller, Command::Deploy(name(&app)?, Box::new(Request::Remove)))).await
 }
 
 impl Backend {

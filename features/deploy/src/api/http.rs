@@ -2,16 +2,18 @@
 
 use super::{Diff, Pause, Revision};
 use crate::context::Context;
-use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{MethodRouter, get, post};
+use axum::{Extension, Json};
 use regrow_agent::Agent;
 
-use regrow_agent::api::cluster::command;
+use regrow_agent::api::cluster::{by, command};
+use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, name, not_found, read};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
+use regrow_control::features::canary;
 use regrow_control::features::deploy::{DeployDetails, DeployError, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::Kind;
@@ -41,6 +43,8 @@ pub(crate) fn api(backend: Backend) -> Api {
         .route("/api/deploys/{name}/pause", change(|body| read(body).map(|Pause { why }| Request::Pause(why))))
         .route("/api/deploys/{name}/resume", change(|_| Ok(Request::Resume)))
         .route("/api/deploys/{name}/retry", change(|_| Ok(Request::Retry)))
+        .route("/api/deploys/{name}/promote", change(|_| Ok(Request::Canaries(canary::Request::Promote))))
+        .route("/api/deploys/{name}/abort", change(|_| Ok(Request::Canaries(canary::Request::Abort))))
         .route("/api/deploys/{name}/sync", change(|_| Ok(Request::Sync)))
         .with_state(backend)
 }
@@ -64,7 +68,9 @@ async fn plan_back(backend: State<Backend>, Path(deploy): Path<String>, body: By
 }
 
 fn change(request: fn(Bytes) -> Result<Request, Refusal>) -> MethodRouter<Backend> {
-    post(move |backend: State<Backend>, Path(deploy): Path<String>, body: Bytes| async move {
-        command(&backend.agent, Command::Deploy(name(&deploy)?, Box::new(request(body)?))).await
-    })
+    post(
+        move |backend: State<Backend>, Path(deploy): Path<String>, caller: Extension<RequestContext>, body: Bytes| async move {
+            command(&backend.agent, by(&caller, Command::Deploy(name(&deploy)?, Box::new(request(body)?)))).await
+        },
+    )
 }

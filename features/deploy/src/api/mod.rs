@@ -5,7 +5,7 @@
 //! | `GET /api/deploys`, `GET /api/deploys/{name}` | [`DeployDetails`] |
 //! | `POST /api/deploys/{name}/diff` with [`Revision`] | [`Diff`] |
 //! | `POST /api/deploys/{name}/back/plan` with [`Revision`] | [`Diff`] |
-//! | `POST /api/deploys/{name}/back` with [`Revision`], `/pause` with [`Pause`], `/resume`, `/sync`, `/retry` | as for `/api/apply` |
+//! | `POST /api/deploys/{name}/back` with [`Revision`], `/pause` with [`Pause`], `/resume`, `/sync`, `/retry`, `/promote`, `/abort` | as for `/api/apply` |
 //! | `POST /api/deploy-hooks/{name}`, signed by a forge | 202 |
 //! | `GET /api/apps/{name}` | [`App`] |
 //! | `POST /api/apps/{name}/missing` with the id of a tree | the digests to send next |

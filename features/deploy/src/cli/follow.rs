@@ -8,16 +8,21 @@ use regrow_control::features::route::{RouteState, RouteStatus};
 use regrow_model::Name;
 use regrow_model::deploy::{Commit, Verdict};
 use serde::de::DeserializeOwned;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(100);
+/// Least time between two lines that differ only in their figures, as those of a canary do.
+const FIGURES_GAP: Duration = Duration::from_secs(10);
+
 /// How long the agent may be away, as for a restart.
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
 /// How long a new domain may take to get its certificate.
 const CERTIFICATE_WAIT_MAX: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(client: &Client, app: &Name, queued: &Queued, json: bool) -> Result<(), Failure> {
-    let mut follower = Follower { client, app, last_line: String::new() };
+    let mut follower =
+        Follower { client, app, last_line: String::new(), said_at: Instant::now(), canaries: BTreeSet::new() };
     let (Commit { info, verdict, reason, .. }, position) = follower.verdict(queued).await?;
     let is_running = matches!(verdict, Verdict::Deployed | Verdict::Unchanged);
     let routes = if is_running { follower.routes().await? } else { Vec::new() };
@@ -51,6 +56,9 @@ struct Follower<'a> {
     client: &'a Client,
     app: &'a Name,
     last_line: String,
+    said_at: Instant,
+    /// The groups whose canary was seen without a verdict.
+    canaries: BTreeSet<Name>,
 }
 
 impl Follower<'_> {
@@ -66,6 +74,15 @@ impl Follower<'_> {
                 answer => answer?,
             };
             was_seen = true;
+            for canary in deploy.canaries.iter().filter(|_| deploy.rollout.as_ref() == Some(&queued.commit)) {
+                match &canary.verdict {
+                    None => _ = self.canaries.insert(canary.group.clone()),
+                    Some(_) if self.canaries.remove(&canary.group) => {
+                        self.report(format!("group/{}: {}", canary.group, canary.summary));
+                    }
+                    Some(_) => {}
+                }
+            }
             match deploy.commits.iter().find(|it| it.info.id == queued.commit) {
                 Some(own) if !own.verdict.is_pending() && deploy.rollout.as_ref() != Some(&queued.commit) => {
                     return Ok((own.clone(), deploy.status.position()));
@@ -113,9 +130,11 @@ impl Follower<'_> {
     }
 
     fn report(&mut self, line: String) {
-        if line != self.last_line {
+        let words = |line: &str| line.replace(|c: char| c.is_ascii_digit(), "");
+        let is_update = !self.canaries.is_empty() && words(&line) == words(&self.last_line);
+        if line != self.last_line && (!is_update || self.said_at.elapsed() >= FIGURES_GAP) {
             say(format!("  {line}"));
-            self.last_line = line;
+            (self.last_line, self.said_at) = (line, Instant::now());
         }
     }
 }

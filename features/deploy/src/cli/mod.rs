@@ -91,6 +91,13 @@ enum Command {
     Resume(Change),
     /// Try the newest release again after it was refused or rolled back
     Retry(Change),
+    /// End the canaries of the new release early, and roll it out
+    Promote(Change),
+    /// Stop the canaries of the new release, and roll it back
+    Abort {
+        /// The deploy
+        name: Option<Name>,
+    },
     /// Stop and remove an app that was deployed from a folder. Its data stays on the nodes
     Rm {
         /// The app
@@ -156,6 +163,13 @@ impl Deploy {
                 let deploy = choose(&all, name)?;
                 let _: Applied = client.post(&route(deploy, "pause"), &Pause { why }).await?;
                 say(format!("Nothing is deployed until `regrow deploy resume {}`.", deploy.status.name));
+                Ok(())
+            }
+            Command::Promote(change) => change.run(client, &all, "promote", "rolls its new release out").await,
+            Command::Abort { name } => {
+                let deploy = choose(&all, name)?;
+                let _: Applied = client.post(&route(deploy, "abort"), &()).await?;
+                say(format!("Deploy {} rolls its new release back.", deploy.status.name));
                 Ok(())
             }
             Command::Rm { name, yes } => remove(client, choose(&all, Some(name))?, yes).await,

@@ -1,6 +1,7 @@
 //! Shows that a release is whole: its command runs once and first, and its groups go back together.
 
 use super::rollout_tests::{Shop, files, spec};
+use regrow_control::features::canary;
 use regrow_control::features::deploy::Request;
 use regrow_control::world::{Fate, id};
 use regrow_model::Digest;
@@ -108,4 +109,33 @@ fn the_way_back_passes_over_a_release_that_was_left() {
         shop.pass(10);
         assert_eq!(shop.serving(), expected);
     }
+}
+
+#[test]
+fn the_other_groups_wait_for_a_canary_and_the_way_back_has_none() {
+    let push = |shop: &mut Shop, version| {
+        let spec = spec(version, version).replacen("update: {", "update: {canary: {for: 2m}, ", 1);
+        shop.push_files(files(&spec, &[]), true).pass(20);
+    };
+    let mut shop = Shop::new("timeout: 1m");
+    push(&mut shop, "v1");
+    push(&mut shop, "v2");
+    assert_eq!(shop.serving(), "v1 v1 v1 v1 v2");
+    let before = shop.world.serving();
+    shop.ask(Request::Canaries(canary::Request::Abort));
+    shop.pass(20);
+    assert_eq!(shop.world.serving(), before[..4]);
+    assert!(shop.last().starts_with("rolled back: group/web: the canary failed: it was aborted"), "{}", shop.last());
+
+    shop.ask(Request::Retry);
+    shop.pass(110);
+    assert_eq!(shop.serving(), "v1 v1 v1 v1 v2");
+    shop.pass(30);
+    assert_eq!(shop.serving(), "v2 v2 v2 v2");
+    let reason = &shop.deploy().state.commits.last().expect("a commit").reason;
+    assert!(reason.contains("\ngroup/web: the canary passed: too few requests"), "{reason}");
+
+    shop.ask(Request::Back(None));
+    shop.pass(20);
+    assert_eq!(shop.serving(), "v1 v1 v1 v1");
 }

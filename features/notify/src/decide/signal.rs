@@ -60,6 +60,6 @@ fn topic(kind: EventKind) -> Option<Topic> {
         | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered
         | DeployStarted | Deployed | FetchRecovered | DriftEnded | SecretSet | KeyRotated | Launched
         | LaunchRefused | MachineNotice | Terminated | CloudRecovered | Claimed | Released | NodeRecovered
-        | ProxyReady | CertificateIssued | Unknown => None,
+        | ProxyReady | CertificateIssued | Canary | DeployAsked | Unknown => None,
     }
 }

@@ -12,6 +12,8 @@ use regrow_api::access::{Outcome, Target};
 use regrow_api::mount::{name, not_found, usage};
 use regrow_api::wire::{Applied, Refusal};
 use regrow_control::access::{Access, Asked};
+use regrow_control::features::canary;
+use regrow_control::features::deploy::{self, Deploy};
 use regrow_control::features::job::order::RunRequest;
 use regrow_control::reconcile::{Command, Restart};
 use regrow_control::status::Effect;
@@ -40,6 +42,12 @@ pub(super) enum Verb {
     Run,
     Cancel,
     Retry,
+    GoBack,
+    RetryRelease,
+    PromoteRelease,
+    AbortRelease,
+    PauseDeploy,
+    ResumeDeploy,
 }
 
 /// The button for a verb, with its texts.
@@ -55,7 +63,7 @@ struct Button {
 }
 
 #[rustfmt::skip]
-const BUTTONS: [Button; 11] = [
+const BUTTONS: [Button; 17] = [
     Button { verb: Verb::Scale, key: "scale", label: "Scale", kind: Kind::Group, command: "group scale",
         effect: "Instances are added, or drained and stopped. The next apply of the spec sets its size again." },
     Button { verb: Verb::Replace, key: "replace", label: "Roll out", kind: Kind::Group, command: "group replace",
@@ -78,6 +86,18 @@ const BUTTONS: [Button; 11] = [
         effect: "The run is stopped. What it has done so far stays." },
     Button { verb: Verb::Retry, key: "retry", label: "Retry run", kind: Kind::Job, command: "job retry",
         effect: "A new run is queued with the same parameters." },
+    Button { verb: Verb::GoBack, key: "back", label: "Go back", kind: Kind::Deploy, command: "deploy back",
+        effect: "An earlier release is rolled out, without its release command. Data stays as it is. A deploy from git is paused." },
+    Button { verb: Verb::RetryRelease, key: "retry-release", label: "Retry", kind: Kind::Deploy, command: "deploy retry",
+        effect: "The newest release is tried again, with its release command." },
+    Button { verb: Verb::PromoteRelease, key: "promote", label: "Promote", kind: Kind::Deploy, command: "deploy promote",
+        effect: "The canaries end early, and the new release is rolled out." },
+    Button { verb: Verb::AbortRelease, key: "abort", label: "Abort", kind: Kind::Deploy, command: "deploy abort",
+        effect: "The canaries are stopped, and the new release is rolled back." },
+    Button { verb: Verb::PauseDeploy, key: "pause-deploy", label: "Pause", kind: Kind::Deploy, command: "deploy pause",
+        effect: "Nothing new is deployed until you resume. A rollout that has begun goes on." },
+    Button { verb: Verb::ResumeDeploy, key: "resume-deploy", label: "Resume", kind: Kind::Deploy, command: "deploy resume",
+        effect: "New releases are deployed again." },
 ];
 
 /// A change, read from a URL.
@@ -90,6 +110,7 @@ struct Change {
 
 enum Order {
     Command(Command),
+    Deploy(Name, deploy::Request),
     Run(Name, RunRequest),
     Cancel(RunId),
     Retry(RunId),
@@ -149,6 +170,7 @@ impl Change {
         viewer.require(Asked::SomeObjects(Access::Write, button.kind))?;
         let mut words = Vec::from_iter((button.kind != Kind::Cluster).then(|| object.to_owned()));
         let node = |goal| name(object).map(|node| Order::Command(Command::NodeGoal { node, goal, why: None }));
+        let deploy = |request| name(object).map(|deploy| Order::Deploy(deploy, request));
         let order = match button.verb {
             Verb::Scale => {
                 let size: u32 =
@@ -177,6 +199,12 @@ impl Change {
             }
             Verb::Cancel => Order::Cancel(parsed(object)?),
             Verb::Retry => Order::Retry(parsed(object)?),
+            Verb::GoBack => deploy(deploy::Request::Back(None))?,
+            Verb::RetryRelease => deploy(deploy::Request::Retry)?,
+            Verb::PromoteRelease => deploy(deploy::Request::Canaries(canary::Request::Promote))?,
+            Verb::AbortRelease => deploy(deploy::Request::Canaries(canary::Request::Abort))?,
+            Verb::PauseDeploy => deploy(deploy::Request::Pause("on the web page".to_owned()))?,
+            Verb::ResumeDeploy => deploy(deploy::Request::Resume)?,
         };
         Ok(Change { button, words, order })
     }
@@ -225,6 +253,7 @@ impl Change {
     async fn steps(&self, pages: &Pages, viewer: &Viewer) -> Result<Vec<Markup>, Refusal> {
         let command = match &self.order {
             Order::Command(command) => command,
+            Order::Deploy(name, request) => return of_deploy(pages, name, request).await,
             Order::Run(job, request) => return parameters(pages, job, request).await,
             Order::Cancel(id) | Order::Retry(id) => {
                 let run = allowed::run(&*pages.jobs, &viewer.context, Access::Write, id).await?;
@@ -260,12 +289,31 @@ impl Change {
         }
         let run = match self.order {
             Order::Command(command) => return Ok((page, Some(pages.agent.command(command).await?.cause))),
+            Order::Deploy(name, request) => {
+                let command = regrow_agent::api::cluster::by(&viewer.context, Command::Deploy(name, request.into()));
+                return Ok((page, Some(pages.agent.command(command).await?.cause)));
+            }
             Order::Run(job, request) => pages.jobs.submit(job, request, by).await?,
             Order::Retry(id) => pages.jobs.retry(id, RetryRequest::default(), by).await?,
             Order::Cancel(id) => pages.jobs.cancel(id.clone(), by).await.map(|_| id)?,
         };
         Ok((format!("/ui/run/{run}"), None))
     }
+}
+
+/// Refuses what the deploy would refuse. The way back names its release and its changes.
+async fn of_deploy(pages: &Pages, name: &Name, request: &deploy::Request) -> Result<Vec<Markup>, Refusal> {
+    pages.dashboard.preview(Command::Deploy(name.clone(), request.clone().into())).await?;
+    let (name, is_back) = (name.clone(), matches!(request, deploy::Request::Back(_)));
+    let steps = pages.agent.dry_run(move |it| {
+        let deploy = Deploy::of(&it.view, &name).ok().filter(|_| is_back)?;
+        let target = deploy.back_to(None).ok()?;
+        let info = &deploy.state.commit(&target.commit)?.info;
+        let changes = deploy.preview(deploy.release(target.release)?, regrow_node::clock::now());
+        let changes = changes.map_or_else(|why| why, |all| all.iter().map(ToString::to_string).collect());
+        Some(html! { "back to " b { (info.id) } ": " (info.subject) @if !changes.is_empty() { pre { (changes) } } })
+    });
+    Ok(Vec::from_iter(steps.await?))
 }
 
 /// All parameters of a run, also those that were left at their defaults.

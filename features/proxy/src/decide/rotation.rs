@@ -6,7 +6,7 @@ use regrow_control::features::registry::{Catalog, Endpoint, Origin};
 use regrow_model::proxy::DrainReport;
 use regrow_model::registry::Health;
 use regrow_model::spec::RouteProtocol;
-use regrow_model::{Name, Revision, Time};
+use regrow_model::{Digest, Name, Revision, Time};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -22,7 +22,11 @@ const PARKED_FOR: Duration = Duration::from_secs(600);
 const MARK_DOWN: &str =
     "observe layer4 error-limit 1 on-error mark-down check inter 1m fastinter 250ms downinter 250ms rise 1";
 
-/// By name: `ENDPOINT:ADDRESS:PORT`, so that a server never changes its address.
+/// In the name of a canary's server, before its version.
+pub(crate) const CANARY: &str = ":canary-";
+
+/// By name: `ENDPOINT:ADDRESS:PORT`, so that a server never changes its address. A canary's name ends with
+/// [`canary_suffix`], so that it inherits no figures of an earlier one.
 pub(crate) type Servers = BTreeMap<String, Server>;
 
 /// The addresses of a host name, or an address itself.
@@ -124,7 +128,12 @@ impl Rotation {
     /// The loaded routes that have a server of this endpoint, or are among `wanted`.
     pub(crate) fn routes_of<'a>(&'a self, endpoint: &'a str, wanted: &'a [Name]) -> impl Iterator<Item = &'a Name> {
         let own = self.all().filter(move |(_, server, _)| endpoint_of(server) == endpoint).map(|(route, ..)| route);
-        own.chain(wanted.iter().filter(|route| self.backends.contains_key(*route)))
+        own.chain(self.loaded(wanted))
+    }
+
+    /// Those of these routes that the worker has.
+    pub(crate) fn loaded<'a>(&'a self, routes: &'a [Name]) -> impl Iterator<Item = &'a Name> {
+        routes.iter().filter(|route| self.backends.contains_key(*route))
     }
 
     fn all(&self) -> impl Iterator<Item = (&Name, &String, State)> {
@@ -134,15 +143,21 @@ impl Rotation {
 
 impl Backend {
     fn follow(&mut self, route: &Name, wanted: &Servers, now: Time, commands: &mut Vec<String>) {
+        // Weights rise first and fall last, so that a canary does not exceed its share in between.
+        let (mut added, mut lowered) = (Vec::new(), Vec::new());
         for (name, server @ &Server { weight, .. }) in wanted {
             let (id, new) = (server_id(route, name), State::InRotation { weight });
-            let change = match self.servers.insert(name.clone(), new) {
+            let reweigh = || format!("set weight {id} {weight}");
+            let (turn, change) = match self.servers.insert(name.clone(), new) {
                 Some(old) if old == new => continue,
-                Some(_) => format!("set weight {id} {weight}"),
-                None => format!("add server {id} {}; enable health {id}", server.settings(self.protocol)),
+                Some(State::InRotation { weight: old }) if old < weight => (&mut *commands, reweigh()),
+                Some(State::InRotation { .. }) => (&mut lowered, reweigh()),
+                Some(State::Parked { .. }) => (&mut added, reweigh()),
+                None => (&mut added, format!("add server {id} {}; enable health {id}", server.settings(self.protocol))),
             };
-            commands.push(format!("{change}; set server {id} state ready"));
+            turn.push(format!("{change}; set server {id} state ready"));
         }
+        commands.append(&mut added);
         for (name, state) in &mut self.servers {
             if matches!(state, State::InRotation { .. }) && !wanted.contains_key(name) {
                 // Its requests go on.
@@ -150,6 +165,7 @@ impl Backend {
                 *state = State::Parked { since: now };
             }
         }
+        commands.append(&mut lowered);
     }
 }
 
@@ -161,16 +177,30 @@ pub(crate) fn servers(catalog: &Catalog, service: &Name, resolve: Resolve<'_>) -
         Health::Critical => 0,
     };
     let endpoints = catalog.service(service.as_str()).1.iter().filter(|it| weight(it) > 0 && it.record.port != 0);
-    let (heaviest, mut servers) = (endpoints.clone().map(weight).fold(WEIGHT_MAX, Ord::max), Servers::new());
-    for endpoint in endpoints {
+    // Beside a canary the others get the largest weights, so that its share can be fine.
+    let has_canary = endpoints.clone().any(|it| it.canary.is_some());
+    let heaviest = endpoints.clone().map(weight).fold(if has_canary { 1 } else { WEIGHT_MAX }, Ord::max);
+    let (canaries, others): (Vec<_>, Vec<_>) = endpoints.partition(|it| it.canary.is_some());
+    let (mut servers, mut total) = (Servers::new(), 0);
+    for endpoint in others.into_iter().chain(canaries) {
         let name = if endpoint.origin == Origin::Group { endpoint.id.to_string() } else { endpoint.unique_name() };
-        let (weight, port) = ((weight(endpoint) * WEIGHT_MAX / heaviest).max(1) as u16, endpoint.record.port);
+        let (own, port) = (weight(endpoint) * WEIGHT_MAX / heaviest, endpoint.record.port);
+        let weight = endpoint.canary.map_or(own, |(share, _)| own.min(share.weight_beside(total))).max(1);
+        let suffix = endpoint.canary.map(|(_, version)| canary_suffix(version)).unwrap_or_default();
         // To HAProxy, 0.0.0.0 means the address that the client has connected to.
-        for ip in resolve(endpoint.address()).into_iter().filter(|ip| !ip.is_unspecified()) {
-            servers.insert(format!("{name}:{ip}:{port}"), Server { address: SocketAddr::new(ip, port), weight });
+        let addresses = resolve(endpoint.address()).into_iter().filter(|ip| !ip.is_unspecified());
+        for ip in addresses.take(if endpoint.canary.is_some() { 1 } else { usize::MAX }) {
+            total += if endpoint.canary.is_none() { weight } else { 0 };
+            let server = Server { address: SocketAddr::new(ip, port), weight: weight as u16 };
+            servers.insert(format!("{name}:{ip}:{port}{suffix}"), server);
         }
     }
     servers
+}
+
+/// The end of the name of a canary's server.
+pub(crate) fn canary_suffix(version: Digest) -> String {
+    format!("{CANARY}{}", version.short())
 }
 
 /// How far an endpoint has drained, by the figures of the current worker and of the old ones. `None`: it is still in rotation.

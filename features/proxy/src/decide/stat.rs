@@ -14,6 +14,8 @@ pub(crate) struct Stat {
     pub(crate) active: u64,
     pub(crate) requests: u64,
     pub(crate) errors: u64,
+    /// Responses with a status below 500; `None` for a TCP route.
+    pub(crate) answered: Option<u64>,
     /// The mean time until the response began, of its last 1,024 requests.
     pub(crate) response_ms: u64,
 }
@@ -30,7 +32,10 @@ pub(crate) enum Subject {
 pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
     let mut lines = text.lines();
     let header: Vec<&str> = lines.next()?.strip_prefix("# ")?.split(',').collect();
-    let columns = ["status", "weight", "scur", "stot", "hrsp_5xx", "econ", "eresp", "rtime"];
+    let columns = [
+        "status", "weight", "scur", "stot", "hrsp_5xx", "econ", "eresp", "rtime", "hrsp_1xx", "hrsp_2xx", "hrsp_3xx",
+        "hrsp_4xx",
+    ];
     let columns = columns.map(|name| header.iter().position(|it| *it == name));
     // A row has some 200 fields, and most of them come after these.
     let (last, mut fields) = (columns.into_iter().flatten().fold(1, Ord::max), Vec::new());
@@ -38,8 +43,10 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
         fields.clear();
         fields.extend(str::strip_prefix(line, BACKEND_PREFIX)?.split([',']).take(last + 1));
         let [status, numbers @ ..] = columns.map(|column| fields.get(column?).copied());
+        let [numbers @ .., of_1xx, of_2xx, of_3xx, of_4xx] = numbers.map(|text| text?.parse::<u64>().ok());
         let [weight, active, requests, answered_5xx, unreached, unanswered, response_ms] =
-            numbers.map(|text| text.and_then(|text| text.parse::<u64>().ok()).unwrap_or(0));
+            numbers.map(Option::unwrap_or_default);
+        let answered = [of_1xx, of_2xx, of_3xx, of_4xx].into_iter().sum();
         let (of, errors) = match *fields.get(1)? {
             "BACKEND" => (Subject::Backend, answered_5xx.max(unreached)),
             // Only old workers use it, and their traffic is not counted.
@@ -50,7 +57,7 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
             server => (Subject::Server(server.to_owned()), answered_5xx + unreached + unanswered),
         };
         let weight = u16::try_from(weight).ok().filter(|_| !status.is_some_and(|it| it.starts_with("MAINT")));
-        Some(Stat { route: Name::new(fields[0]).ok()?, of, weight, active, requests, errors, response_ms })
+        Some(Stat { route: Name::new(fields[0]).ok()?, of, weight, active, requests, errors, answered, response_ms })
     };
     Some(lines.filter_map(row).collect())
 }

@@ -1,5 +1,6 @@
 //! The background tasks. Endpoints have one of their own, so that they never wait for the store, a secret or a check of files.
 
+pub(crate) mod canaries;
 pub(crate) mod certificates;
 pub(crate) mod endpoints;
 pub(crate) mod report;

@@ -29,6 +29,8 @@ pub enum DeployError {
     AppApplied(Name),
     #[error("deploy {deploy} is paused: {why}\n  `regrow deploy resume {deploy}` ends the pause")]
     Paused { deploy: Name, why: String },
+    #[error(transparent)]
+    Canary(#[from] crate::features::canary::CanaryError),
     #[error("deploy {0} is not paused")]
     NotPaused(Name),
     #[error("the newest commit of deploy {0} has not failed, so there is nothing to retry")]

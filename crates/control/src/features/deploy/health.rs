@@ -2,6 +2,7 @@
 
 use super::records::Deploy;
 use super::{commands, history};
+use crate::features::canary::{self, CanaryStatus};
 use crate::features::instance::status::instance;
 use crate::features::machines::MachineGroupStatus;
 use crate::features::service::checks::has_checks;
@@ -57,7 +58,11 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
         |name: &Name| rollout.phase == Phase::RollingBack && group::standing(view, &roster, name, now).settled;
     let groups =
         worst(names(Kind::Group).filter(|name| !is_back(name)).map(|name| of_group(view, &roster, name, since, now)));
+    // The other groups wait for it.
+    let mut canaries = names(Kind::Group).filter_map(|name| CanaryStatus::of(view, name, now));
+    let open = canaries.find(|it| it.verdict.is_none() && it.until.is_some());
     let groups = match groups {
+        Health::Waiting(_) if let Some(it) = open => Health::Waiting(format!("group/{}: {}", it.group, it.summary)),
         Health::Waiting(_) if now.since(since) >= PLACEMENT_GRACE => {
             of_placement(deploy, &touched, now).unwrap_or(groups)
         }
@@ -162,9 +167,12 @@ fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Tim
     }
     let new = || view.assignments_of(name).filter(|(_, it)| it.version == version && it.goal == Goal::Run);
     let Some((id, assignment)) = new().filter(|(id, _)| !view.is_healthy(id)).max_by_key(|(_, it)| it.crashes) else {
+        if canary::is_pending(view, name) {
+            return Health::Waiting(format!("{object}: the canary has not started; see `regrow explain {object}`"));
+        }
         return Health::Waiting(format!(
             "{object}: {} of {} instances are up to date",
-            new().count(),
+            new().filter(|(_, it)| it.canary.is_none()).count(),
             wanted.spec.size
         ));
     };

@@ -111,7 +111,7 @@ impl<'a> Deploy<'a> {
         format!("{} {id}", self.wanted.source.noun())
     }
 
-    pub(super) fn owns(self, object: &Ref) -> bool {
+    pub(crate) fn owns(self, object: &Ref) -> bool {
         self.current().objects.contains_key(object) || self.written(object).is_some()
     }
 
@@ -136,6 +136,18 @@ impl<'a> Deploy<'a> {
             Some(Rollout { release, phase: Phase::Applied { .. }, .. }) => self.release(release).unwrap_or(&NO_RELEASE),
             _ => self.current(),
         }
+    }
+
+    /// The groups that the release changes which is being watched.
+    pub(crate) fn changing_groups(self) -> Vec<Name> {
+        let Some(Rollout { phase: Phase::Applied { .. }, .. }) = self.state.rollout else { return Vec::new() };
+        let groups = self.touched(self.applied()).into_iter().filter(|object| object.kind == Kind::Group);
+        groups.map(|object| object.name).collect()
+    }
+
+    /// Whether it rolls a release back, or returns to an earlier one.
+    pub(crate) fn is_going_back(self) -> bool {
+        self.state.rollout.as_ref().is_some_and(|it| it.is_return || it.phase == Phase::RollingBack)
     }
 
     /// Whether the whole cluster is paused or stopped.

@@ -5,6 +5,7 @@ use super::error::DeployError;
 use super::history::{Fetched, next_to_build};
 use super::records::Deploy;
 use super::{history, rollout, upload};
+use crate::features::canary::{self, CanaryError};
 use regrow_model::deploy::{Checkout, CommitId, Release, Source, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
@@ -25,6 +26,8 @@ pub enum Request {
     Back(Option<String>),
     /// Try the head of the branch again, although it has failed.
     Retry,
+    /// Decide on all canaries of the release that is being rolled out.
+    Canaries(canary::Request),
     /// Remove a deploy from a folder, and all its objects.
     Remove,
     /// The leader has fetched.
@@ -73,6 +76,7 @@ impl Request {
             Request::Resume => resume(&mut edit)?,
             Request::Back(digits) => back(&mut edit, digits.as_deref())?,
             Request::Retry => retry(&mut edit)?,
+            Request::Canaries(request) => decide(&mut edit, request)?,
             Request::Fetched { settings, .. } | Request::Built { settings, .. } if *settings != deploy.wanted.cause => {
             }
             Request::Fetched { after, .. } if *after != state.head => {}
@@ -121,6 +125,7 @@ fn resume(edit: &mut Edit<'_>) -> Result<(), DeployError> {
 
 fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
     let target = edit.deploy.back_to(digits)?;
+    edit.event(EventKind::DeployAsked, &format!("the way back to {} was requested", edit.deploy.title(&target.commit)));
     if let Some(rollout) = &edit.deploy.state.rollout {
         rollout::abort(edit, rollout, Verdict::Skipped, CANCELLED);
     }
@@ -137,7 +142,16 @@ fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
     edit.state.failed = None;
     edit.state.confirmed = edit.state.unconfirmed.take();
     history::queue(edit, &head.info);
+    edit.event(EventKind::DeployAsked, &format!("a retry of {} was requested", edit.deploy.title(&head.info.id)));
     Ok(())
+}
+
+fn decide(edit: &mut Edit<'_>, request: &canary::Request) -> Result<(), DeployError> {
+    let (deploy, cause) = (edit.deploy, edit.cause.clone());
+    let groups = deploy.changing_groups();
+    let decided = groups.iter().filter_map(|group| request.work_out(deploy.view, group, &cause).ok());
+    decided.for_each(|recorded| edit.add(recorded));
+    if edit.recorded.changes.is_empty() { Err(CanaryError(deploy.object()).into()) } else { Ok(()) }
 }
 
 fn fetched(edit: &mut Edit<'_>, asked: u64, result: &Result<Fetched, String>) {

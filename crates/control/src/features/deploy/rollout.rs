@@ -4,10 +4,12 @@ use super::commands;
 use super::edit::Edit;
 use super::health::{self, Health};
 use crate::apply::difference::Difference;
+use crate::features::canary::CanaryStatus;
 use regrow_model::deploy::{Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, Source, Verdict};
+use regrow_model::duration::Span;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
-use regrow_model::{Digest, Kind, Ref, Time};
+use regrow_model::{Definition, Digest, Kind, Ref, Time};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -73,7 +75,7 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
     let since = (!edit.is_held()).then(|| rollout.since.unwrap_or(now));
     edit.state.rollout = Some(Rollout { since, ..rollout.clone() });
     let Some(since) = since else { return };
-    let timeout = deploy.wanted.spec.timeout;
+    let timeout = Span(deploy.wanted.spec.timeout.0.saturating_add(canary_time(rollout, release)));
     // A deploy from a folder has no setting for it, and a migration can take hours.
     let is_unlimited = !deploy.wanted.source.is_git()
         && matches!(rollout.phase, Phase::Releasing { .. })
@@ -128,6 +130,15 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
     }
 }
 
+/// The time of the longest canary, which does not count against the deploy's `timeout`.
+fn canary_time(rollout: &Rollout, release: &Release) -> Duration {
+    let canaries = release.objects.values().filter_map(|object| {
+        let Definition::Group { spec, .. } = &object.definition else { return None };
+        spec.update.canary.filter(|_| matches!(rollout.phase, Phase::Applied { .. }))
+    });
+    canaries.map(|canary| canary.length.0).max().unwrap_or_default()
+}
+
 /// Ends a rollout, and restores what it has changed.
 pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, reason: &str) {
     let Edit { deploy, now, .. } = *edit;
@@ -180,7 +191,11 @@ fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release, created: &BT
 
 fn succeed(edit: &mut Edit<'_>, Rollout { commit, release, .. }: &Rollout) {
     if let Some(known) = edit.deploy.state.commit(commit) {
-        edit.set_verdict(commit, Verdict::Deployed, &known.reason);
+        let Edit { deploy, now, .. } = *edit;
+        let canaries = deploy.changing_groups().into_iter().filter_map(|it| CanaryStatus::of(deploy.view, &it, now));
+        let canaries: String = canaries.map(|it| format!("\ngroup/{}: {}", it.group, it.summary)).collect();
+        let (names, plan) = known.reason.split_once('\n').unwrap_or((&known.reason, ""));
+        edit.set_verdict(commit, Verdict::Deployed, &format!("{names}{canaries}\n{plan}"));
         let (subject, author) = (&known.info.subject, &known.info.author);
         edit.event(EventKind::Deployed, &format!("{} is deployed: {subject} ({author})", edit.deploy.title(commit)));
     }

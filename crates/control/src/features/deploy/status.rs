@@ -4,8 +4,9 @@ use super::health::{self, Health};
 use super::history;
 use super::records::Deploy;
 use crate::apply::difference::Difference;
+use crate::features::canary::CanaryStatus;
 use regrow_model::deploy::{Commit, CommitId, Phase, Rollout, Source, Verdict};
-use regrow_model::{Name, Ref, Revision, Time};
+use regrow_model::{Kind, Name, Ref, Revision, Time};
 use serde::{Deserialize, Serialize};
 
 /// A deploy at a glance.
@@ -65,6 +66,9 @@ pub struct DeployDetails {
     pub objects: Vec<Ref>,
     /// What reverting the changes by hand would do.
     pub drift: Vec<Difference>,
+    /// The canaries of its groups' newest versions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub canaries: Vec<CanaryStatus>,
     /// The newest first.
     pub commits: Vec<Commit>,
 }
@@ -125,6 +129,10 @@ impl<'a> Deploy<'a> {
             fetching: self.state.fetches_asked > self.state.fetches_done,
             objects: self.applied().objects.keys().cloned().collect(),
             drift: self.drift(now),
+            canaries: (self.applied().objects.keys())
+                .filter(|object| object.kind == Kind::Group)
+                .filter_map(|object| CanaryStatus::of(self.view, &object.name, now))
+                .collect(),
             commits: self.state.commits.iter().rev().cloned().collect(),
         }
     }
@@ -167,7 +175,8 @@ impl<'a> Deploy<'a> {
         self.state.fetch_error.is_some() || last.is_some_and(|verdict| verdict.is_bad())
     }
 
-    pub(super) fn failed_head(self) -> Option<&'a Commit> {
+    /// The newest commit, if it was refused or rolled back.
+    pub fn failed_head(self) -> Option<&'a Commit> {
         self.state.commit(self.state.head.as_ref()?).filter(|head| head.verdict.is_bad())
     }
 

@@ -7,6 +7,7 @@ use super::records::Deploy;
 use super::settings;
 use crate::apply::applied::Applied;
 use regrow_model::deploy::{CommitInfo, DeployState, Source};
+use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Name, Recorded, Time, View, desired};
 
@@ -53,6 +54,7 @@ impl Upload {
             // To deploy the same files again is to ask for another try.
             edit.state.failed = None;
             history::add(&mut edit, &Fetched { commits: vec![self.info.clone()], continues: true });
+            edit.event(EventKind::DeployAsked, &format!("{} was uploaded", deploy.title(&self.info.id)));
             edit.finish()
         })
     }

@@ -4,7 +4,8 @@ use super::placement::Placements;
 use super::pool::Pools;
 use super::ready::Ready;
 use crate::features::Roster;
-use regrow_model::{Plan, Planned, Time, View};
+use regrow_model::{Name, Plan, Planned, Time, View};
+use std::collections::BTreeMap;
 
 /// The state that the parts of this planner share during one plan.
 pub(super) struct Cluster<'a> {
@@ -14,8 +15,11 @@ pub(super) struct Cluster<'a> {
     pub(super) places: Placements<'a>,
     pub(super) pools: Pools<'a>,
     pub(super) ready: Ready<'a>,
-    /// No new version of the group whose turn it is may begin: the cluster is paused, or a group that runs once comes first.
+    /// No new version of the group whose turn it is may begin: the cluster is paused, or a group that runs once or
+    /// a canary comes first.
     pub(super) paused: bool,
+    /// For a group, another one of its release whose canary has not passed.
+    pub(super) awaited: BTreeMap<Name, Name>,
     /// Replacements of failed instances: they come first.
     pub(super) urgent: Vec<Planned>,
     pub(super) plan: Plan,

@@ -19,6 +19,7 @@
 mod assign;
 pub mod at_most_one;
 mod balance;
+mod canary;
 mod cluster;
 mod crash;
 mod exchange;
@@ -27,6 +28,7 @@ mod home;
 mod keep;
 mod leave;
 pub(crate) mod once;
+pub mod one_off;
 mod placement;
 mod pool;
 mod ready;
@@ -75,6 +77,7 @@ pub fn plan(view: &View, now: Time) -> Plan {
         pools: Pools::of(view),
         ready: Ready::of(view, &roster),
         paused,
+        awaited: super::canary::awaited(view),
         urgent: Vec::new(),
         plan: Plan::default(),
     };

@@ -5,7 +5,8 @@ use super::crash::{CRASHES_MAX, crashed, ending};
 use super::target::Target;
 use super::{home, once, trial};
 use crate::features::service::checks::has_checks;
-use crate::features::{Member, Roster, condition, image, record, span};
+use crate::features::{Member, Roster, canary, condition, image, record, span};
+use regrow_model::canary::Verdict;
 use regrow_model::desired::{self, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -21,13 +22,14 @@ const UNCHECKED_ARRIVES: Duration = Duration::from_secs(1);
 /// Brings a group's status up to date, and reports what keeps it from its newest version.
 ///
 /// `all`: the members that fill the group's size, and behind them those of a surge: a new version often shows first in
-/// a surge that it is bad.
+/// a surge that it is bad. The `canary` is not among them.
 pub(super) fn update(
     cluster: &mut Cluster<'_>,
     name: &Name,
     wanted: &desired::Group,
     target: &Target<'_>,
     all: &[Member<'_>],
+    canary: Option<&Member<'_>>,
 ) {
     let object = Ref::new(Kind::Group, name);
     let current = cluster.view.group_status.get(name).map(|status| &*status.value);
@@ -53,6 +55,14 @@ pub(super) fn update(
     if late_failure.is_some() {
         next.good = next.previous.take();
     }
+    let step = canary::step(cluster.view, name, wanted, canary.is_some_and(Member::is_available), cluster.now);
+    step.recheck_at.into_iter().for_each(|at| cluster.plan.recheck(at));
+    step.news.into_iter().for_each(|news| tell(EventKind::Canary, news, &cause));
+    next.canary = step.canary;
+    let lost_comparison = match next.canary.as_ref().and_then(|it| it.verdict.as_ref()) {
+        Some(verdict @ Verdict::Failed(_)) => Some((verdict.to_string(), cause.clone())),
+        Some(Verdict::Passed(_) | Verdict::Skipped(_)) | None => None,
+    };
     let mut arrived = |member: &Member<'_>| member.assignment.version == version && has_arrived(cluster, member);
     if late_failure.is_none() && size > 0 && kept.len() == size && kept.iter().all(&mut arrived) {
         if next.rollout.take().is_some() || !good {
@@ -73,8 +83,9 @@ pub(super) fn update(
                 next.previous = next.good.replace(GoodGroup { version, group, jobs, at: cluster.now });
             }
         }
-    } else if let Some((reason, since)) =
-        late_failure.or_else(|| failure(cluster, target, all).filter(|_| !good && !known_bad))
+    } else if let Some((reason, since)) = late_failure
+        .or(lost_comparison)
+        .or_else(|| failure(cluster, target, all, canary).filter(|_| !good && !known_bad))
     {
         cause = since;
         let bad = Bad { version, stage: Stage::Health, reason, since: cluster.now, cause: cause.clone() };
@@ -92,6 +103,7 @@ pub(super) fn update(
                 tell(EventKind::Held, message, &cause);
             }
         }
+        next.canary = None;
         next.bad.push(bad);
         let excess = next.bad.len().saturating_sub(limits::BAD_VERSIONS_KEPT);
         next.bad.drain(..excess);
@@ -199,10 +211,15 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
 }
 
 /// Why the target version has failed, when it has, and the chain that showed it.
-fn failure(cluster: &mut Cluster<'_>, target: &Target<'_>, all: &[Member<'_>]) -> Option<(String, CauseId)> {
+fn failure(
+    cluster: &mut Cluster<'_>,
+    target: &Target<'_>,
+    all: &[Member<'_>],
+    canary: Option<&Member<'_>>,
+) -> Option<(String, CauseId)> {
     let within = target.group.spec.update.health_within.0;
     let view = cluster.view;
-    let coming = all.iter().filter(|member| {
+    let coming = all.iter().chain(canary).filter(|member| {
         // That its node is gone or full says nothing of the version.
         !(member.lost || member.unreachable || condition::has_full_disk(view, &member.assignment.node))
             && member.assignment.version == target.version
@@ -248,6 +265,10 @@ fn ailing(member: &Member<'_>) -> Option<String> {
 fn hold_pause(cluster: &mut Cluster<'_>, object: &Ref, wanted: &desired::Group, short: &str) {
     let what = format!("roll out version {short}");
     if let Some(why) = wanted.spec.after.iter().find_map(|first| once::unfinished(cluster.view, first)) {
+        return cluster.plan.held.push(Held { object: object.clone(), what, rule: Rule::After, why, until: None });
+    }
+    if let Some(other) = cluster.awaited.get(&object.name) {
+        let why = format!("the canary of group/{other} comes first");
         return cluster.plan.held.push(Held { object: object.clone(), what, rule: Rule::After, why, until: None });
     }
     let Some(pause) = &cluster.view.pause else { return };

@@ -5,6 +5,7 @@ use regrow_model::{CauseId, Digest, desired};
 use std::borrow::Cow;
 
 /// The version that instances are to be of, and the group that says what it is.
+#[derive(Clone)]
 pub(crate) struct Target<'a> {
     /// What the version says, with size, order and the rules of change of the newest spec.
     pub(crate) group: Cow<'a, desired::Group>,
@@ -29,6 +30,12 @@ impl<'a> Target<'a> {
             },
             _ => Target { group: Cow::Borrowed(wanted), version, cause: &wanted.cause, refused: None },
         }
+    }
+
+    /// The last good version, while the newest one may not begin.
+    pub(super) fn good(wanted: &'a desired::Group, good: &observed::GoodGroup) -> Target<'a> {
+        let group = Cow::Owned(wanted.returned_to(&good.group));
+        Target { group, version: good.version, cause: &wanted.cause, refused: None }
     }
 
     /// Whether it is the last good version, because the newest one has failed.

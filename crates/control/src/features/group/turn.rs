@@ -12,6 +12,7 @@ use regrow_model::desired::{self, Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::plan::{Held, Rule};
+use regrow_model::spec::Share;
 use regrow_model::{CauseId, InstanceId, Kind, Name, Ref, Time, observed};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -21,12 +22,21 @@ pub(super) struct Turn<'t, 'a> {
     pub(super) cluster: &'t mut Cluster<'a>,
     pub(super) name: &'a Name,
     pub(super) wanted: &'a desired::Group,
-    status: Option<&'a observed::Group>,
+    pub(super) status: Option<&'a observed::Group>,
     pub(super) target: Target<'a>,
-    pub(super) members: &'a [Member<'a>],
+    pub(super) members: &'t [Member<'a>],
+    /// The instances that it assigns are canaries with this share.
+    pub(super) share: Option<Share>,
     /// Why the first instance may not start yet, by node; `None` where it may.
     gate: BTreeMap<Name, Option<String>>,
     begun: bool,
+}
+
+/// A group's members, by whether its size has room for them.
+pub(super) struct Slots<'t, 'a> {
+    pub(super) kept: Cow<'t, [Member<'a>]>,
+    extra: Cow<'t, [Member<'a>]>,
+    missing: usize,
 }
 
 impl<'t, 'a> Turn<'t, 'a> {
@@ -35,7 +45,12 @@ impl<'t, 'a> Turn<'t, 'a> {
         let members = cluster.roster.members(name);
         let begun = cluster.ready.has_begun(name);
         let target = Target::of(wanted, status);
-        Turn { cluster, name, wanted, status, target, members, gate: BTreeMap::new(), begun }
+        Turn { cluster, name, wanted, status, target, members, share: None, gate: BTreeMap::new(), begun }
+    }
+
+    /// The turn of some of its members.
+    pub(super) fn part<'p>(&'p mut self, members: &'p [Member<'a>], target: Target<'a>) -> Turn<'p, 'a> {
+        Turn { members, target, ..Turn::of(self.cluster, self.name, self.wanted) }
     }
 
     /// Everything that this group needs now.
@@ -43,7 +58,18 @@ impl<'t, 'a> Turn<'t, 'a> {
         if self.wanted.spec.once {
             return self.run_once();
         }
+        let waits = self.waits_for_canary();
+        self.cluster.paused |= !waits && self.cluster.awaited.contains_key(self.name);
+        if waits || self.members.iter().any(|member| member.assignment.canary.is_some()) {
+            return self.take_with_canary();
+        }
         let changing = self.rollout().is_some();
+        let slots = self.slots(changing);
+        status::update(self.cluster, self.name, self.wanted, &self.target, &slots.kept, None);
+        self.advance(slots, changing);
+    }
+
+    pub(super) fn slots(&mut self, changing: bool) -> Slots<'t, 'a> {
         let moving = self.members.iter().any(|member| self.is_displaced(member));
         let (kept, extra, missing) = match self.wanted.spec.placement.per_node {
             Some(per_node) => self.by_node(per_node),
@@ -54,8 +80,11 @@ impl<'t, 'a> Turn<'t, 'a> {
                 (Cow::Borrowed(kept), Cow::Borrowed(extra), limit - kept.len())
             }
         };
-        status::update(self.cluster, self.name, self.wanted, &self.target, &kept);
+        Slots { kept, extra, missing }
+    }
 
+    /// Takes each slot one step on, and returns how many are created.
+    pub(super) fn advance(&mut self, Slots { kept, extra, missing }: Slots<'_, 'a>, changing: bool) -> usize {
         let others =
             u32::try_from(self.members.iter().filter(|member| member.is_available()).count()).unwrap_or(u32::MAX);
         let mut steady = Vec::new();
@@ -73,10 +102,11 @@ impl<'t, 'a> Turn<'t, 'a> {
             let data = home::remember(self.cluster.view, &self.wanted.spec, member, self.cluster.now);
             self.cluster.plan.actions.extend(data);
         }
+        created
     }
 
     /// Members to keep and to remove, and how many are missing, of a group with `per_node` instances on each node.
-    fn by_node(&mut self, per_node: u32) -> (Cow<'a, [Member<'a>]>, Cow<'a, [Member<'a>]>, usize) {
+    fn by_node(&mut self, per_node: u32) -> (Cow<'t, [Member<'a>]>, Cow<'t, [Member<'a>]>, usize) {
         let view = self.cluster.view;
         let mut counts: BTreeMap<&Name, u32> = BTreeMap::new();
         let (mut kept, mut extra) = (Vec::new(), Vec::new());
@@ -170,7 +200,7 @@ impl<'t, 'a> Turn<'t, 'a> {
     }
 
     /// The recorded change to the target version.
-    fn rollout(&self) -> Option<&'a observed::Rollout> {
+    pub(super) fn rollout(&self) -> Option<&'a observed::Rollout> {
         let rollout = self.status.and_then(|status| status.rollout.as_ref());
         rollout.filter(|rollout| rollout.version == self.target.version)
     }
@@ -268,15 +298,11 @@ impl<'t, 'a> Turn<'t, 'a> {
     fn in_good_version(&mut self, member: &Member<'a>, step: impl FnOnce(&mut Self)) {
         let good = self.status.and_then(|status| status.good.as_ref());
         let good = good.filter(|good| good.version == member.assignment.version);
-        if let Some(good) = good {
-            let group = Cow::Owned(self.wanted.returned_to(&good.group));
-            self.target.group = group;
-            self.target.version = good.version;
-        }
+        let Some(good) = good else { return step(self) };
+        let good = Target { cause: self.target.cause, refused: self.target.refused, ..Target::good(self.wanted, good) };
+        let before = std::mem::replace(&mut self.target, good);
         step(self);
-        if good.is_some() {
-            self.target = Target::of(self.wanted, self.status);
-        }
+        self.target = before;
     }
 
     /// Whether an instance of a new version may start on a node: there is no pause, and its image is there.
@@ -341,6 +367,7 @@ impl<'t, 'a> Turn<'t, 'a> {
             };
             let why = match self.wanted.spec.once {
                 true => format!("group {group} has not run in this version"),
+                false if self.share.is_some() => format!("version {} needs a canary", self.target.version.short()),
                 false => format!("the size of group {group} is {}", self.wanted.spec.size),
             };
             if !self.assign(&id, None, life, why, Vec::new(), true) {
@@ -390,7 +417,7 @@ impl<'t, 'a> Turn<'t, 'a> {
         let now = self.cluster.now;
         let cause = life.cause.clone();
         let first = before.is_none();
-        let next = assignment(&self.target, id, place, life, now);
+        let next = Assignment { canary: self.share, ..assignment(&self.target, id, place, life, now) };
         let message = match first {
             true => format!("assigned to node {} port {}", next.node, next.port),
             false => format!("assigned to node {} port {}, incarnation {}", next.node, next.port, next.incarnation),

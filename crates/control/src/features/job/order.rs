@@ -57,7 +57,7 @@ pub fn order_of(
 ) -> Result<Order, OrderError> {
     let desired::Job { spec, root, .. } = job;
     let answers = spec.answers(&request.parameters).map_err(OrderError::Answers)?;
-    let maker = Maker { view, texts: Texts::of(&answers), answers: &answers, limit: &request.limit };
+    let maker = Maker { view, texts: Texts::of(&answers), answers: &answers, limit: &request.limit, job: spec };
     let task = match spec.kind().ok_or_else(nothing_to_do)? {
         JobKind::Single(step) => maker.task(step)?,
         JobKind::Steps(steps) => Task::Steps(maker.steps(steps)?),
@@ -111,11 +111,13 @@ struct Maker<'a> {
     texts: Texts<'a>,
     answers: &'a Answers,
     limit: &'a [String],
+    job: &'a regrow_model::spec::Job,
 }
 
 impl Maker<'_> {
     fn task(&self, kind: StepKind<'_>) -> Result<Task, OrderError> {
         match kind {
+            StepKind::Exec(exec) if let Some(group) = &self.job.group => Ok(self.in_group(group, self.exec(exec)?)),
             StepKind::Exec(exec) => self.exec(exec).map(Task::Exec),
             StepKind::Regrow(exec) => self.exec(exec).map(Task::Regrow),
             StepKind::Checkout(checkout) => self.checkout(checkout),
@@ -133,6 +135,16 @@ impl Maker<'_> {
         }
         let command = self.texts.words(&exec.command)?;
         Ok(ExecTask { command, directory: exec.directory.clone(), environment })
+    }
+
+    /// The worker runs `regrow shell`, and passes the run's variables on by their names.
+    fn in_group(&self, group: &Name, ExecTask { command, directory, environment }: ExecTask) -> Task {
+        let parameters = self.answers.keys().map(|name| format!("PARAM_{}", name.to_uppercase()));
+        let names = parameters.chain(environment.keys().chain(self.job.secrets.keys()).cloned());
+        let mut words = vec!["shell".to_owned(), group.to_string(), "--mask".to_owned()];
+        words.extend(directory.map(|directory| format!("--workdir={directory}")));
+        words.extend(names.map(|name| format!("--env={name}")).chain(["--".to_owned()]).chain(command));
+        Task::Regrow(ExecTask { command: words, directory: None, environment })
     }
 
     fn checkout(&self, checkout: &Checkout) -> Result<Task, OrderError> {

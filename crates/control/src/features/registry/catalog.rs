@@ -133,7 +133,7 @@ impl Catalog {
     fn build(&self, view: &View, name: &str) -> Option<Service> {
         let registered = view.registrations.of(name).filter_map(|((node, id), record)| {
             let node = self.nodes.get(node)?.clone();
-            Some(Endpoint { node, id: id.clone(), record: record.clone(), origin: Origin::Registered })
+            Some(Endpoint { node, id: id.clone(), record: record.clone(), origin: Origin::Registered, canary: None })
         });
         let mut endpoints: Vec<Endpoint> = registered.collect();
         let mut in_dns = true;
@@ -159,7 +159,13 @@ impl Catalog {
             let port = agent.http.as_ref().and_then(|url| url.rsplit(':').next()?.parse().ok()).unwrap_or(0);
             let (id, node) = (Id::derived(SERVERS), self.nodes.get(name.as_str())?.clone());
             let value = Arc::new(Registration { port, ..Registration::new(id.clone()) });
-            Some(Endpoint { node, id, record: Entry { revision: agent.revision, value }, origin: Origin::Server })
+            Some(Endpoint {
+                node,
+                id,
+                record: Entry { revision: agent.revision, value },
+                origin: Origin::Server,
+                canary: None,
+            })
         })
     }
 }

@@ -3,6 +3,7 @@
 use super::Node;
 use regrow_model::observed::{self, EndpointState};
 use regrow_model::registry::{Check, Health, Id, Registration};
+use regrow_model::spec::Share;
 use regrow_model::{Digest, Entry, Name, View};
 use std::sync::Arc;
 
@@ -17,6 +18,8 @@ pub struct Endpoint {
     pub record: Entry<Registration>,
     /// Why it is in the catalog.
     pub origin: Origin,
+    /// If it is a canary: the most of the requests that it should get, and its version.
+    pub canary: Option<(Share, Digest)>,
 }
 
 /// Why an endpoint is in the catalog.
@@ -57,7 +60,8 @@ impl Endpoint {
             ..Registration::new(service.into())
         };
         let record = Entry { revision: endpoint.revision, value: Arc::new(registration) };
-        Endpoint { node, id: Id::derived(&endpoint.instance), record, origin: Origin::Group }
+        let canary = view.assignments.get(&endpoint.instance).and_then(|it| Some((it.canary?, it.version)));
+        Endpoint { node, id: Id::derived(&endpoint.instance), record, origin: Origin::Group, canary }
     }
 
     /// Where it serves: an IP address or a host name.
@@ -113,7 +117,13 @@ pub fn registered<'a>(view: &'a View, service: &str) -> impl Iterator<Item = End
     view.registrations.of(service).map(move |((name, id), record)| {
         last.take_if(|node| node.name != *name);
         let node = last.get_or_insert_with(|| Arc::new(Node::of(view, name).unwrap_or_else(|| Node::left(name))));
-        Endpoint { node: node.clone(), id: id.clone(), record: record.clone(), origin: Origin::Registered }
+        Endpoint {
+            node: node.clone(),
+            id: id.clone(),
+            record: record.clone(),
+            origin: Origin::Registered,
+            canary: None,
+        }
     })
 }
 

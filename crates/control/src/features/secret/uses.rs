@@ -18,6 +18,10 @@ pub fn rights_needed(resolved: &Resolved) -> Vec<(Ref, String)> {
     for (object, definition) in resolved.definitions() {
         all.extend(definition.secrets().into_iter().map(|name| (object.clone(), name.to_string())));
     }
+    for (name, job) in &resolved.spec.jobs {
+        let group = job.group.as_ref().and_then(|group| resolved.spec.groups.get(group));
+        all.extend(group.into_iter().flat_map(|it| it.secrets()).map(|it| (Ref::new(Kind::Job, name), it.to_string())));
+    }
     for (name, deploy) in &resolved.spec.deploy {
         all.extend(deploy.secrets.iter().map(|pattern| (Ref::new(Kind::Deploy, name), pattern.clone())));
     }

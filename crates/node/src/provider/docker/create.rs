@@ -96,7 +96,7 @@ fn ports(publish: &Publish) -> PortMap {
     ports
 }
 
-fn host(container: &Container, port_bindings: Option<PortMap>) -> HostConfig {
+pub(super) fn host(container: &Container, port_bindings: Option<PortMap>) -> HostConfig {
     let Limits { open_files, processes, memory_mib, file_size_mib, cpu } = &container.limits;
     let number = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
     let limit = |name: &str, value: u64| ResourcesUlimits {

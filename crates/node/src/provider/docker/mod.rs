@@ -20,6 +20,7 @@ mod image;
 mod inventory;
 mod leftovers;
 mod login;
+mod one_off;
 mod output;
 mod prepare;
 pub(crate) mod record;

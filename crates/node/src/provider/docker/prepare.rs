@@ -53,6 +53,20 @@ impl Containers {
         Ok(container)
     }
 
+    /// The same for a one-off command. It creates no volume for data: an instance would take the empty one for its own.
+    pub(super) async fn prepare_one_off(&self, client: &Docker, container: &Container) -> Result<(), WorldError> {
+        for network in container.networks.iter().filter(|network| *network != "host") {
+            self.network(client, network).await?;
+        }
+        for mount in &container.mounts {
+            match mount.is_volume() {
+                true => volume(client, &mount.source, mount.is_data, create::owner(&self.data)).await?,
+                false => folder(mount, mount.is_data, None)?,
+            }
+        }
+        Ok(())
+    }
+
     async fn network(&self, client: &Docker, name: &str) -> Result<(), WorldError> {
         let _creating = self.networks.lock().await;
         let cannot = format!("cannot create the network {name}");

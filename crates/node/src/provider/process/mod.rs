@@ -5,6 +5,7 @@
 //! never taken for an instance.
 
 mod data;
+mod one_off;
 pub mod record;
 mod start;
 mod stop;

@@ -61,6 +61,18 @@ enum Verb {
         #[command(flatten)]
         wait: Wait,
     },
+    /// End the canary of a group's new version early, and roll that version out
+    Promote {
+        /// The group
+        name: Name,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Stop the canary of a group's new version, and keep the old version
+    Abort {
+        /// The group
+        name: Name,
+    },
     Cost(cost::Cost),
     /// Start an instance with `data` on another node, without its data
     ///
@@ -109,6 +121,8 @@ impl Group {
             }
             Verb::Scale { name, size, wait } => (format!("/api/groups/{name}/scale"), Some(*size), wait),
             Verb::Replace { name, wait, .. } => (format!("/api/groups/{name}/replace"), None, wait),
+            Verb::Promote { name, wait } => (format!("/api/groups/{name}/promote"), None, wait),
+            Verb::Abort { name } => (format!("/api/groups/{name}/abort"), None, &Wait { wait: None }),
             Verb::Restart { name, wait } => (restart_path(target, name).await?, None, wait),
         };
         let image = async || match &self.verb {

@@ -1,5 +1,6 @@
 //! The view for each URL.
 
+mod deploy;
 mod groups;
 mod jobs;
 mod logs;

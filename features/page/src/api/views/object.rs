@@ -1,6 +1,6 @@
 //! The page of one object: its state, its explanation, its buttons, its output.
 
-use super::{Sources, groups, nodes, routes, services, timeline};
+use super::{Sources, deploy, groups, nodes, routes, services, timeline};
 use crate::api::LogSource;
 use crate::api::change::{self, Verb};
 use crate::api::layout::Content;
@@ -28,7 +28,8 @@ pub(super) async fn view(from: Sources<'_>, object: Ref) -> Result<Content, Refu
                 let size =
                     html! { input name="size" type="number" min="0" value=(group.size) aria-label="Size" required; };
                 buttons = html! { (change::form(viewer, Verb::Scale, name.as_str(), size)) (button(Verb::Restart)) (button(Verb::Replace)) };
-                details = groups::instances(group.instances.iter());
+                let canary = deploy::canary_of_group(from, name).await?;
+                details = html! { (canary) (groups::instances(group.instances.iter())) };
                 output = (!group.instances.is_empty()).then(|| OutputOf::Group(name.clone()));
             }
         }
@@ -50,7 +51,8 @@ pub(super) async fn view(from: Sources<'_>, object: Ref) -> Result<Content, Refu
         Kind::Route => (buttons, details) = routes::one(from, name).await,
         Kind::Template => details = services::templates(status.templates.iter().filter(|it| it.name == *name)),
         Kind::Cluster => buttons = button(if status.paused.is_some() { Verb::Resume } else { Verb::Pause }),
-        Kind::Job | Kind::Schedule | Kind::Image | Kind::Deploy | Kind::Secret | Kind::Pool | Kind::Cache => {}
+        Kind::Deploy => (buttons, details) = deploy::one(from, name).await?,
+        Kind::Job | Kind::Schedule | Kind::Image | Kind::Secret | Kind::Pool | Kind::Cache => {}
     }
     let head = heading(object.kind.as_str(), name.as_str(), buttons);
     let Some(mut explanation) = explanation else {

@@ -83,7 +83,7 @@ fn deploys(Sources { snapshot, .. }: Sources<'_>) -> Markup {
             div.row { (link("deploy", &deploy.name)) span.soft { (deploy.position()) } (state(deploy.state.as_str())) }
         }
     };
-    html! { @if !deploys.is_empty() { (card("Deployed from git", html! {}, rows)) } }
+    html! { @if !deploys.is_empty() { (card("Deploys", html! {}, rows)) } }
 }
 
 fn machines(Sources { snapshot, .. }: Sources<'_>) -> Markup {

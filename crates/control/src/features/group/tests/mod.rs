@@ -1,5 +1,6 @@
 //! The group planner in a small world.
 
+mod canary;
 mod change;
 mod heal;
 mod once;

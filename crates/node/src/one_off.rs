@@ -1,0 +1,137 @@
+//! Commands that run like an instance, for as long as somebody is attached to them.
+//!
+//! Guarantees: a command is killed, with all that it has started, when its [`Running`] is dropped. Processes also end with
+//! their agent. The next agent removes the containers of one that was killed.
+
+use crate::provider::Providers;
+use crate::release::Release;
+use crate::secrets::{self, MemoryFolder};
+use bytes::Bytes;
+use nix::sys::signal::Signal;
+use regrow_control::features::group::one_off::OneOff;
+use regrow_model::Workload;
+use regrow_model::observed::WorldError;
+use regrow_sys::random::random;
+use regrow_text::Secret;
+use serde::{Deserialize, Serialize};
+use std::pin::Pin;
+use std::sync::LazyLock;
+use tokio::io::AsyncWrite;
+use tokio::sync::mpsc;
+
+/// The start of the names of their containers, and of the folders with their secrets.
+pub(crate) const PREFIX: &str = "regrow-shell-";
+
+/// The start of those of this agent's process.
+static OWN_PREFIX: LazyLock<String> = LazyLock::new(|| format!("{PREFIX}{:08x}-", random() as u32));
+
+/// A command that runs.
+pub struct Running {
+    /// Its standard input. Shut it down and drop it to end that.
+    pub input: Input,
+    /// Its output, and last its end. It is held up while this is not read.
+    pub output: mpsc::Receiver<Output>,
+    /// Dropping this kills it.
+    pub controls: mpsc::Sender<Control>,
+    /// The values of its secrets.
+    pub secrets: Vec<Secret>,
+}
+
+/// The standard input of a command.
+pub type Input = Pin<Box<dyn AsyncWrite + Send>>;
+
+/// What comes from a command.
+pub enum Output {
+    /// Its standard output, or its terminal's.
+    Stdout(Bytes),
+    /// Its standard error.
+    Stderr(Bytes),
+    /// Its exit code, which is 128 and the signal's number if one has ended it; or why that is unknown.
+    Ended(Result<u8, String>),
+}
+
+/// What a terminal or its user does to a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Control {
+    /// The window has another size.
+    Resize(Size),
+    /// SIGINT.
+    Interrupt,
+    /// SIGTERM.
+    Terminate,
+}
+
+/// The size of a terminal, in characters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Size {
+    /// Its height.
+    pub rows: u16,
+    /// Its width.
+    pub columns: u16,
+}
+
+/// A provider's side of a [`Running`].
+pub(crate) struct Attachment {
+    pub(crate) terminal: Option<Size>,
+    pub(crate) output: mpsc::Sender<Output>,
+    pub(crate) controls: mpsc::Receiver<Control>,
+    pub(crate) name: OneOffName,
+}
+
+/// The name of a command. Dropping it removes the files with its secrets.
+pub(crate) struct OneOffName {
+    pub(crate) text: String,
+    memory: MemoryFolder,
+}
+
+impl Control {
+    pub(crate) fn signal(self) -> Option<Signal> {
+        match self {
+            Control::Resize(_) => None,
+            Control::Interrupt => Some(Signal::SIGINT),
+            Control::Terminate => Some(Signal::SIGTERM),
+        }
+    }
+}
+
+impl Drop for OneOffName {
+    fn drop(&mut self) {
+        self.memory.remove(|name| name == self.text);
+    }
+}
+
+impl Providers {
+    pub(crate) async fn start_one_off(&self, one_off: OneOff, terminal: Option<Size>) -> Result<Running, WorldError> {
+        let OneOff { instance, inside, mut workload, .. } = one_off;
+        let name = OneOffName { text: format!("{}{:08x}", *OWN_PREFIX, random() as u32), memory: self.memory.clone() };
+        let reader = self.secrets.clone();
+        let filled = crate::blocking(move || {
+            let mut values = secrets::fill_workload(&mut workload, &name.text, &reader, &name.memory)?;
+            if let Workload::Docker(container) = &workload {
+                let release = container.mounts.iter().find_map(|mount| Release::around(&mount.source));
+                values.extend(release.iter().flat_map(Release::decrypted));
+            }
+            Ok((workload, name, values))
+        });
+        let (workload, name, secrets) = filled.await.flatten()?;
+        let ((output_sender, output), (controls, control_receiver)) = (mpsc::channel(1), mpsc::channel(16));
+        let attachment = Attachment { terminal, output: output_sender, controls: control_receiver, name };
+        let input = match (&workload, inside) {
+            (Workload::Process(process), _) => self.processes.start_one_off(process, attachment)?,
+            (Workload::Docker(container), None) => {
+                self.containers.start_one_off(&instance, container, attachment).await?
+            }
+            (Workload::Docker(container), Some(incarnation)) => {
+                self.containers.start_inside((&instance, incarnation), container, attachment).await?
+            }
+        };
+        Ok(Running { input, output, controls, secrets })
+    }
+
+    pub(crate) async fn remove_old_one_offs(&self) -> Result<(), WorldError> {
+        let is_old = |name: &str| name.starts_with(PREFIX) && !name.starts_with(&*OWN_PREFIX);
+        self.memory.remove(is_old);
+        self.containers.remove_one_offs(is_old).await
+    }
+}

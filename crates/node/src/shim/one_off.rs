@@ -1,0 +1,120 @@
+//! The two roles of the shim for a one-off command. Its standard streams are the command's, so its order is in its environment.
+//!
+//! The holder passes signals on, and kills all that is left when the command or the agent ends.
+
+use super::launch::become_program;
+use crate::supervisor::family::{Spare, end_all};
+use crate::supervisor::{KILLED, NOT_RUN};
+use nix::sys::signal::{SigSet, Signal, killpg};
+use nix::sys::signalfd::{SfdFlags, SignalFd};
+use regrow_model::process::Process;
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::process::{self, PidfdFlags};
+use std::ffi::OsString;
+use std::io::{self, IsTerminal, Write};
+use std::os::unix::process::ExitStatusExt;
+use std::process::{Command, ExitCode, Stdio};
+
+/// First argument of the holder; the second is the agent's process id.
+pub(crate) const HOLD: &str = "hold-one-off";
+
+/// First argument of the launcher; the second is the holder's process id.
+pub(super) const LAUNCH: &str = "launch-one-off";
+
+/// Tells the holder to kill everything.
+pub(crate) const KILL_ALL: Signal = Signal::SIGUSR1;
+
+/// The process as JSON, without its variables.
+const ORDER: &str = "REGROW_ONE_OFF";
+
+/// Before the name of each of them. Under its own name, `LD_PRELOAD` would act on the shim, which is root.
+const VARIABLE: &str = "REGROW_ONE_OFF_";
+
+/// The order for a holder.
+pub(crate) fn variables(process: &Process) -> impl Iterator<Item = (String, String)> {
+    let order = Process { environment: Default::default(), ..process.clone() };
+    let order = (ORDER.to_owned(), serde_json::to_string(&order).expect("model types always serialise"));
+    process.environment.iter().map(|(name, value)| (format!("{VARIABLE}{name}"), value.clone())).chain([order])
+}
+
+pub(super) fn hold(agent: Option<OsString>) -> ExitCode {
+    let ended = pid(agent).and_then(watch);
+    end_all(Spare::Nothing);
+    ended.map_or_else(refuse, ExitCode::from)
+}
+
+pub(super) fn launch(holder: Option<OsString>) -> ExitCode {
+    match pid(holder).and_then(|holder| Ok((holder, prepare()?))) {
+        Ok((holder, process)) => refuse(become_program(&process, holder, Stdio::inherit())),
+        Err(error) => refuse(error),
+    }
+}
+
+/// Returns the command's exit code.
+fn watch(agent: u32) -> io::Result<u8> {
+    // Ctrl-C in the agent's own terminal is not for the command.
+    process::setsid()?;
+    process::set_child_subreaper(Some(process::getpid()))?;
+    let agent_ended = process::pidfd_open(crate::signal::pid(agent), PidfdFlags::empty())?;
+    if process::getppid() != Some(crate::signal::pid(agent)) {
+        return Ok(KILLED);
+    }
+    super::default_signals();
+    let handled = SigSet::from_iter([Signal::SIGINT, Signal::SIGTERM, KILL_ALL]);
+    handled.thread_block()?;
+    let signals = SignalFd::with_flags(&handled, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
+
+    // The arguments before the role lead to the shim.
+    let leading = std::env::args_os().skip(1).take_while(|word| word != HOLD);
+    let mut child =
+        Command::new("/proc/self/exe").args(leading).args([LAUNCH, &std::process::id().to_string()]).spawn()?;
+    let child_ended = process::pidfd_open(crate::signal::pid(child.id()), PidfdFlags::empty())?;
+    let group = nix::unistd::Pid::from_raw(child.id().cast_signed());
+    loop {
+        let ended = [&agent_ended, &child_ended].map(|pidfd| PollFd::new(pidfd, PollFlags::IN));
+        let mut ready = Vec::from_iter(ended.into_iter().chain([PollFd::new(&signals, PollFlags::IN)]));
+        rustix::io::retry_on_intr(|| poll(&mut ready, None))?;
+        if let Some(status) = child.try_wait()? {
+            return Ok(status.code().or(status.signal().map(|signal| 128 + signal)).map_or(KILLED, |code| code as u8));
+        }
+        if !ready[0].revents().is_empty() {
+            return Ok(KILLED);
+        }
+        match signals.read_signal()?.map(|info| Signal::try_from(info.ssi_signo.cast_signed())).transpose()? {
+            Some(KILL_ALL) => return Ok(KILLED),
+            // The launcher may not have its group yet.
+            Some(signal) => _ = killpg(group, signal).or_else(|_| nix::sys::signal::kill(group, signal)),
+            None => {}
+        }
+    }
+}
+
+/// Reads the order, and gives the standard streams to its user.
+#[expect(unsafe_code, reason = "removing a variable is unsafe while other threads read the environment")]
+fn prepare() -> io::Result<Process> {
+    let mut order: Process = serde_json::from_str(&std::env::var(ORDER).map_err(io::Error::other)?)?;
+    for (name, value) in std::env::vars().filter(|(name, _)| name.starts_with(ORDER)) {
+        order.environment.extend(name.strip_prefix(VARIABLE).map(|name| (name.to_owned(), value)));
+        // SAFETY: this process has one thread.
+        unsafe { std::env::remove_var(name) };
+    }
+    process::setsid()?;
+    if io::stdin().is_terminal() {
+        process::ioctl_tiocsctty(io::stdin())?;
+    }
+    // Programs open them again by name, as /dev/stderr. An unknown user is reported later.
+    let user = order.user.as_deref().and_then(|user| crate::owner::user(user).ok()).map(|user| user.uid.as_raw());
+    for stream in [rustix::stdio::stdin(), rustix::stdio::stdout(), rustix::stdio::stderr()] {
+        let _ = std::os::unix::fs::fchown(stream, user, None);
+    }
+    Ok(order)
+}
+
+fn pid(word: Option<OsString>) -> io::Result<u32> {
+    word.and_then(|word| word.to_str()?.parse().ok()).ok_or_else(|| io::ErrorKind::InvalidInput.into())
+}
+
+fn refuse(why: impl std::fmt::Display) -> ExitCode {
+    let _ = writeln!(io::stderr(), "regrow: cannot start the command: {why}");
+    ExitCode::from(NOT_RUN)
+}
