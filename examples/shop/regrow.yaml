@@ -19,3 +19,7 @@ groups:
     check: {tcp: true}
     data: [data/db]
     watch: []
+jobs:
+  report: {in: web, exec: {command: [python, -m, shop.report]}}
+schedules:
+  nightly: {job: report, cron: "0 3 * * *"}

@@ -2,7 +2,8 @@
 
 use crate::support::needs::{DOCKER, SCRIPT};
 use crate::support::script::run;
-use regrow_testing::{installed, needs};
+use crate::support::{Cluster, guide};
+use regrow_testing::{installed, needs, size};
 
 #[test]
 fn a_procfile_needs_no_spec() {
@@ -23,7 +24,40 @@ fn faults_leave_one_whole_release() {
 }
 
 #[test]
-fn django_under_load() {
+fn kills_at_each_step_leave_one_whole_release() {
+    needs!(SCRIPT, "busybox", "flock");
+    let steps = size("ship", "build ship checkout release rollout rollback");
+    run("apps/kills.sh", 3, &[], &[("STEPS", steps.as_ref())]);
+}
+
+#[test]
+fn a_canary_judges_itself() {
+    needs!(SCRIPT, "haproxy", "python3", "wrk");
+    run("apps/canary.sh", 3, &[], &[]);
+}
+
+#[test]
+fn a_shell_runs_like_a_process() {
+    needs!(SCRIPT, "python3");
+    run("apps/shell.sh", 2, &[], &[]);
+}
+
+#[test]
+fn a_shell_runs_like_a_container() {
+    needs!(SCRIPT, DOCKER, "busybox", "python3");
+    run("apps/container_shell.sh", 1, &[], &[]);
+}
+
+#[test]
+fn the_tutorial_under_load() {
     needs!(SCRIPT, Installed("shop-wheels"), "haproxy", "openssl", "pebble", "pg_lsclusters", "wrk");
-    run("apps/django.sh", 4, &[], &[("WHEELS", installed("shop-wheels").as_os_str())]);
+    let (examples, folder) = (guide::examples("tutorial.md"), Cluster::empty());
+    for (number, example) in examples.iter().enumerate() {
+        folder.write(&format!("{number:02}.sh"), &example.command);
+    }
+    let (wheels, commands) = (installed("shop-wheels"), folder.path(""));
+    run("apps/tutorial.sh", 4, &[], &[("WHEELS", wheels.as_os_str()), ("COMMANDS", commands.as_os_str())]);
+    for (number, example) in examples.iter().enumerate() {
+        example.check("tutorial.md", &folder.read(&format!("{number:02}.sh.out")));
+    }
 }
