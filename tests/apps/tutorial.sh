@@ -16,11 +16,20 @@ echo '{cluster: prod, proxy: {acme: {directory: "https://10.77.0.4:14000/dir", c
 regrow apply
 
 for command in "$COMMANDS"/*.sh; do
-    { env -C shop sh "$command" 2>&1 || true; } | tee "$command.out"
-    if [ ! -e load.pid ] && grep -q ^curl "$command"; then
+    code=0
+    env -C shop sh "$command" >"$command.out" 2>&1 || code=$?
+    cat "$command.out"
+    if grep -qE '^regrow: release .* was (refused|rolled back)' "$command.out"; then is 1 echo $code; else is 0 echo $code; fi
+    grep -q ^curl "$command" || continue
+    # The other instances give the same answer.
+    for _ in 1 2 3; do is "$(<"$command.out")" sh "$command"; done
+    if [ ! -e load.pid ]; then
         database=$(group_pids db)
         start_load 4 load https://shop.example.com
     fi
 done
+# The worker has gone back too, and ships a new order.
+get https://shop.example.com -X POST
+soon is '3 orders shipped' get https://shop.example.com
 end_load load
 is "$database" group_pids db
