@@ -109,4 +109,4 @@ def section(quick: bool) -> str:
     table.row("the same ÷ rsync, which only copies", f"{median / statistics.median(peers[1:]):.1f}", "", "")
     table.row("one changed file: most that a node gets", f"{max(kilobytes[1:]):.0f} kB", "< 1 MB", max(kilobytes[1:]) < 1000)
     table.row("memory of the command, or growth of an agent", f"{memory:.0f} MB", "≤ 100 MB", memory <= 100)
-    return f"{table}\n"
+    return f"\n\n{table}\n"
