@@ -11,7 +11,7 @@ pub struct Canary {
     pub version: Digest,
     /// When its instance first became healthy.
     pub since: Option<Time>,
-    /// What the proxies have counted since.
+    /// The request counts of the proxies since then.
     pub figures: Figures,
     /// When the last reading began.
     pub read_at: Option<Time>,

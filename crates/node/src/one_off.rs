@@ -1,6 +1,6 @@
 //! Commands that run like an instance, for as long as somebody is attached to them.
 //!
-//! Guarantees: a command is killed, with all that it has started, when its [`Running`] is dropped. Processes also end with
+//! Guarantees: a command is killed, with all that it has started, when its [`RunningCommand`] is dropped. Processes also end with
 //! their agent. The next agent removes the containers of one that was killed.
 
 use crate::provider::Providers;
@@ -26,7 +26,7 @@ pub(crate) const PREFIX: &str = "regrow-shell-";
 static OWN_PREFIX: LazyLock<String> = LazyLock::new(|| format!("{PREFIX}{:08x}-", random() as u32));
 
 /// A command that runs.
-pub struct Running {
+pub struct RunningCommand {
     /// Its standard input. Shut it down and drop it to end that.
     pub input: Input,
     /// Its output, and last its end. It is held up while this is not read.
@@ -40,7 +40,7 @@ pub struct Running {
 /// The standard input of a command.
 pub type Input = Pin<Box<dyn AsyncWrite + Send>>;
 
-/// What comes from a command.
+/// Output of a command, or its exit.
 pub enum Output {
     /// Its standard output, or its terminal's.
     Stdout(Bytes),
@@ -50,12 +50,12 @@ pub enum Output {
     Ended(Result<u8, String>),
 }
 
-/// What a terminal or its user does to a command.
+/// A signal or a new terminal size for a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Control {
     /// The window has another size.
-    Resize(Size),
+    Resize(TerminalSize),
     /// SIGINT.
     Interrupt,
     /// SIGTERM.
@@ -64,16 +64,16 @@ pub enum Control {
 
 /// The size of a terminal, in characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Size {
+pub struct TerminalSize {
     /// Its height.
     pub rows: u16,
     /// Its width.
     pub columns: u16,
 }
 
-/// A provider's side of a [`Running`].
+/// A provider's side of a [`RunningCommand`].
 pub(crate) struct Attachment {
-    pub(crate) terminal: Option<Size>,
+    pub(crate) terminal: Option<TerminalSize>,
     pub(crate) output: mpsc::Sender<Output>,
     pub(crate) controls: mpsc::Receiver<Control>,
     pub(crate) name: OneOffName,
@@ -102,7 +102,11 @@ impl Drop for OneOffName {
 }
 
 impl Providers {
-    pub(crate) async fn start_one_off(&self, one_off: OneOff, terminal: Option<Size>) -> Result<Running, WorldError> {
+    pub(crate) async fn start_one_off(
+        &self,
+        one_off: OneOff,
+        terminal: Option<TerminalSize>,
+    ) -> Result<RunningCommand, WorldError> {
         let OneOff { instance, inside, mut workload, .. } = one_off;
         let name = OneOffName { text: format!("{}{:08x}", *OWN_PREFIX, random() as u32), memory: self.memory.clone() };
         let reader = self.secrets.clone();
@@ -126,7 +130,7 @@ impl Providers {
                 self.containers.start_inside((&instance, incarnation), container, attachment).await?
             }
         };
-        Ok(Running { input, output, controls, secrets })
+        Ok(RunningCommand { input, output, controls, secrets })
     }
 
     pub(crate) async fn remove_old_one_offs(&self) -> Result<(), WorldError> {

@@ -4,7 +4,7 @@ use crate::checks::Checks;
 use crate::error::{error, failed, io_error};
 use crate::files::Files;
 use crate::logs::Reader;
-use crate::one_off::{Running, Size};
+use crate::one_off::{RunningCommand, TerminalSize};
 use crate::provider::docker::Containers;
 use crate::provider::{Providers, ShimCommand};
 use crate::secrets::SecretReader;
@@ -130,7 +130,11 @@ impl LocalNode {
     }
 
     /// Starts a command that runs like an instance.
-    pub fn start_one_off(&self, one_off: OneOff, terminal: Option<Size>) -> BoxFuture<'_, Result<Running, WorldError>> {
+    pub fn start_one_off(
+        &self,
+        one_off: OneOff,
+        terminal: Option<TerminalSize>,
+    ) -> BoxFuture<'_, Result<RunningCommand, WorldError>> {
         Box::pin(self.inner.providers.start_one_off(one_off, terminal))
     }
 

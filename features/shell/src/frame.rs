@@ -5,7 +5,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
 use regrow_control::features::group::one_off::Request;
 use regrow_model::Name;
-use regrow_node::one_off::{Control, Size};
+use regrow_node::one_off::{Control, TerminalSize};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::time::Duration;
@@ -57,7 +57,7 @@ pub(crate) enum Message {
 pub(crate) struct Start {
     pub(crate) request: Request,
     /// `None`: it gets pipes.
-    pub(crate) terminal: Option<Size>,
+    pub(crate) terminal: Option<TerminalSize>,
     /// Hide the group's secrets in its output.
     pub(crate) mask: bool,
     /// The node that another agent has chosen.

@@ -3,14 +3,14 @@
 use crate::frame::{DATA_BYTES_MAX, Frame, Frames, Message, WINDOW_BYTES};
 use crate::masking::MaskedLines;
 use bytes::Bytes;
-use regrow_node::one_off::{Control, Input, Output, Running};
+use regrow_node::one_off::{Control, Input, Output, RunningCommand};
 use regrow_node::secrets::Mask;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::{Semaphore, mpsc};
 
 /// Ends when the client has.
-pub(crate) async fn run(running: Running, is_masked: bool, from: Frames, to: mpsc::Sender<Frame>) {
-    let Running { input, mut output, controls, secrets } = running;
+pub(crate) async fn run(running: RunningCommand, is_masked: bool, from: Frames, to: mpsc::Sender<Frame>) {
+    let RunningCommand { input, mut output, controls, secrets } = running;
     let mut input = Some(input);
     let mask = Mask::new(secrets.iter().filter(|_| is_masked));
     // The window bounds this channel.

@@ -1,6 +1,6 @@
 //! The user's terminal.
 
-use regrow_node::one_off::Size;
+use regrow_node::one_off::TerminalSize;
 use rustix::termios::{OptionalActions, Termios, isatty, tcgetattr, tcgetwinsize, tcsetattr};
 use std::io::{self, stdin, stdout};
 
@@ -10,9 +10,9 @@ pub(super) struct RawMode {
 }
 
 /// `None`: the input or the output is no terminal.
-pub(super) fn size() -> Option<Size> {
+pub(super) fn size() -> Option<TerminalSize> {
     let size = tcgetwinsize(stdout()).ok().filter(|_| isatty(stdin()))?;
-    Some(Size { rows: size.ws_row, columns: size.ws_col })
+    Some(TerminalSize { rows: size.ws_row, columns: size.ws_col })
 }
 
 impl RawMode {

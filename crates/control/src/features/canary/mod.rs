@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 
 /// The next state of a canary's record.
 #[derive(Default)]
-pub(crate) struct Step {
+pub(crate) struct CanaryStep {
     pub(crate) canary: Option<Canary>,
     /// The message of an event.
     pub(crate) news: Option<String>,
@@ -56,14 +56,14 @@ pub fn watched(view: &View) -> impl Iterator<Item = (&Name, &Canary)> {
 }
 
 /// Takes a group's canary one step on. `is_serving`: its instance is in rotation.
-pub(crate) fn step(view: &View, name: &Name, wanted: &desired::Group, is_serving: bool, now: Time) -> Step {
+pub(crate) fn step(view: &View, name: &Name, wanted: &desired::Group, is_serving: bool, now: Time) -> CanaryStep {
     let known = record(view, name, wanted).cloned();
     let Some(settings) = wanted.spec.update.canary.filter(|_| is_due(view, name, wanted)) else {
         let has_ended = |it: &Canary| matches!(it.verdict, Some(Verdict::Passed(_) | Verdict::Skipped(_)));
-        return Step { canary: known.filter(has_ended), ..Step::default() };
+        return CanaryStep { canary: known.filter(has_ended), ..CanaryStep::default() };
     };
     let is_new = known.is_none();
-    let (mut canary, mut step) = (known.unwrap_or_else(|| Canary::of(wanted.version())), Step::default());
+    let (mut canary, mut step) = (known.unwrap_or_else(|| Canary::of(wanted.version())), CanaryStep::default());
     match (&canary.verdict, canary.since) {
         (Some(_), _) => {}
         (None, _) if let Some(why) = why_skipped(view, name, wanted, is_new) => {
@@ -86,7 +86,7 @@ pub(crate) fn step(view: &View, name: &Name, wanted: &desired::Group, is_serving
             step.recheck_at = Some(end).filter(|end| *end > now);
         }
     }
-    Step { canary: Some(canary), ..step }
+    CanaryStep { canary: Some(canary), ..step }
 }
 
 #[derive(PartialEq)]

@@ -18,7 +18,7 @@ use std::path::Path;
 /// Runs without a command.
 const SHELL: [&str; 3] = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
 
-/// What to run. It has no `Debug`, because its variables can be secrets.
+/// A request for a one-off command. It has no `Debug`, because its variables can be secrets.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Request {

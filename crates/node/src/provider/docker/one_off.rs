@@ -3,7 +3,7 @@
 use super::engine::{found, refused};
 use super::{Containers, create, image};
 use crate::error::error;
-use crate::one_off::{Attachment, Control, Input, Output, Size};
+use crate::one_off::{Attachment, Control, Input, Output, TerminalSize};
 use bollard::Docker;
 use bollard::container::LogOutput;
 use bollard::errors::Error;
@@ -150,11 +150,11 @@ impl Handle {
     async fn obey(&self, client: &Docker, control: Control) {
         // These fail when the command has just ended.
         let _ = match (self, control, control.signal()) {
-            (Handle::Container(name), Control::Resize(Size { rows, columns }), _) => {
+            (Handle::Container(name), Control::Resize(TerminalSize { rows, columns }), _) => {
                 let size = ResizeContainerTTYOptionsBuilder::default().h(rows.into()).w(columns.into());
                 client.resize_container_tty(name, size.build()).await
             }
-            (Handle::Exec(id, _), Control::Resize(Size { rows, columns }), _) => {
+            (Handle::Exec(id, _), Control::Resize(TerminalSize { rows, columns }), _) => {
                 client.resize_exec(id, ResizeExecOptions { height: rows, width: columns }).await
             }
             (_, _, Some(signal)) => return self.signal(client, signal).await,

@@ -2,7 +2,7 @@
 
 use super::Instances;
 use crate::error::io_error;
-use crate::one_off::{Attachment, Control, Input, Output, Size};
+use crate::one_off::{Attachment, Control, Input, Output, TerminalSize};
 use crate::shim::one_off::{self, KILL_ALL};
 use bytes::BytesMut;
 use nix::sys::signal::{Signal, kill};
@@ -51,7 +51,7 @@ fn pipes(command: &mut Command) -> io::Result<(Sender, Streams)> {
     Ok((Sender::from_owned_fd(input.1.into())?, Streams { output, errors: Some(errors), terminal: None }))
 }
 
-fn terminal(command: &mut Command, size: Size) -> io::Result<(Sender, Streams)> {
+fn terminal(command: &mut Command, size: TerminalSize) -> io::Result<(Sender, Streams)> {
     let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
     let master = pty::openpt(flags)?;
     pty::unlockpt(&master)?;
@@ -64,7 +64,7 @@ fn terminal(command: &mut Command, size: Size) -> io::Result<(Sender, Streams)> 
     Ok((input, Streams { output, errors: None, terminal: Some(master) }))
 }
 
-fn resize(terminal: &OwnedFd, Size { rows, columns }: Size) -> io::Result<()> {
+fn resize(terminal: &OwnedFd, TerminalSize { rows, columns }: TerminalSize) -> io::Result<()> {
     Ok(tcsetwinsize(terminal, Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 })?)
 }
 
