@@ -41,10 +41,12 @@ pub enum Feature {
     Canary,
     /// `regrow shell`, and `in` of a job.
     Shell,
+    /// The topic `deployed` of notifications.
+    DeployTopic,
 }
 
 impl Feature {
-    const ALL: [Feature; 16] = [
+    const ALL: [Feature; 17] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -61,6 +63,7 @@ impl Feature {
         Feature::Uploads,
         Feature::Canary,
         Feature::Shell,
+        Feature::DeployTopic,
     ];
 
     /// Its name in records and messages.
@@ -82,6 +85,7 @@ impl Feature {
             Feature::Uploads => "deploy from a folder",
             Feature::Canary => "update.canary",
             Feature::Shell => "shell, in",
+            Feature::DeployTopic => "on: deployed",
         }
     }
 
@@ -101,6 +105,7 @@ impl Feature {
             | Feature::Uploads
             | Feature::Canary
             | Feature::Shell
+            | Feature::DeployTopic
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
@@ -117,7 +122,14 @@ impl Feature {
         match record {
             Record::DesiredService(_, service) => Feature::of_service(&service.spec),
             Record::DesiredRoute(..) => [Feature::Routes].into(),
-            Record::Cluster(cluster) if !cluster.proxy.is_default() => [Feature::Routes].into(),
+            Record::Cluster(cluster) => {
+                let announces = cluster.notify.values().any(|target| target.wants(spec::Topic::Deployed));
+                let used = [
+                    (!cluster.proxy.is_default()).then_some(Feature::Routes),
+                    announces.then_some(Feature::DeployTopic),
+                ];
+                used.into_iter().flatten().collect()
+            }
             Record::DesiredDeploy(_, deploy) if !deploy.source.is_git() => [Feature::Uploads].into(),
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
             Record::StoreMembers(..) => [Feature::ReplicatedStore].into(),

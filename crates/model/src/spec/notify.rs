@@ -25,7 +25,7 @@ pub struct NotifyTarget {
     /// A URL that gets signed JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     webhook: Option<Webhook>,
-    /// What is reported. Default: everything.
+    /// What is reported. Default: everything but `deployed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<Vec<Topic>>,
     /// How long an object must stay healthy before its incident is resolved. A failure within this time belongs to the same
@@ -44,6 +44,8 @@ pub enum Topic {
     // An incident with several topics is named after the last one in this list.
     /// An incident is resolved.
     Healed,
+    /// A commit or a release was deployed. It is reported only if `on` names it.
+    Deployed,
     /// What a deploy from git runs was changed by hand.
     Drift,
     /// An instance, a check, a template, a pull, a backup, a commit, a fetch or Docker has failed.
@@ -171,7 +173,7 @@ impl NotifyTarget {
 
     /// Whether it reports a topic.
     pub fn wants(&self, topic: Topic) -> bool {
-        self.on.as_ref().is_none_or(|topics| topics.contains(&topic))
+        self.on.as_ref().map_or(topic != Topic::Deployed, |topics| topics.contains(&topic))
     }
 
     /// The destinations that the file names. The rules accept a target that names one.

@@ -3,12 +3,16 @@
 use super::{Credentials, request};
 use crate::decide::{Delivery, SendError};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use regrow_model::spec::Webhook;
+use regrow_model::spec::{Topic, Webhook};
 use ring::hmac;
 use serde_json::json;
 
 pub(super) async fn send(webhook: &Webhook, credentials: &Credentials, delivery: &Delivery) -> Result<(), SendError> {
-    let kind = if delivery.notice.resolved.is_some() { "incident.resolved" } else { "incident.opened" };
+    let kind = match delivery.notice.resolved {
+        _ if delivery.notice.topic == Topic::Deployed => "deploy.finished",
+        Some(_) => "incident.resolved",
+        None => "incident.opened",
+    };
     let body = json!({"type": kind, "timestamp": delivery.at.utc(), "data": delivery.notice}).to_string();
     let (id, timestamp) = (delivery.id.to_string(), jiff::Timestamp::now().as_second().to_string());
     let signature = sign(credentials.secret.expose(), &format!("{id}.{timestamp}.{body}"))?;

@@ -40,7 +40,7 @@ pub(super) fn of(incident: &Incident, facts: &ClusterState<'_>) -> Condition {
         Topic::Held if *kind == Kind::Cluster => held(facts).is_some(),
         Topic::Failed | Topic::Held | Topic::RolledBack => is_unhealthy(view, &incident.object),
         Topic::Drift => view.deploy_states.get(name).is_some_and(|state| !state.drift.is_empty()),
-        Topic::Healed => false,
+        Topic::Healed | Topic::Deployed => false,
     };
     if is_present { Condition::Present } else { Condition::Cleared }
 }

@@ -45,6 +45,7 @@ impl Incident {
     pub(super) fn notice(&self, cluster: &Name) -> Notice {
         let what = match self.topic {
             Topic::Healed => "is healthy again",
+            Topic::Deployed => "has a new release",
             Topic::Drift => "was changed by hand",
             Topic::Failed | Topic::JobFailed => "has failed",
             Topic::Held => "has changes that are held back",
@@ -53,7 +54,8 @@ impl Incident {
             Topic::NodeLost => "is lost",
         };
         let resolved = self.cleared.filter(|_| self.is_resolved);
-        let state = resolved.map(|at| format!("Resolved after {}: ", span(at.since(self.opened)))).unwrap_or_default();
+        let lasted = resolved.filter(|_| self.topic != Topic::Deployed).map(|at| span(at.since(self.opened)));
+        let state = lasted.map(|lasted| format!("Resolved after {lasted}: ")).unwrap_or_default();
         Notice {
             incident: self.id,
             cluster: cluster.clone(),
@@ -85,6 +87,10 @@ impl Incident {
             sent: Sent::default(),
         };
         incident.add(signal);
+        // An announcement is one message, with nothing to wait for.
+        if topic == Topic::Deployed {
+            (incident.cleared, incident.is_resolved) = (Some(signal.at), true);
+        }
         incident
     }
 

@@ -135,7 +135,7 @@ impl Ledger {
         let Some(topic) = signal.topic else { return };
         if self.make_room() || signal.object.kind == Kind::Cluster {
             self.incidents.push(Incident::open(topic, &signal, cluster));
-        } else {
+        } else if topic != Topic::Deployed {
             self.add(Signal::new(Topic::Failed, Ref::new(Kind::Cluster, cluster), signal.text, signal.at), cluster);
         }
     }

@@ -50,6 +50,7 @@ fn topic(kind: EventKind) -> Option<Topic> {
         Exited | StartFailed | Failing | Refused | PullFailed | DockerFailed | BackupFailed => Some(Topic::Failed),
         DeployFailed | FetchFailed | MachineFailed | CloudFailed | PoolEmpty | NodeSick => Some(Topic::Failed),
         ProxyFailed | CertificateFailed => Some(Topic::Failed),
+        Deployed => Some(Topic::Deployed),
         Drifted => Some(Topic::Drift),
         RolledBack | Restored => Some(Topic::RolledBack),
         Held => Some(Topic::Held),
@@ -58,8 +59,8 @@ fn topic(kind: EventKind) -> Option<Topic> {
         | MoveAsked | Applied | Removed | Scaled | ReplaceAsked | Paused | Resumed | Halted | Assigned | Started
         | Adopted | Hooked | BackingOff | Registered | Deregistered | Passing | Draining | Stopping | Stopped
         | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered
-        | DeployStarted | Deployed | FetchRecovered | DriftEnded | SecretSet | KeyRotated | Launched
-        | LaunchRefused | MachineNotice | Terminated | CloudRecovered | Claimed | Released | NodeRecovered
-        | ProxyReady | CertificateIssued | Canary | DeployAsked | Unknown => None,
+        | DeployStarted | FetchRecovered | DriftEnded | SecretSet | KeyRotated | Launched | LaunchRefused
+        | MachineNotice | Terminated | CloudRecovered | Claimed | Released | NodeRecovered | ProxyReady
+        | CertificateIssued | Canary | DeployAsked | Unknown => None,
     }
 }

@@ -288,3 +288,17 @@ fn a_commit_that_is_rolled_back_takes_over_the_incident_of_its_group() {
             .any(|it| it.notice.title == "[shop] deploy/app has failed" && it.notice.summary.ends_with(verdict))
     );
 }
+
+#[test]
+fn a_deploy_is_announced_once_and_only_on_request() {
+    let announced = ["[shop] deploy/app has a new release"; 2];
+    for (on, expected) in [(Value::Null, &[][..]), (json!(["deployed", "healed"]), &announced[..])] {
+        let mut scene = Scene::new(teams(on));
+        for _ in 0..2 {
+            let cause = scene.world.cause();
+            scene.event(EventKind::Deployed, "deploy/app", &cause);
+            scene.pass(70);
+        }
+        assert_eq!((&scene.posts()[..], scene.attempts.len(), scene.open()), (expected, expected.len(), Vec::new()));
+    }
+}
