@@ -69,7 +69,9 @@ impl Definition {
             Definition::Machines { spec, .. } => spec.secret().and_then(|it| it.secret.clone()).into_iter().collect(),
             Definition::Template { spec, .. } => spec.secrets.values().map(|it| it.secret.clone()).collect(),
             Definition::Job { spec, .. } => {
-                spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.secret.clone()).collect()
+                let inline = spec.environment.values().flat_map(|text| spec::inline_secret::all(text));
+                let whole = spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.secret.clone());
+                whole.chain(inline.map(|(name, _)| name)).collect()
             }
             Definition::Route(spec) => spec.secrets().cloned().collect(),
             Definition::Service(_) | Definition::Schedule(_) => Vec::new(),

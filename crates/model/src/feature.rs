@@ -43,10 +43,12 @@ pub enum Feature {
     Shell,
     /// The topic `deployed` of notifications.
     DeployTopic,
+    /// The `environment` of an app in a job without `in`.
+    JobEnvironment,
 }
 
 impl Feature {
-    const ALL: [Feature; 17] = [
+    const ALL: [Feature; 18] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -64,6 +66,7 @@ impl Feature {
         Feature::Canary,
         Feature::Shell,
         Feature::DeployTopic,
+        Feature::JobEnvironment,
     ];
 
     /// Its name in records and messages.
@@ -86,6 +89,7 @@ impl Feature {
             Feature::Canary => "update.canary",
             Feature::Shell => "shell, in",
             Feature::DeployTopic => "on: deployed",
+            Feature::JobEnvironment => "environment for jobs",
         }
     }
 
@@ -106,6 +110,7 @@ impl Feature {
             | Feature::Canary
             | Feature::Shell
             | Feature::DeployTopic
+            | Feature::JobEnvironment
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
@@ -134,14 +139,14 @@ impl Feature {
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
             Record::StoreMembers(..) => [Feature::ReplicatedStore].into(),
             Record::DesiredGroup(_, group) => Feature::of_group(&group.spec),
-            Record::DesiredJob(_, job) => job.spec.group.iter().map(|_| Feature::Shell).collect(),
+            Record::DesiredJob(_, job) => Feature::of_job(&job.spec),
             Record::DesiredMachines(_, group) => Feature::of_machines(&group.spec),
             Record::Release(_, _, release) => {
                 let used = release.all().flat_map(|(_, object)| match &object.definition {
                     Definition::Service(service) => Feature::of_service(service),
                     Definition::Group { spec, .. } => Feature::of_group(spec),
                     Definition::Machines { spec, .. } => Feature::of_machines(spec),
-                    Definition::Job { spec, .. } => spec.group.iter().map(|_| Feature::Shell).collect(),
+                    Definition::Job { spec, .. } => Feature::of_job(spec),
                     Definition::Route(_) => [Feature::Routes].into(),
                     _ => BTreeSet::new(),
                 });
@@ -159,6 +164,14 @@ impl Feature {
             ]
         });
         used.flatten().collect()
+    }
+
+    fn of_job(job: &spec::Job) -> BTreeSet<Feature> {
+        let used = [
+            job.group.as_ref().map(|_| Feature::Shell),
+            (!job.environment.is_empty()).then_some(Feature::JobEnvironment),
+        ];
+        used.into_iter().flatten().collect()
     }
 
     fn of_machines(group: &spec::MachineGroup) -> BTreeSet<Feature> {

@@ -84,6 +84,9 @@ pub struct Order {
     /// Secrets that the worker reads when it starts.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, Secret>,
+    /// The variables of the job's app, for its `exec` commands. The worker replaces `${secret.NAME}` and `$$`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub environment: BTreeMap<String, String>,
     /// 0 to 9, the higher first.
     pub priority: u8,
     /// What may not be shared with other runs.

@@ -93,6 +93,7 @@ impl Trial {
             task: Task::Steps(Vec::new()),
             root: "/".into(),
             secrets: BTreeMap::new(),
+            environment: BTreeMap::new(),
             priority: 5,
             slots: Vec::new(),
             labels: vec![self.label.clone()],

@@ -1,12 +1,12 @@
-//! Writes out the keys of an app: `environment` goes into each group, and `release` becomes a group that runs once.
+//! Writes out the keys of an app: `environment` goes into each group and job, and `release` becomes a group that runs once.
 
 use super::diagnostic::{Wrong, Wrongs};
 use super::short_forms::{map, member, members, scalar, take};
 use super::tree::{Member, Node, Scalar, Value};
 use regrow_model::limits::SPEC_BYTES_MAX;
-use regrow_model::spec::{Group, Spec};
+use regrow_model::spec::{EnvironmentSecret, EnvironmentValue, Group, Spec};
 use regrow_model::{Kind, Name, Ref};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The keys of a group that the release command takes over.
 const INHERITED: [&str; 13] = [
@@ -35,9 +35,13 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
         wrong.push(Wrong::new(key.key_place, message).path(&key.key).help("add the app's name: `app: shop`"));
     }
     let (environment, release, mut none) = (take(root, "environment"), take(root, "release"), Vec::new());
+    let jobs = match root.member("jobs").map(|it| &it.node.value) {
+        Some(Value::Map(jobs)) if app.is_some() => jobs.len(),
+        _ => 0,
+    };
     let section = members(root).into_iter().flatten().find(|section| section.key == "groups");
     let groups = section.and_then(|it| members(&mut it.node)).unwrap_or(&mut none);
-    if let Some(Err(error)) = environment.map(|environment| share(&environment, groups)) {
+    if let Some(Err(error)) = environment.map(|environment| share(&environment, groups, jobs)) {
         wrong.push(error.path("environment"));
     }
     if let Some((release, Node { value: Value::Scalar(app, _), .. })) = release.zip(app) {
@@ -48,8 +52,30 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
     }
 }
 
+/// The variables of `environment`, for [`complete`]. Mistakes in them are reported with the groups.
+pub(super) fn variables(root: &Node) -> BTreeMap<String, EnvironmentValue> {
+    let Some(Value::Map(members)) = root.member("environment").map(|it| &it.node.value) else { return BTreeMap::new() };
+    let value = |node: &Node| match (&node.value, node.member("secret").map(|it| &it.node.value)) {
+        (Value::Scalar(text, _), _) => Some(EnvironmentValue::Text(text.clone())),
+        (_, Some(Value::Scalar(name, _))) => {
+            let is_true = |flag: &Member| matches!(flag.node.value, Value::Scalar(_, Scalar::Flag(true)));
+            let as_file = node.member("as_file").is_some_and(is_true);
+            Some(EnvironmentValue::Secret(EnvironmentSecret { secret: Name::new(name).ok()?, as_file }))
+        }
+        (Value::List(_) | Value::Map(_), _) => None,
+    };
+    members.iter().filter_map(|it| Some((it.key.clone(), value(&it.node)?))).collect()
+}
+
+pub(super) fn complete(spec: &mut Spec, variables: &BTreeMap<String, EnvironmentValue>) {
+    if spec.app.is_some() {
+        spec.jobs.values_mut().for_each(|job| job.add_variables(variables));
+    }
+    wait_for_databases(spec);
+}
+
 /// A migration needs its database, so the release command waits for the servers that have data and no domain.
-pub(super) fn complete(spec: &mut Spec) {
+fn wait_for_databases(spec: &mut Spec) {
     let Some(name) = spec.app.as_ref().and_then(|app| Name::new(&group_name(app.as_str())).ok()) else { return };
     let Some(release) = spec.groups.get(&name).filter(|it| it.once && it.after.is_empty()) else { return };
     let public: BTreeSet<&Name> =
@@ -64,13 +90,13 @@ pub(super) fn complete(spec: &mut Spec) {
     spec.groups.entry(name).and_modify(|release| release.after = databases);
 }
 
-/// A group's own variables come first.
-fn share(environment: &Member, groups: &mut [Member]) -> Result<(), Wrong> {
+/// A group's own variables come first. `jobs`: how many of those get a copy too.
+fn share(environment: &Member, groups: &mut [Member], jobs: usize) -> Result<(), Wrong> {
     let Value::Map(shared) = &environment.node.value else {
         let message = format!("`environment` is a map of variables, found {}", environment.node.found());
         return Err(Wrong::new(environment.node.place, message).help("for example `environment: {TZ: UTC}`"));
     };
-    if bytes(&environment.node).saturating_mul(groups.len()) > SPEC_BYTES_MAX {
+    if bytes(&environment.node).saturating_mul(groups.len() + jobs) > SPEC_BYTES_MAX {
         let message = format!("with `environment` in each group, the spec is larger than {SPEC_BYTES_MAX} bytes");
         return Err(
             Wrong::new(environment.key_place, message).help("give large values only to the groups that need them")

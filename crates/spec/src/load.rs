@@ -56,6 +56,7 @@ pub fn load_within(files: &[SourceFile], values: usize) -> Result<Spec, Vec<Diag
     if matches!(&root.value, Value::Map(sections) if sections.is_empty()) && !wrong.is_empty() {
         return Err(told(files, wrong));
     }
+    let variables = app::variables(&root);
     app::expand(&mut root, &mut wrong);
     short_forms::expand(&mut root, &mut wrong);
     let spec = shaped(&root, &mut wrong);
@@ -64,7 +65,7 @@ pub fn load_within(files: &[SourceFile], values: usize) -> Result<Spec, Vec<Diag
         validate::check(&spec, &At::root(&root), whole, &mut wrong);
         if wrong.is_empty() {
             short_forms::complete(&mut spec, &At::root(&root));
-            app::complete(&mut spec);
+            app::complete(&mut spec, &variables);
             return Ok(spec);
         }
     }

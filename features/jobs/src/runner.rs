@@ -1,6 +1,6 @@
 //! Has runs carried out for the worker: with their secrets, and from the step where an earlier try was.
 
-use crate::client::Runs;
+use crate::client::{Runs, app_variables};
 use regrow_agent::secrets::Secrets;
 use regrow_control::features::job::policy::End;
 use regrow_logs::tasks::LogArchive;
@@ -34,7 +34,7 @@ impl JobRunner {
     }
 
     async fn carry_out(&self, run: &Run, history: &[Line], output: Output, stop: Stop) -> End {
-        match self.secrets.all(&run.order.secrets, &run.order.root).await {
+        match self.secrets.all(&app_variables::with_secrets(&run.order), &run.order.root).await {
             Ok(secrets) => {
                 self.runs.run(run, &secrets, &done(&run.order.task, history), output, stop.halt, stop.beat).await
             }

@@ -1,6 +1,7 @@
 //! `jobs:` — things to execute: a playbook, a command here or on hosts, a request, or steps of these.
 
-use super::Secret;
+use super::command::expand;
+use super::{EnvironmentValue, Secret, inline_secret};
 use crate::duration::Span;
 use crate::{Name, limits};
 use schemars::JsonSchema;
@@ -25,6 +26,10 @@ pub struct Job {
     /// playbook's environment only.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, Secret>,
+    /// The variables of its app, which its `exec` commands get. `${secret.NAME}` and `$$` are as in a group's.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(skip)]
+    pub environment: BTreeMap<String, String>,
     /// The group whose files or image, environment, secrets and user its `exec` commands get, as in `regrow shell`.
     #[serde(default, rename = "in", skip_serializing_if = "Option::is_none")]
     pub group: Option<Name>,
@@ -467,6 +472,26 @@ impl Job {
     /// What it does; `None` only for one that the rules would refuse.
     pub fn kind(&self) -> Option<JobKind<'_>> {
         self.kinds().next()
+    }
+
+    /// Adds the variables of its app that it does not have. With `in` it has them from its group.
+    ///
+    /// Those that need an instance are left out: `as_file`, and `${PORT}` and the like.
+    pub fn add_variables(&mut self, variables: &BTreeMap<String, EnvironmentValue>) {
+        let runs_here = |step: &Step| step.exec.is_some();
+        if self.group.is_some() || self.exec.is_none() && !self.steps.iter().flatten().any(runs_here) {
+            return;
+        }
+        for (name, value) in variables.iter().filter(|(name, _)| !self.secrets.contains_key(*name)) {
+            let text = match value {
+                EnvironmentValue::Text(text) => text.clone(),
+                EnvironmentValue::Secret(secret) if secret.as_file => continue,
+                EnvironmentValue::Secret(secret) => format!("${{secret.{}}}", secret.secret),
+            };
+            if expand(&text, |name| inline_secret::named(name).map(|_| "")).is_ok() {
+                self.environment.entry(name.clone()).or_insert(text);
+            }
+        }
     }
 }
 

@@ -171,7 +171,7 @@ fn add_short_forms(schema: &mut schemars::Schema) {
     let Some(keys) = schema.get_mut("properties") else { return };
     let command = serde_json::json!({"type": "array", "items": {"type": "string"}});
     keys["environment"] = serde_json::json!({
-        "description": "Environment variables of all groups of this spec. A group's own come first.",
+        "description": "Environment variables of all groups of this spec, and in an app also of its jobs. Their own come first.",
         "type": "object",
         "additionalProperties": {"$ref": "#/$defs/EnvironmentValue"}
     });

@@ -101,7 +101,8 @@ impl fmt::Debug for SecretReader {
     }
 }
 
-fn encoded(value: &str, encoding: Encoding) -> String {
+/// A value as it is written in an encoding.
+pub fn encoded(value: &str, encoding: Encoding) -> String {
     match encoding {
         Encoding::Plain => value.to_owned(),
         Encoding::Json => serde_json::Value::from(value).to_string(),

@@ -38,3 +38,18 @@ fn mistakes_are_named() {
         assert!(matches!(&errors[..], [only] if only.message.contains(expected)), "{errors:?}");
     }
 }
+
+#[test]
+fn commands_of_jobs_get_the_environment() {
+    let rest = "environment: {A: a, B: {secret: b}, C: {secret: c, as_file: true}, D: 'x:${PORT}', OWN: a},
+        groups: {web: {command: [serve]}},
+        jobs: {plain: {exec: {command: [a]}, secrets: {OWN: {env: X}}}, inside: {in: web, exec: {command: [a]}},
+               ping: {http: {url: 'http://a.test'}}}";
+    let jobs = |top| json!(read(&format!("{top}, {rest}")).expect("a spec").jobs);
+    let of_app = jobs("app: shop");
+    assert_eq!(
+        json!(["plain", "inside", "ping"].map(|job| &of_app[job]["environment"])),
+        json!([{"A": "a", "B": "${secret.b}"}, null, null])
+    );
+    assert!(jobs("cluster: shop")["plain"]["environment"].is_null());
+}

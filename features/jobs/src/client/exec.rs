@@ -1,7 +1,7 @@
 //! A command on the worker.
 
 use super::process::{self, OutputHandlers, Program};
-use super::{TaskResult, Try};
+use super::{TaskResult, Try, app_variables};
 use regrow_model::run::{ExecTask, Stream};
 use regrow_model::spec::survey::text;
 use std::collections::BTreeMap;
@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 impl Try<'_> {
     pub(super) async fn exec(&self, task: &ExecTask) -> TaskResult {
         let mut environment = self.environment();
+        environment.extend(app_variables::filled_in(&self.run.order, self.secrets));
         for (name, value) in &self.run.order.answers {
             environment.insert(format!("PARAM_{}", name.to_uppercase()), text(value));
         }

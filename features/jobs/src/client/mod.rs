@@ -7,6 +7,7 @@
 //! Ansible does not template.
 
 mod ansible;
+pub(crate) mod app_variables;
 mod artefacts;
 mod checkout;
 mod exec;
@@ -269,7 +270,8 @@ impl Try<'_> {
 
     /// The secrets as variables of a program's environment.
     fn exposed(&self) -> impl Iterator<Item = (String, String)> {
-        self.secrets.iter().map(|(name, secret)| (name.clone(), secret.expose().to_owned()))
+        let own = self.secrets.iter().filter(|(name, _)| !app_variables::is_only_part(&self.run.order, name));
+        own.map(|(name, secret)| (name.clone(), secret.expose().to_owned()))
     }
 
     /// A path of the order, from its root.

@@ -76,6 +76,7 @@ pub fn order_of(
         task,
         root: root.clone(),
         secrets: spec.secrets.clone(),
+        environment: spec.environment.clone(),
         priority: request.priority.unwrap_or(spec.priority),
         labels: spec.labels.clone(),
         timeout: spec.timeout,
