@@ -18,6 +18,18 @@ fn a_dockerfile_needs_no_spec() {
 }
 
 #[test]
+fn a_compose_file_needs_no_spec() {
+    needs!(SCRIPT, DOCKER, "busybox", "haproxy");
+    run("apps/compose.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_staging_copy_has_its_own_of_everything() {
+    needs!(SCRIPT, "busybox", "haproxy");
+    run("apps/copies.sh", 1, &[], &[]);
+}
+
+#[test]
 fn faults_leave_one_whole_release() {
     needs!(SCRIPT, "busybox");
     run("apps/faults.sh", 4, &[], &[]);

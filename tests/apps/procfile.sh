@@ -4,7 +4,7 @@
 . "$REPOSITORY/tests/apps/lib.sh"
 
 own_node 1
-has 'there is no regrow.yaml, Procfile or Dockerfile' exits 2 deploy
+has 'there is no regrow.yaml, Procfile, Dockerfile or compose.yaml' exits 2 deploy
 mkdir shop/{greeting,.git,logs}
 echo '{"name": "greeting", "version": "1.0.0"}' >shop/greeting/package.json
 echo 'module.exports = "one"' >shop/greeting/index.js

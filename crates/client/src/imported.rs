@@ -32,3 +32,20 @@ pub fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
     // Half a spec may still be valid, so it must not stay.
     file.write_all(text.as_bytes()).inspect_err(|_| drop(std::fs::remove_file(path))).map_err(failure)
 }
+
+/// The text of a file that may be missing.
+pub fn read_if_present(path: &Path) -> Result<Option<String>, String> {
+    match regrow_text::read(path) {
+        Ok(text) => Ok(Some(text)),
+        // Python projects often have a folder named `.env`.
+        Err(error) if error.is_missing() || path.is_dir() => Ok(None),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+/// The variables of this process that are text.
+pub fn environment() -> std::collections::BTreeMap<String, String> {
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .collect()
+}

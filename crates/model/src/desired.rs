@@ -241,6 +241,11 @@ impl Deploy {
         Deploy { spec, source: deploy::Source::Folder, root: folder.to_owned(), folder: folder.to_owned(), cause }
     }
 
+    /// For a copy of an app, its entry in `copies`, with which the names of its secrets begin.
+    pub fn stage(&self) -> Option<&str> {
+        self.spec.copy.as_ref().map(Name::as_str)
+    }
+
     /// The folder with a folder for each tree.
     pub fn trees_folder(&self) -> String {
         format!("{}/releases", self.folder)

@@ -2,8 +2,9 @@
 //!
 //! The releases called 0.1.0 listed none. A new key of the spec, or a new kind of order, gets a variant.
 
+use crate::deploy::BuiltImage;
 use crate::key::Record;
-use crate::{Definition, observed, spec};
+use crate::{Definition, desired, observed, spec};
 use std::collections::BTreeSet;
 
 /// Something that an earlier release cannot do.
@@ -45,10 +46,14 @@ pub enum Feature {
     DeployTopic,
     /// The `environment` of an app in a job without `in`.
     JobEnvironment,
+    /// `as`, `domain` and `environment` of a deploy, and `regrow deploy --as` and `--env-file`.
+    Copies,
+    /// `image: ./FOLDER`.
+    ImageFolders,
 }
 
 impl Feature {
-    const ALL: [Feature; 18] = [
+    const ALL: [Feature; 20] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -67,6 +72,8 @@ impl Feature {
         Feature::Shell,
         Feature::DeployTopic,
         Feature::JobEnvironment,
+        Feature::Copies,
+        Feature::ImageFolders,
     ];
 
     /// Its name in records and messages.
@@ -89,6 +96,8 @@ impl Feature {
             Feature::Canary => "update.canary",
             Feature::Shell => "shell, in",
             Feature::DeployTopic => "on: deployed",
+            Feature::ImageFolders => "image: ./FOLDER",
+            Feature::Copies => "deploy --as, --env-file",
             Feature::JobEnvironment => "environment for jobs",
         }
     }
@@ -111,6 +120,8 @@ impl Feature {
             | Feature::Shell
             | Feature::DeployTopic
             | Feature::JobEnvironment
+            | Feature::Copies
+            | Feature::ImageFolders
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
@@ -135,7 +146,7 @@ impl Feature {
                 ];
                 used.into_iter().flatten().collect()
             }
-            Record::DesiredDeploy(_, deploy) if !deploy.source.is_git() => [Feature::Uploads].into(),
+            Record::DesiredDeploy(_, deploy) => Feature::of_deploy(deploy),
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
             Record::StoreMembers(..) => [Feature::ReplicatedStore].into(),
             Record::DesiredGroup(_, group) => Feature::of_group(&group.spec),
@@ -166,6 +177,15 @@ impl Feature {
         used.flatten().collect()
     }
 
+    fn of_deploy(deploy: &desired::Deploy) -> BTreeSet<Feature> {
+        let spec = &deploy.spec;
+        let used = [
+            (!deploy.source.is_git()).then_some(Feature::Uploads),
+            (spec.copy.is_some() || !spec.domain.is_empty() || !spec.environment.is_empty()).then_some(Feature::Copies),
+        ];
+        used.into_iter().flatten().collect()
+    }
+
     fn of_job(job: &spec::Job) -> BTreeSet<Feature> {
         let used = [
             job.group.as_ref().map(|_| Feature::Shell),
@@ -179,7 +199,9 @@ impl Feature {
     }
 
     fn of_group(group: &spec::Group) -> BTreeSet<Feature> {
+        let is_other_image = |path: &String| BuiltImage::is_file(path) && *path != BuiltImage::file("");
         let used = [
+            group.watch.iter().flatten().any(is_other_image).then_some(Feature::ImageFolders),
             (!group.needs.is_empty()).then_some(Feature::Needs),
             group.at_most_one.then_some(Feature::AtMostOne),
             group.once.then_some(Feature::Once),

@@ -4,6 +4,7 @@
 //! `validate` applies the rules that a schema cannot express. Each reports all that it finds as [`Diagnostic`]s.
 
 pub mod app;
+mod copies;
 mod diagnostic;
 mod load;
 mod lookalike;
@@ -16,6 +17,7 @@ mod validate;
 mod yaml;
 
 pub use diagnostic::Diagnostic;
-pub use load::{SourceFile, load, load_within};
+pub use load::{SourceFile, load, load_as, load_within};
 pub use lookalike::doubts;
 pub use schema::schema;
+pub use validate::is_free_variable;

@@ -3,7 +3,7 @@
 use super::diagnostic::{Diagnostic, Wrong, Wrongs};
 use super::shape::{Here, Shapes};
 use super::tree::{At, Member, Node, Position, Value};
-use super::{app, lookalike, near, short_forms, validate, yaml};
+use super::{app, copies, lookalike, near, short_forms, validate, yaml};
 use regrow_model::Name;
 use regrow_model::limits::{DIAGNOSTICS_MAX, OBJECTS_MAX, SPEC_BYTES_MAX, SPEC_FILES_MAX, SPEC_NODES_MAX};
 use regrow_model::spec::Spec;
@@ -35,6 +35,15 @@ pub fn load(files: &[SourceFile]) -> Result<Spec, Vec<Diagnostic>> {
 
 /// The same for a spec of at most so many values.
 pub fn load_within(files: &[SourceFile], values: usize) -> Result<Spec, Vec<Diagnostic>> {
+    read(files, values, None)
+}
+
+/// The same with the keys that `copies` has for `stage`, if any. The objects keep their names.
+pub fn load_as(files: &[SourceFile], stage: Option<&str>) -> Result<Spec, Vec<Diagnostic>> {
+    read(files, SPEC_NODES_MAX, stage)
+}
+
+fn read(files: &[SourceFile], values: usize, stage: Option<&str>) -> Result<Spec, Vec<Diagnostic>> {
     if let Some(refused) = refused(files) {
         return Err(vec![refused]);
     }
@@ -56,6 +65,7 @@ pub fn load_within(files: &[SourceFile], values: usize) -> Result<Spec, Vec<Diag
     if matches!(&root.value, Value::Map(sections) if sections.is_empty()) && !wrong.is_empty() {
         return Err(told(files, wrong));
     }
+    copies::select(&mut root, stage, &mut wrong);
     let variables = app::variables(&root);
     app::expand(&mut root, &mut wrong);
     short_forms::expand(&mut root, &mut wrong);

@@ -19,7 +19,7 @@ const CORE: [&[&str]; 8] = [
 /// The features that a feature may depend on. A new edge is a design decision.
 const FEATURE_EDGES: [(&str, &[&str]); 6] = [
     ("delivery", &["ec2"]),
-    ("deploy", &["delivery"]),
+    ("deploy", &["compose", "delivery"]),
     ("ec2", &["cluster", "jobs"]),
     ("jobs", &["hosts", "logs"]),
     ("notify", &["jobs"]),

@@ -3,21 +3,23 @@
 use crate::node::Node;
 use crate::note::{self, Note, Severity};
 use crate::project::{Project, is_not_in_names, slug};
-use crate::{Error, FILE_NAMES, Input, Variables, health, service, variables, yaml};
+use crate::{App, Error, FILE_NAMES, Input, Translation, Variables, app, health, service, variables, write, yaml};
 use regrow_model::limits::GROUP_NAME_LENGTH_MAX;
 use serde_json::{Value, json};
 
-/// The spec, in which null and empty collections stand for defaults, and the notes.
-pub(crate) fn translate(input: &Input<'_>) -> Result<(Value, Vec<Note>), Error> {
+/// While the spec is JSON, null and empty collections stand for defaults.
+pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Translation, Error> {
     let mut notes = Vec::new();
     let document = yaml::parse(input.text)?;
     let mut variables = variables(input, &mut notes)?;
     let name = name(input, &document, &variables)?;
     variables.insert("COMPOSE_PROJECT_NAME".to_owned(), name.clone());
     let root = &Node::new(&document, String::new(), "", &variables)?;
-    let project = Project { input, name, services: services(input, root, &variables)?, variables, root };
+    let services = services(input, root, &variables, &app.map(|_| format!("{name}-")).unwrap_or_default())?;
+    let project =
+        Project { input, name, services, variables, root, is_app: app.is_some(), secrets: Default::default() };
 
-    let mut spec = json!({"cluster": project.name, "services": {}, "groups": {}});
+    let mut spec = json!({if project.is_app { "app" } else { "cluster" }: project.name, "services": {}, "groups": {}});
     let mut bytes = 0;
     for (name, service) in &project.services {
         let mut group = service::translate(&project, name, service)?;
@@ -37,6 +39,7 @@ pub(crate) fn translate(input: &Input<'_>) -> Result<(Value, Vec<Note>), Error> 
         }
         spec["groups"][name] = group;
     }
+    app.map(|settings| app::complete(&project, settings, &mut spec)).transpose()?;
 
     ["name", "version"].into_iter().filter_map(|key| root.get(key)).for_each(Node::skip);
     for section in ["volumes", "networks", "secrets", "configs"].into_iter().filter_map(|key| root.get(key)) {
@@ -55,7 +58,9 @@ pub(crate) fn translate(input: &Input<'_>) -> Result<(Value, Vec<Note>), Error> 
     }
     root.collect(&mut notes);
     notes.sort_by_key(|note| note.severity);
-    Ok((spec, notes))
+    notes.retain(|note| !project.is_app || note.severity == Severity::Lost);
+    let command = if project.is_app { "deploy" } else { "import compose" };
+    Ok(Translation { spec: write::spec(&spec, &notes, command), notes, secrets: project.secrets.take() })
 }
 
 fn variables(input: &Input<'_>, notes: &mut Vec<Note>) -> Result<Variables, Error> {
@@ -86,7 +91,13 @@ fn name(input: &Input<'_>, document: &Value, variables: &Variables) -> Result<St
     }
 }
 
-fn services<'a>(input: &Input<'_>, root: &'a Node, variables: &Variables) -> Result<Vec<(String, &'a Node)>, Error> {
+/// `prefix`: the start of the names of their groups.
+fn services<'a>(
+    input: &Input<'_>,
+    root: &'a Node,
+    variables: &Variables,
+    prefix: &str,
+) -> Result<Vec<(String, &'a Node)>, Error> {
     let active: Vec<&str> = match variables.get("COMPOSE_PROFILES") {
         Some(list) if input.profiles.is_empty() => list.split(',').map(str::trim).collect(),
         _ => input.profiles.iter().map(String::as_str).collect(),
@@ -94,7 +105,7 @@ fn services<'a>(input: &Input<'_>, root: &'a Node, variables: &Variables) -> Res
     let mut services: Vec<(String, &Node)> = Vec::new();
     for (key, service) in root.names("services") {
         let profiles = service.names("profiles");
-        let name: String = slug(key).chars().take(GROUP_NAME_LENGTH_MAX).collect();
+        let name: String = prefix.chars().chain(slug(key).chars()).take(GROUP_NAME_LENGTH_MAX).collect();
         if !profiles.is_empty() && !active.contains(&"*") && !profiles.iter().any(|(name, _)| active.contains(name)) {
             service.skip();
             service.differs("This is left out because its profiles are not active. Add `--profile NAME` to import it.");

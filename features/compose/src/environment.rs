@@ -2,8 +2,9 @@
 
 use crate::node::Node;
 use crate::project::Project;
-use crate::{Error, Severity, Variables, variables};
+use crate::{Error, Severity, Variables, app, dotenv, variables};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 const BAD_NAME: &str = "A variable is left out: names have letters, digits, `_`, `.` and `-`, begin with a letter or \
                         `_`, and are not `REGROW_NODE`. Rename it.";
@@ -16,7 +17,10 @@ pub(crate) fn variables(project: &Project<'_>, service: &Node) -> Result<Value, 
             node.note(Severity::Lost, BAD_NAME);
         }
     }
+    // The variables whose values the Compose file itself shows.
+    let mut public = BTreeSet::new();
     for (name, value, node) in pairs(service, "environment") {
+        public.extend(value.filter(|_| !node.needs_more_than(&Variables::new())).map(|_| name));
         match value.or(project.variables.get(name).map(String::as_str)) {
             _ if !is_allowed(name) => node.lose(BAD_NAME),
             Some(value) => drop(all.insert(name.to_owned(), value.to_owned())),
@@ -26,7 +30,14 @@ pub(crate) fn variables(project: &Project<'_>, service: &Node) -> Result<Value, 
             }
         }
     }
-    Ok(all.iter().map(|(name, value)| (name, variables::escape(value))).collect())
+    let entry = |(name, value): (&String, &String)| {
+        let is_secret = project.is_app && !public.contains(name.as_str()) && !dotenv::is_common(value);
+        Ok((
+            name.clone(),
+            if is_secret { app::secret(project, service, name, value)? } else { variables::escape(value).into() },
+        ))
+    };
+    all.iter().map(entry).collect()
 }
 
 pub(crate) fn labels(service: &Node) -> Value {

@@ -7,8 +7,10 @@
 //!
 //! Source: the Compose Specification, and compose-go where that leaves something open.
 
+mod app;
 mod command;
 mod document;
+pub mod dotenv;
 mod environment;
 mod health;
 mod limits;
@@ -23,10 +25,13 @@ mod volumes;
 mod write;
 mod yaml;
 
+pub use app::App;
 pub use note::{Note, Severity, report};
-pub use variables::{Variables, read as read_env_file};
+pub use variables::Variables;
 
+use regrow_model::Name;
 use regrow_spec::{Diagnostic, SourceFile};
+use std::collections::BTreeMap;
 
 /// The usual names of a Compose file, in order of preference.
 pub const FILE_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
@@ -54,12 +59,14 @@ pub struct Input<'a> {
 }
 
 /// The result of a translation.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Translation {
     /// The spec as YAML, with the notes as comments at the top.
     pub spec: String,
     /// The notes: first on settings that are not carried over, then on those that behave differently.
     pub notes: Vec<Note>,
+    /// For an app, the values of the secrets that the spec names.
+    pub secrets: BTreeMap<Name, String>,
 }
 
 /// Why there is no spec.
@@ -89,10 +96,25 @@ impl Error {
 
 /// Translates a Compose file. What has no equivalent in a spec is a note, not an error.
 pub fn translate(input: &Input<'_>) -> Result<Translation, Error> {
-    let (spec, notes) = document::translate(input)?;
-    let spec = write::spec(&spec, &notes);
-    regrow_spec::load(&[SourceFile { name: String::new(), text: spec.clone() }]).map_err(Error::Spec)?;
-    Ok(Translation { spec, notes })
+    checked(document::translate(input, None)?)
+}
+
+/// The same for `regrow deploy`. The app has the project's name, with which the names of its groups begin. Its notes are only
+/// those on settings that are not carried over.
+pub fn translate_app(input: &Input<'_>, app: &App<'_>) -> Result<Translation, Error> {
+    checked(document::translate(input, Some(app))?)
+}
+
+fn checked(translation: Translation) -> Result<Translation, Error> {
+    regrow_spec::load(&[SourceFile { name: String::new(), text: translation.spec.clone() }]).map_err(Error::Spec)?;
+    Ok(translation)
+}
+
+/// Without the values of secrets.
+impl std::fmt::Debug for Translation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Translation").field("spec", &self.spec).field("notes", &self.notes).finish_non_exhaustive()
+    }
 }
 
 fn listed(errors: &[Diagnostic]) -> String {

@@ -16,6 +16,8 @@ pub(crate) struct Node {
     pub(crate) key: String,
     pub(crate) is_null: bool,
     text: Option<String>,
+    /// The text before interpolation, if that has changed it.
+    written: Option<String>,
     items: Vec<Node>,
     entries: Vec<Node>,
     state: Cell<State>,
@@ -51,6 +53,7 @@ impl Node {
         if let Some(text) = value.as_str() {
             let mut unset = Vec::new();
             node.text = Some(interpolate(text, &[variables], &mut unset).map_err(|why| node.invalid(&why))?);
+            node.written = (node.text.as_deref() != Some(text)).then(|| text.to_owned());
             for name in unset {
                 // A name without braces may be the end of a password with a dollar sign.
                 let which = if text.contains(&format!("${{{name}}}")) { &format!("`{name}`") } else { "after `$`" };
@@ -70,6 +73,13 @@ impl Node {
             node.entries.push(Node::counted(value, path, key, variables, bytes)?);
         }
         Ok(node)
+    }
+
+    /// Whether it, or a value inside it, has used a variable other than these.
+    pub(crate) fn needs_more_than(&self, variables: &Variables) -> bool {
+        let differs = |written: &String| interpolate(written, &[variables], &mut Vec::new()).ok() != self.text;
+        self.written.as_ref().is_some_and(differs)
+            || self.items.iter().chain(&self.entries).any(|inner| inner.needs_more_than(variables))
     }
 
     /// The value at a path of keys, such as `deploy.replicas`.

@@ -2,6 +2,9 @@
 
 use crate::node::Node;
 use crate::{Input, Variables};
+use regrow_model::Name;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 /// The project-wide context for the translation of a service.
 pub(crate) struct Project<'a> {
@@ -11,6 +14,10 @@ pub(crate) struct Project<'a> {
     pub(crate) root: &'a Node,
     /// The imported services, with the names of their groups.
     pub(crate) services: Vec<(String, &'a Node)>,
+    /// It is translated for `regrow deploy`.
+    pub(crate) is_app: bool,
+    /// The values that an app gets as secrets.
+    pub(crate) secrets: RefCell<BTreeMap<Name, String>>,
 }
 
 impl Project<'_> {

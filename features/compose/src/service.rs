@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use crate::project::Project;
-use crate::{Error, Severity, command, environment, limits, networks, ports, volumes};
+use crate::{Error, Severity, app, command, environment, limits, networks, ports, volumes};
 use regrow_model::duration::Span;
 use regrow_model::spec::Stop;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ pub(crate) fn translate(project: &Project<'_>, name: &str, service: &Node) -> Re
     // The nulls fix the order of keys that are set later.
     let mut group = json!({
         "provider": "docker",
-        "image": image(project, service),
+        "image": image(project, service)?,
         "service": null,
         "size": null,
         "once": null,
@@ -41,14 +41,18 @@ pub(crate) fn translate(project: &Project<'_>, name: &str, service: &Node) -> Re
     Ok(group)
 }
 
-fn image(project: &Project<'_>, service: &Node) -> String {
+fn image(project: &Project<'_>, service: &Node) -> Result<String, Error> {
+    let named = service.text("image");
     if let Some(build) = service.get("build") {
+        if project.is_app {
+            return app::image(build);
+        }
         build.lose(
             "Regrow does not build images. With the group's `image`, run `docker build -t IMAGE FOLDER` \
              (or `docker compose build`) and `regrow image push IMAGE`.",
         );
     }
-    service.text("image").map_or_else(|| format!("{}-{}", project.name, service.key.to_lowercase()), str::to_owned)
+    Ok(named.map_or_else(|| format!("{}-{}", project.name, service.key.to_lowercase()), str::to_owned))
 }
 
 fn size(project: &Project<'_>, service: &Node, group: &mut Value) {

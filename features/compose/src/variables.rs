@@ -52,7 +52,7 @@ pub(crate) fn interpolate(text: &str, scopes: &[&Variables], unset: &mut Vec<Str
 }
 
 /// Adds the variables of an environment file to `own`, and returns a note for each line that may not be read as it was meant.
-pub fn read(file: &str, text: &str, outer: &Variables, own: &mut Variables) -> Result<Vec<String>, Error> {
+pub(crate) fn read(file: &str, text: &str, outer: &Variables, own: &mut Variables) -> Result<Vec<String>, Error> {
     let (mut notes, mut bytes) = (Vec::new(), own.values().map(String::len).sum::<usize>());
     let mut lines = text.lines().zip(1..);
     while let Some((line, number)) = lines.next() {

@@ -3,8 +3,8 @@
 use crate::{Note, report};
 use serde_json::Value;
 
-pub(crate) fn spec(spec: &Value, notes: &[Note]) -> String {
-    let header = format!("Imported from a Compose file by `regrow import compose`.\n\n{}", report(notes));
+pub(crate) fn spec(spec: &Value, notes: &[Note], command: &str) -> String {
+    let header = format!("Imported from a Compose file by `regrow {command}`.\n\n{}", report(notes));
     let comments = header.trim_end().lines().map(|line| format!("# {line}").trim_end().to_owned());
     let lines = comments.chain([String::new()]).chain(lines(spec, 0));
     lines.map(|line| line.trim_end().to_owned() + "\n").collect()

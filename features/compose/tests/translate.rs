@@ -1,6 +1,6 @@
 //! Shows what becomes of Compose files: the spec as its loader reads it, the notes, and the errors.
 
-use regrow_compose::{Input, Severity, Translation, Variables, report, translate};
+use regrow_compose::{App, Input, Severity, Translation, Variables, report, translate, translate_app};
 use regrow_model::spec;
 use regrow_spec::SourceFile;
 use serde_json::{Value, json};
@@ -150,6 +150,36 @@ fn service(keys: &str) -> String {
     format!("services:\n  a:\n    image: a\n    {keys}\n")
 }
 
+#[test]
+fn an_app_has_its_images_built_and_its_passwords_in_secrets() {
+    let text = "services:
+      api: {build: ./api/, image: unused, ports: ['80:3000'], env_file: web.env,
+            environment: {URL: 'pg://a:${PASSWORD}@db', LEVEL: '${LEVEL:-high}', V: null}}
+      db: {image: db, command: [serve, '${V}']}";
+    let domains = ["shop.test".parse().unwrap()];
+    let Translation { spec, secrets, .. } =
+        translate_app(&input(text), &App { domains: &domains, is_copy: false }).unwrap();
+    assert!(!spec.contains("hunter2"), "{spec}");
+    assert_eq!(json!(secrets), json!({"myshop-api-url": "pg://a:hunter2@db", "myshop-api-v": "v"}));
+    let spec = json!(regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap());
+    let api = ["image", "port", "host_port", "aliases"].map(|key| &spec["groups"]["myshop-api"][key]);
+    assert_eq!(json!(api), json!(["./api", 3000, null, ["api"]]));
+    assert_eq!(spec["groups"]["myshop-api"]["environment"]["LEVEL"], "high");
+    assert_eq!(spec["routes"]["myshop-api"]["domain"], json!(domains));
+
+    for (service, expected) in [
+        ("build: {context: ., target: test}", "only the `Dockerfile`"),
+        ("build: ../other", "in the app's folder"),
+        ("build: 'https://git.example/a.git'", "in the app's folder"),
+        ("image: a, command: 'serve --auth ${PASSWORD}'", "a password would show"),
+        ("image: a", "needs its port"),
+    ] {
+        let text = format!("services: {{web: {{{service}}}}}");
+        let why = translate_app(&input(&text), &App { domains: &domains, is_copy: false }).unwrap_err().to_string();
+        assert!(why.contains(expected) && !why.contains("hunter2"), "{why}");
+    }
+}
+
 fn input(text: &str) -> Input<'_> {
     Input {
         node: None,
@@ -166,7 +196,7 @@ fn input(text: &str) -> Input<'_> {
 
 /// The group `a`, and the places of what is not carried over.
 fn group(input: &Input<'_>) -> (Value, String) {
-    let Translation { spec, notes } = translate(input).expect(input.text);
+    let Translation { spec, notes, .. } = translate(input).expect(input.text);
     let spec = regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap();
     let lost = notes.into_iter().filter(|note| note.severity == Severity::Lost).flat_map(|note| note.places);
     (json!(spec)["groups"]["a"].take(), lost.collect::<Vec<_>>().join(" ").replace("services.", ""))

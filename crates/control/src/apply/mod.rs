@@ -28,7 +28,7 @@ pub use node::{move_instance, node_goal};
 pub use order::{halt, pause, replace, restart, resume, scale};
 pub use resolved::Resolved;
 
-pub use resolve::{ResolveErrors, SizeLimit, resolve, resolve_within};
+pub use resolve::{ResolveErrors, SizeLimit, resolve, resolve_within, with_sources};
 pub use store::{Replication, change_members, end_replication, members, replicate};
 pub(crate) use unknown::understood;
 

@@ -74,7 +74,16 @@ pub fn resolve_within(
 ) -> Result<Resolved, ResolveErrors> {
     let files: Vec<SourceFile> =
         files.iter().map(|(name, text)| SourceFile { name: name.clone(), text: text.clone() }).collect();
-    let spec = regrow_spec::load_within(&files, limit.values)?;
+    with_sources(root, regrow_spec::load_within(&files, limit.values)?, sources, limit)
+}
+
+/// The same for a spec that was read already.
+pub fn with_sources(
+    root: &str,
+    spec: spec::Spec,
+    sources: &BTreeMap<String, String>,
+    limit: SizeLimit,
+) -> Result<Resolved, ResolveErrors> {
     let mut errors = ResolveErrors::default();
     let bytes: usize =
         spec.templates.values().flat_map(source_names).filter_map(|name| sources.get(name)).map(String::len).sum();

@@ -70,7 +70,7 @@ pub enum Encryption {
     Sops,
 }
 
-/// The image in an upload.
+/// An image in an upload.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BuiltImage {
     /// With a tag that no other image has.
@@ -80,10 +80,28 @@ pub struct BuiltImage {
 }
 
 impl BuiltImage {
-    /// The file that has this as JSON.
-    pub const FILE: &str = ".regrow-image.json";
-    /// The folder with the unpacked archive of `docker save`. So a layer is sent only once.
-    pub const FOLDER: &str = ".regrow-image";
+    /// The start of the paths of all images in a tree.
+    pub const PREFIX: &str = ".regrow-image";
+
+    /// The folder with the unpacked archive of `docker save`, so that a layer is sent only once.
+    ///
+    /// `source`: the folder with the Dockerfile; empty for the top one.
+    pub fn folder(source: &str) -> String {
+        match source {
+            "" => BuiltImage::PREFIX.to_owned(),
+            _ => format!("{}-{}", BuiltImage::PREFIX, Digest::of([source.as_bytes()]).short()),
+        }
+    }
+
+    /// The file beside that folder, which has this as JSON.
+    pub fn file(source: &str) -> String {
+        BuiltImage::folder(source) + ".json"
+    }
+
+    /// Whether a path in a tree is such a file.
+    pub fn is_file(path: &str) -> bool {
+        path.starts_with(BuiltImage::PREFIX) && path.ends_with(".json") && !path.contains('/')
+    }
 }
 
 impl Tree {

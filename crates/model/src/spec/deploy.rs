@@ -1,9 +1,12 @@
 //! `deploy:` — specs that come from git repositories.
 
-use super::Secret;
+use super::route::Domains;
+use super::{EnvironmentValue, Secret};
 use crate::duration::Span;
+use crate::{Domain, Name};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A branch whose commits are applied one after the other.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -17,6 +20,16 @@ pub struct Deploy {
     /// The spec in the repository: a folder, or one `*.yaml` file. Default: the top folder.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub path: String,
+    /// Runs the app as a copy with this name, such as `staging`. The names of its objects and secrets begin with it.
+    #[serde(default, rename = "as", skip_serializing_if = "Option::is_none")]
+    pub copy: Option<Name>,
+    /// The domain of that copy, in place of the app's own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Domains")]
+    pub domain: Vec<Domain>,
+    /// More variables for the groups and jobs of its commits. Their own come first.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub environment: BTreeMap<String, EnvironmentValue>,
     /// Where each node keeps the files of commits, and the data of their services. Default: `deploy/NAME` beside the spec
     /// that first had this deploy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -131,6 +144,14 @@ impl Deploy {
         let mut parts: Vec<&str> = self.path.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
         let file = parts.pop_if(|last| is_spec_file(last.trim_start_matches('.')));
         (parts.join("/"), file)
+    }
+
+    /// The secrets in its `environment`.
+    pub fn environment_secrets(&self) -> impl Iterator<Item = Name> {
+        self.environment.values().flat_map(|value| match value {
+            EnvironmentValue::Text(text) => super::inline_secret::all(text).into_iter().map(|it| it.0).collect(),
+            EnvironmentValue::Secret(whole) => vec![whole.secret.clone()],
+        })
     }
 }
 

@@ -45,7 +45,8 @@ pub struct Group {
     #[serde(default)]
     pub provider: Provider,
     /// With `provider: docker`, the image, such as `registry.example/web:1.4`. What a tag means is looked up when the spec is
-    /// applied; `regrow group replace --pull` looks it up again. In an app, `.` is the image of its Dockerfile.
+    /// applied; `regrow group replace --pull` looks it up again. In an app, `.` is the image of its Dockerfile,
+    /// and `./FOLDER` that of the one in a folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
     /// Name and password for the image's registry. Without it nodes log in as `docker login` left it for their agent's user.
@@ -207,9 +208,14 @@ impl Group {
         !self.data.is_empty() || self.volumes.iter().any(Volume::is_data)
     }
 
-    /// Whether its image is built from the app's Dockerfile.
+    /// The folder of the app whose Dockerfile its image is built from; empty for the top one.
+    pub fn image_folder(&self) -> Option<String> {
+        crate::deploy::join("", self.image.as_deref().filter(|image| *image == "." || image.starts_with("./"))?)
+    }
+
+    /// Whether its image is built from a Dockerfile of the app.
     pub fn has_own_image(&self) -> bool {
-        self.image.as_deref() == Some(".")
+        self.image_folder().is_some()
     }
 
     /// Whether its containers use the node's own network.

@@ -175,6 +175,11 @@ fn add_short_forms(schema: &mut schemars::Schema) {
         "type": "object",
         "additionalProperties": {"$ref": "#/$defs/EnvironmentValue"}
     });
+    keys["copies"] = serde_json::json!({
+        "description": "For each copy of the app, such as `staging`, keys that replace those of the spec. `null` removes one.",
+        "type": "object",
+        "additionalProperties": {"type": "object"}
+    });
     keys["release"] = serde_json::json!({
         "description": "A command that runs once before a release of the app changes any group, such as a migration.",
         "anyOf": [command, {

@@ -92,7 +92,7 @@ impl Default for Route {
 #[derive(JsonSchema)]
 #[serde(untagged)]
 #[expect(dead_code, reason = "it is only in the schema: reading a spec makes a list of both")]
-enum Domains {
+pub(super) enum Domains {
     One(Domain),
     List(Vec<Domain>),
 }

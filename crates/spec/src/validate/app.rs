@@ -14,7 +14,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &m
         if group.has_own_image() && spec.app.is_none() {
             wrong.value(
                 &at.get("image"),
-                "only `regrow deploy` builds the image `.`",
+                "only `regrow deploy` builds the image of a folder",
                 "add the app's name: `app: shop`",
             );
         }

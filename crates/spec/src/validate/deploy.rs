@@ -4,6 +4,7 @@ use super::super::diagnostic::Wrongs;
 use super::super::tree::At;
 use super::{access, field};
 use regrow_model::deploy::{GitUrl, is_ref_name};
+use regrow_model::spec::quoted::quoted;
 use regrow_model::spec::{Deploy, Spec, is_loopback_url};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,6 +14,7 @@ pub(super) fn check(spec: &Spec, at: &At<'_>, wrong: &mut Wrongs) {
     for (name, deploy) in &spec.deploy {
         let Some(at) = written.get(name.as_str()) else { continue };
         repository(deploy, at, wrong);
+        app(deploy, at, wrong);
         times(deploy, at, wrong);
         files(deploy, at, wrong);
         status(deploy, &at.get("status"), wrong);
@@ -34,6 +36,20 @@ fn repository(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
     }
     if deploy.path.split('/').any(|part| part == "..") || deploy.path.contains(|c: char| c.is_control() || c == '\\') {
         wrong.value(&at.get("path"), "`path` is not a path inside the repository", "for example `deploy/production`");
+    }
+}
+
+fn app(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
+    if !deploy.domain.is_empty() && deploy.copy.is_none() {
+        wrong.key(
+            &at.get("domain"),
+            "`domain` is for a copy of the app",
+            "add `as: staging`, or write it in the app's spec",
+        );
+    }
+    for name in deploy.environment.keys().filter(|name| !super::is_free_variable(name)) {
+        let message = format!("{} is not the name of a variable, or is set by Regrow", quoted(name));
+        wrong.key(&at.get("environment").get(name), message, super::group::VARIABLES);
     }
 }
 

@@ -197,6 +197,11 @@ pub(super) fn is_variable(name: &str) -> bool {
         && name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'.' | b'-'))
 }
 
+/// Whether every group can have a variable of this name: it is valid, and Regrow does not set it.
+pub fn is_free_variable(name: &str) -> bool {
+    is_variable(name) && !GIVEN.contains(&name) && name != NODE
+}
+
 /// On which nodes it runs, and where its data is.
 fn placement(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
     let placement = at.get("placement");

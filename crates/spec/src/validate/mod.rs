@@ -22,6 +22,8 @@ mod service;
 mod store;
 mod template;
 
+pub use group::is_free_variable;
+
 use super::diagnostic::Wrongs;
 use super::tree::At;
 use regrow_model::spec::{Governor, Spec};

@@ -33,6 +33,11 @@ fn mistakes_are_named() {
         ("app: a", "command: [c, '${secret.b}']", "is a secret"),
         ("app: a", "command: [c], once: true, size: 2", "groups that keep running"),
         ("cluster: a", "provider: docker, image: .", "only `regrow deploy`"),
+        ("app: a", "provider: docker, image: ./../b", "not the name of an image"),
+        ("app: a, copies: [staging]", "command: [c]", "a map by name"),
+        ("app: a, copies: {staging: 1}", "command: [c]", "keys of the spec"),
+        ("cluster: a, deploy: {b: {git: /b, domain: b.test}}", "command: [c]", "for a copy"),
+        ("cluster: a, deploy: {b: {git: /b, environment: {PORT: 1}}}", "command: [c]", "set by Regrow"),
     ] {
         let errors = read(&format!("{top}, groups: {{web: {{{web}}}}}")).expect_err(expected);
         assert!(matches!(&errors[..], [only] if only.message.contains(expected)), "{errors:?}");

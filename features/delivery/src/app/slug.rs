@@ -16,6 +16,9 @@ const IGNORE_FILES: [&str; 2] = [".slugignore", ".regrowignore"];
 /// `docker build` gets these even if they are ignored.
 const DOCKER_FILES: [&str; 3] = ["Dockerfile", ".dockerignore", "Dockerfile.dockerignore"];
 
+/// Images of an app that stay on the machine that builds them. The next build reuses their layers.
+const IMAGES_KEPT: usize = 3;
+
 /// A slug while it is built. The app's own folder is never written to.
 pub struct Slug<'a> {
     scratch: &'a Scratch,
@@ -60,19 +63,28 @@ impl<'a> Slug<'a> {
         if languages.is_empty() { Ok(()) } else { self.add_text(LAUNCHER, include_str!("slug_launcher.sh"), true) }
     }
 
-    /// Builds and adds the image of the app's Dockerfile. Returns the TCP ports that it exposes.
-    pub fn add_image(&mut self, app: &Name) -> Result<Vec<u16>> {
-        let (scratch, repository) = (self.scratch, format!("regrow-app/{app}"));
-        let (context, unpacked) = (scratch.folder("context")?, scratch.folder("image")?);
+    /// Builds and adds the image of the Dockerfile in `source`, a folder of the app that is empty for the top one. Returns the
+    /// TCP ports that it exposes.
+    pub fn add_image(&mut self, app: &Name, source: &str) -> Result<Vec<u16>> {
+        let (scratch, target) = (self.scratch, BuiltImage::folder(source));
+        let repository = format!("regrow-app/{app}{}", target.trim_start_matches(BuiltImage::PREFIX));
+        let (context, unpacked) = (scratch.folder("context")?, scratch.folder(&target)?);
+        if !self.folder.join(source).join("Dockerfile").exists() {
+            return Err(Error::Input(format!("there is no Dockerfile in {}", self.folder.join(source).display())));
+        }
         let mut sources = self.sources(&[])?;
+        sources.retain(|path, _| path.starts_with(source));
         // With `COPY .`, each change of the spec would make a new image.
         sources.remove(Path::new(regrow_client::bundle::DEFAULT));
-        let own = DOCKER_FILES.iter().filter(|name| self.folder.join(name).is_file());
-        sources.extend(own.map(|name| (name.into(), Entry::File { is_executable: false })));
+        let own = DOCKER_FILES.iter().map(|name| Path::new(source).join(name));
+        sources.extend(
+            own.filter(|path| self.folder.join(path).is_file())
+                .map(|path| (path, Entry::File { is_executable: false })),
+        );
         tree::copy(self.folder, &sources, &context)?;
         // A tag of its own, because another deploy may be building the same app.
         let building = format!("{repository}:building-{}", scratch.id());
-        let id = image::of_dockerfile(scratch, &context, &Destination::new(&building, None)?)?;
+        let id = image::of_dockerfile(scratch, &context.join(source), &Destination::new(&building, None)?)?;
         let name = format!("{repository}:{:.12}", id.trim_start_matches("sha256:"));
         let docker = |words: &[&str]| program::output(scratch.command("docker").args(words), "");
         docker(&["tag", &id, &name])?;
@@ -81,9 +93,13 @@ impl<'a> Slug<'a> {
         docker::save(scratch, &[&name], &archive)?;
         tree::unpack(&archive, &unpacked)?;
         tree::remove(&archive)?;
-        self.add(BuiltImage::FOLDER, &unpacked, tree::list_all(&unpacked)?)?;
+        self.add(&target, &unpacked, tree::list_all(&unpacked)?)?;
+        // The newest come first. Docker keeps one that a container uses.
+        let known = docker(&["images", "--format", "{{.Repository}}:{{.Tag}}", &repository])?;
+        let earlier = known.lines().filter(|other| *other != name && !other.contains(":building-"));
+        earlier.skip(IMAGES_KEPT - 1).for_each(|old| _ = docker(&["rmi", old]));
         let config = docker(&["image", "inspect", "--format", "{{json .Config}}", &id])?;
-        self.add_text(BuiltImage::FILE, &serde_json::json!(BuiltImage { name, id }).to_string(), false)?;
+        self.add_text(&BuiltImage::file(source), &serde_json::json!(BuiltImage { name, id }).to_string(), false)?;
         let config: serde_json::Value = serde_json::from_str(&config).unwrap_or_default();
         let exposed = config["ExposedPorts"].as_object().into_iter().flatten();
         Ok(exposed.filter_map(|(port, _)| port.strip_suffix("/tcp")?.parse().ok()).collect())

@@ -22,8 +22,11 @@ use regrow_control::features::deploy::{Deploy, DeployError, Request, Upload, own
 use regrow_control::features::route;
 use regrow_control::reconcile::Command;
 use regrow_model::deploy::{CommitId, CommitInfo};
+use regrow_model::key::Record;
+use regrow_model::spec::NodeSelector;
 use regrow_model::{CauseId, Digest, Kind, Name, Ref, View};
 use regrow_node::clock::now;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::io;
 
@@ -45,8 +48,8 @@ pub(crate) fn api(backend: Backend) -> Api {
 }
 
 async fn show(backend: State<Backend>, Path(app): Path<String>) -> Result<Json<App>, Refusal> {
-    let app = name(&app)?;
-    Ok(Json(backend.agent.report(move |it| running(&it.view, &app)).await?))
+    let (app, node) = (name(&app)?, backend.agent.node.clone());
+    Ok(Json(backend.agent.report(move |it| running(&it.view, &app, node)).await?))
 }
 
 async fn missing(
@@ -81,7 +84,7 @@ async fn plan(
     caller: Extension<RequestContext>,
     body: Bytes,
 ) -> Result<Json<Diff>, Refusal> {
-    Ok(Json(backend.preview(&caller, name(&app)?, read::<NewRelease>(body)?.tree).await?))
+    Ok(Json(backend.preview(&caller, name(&app)?, &read(body)?).await?))
 }
 
 async fn release(
@@ -90,14 +93,15 @@ async fn release(
     caller: Extension<RequestContext>,
     body: Bytes,
 ) -> Result<(Extension<CauseId>, Json<Queued>), Refusal> {
-    let (app, NewRelease { tree, author, subject }) = (name(&app)?, read(body)?);
-    let Diff { commit, differences, refused } = backend.preview(&caller, app.clone(), tree).await?;
+    let (app, release) = (name(&app)?, NewRelease { new_secrets: Vec::new(), ..read(body)? });
+    let Diff { commit, differences, refused } = backend.preview(&caller, app.clone(), &release).await?;
+    let NewRelease { tree, author, subject, settings, new_secrets: _ } = release;
     if let Some(why) = refused {
         return Err(AgentError::Refused(format!("{app} was not deployed: {why}")).into());
     }
     let line = |text: String| text.chars().filter(|c| !c.is_control()).take(TEXT_MAX).collect();
     let info = CommitInfo { id: commit.clone(), author: line(author), subject: line(subject), upload: Some(tree) };
-    let upload = Box::new(Upload { info, folder: backend.deploys.folder_of_new(&app) });
+    let upload = Box::new(Upload { info, folder: backend.deploys.folder_of_new(&app), settings });
     let answer = backend.agent.command(by(&caller, Command::Upload(app, upload))).await?;
     Ok((Extension(answer.cause), Json(Queued { commit, differences, revision: answer.revision })))
 }
@@ -112,12 +116,14 @@ async fn remove(
 
 impl Backend {
     /// Also refuses a caller who has no right to one of the app's secrets.
-    async fn preview(&self, caller: &RequestContext, app: Name, tree: Digest) -> Result<Diff, Refusal> {
+    async fn preview(&self, caller: &RequestContext, app: Name, release: &NewRelease) -> Result<Diff, Refusal> {
+        let (tree, settings, new_secrets) = (release.tree, release.settings.clone(), release.new_secrets.clone());
         let (snapshot, folder) = (self.deploys.snapshot().await?, self.deploys.folder_of_new(&app));
         let cause = CauseId::new(now(), regrow_sys::random::random());
         let (id, refusal) = (CommitId::of_upload(tree, &cause), |error: DeployError| order(&error.into()));
-        let wanted =
-            Deploy::for_upload(&snapshot.view, &app, &folder, &cause, |it| it.wanted.clone()).map_err(refusal)?;
+        let wanted = Deploy::for_upload(&snapshot.view, &app, &folder, &settings, &cause, |it| it.wanted.clone())
+            .map_err(refusal)?;
+        wanted.spec.environment_secrets().try_for_each(|it| may_use(caller, it.as_str()))?;
         let build = match builder::read_upload(&self.deploys, &snapshot.view, &app, wanted, tree).await {
             Ok(build) => build,
             Err(why) => return Ok(Diff::new(id, Err(why))),
@@ -129,7 +135,7 @@ impl Backend {
             .flat_map(|it| it.secrets())
             .try_for_each(|it| may_use(caller, it.as_str()))?;
         let planned = self.agent.dry_run(move |it| {
-            Deploy::for_upload(&it.view, &app, &folder, &cause, |deploy| {
+            Deploy::for_upload(&with_secrets(&it.view, new_secrets), &app, &folder, &settings, &cause, |deploy| {
                 deploy.preview_new(&build.release(deploy)?, now())
             })
         });
@@ -142,13 +148,31 @@ impl Backend {
     }
 }
 
-fn running(view: &View, app: &Name) -> App {
-    let (is_own, mut found) = (|kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app), App::default());
-    for (name, group) in view.groups.iter().filter(|(name, _)| is_own(Kind::Group, name)) {
-        found.settings.sizes.insert(name.to_string(), group.spec.size);
+/// The view as it will be when these secrets are set.
+fn with_secrets(view: &View, names: Vec<Name>) -> Cow<'_, View> {
+    let mut assumed = Cow::Borrowed(view);
+    for name in names.into_iter().filter(|name| !view.secrets.contains_key(name)) {
+        assumed.to_mut().put(Record::Secret(name, Default::default()), view.revision);
     }
+    assumed
+}
+
+/// The settings have the names of the app's own spec, also for a copy. `this_node`: for an app that runs nowhere yet.
+fn running(view: &View, app: &Name, this_node: Name) -> App {
+    let (is_own, mut found) = (|kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app), App::default());
+    let prefix = view.deploys.get(app).and_then(|it| Some(format!("{}-", it.spec.copy.as_ref()?))).unwrap_or_default();
+    let in_spec = |name: &Name| name.as_str().strip_prefix(&prefix).unwrap_or(name.as_str()).to_owned();
+    let mut groups: Vec<_> = view.groups.iter().filter(|(name, _)| is_own(Kind::Group, name)).collect();
+    groups.sort_by_key(|(_, group)| !group.spec.has_data());
+    let node = groups.iter().find_map(|(name, group)| match &group.spec.placement.nodes[..] {
+        [NodeSelector::Name(node)] => Some(node.clone()),
+        _ => view.assignments_of(name).next().map(|(_, assignment)| assignment.node.clone()),
+    });
+    found.settings.node = Some(node.unwrap_or(this_node));
+    found.settings.has_networks = groups.iter().any(|(_, group)| !group.spec.networks.is_empty());
+    found.settings.sizes = groups.iter().map(|(name, group)| (in_spec(name), group.spec.size)).collect();
     for route in route::statuses(view).into_iter().filter(|route| is_own(Kind::Route, &route.name)) {
-        found.settings.domains.insert(route.name.to_string(), view.routes[&route.name].spec.domain.to_vec());
+        found.settings.domains.insert(in_spec(&route.name), view.routes[&route.name].spec.domain.to_vec());
         found.routes.push(route);
     }
     found

@@ -20,9 +20,10 @@ pub mod webhook;
 
 use crate::decide::default_spec::Settings;
 use regrow_control::apply::Difference;
+use regrow_control::features::deploy::UploadSettings;
 use regrow_control::features::route::RouteStatus;
-use regrow_model::Digest;
 use regrow_model::deploy::CommitId;
+use regrow_model::{Digest, Name};
 use serde::{Deserialize, Serialize};
 
 /// Which commit is meant.
@@ -71,6 +72,12 @@ pub struct NewRelease {
     pub author: String,
     /// One line about it.
     pub subject: String,
+    /// The flags that the deploy keeps.
+    #[serde(default, skip_serializing_if = "UploadSettings::is_empty")]
+    pub settings: UploadSettings,
+    /// For a plan, secrets that count as present, because the client sets them before the release.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub new_secrets: Vec<Name>,
 }
 
 /// An upload that waits for its rollout.

@@ -1,7 +1,10 @@
+mod app_folder;
+mod compose;
 mod diff;
 mod folder;
 mod follow;
 mod ls;
+mod secrets;
 mod ship;
 mod wait;
 
@@ -20,9 +23,9 @@ use wait::Wait;
 
 /// Deploy the app in this folder, or list and roll back releases
 ///
-/// Without a command, it builds the app by its regrow.yaml, Procfile or Dockerfile,
-/// sends the files that the cluster lacks, and follows the rollout. The exit code is
-/// 3 if the plan is not accepted, and 1 if the release fails after that.
+/// Without a command, it builds the app by its regrow.yaml, Procfile, Dockerfile or
+/// compose.yaml, sends the files that the cluster lacks, and follows the rollout.
+/// The exit code is 3 if the plan is not accepted, and 1 if the release fails after that.
 /// Ctrl-C does not stop a rollout; `regrow deploy back` does.
 ///
 /// The commands are also for the repositories in the section `deploy` of the spec.
@@ -30,6 +33,7 @@ use wait::Wait;
 ///
 /// Examples:
 ///   regrow deploy --domain shop.example.com
+///   regrow deploy --as staging --domain staging.example.com --env-file .env.staging
 ///   regrow deploy ls
 ///   git push && regrow deploy sync shop --wait 5m
 ///   regrow deploy diff shop my-branch
@@ -100,7 +104,7 @@ enum Command {
     },
     /// Stop and remove an app that was deployed from a folder. Its data stays on the nodes
     Rm {
-        /// The app
+        /// The app, or a copy such as staging-shop
         name: Name,
         /// Do not ask
         #[arg(long, short)]
@@ -219,7 +223,7 @@ async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool) -> 
 
 fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, Failure> {
     let has_apps = all.iter().any(|deploy| !deploy.status.source.is_git());
-    match (name.or_else(|| folder::app_here().filter(|_| has_apps)), all) {
+    match (name.or_else(|| app_folder::app_here().filter(|_| has_apps)), all) {
         (Some(name), _) => {
             let found = all.iter().find(|deploy| deploy.status.name == name);
             found.ok_or_else(|| Failure::new(Code::NotFound, DeployError::NotFound(name)))

@@ -82,10 +82,14 @@ impl DeployFolder<'_> {
         tree.entries.iter().filter_map(find).collect()
     }
 
+    /// The trees that are there, the last used first.
+    pub fn trees(&self) -> Vec<Digest> {
+        self.by_last_use().into_iter().map(|(_, id)| id).collect()
+    }
+
     /// The tree that was created last.
     pub fn newest(&self) -> Option<Digest> {
-        let all = self.by_last_use().into_iter().map(|(_, id)| id);
-        all.max_by_key(|id| self.tree(*id).metadata().and_then(|it| it.modified()).ok())
+        self.trees().into_iter().max_by_key(|id| self.tree(*id).metadata().and_then(|it| it.modified()).ok())
     }
 
     /// Checks out a tree, or restores its edited files. Files that `base` has too, unedited, become hard links to those.

@@ -1,4 +1,4 @@
-//! Connects the groups of an app with the results of its build: the launcher for its dependencies, and its image.
+//! Connects the groups of an app with the results of its build: the launcher for its dependencies, and its images.
 
 use super::{ReadText, watch};
 use regrow_control::apply::Resolved;
@@ -16,13 +16,12 @@ pub(super) fn connect(source: Source, resolved: &mut Resolved, tree: &Tree, read
         };
     }
     for group in groups.values_mut() {
-        if group.has_own_image() {
-            let json = super::spec_files::text(tree, BuiltImage::FILE, read)?;
-            let BuiltImage { name, id } =
-                serde_json::from_str(&json).map_err(|error| format!("{}: {error}", BuiltImage::FILE))?;
+        if let Some(file) = group.image_folder().map(|folder| BuiltImage::file(&folder)) {
+            let json = super::spec_files::text(tree, &file, read)?;
+            let BuiltImage { name, id } = serde_json::from_str(&json).map_err(|error| format!("{file}: {error}"))?;
             resolved.images.insert(name.clone(), id);
             group.image = Some(name);
-            group.watch.get_or_insert_default().push(BuiltImage::FILE.to_owned());
+            group.watch.get_or_insert_default().push(file);
         } else if group.provider == Provider::Process
             && tree.entries.contains_key(LAUNCHER)
             && let Some(directory) = join("", group.directory.as_deref().unwrap_or_default())
@@ -39,11 +38,8 @@ pub fn remove_unused(resolved: &Resolved, tree: &mut Tree) {
     // An error is reported when the agent reads the upload.
     let Some(watched) = watch::paths(&resolved.definitions(), tree).ok().filter(|_| !has_processes) else { return };
     let sources = resolved.sources.values().flatten().map(|source| &source.name);
-    let named = watched.values().flatten().chain(sources).map(String::as_str).chain([
-        "regrow.yaml",
-        BuiltImage::FILE,
-        BuiltImage::FOLDER,
-    ]);
-    let used = named.flat_map(|path| watch::entries(tree, path));
+    let named = watched.values().flatten().chain(sources).map(String::as_str).chain(["regrow.yaml"]);
+    let images = tree.entries.iter().filter(|(path, _)| path.starts_with(BuiltImage::PREFIX));
+    let used = named.flat_map(|path| watch::entries(tree, path)).chain(images);
     tree.entries = used.map(|(path, entry)| (path.clone(), entry.clone())).collect();
 }

@@ -17,6 +17,12 @@ pub struct Settings {
     pub sizes: BTreeMap<String, u32>,
     /// By route.
     pub domains: BTreeMap<String, Vec<Domain>>,
+    /// The node for containers that reach each other by name: where the app has its data, else where it runs.
+    #[serde(default)]
+    pub node: Option<Name>,
+    /// Whether it has Docker networks, as an app from a Compose file does.
+    #[serde(default)]
+    pub has_networks: bool,
 }
 
 /// Writes the spec of one app.

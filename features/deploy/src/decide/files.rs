@@ -4,7 +4,7 @@ use super::watch::{self, WatchedPaths};
 use regrow_model::deploy::{CommitFile, CommitFiles, Encryption, Tree, TreeEntry, join};
 use regrow_model::secret::is_covered;
 use regrow_model::spec::{self, CheckKind, Provider, Spec};
-use regrow_model::{Definition, Digest, Kind, Ref};
+use regrow_model::{Definition, Digest, Kind, Name, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Links that are followed for one path.
@@ -93,8 +93,10 @@ pub(super) fn check_secrets(
     definitions: &BTreeMap<Ref, Definition>,
     tree: &Tree,
 ) -> Result<(), String> {
+    let given: BTreeSet<Name> = deploy.environment_secrets().collect();
+    let is_allowed = |name: &Name| given.contains(name) || is_covered(&deploy.secrets, name.as_str());
     for (object, definition) in definitions {
-        if let Some(name) = definition.secrets().iter().find(|name| !is_covered(&deploy.secrets, name.as_str())) {
+        if let Some(name) = definition.secrets().iter().find(|name| !is_allowed(name)) {
             return Err(format!(
                 "{object} uses the secret `{name}`; allow that with `secrets: [{name}]` in the deploy"
             ));

@@ -4,6 +4,7 @@
 //! objects write to is moved to a folder that all commits share (`shared`).
 
 pub mod built;
+mod copy;
 pub mod default_spec;
 mod files;
 pub mod manifest;

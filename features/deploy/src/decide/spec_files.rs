@@ -1,8 +1,8 @@
 //! The spec of a commit.
 
-use super::ReadText;
 use super::files::follow;
-use regrow_control::apply::{self, ResolveErrors, Resolved};
+use super::{ReadText, copy};
+use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
 use regrow_model::deploy::{Source, Tree, TreeEntry};
 use regrow_model::spec::{self, Spec};
 use regrow_model::{Name, desired};
@@ -19,17 +19,21 @@ pub(super) fn take(
     let read = |name: &str| text(tree, name, read);
     let source = |name: String| Ok(SourceFile { text: read(&name)?.replace("\r\n", "\n").replace('\r', "\n"), name });
     let specs: Vec<SourceFile> = names(&deploy.spec, tree)?.into_iter().map(source).collect::<Result<_, String>>()?;
-    let spec = regrow_spec::load(&specs).map_err(|errors| described(errors.into(), specs.len()))?;
+    let load = |stage| regrow_spec::load_as(&specs, stage).map_err(|errors| described(errors.into(), specs.len()));
+    let mut spec = load(deploy.stage())?;
     check_sections(cluster, deploy.source, &spec)?;
+    if deploy.stage().is_some() {
+        copy::make(deploy, &load(None)?, &mut spec)?;
+    }
+    add_variables(&deploy.spec, &mut spec)?;
     let mut sources = BTreeMap::new();
     for (name, template) in &spec.templates {
         for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {
             sources.insert(source.clone(), read(source).map_err(|why| format!("template/{name}: {why}"))?);
         }
     }
-    let specs: Vec<(String, String)> = specs.into_iter().map(|file| (file.name, file.text)).collect();
-    specs.iter().for_each(|(name, _)| _ = tree.entries.remove(name));
-    apply::resolve("/", &specs, &sources).map_err(|errors| described(errors, 1))
+    specs.iter().for_each(|file| _ = tree.entries.remove(&file.name));
+    apply::with_sources("/", spec, &sources, SizeLimit::FULL).map_err(|errors| described(errors, 1))
 }
 
 pub(super) fn text(tree: &Tree, name: &str, read: ReadText<'_>) -> Result<String, String> {
@@ -57,6 +61,20 @@ fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, String> {
         }
         None => Ok(found),
     }
+}
+
+/// Those of the spec come first.
+fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) -> Result<(), String> {
+    for (name, value) in &deploy.environment {
+        if !regrow_spec::is_free_variable(name) {
+            return Err(format!("{name:?} is not the name of a variable, or is set by Regrow"));
+        }
+        for group in spec.groups.values_mut() {
+            group.environment.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+    }
+    spec.jobs.values_mut().for_each(|job| job.add_variables(&deploy.environment));
+    Ok(())
 }
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.

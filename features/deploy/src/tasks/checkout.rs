@@ -1,14 +1,14 @@
 //! Keeps the trees of a deploy on this node, and reports the files in them that were edited.
 
-use crate::client::{DeployFolder, decrypt, pipe};
+use super::images;
+use crate::client::{DeployFolder, decrypt};
 use crate::context::{Context, Task};
 use crate::file_store::FileError;
 use regrow_control::features::deploy::{Deploy, Request};
 use regrow_model::Digest;
-use regrow_model::deploy::{BuiltImage, Checkout, Source, TreeEntry};
+use regrow_model::deploy::{Checkout, Source, TreeEntry};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -71,23 +71,6 @@ async fn install_upload(context: &Context, deploy: Deploy<'_>, id: Digest) -> Re
     Ok(installed.await)
 }
 
-/// Gives Docker the image of an upload, unless it has that. A node without Docker runs no containers.
-async fn load_image(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), String> {
-    let (folder, docker) = (PathBuf::from(deploy.wanted.tree_folder(id)), context.agent.world.containers());
-    let Ok(json) = tokio::fs::read(folder.join(BuiltImage::FILE)).await else { return Ok(()) };
-    let image: BuiltImage = serde_json::from_slice(&json).map_err(|error| format!("{}: {error}", BuiltImage::FILE))?;
-    if !matches!(docker.local_image(&image.name).await, Ok(None)) {
-        return Ok(());
-    }
-    let archive = pipe::stream(move |to| {
-        let mut archive = tar::Builder::new(to);
-        archive.follow_symlinks(false);
-        archive.sparse(false);
-        archive.append_dir_all("", folder.join(BuiltImage::FOLDER)).and_then(|()| archive.finish())
-    });
-    docker.load(&image.name, &[&image.id], archive).await.map_err(|error| error.text)
-}
-
 async fn install_commit(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), FileError> {
     let files = context.files(deploy.name);
     let tree = files.tree(id).await?;
@@ -127,7 +110,7 @@ async fn update(context: &Context, deploy: Deploy<'_>, known: Option<&Checkout>)
             }
         }
         if deploy.wanted.source == Source::Folder
-            && let Err(why) = load_image(context, deploy, id).await
+            && let Err(why) = images::load(context, deploy.wanted, id).await
         {
             checkout.errors.insert(id, why);
         } else if let Some(edited) = edited {
@@ -140,14 +123,17 @@ async fn update(context: &Context, deploy: Deploy<'_>, known: Option<&Checkout>)
 
 async fn prune(context: &Context, deploy: Deploy<'_>) -> Result<(), FileError> {
     let name = deploy.name.clone();
-    match context
-        .agent
-        .inspect(move |it| Deploy::of(it.view(), &name).map(|deploy| deploy.trees_in_use(it.node())))
-        .await
-    {
-        Ok(Ok(used)) => in_folder(deploy, move |folder| folder.prune(&used)).await,
-        _ => Ok(()),
+    let used =
+        context.agent.inspect(move |it| Deploy::of(it.view(), &name).map(|deploy| deploy.trees_in_use(it.node())));
+    let Ok(Ok(used)) = used.await else { return Ok(()) };
+    if deploy.wanted.source == Source::Folder {
+        let (mut kept, all) = (used.clone(), in_folder(deploy, |folder| Ok(folder.trees())).await?);
+        let mut old = all.into_iter().filter(|id| !used.contains(id));
+        // The release before stays loaded, so that the way back is quick.
+        kept.extend(old.next());
+        images::prune(context, deploy.wanted, &kept, &old.collect()).await;
     }
+    in_folder(deploy, move |folder| folder.prune(&used)).await
 }
 
 async fn in_folder<T: Send + 'static>(

@@ -3,5 +3,6 @@
 pub(crate) mod builder;
 pub(crate) mod checkout;
 pub(crate) mod fetcher;
+mod images;
 pub(crate) mod reporter;
 pub(crate) mod uploads;

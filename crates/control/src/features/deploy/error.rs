@@ -25,6 +25,8 @@ pub enum DeployError {
     FromGit(Name),
     #[error("deploy {0} comes from a folder; run `regrow deploy` there, or remove it with `regrow deploy rm {0}`")]
     FromFolder(Name),
+    #[error("deploy {0} is another app, or a copy of another one; choose another name, or run `regrow deploy rm {0}`")]
+    OtherApp(Name),
     #[error("this is the spec of the app {0}; nothing was changed\n  run `regrow deploy` in its folder")]
     AppApplied(Name),
     #[error("deploy {deploy} is paused: {why}\n  `regrow deploy resume {deploy}` ends the pause")]

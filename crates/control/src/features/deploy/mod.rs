@@ -29,7 +29,7 @@ pub use history::{Fetched, next_to_build};
 pub use records::{Deploy, owner};
 pub use request::Request;
 pub use status::{DeployDetails, DeployStatus, Progress};
-pub use upload::Upload;
+pub use upload::{Upload, UploadSettings};
 
 use edit::Edit;
 use regrow_model::{CauseId, Digest, Plan, Time, View};

@@ -66,13 +66,15 @@ pub(super) fn remove(deploy: Deploy<'_>, cause: &CauseId, applied: &mut Applied)
     applied.recorded.changes.extend(keys.map(Change::Delete));
 }
 
-/// New settings are used at once. With another source, or after a refusal, the deploy starts again at the head.
+/// New settings are used at once. With other files or variables, or after a refusal, the deploy starts again at the head.
 fn changed(mut edit: Edit<'_>, new: &spec::Deploy) -> Recorded {
     let old = &edit.deploy.wanted.spec;
     let is_other_source = (&old.git, &old.branch, &old.path) != (&new.git, &new.branch, &new.path);
     edit.state.fetches_asked += 1;
     edit.state.status_error = None;
-    if is_other_source || edit.deploy.failed_head().is_some_and(|head| head.verdict == Verdict::Refused) {
+    let is_other_app = (&old.copy, &old.domain, &old.environment) != (&new.copy, &new.domain, &new.environment);
+    if is_other_source || is_other_app || edit.deploy.failed_head().is_some_and(|head| head.verdict == Verdict::Refused)
+    {
         edit.state.head = None;
         history::skip_queued(&mut edit, 0, "the settings of the deploy have changed");
     }

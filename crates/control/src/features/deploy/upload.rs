@@ -9,7 +9,10 @@ use crate::apply::applied::Applied;
 use regrow_model::deploy::{CommitInfo, DeployState, Source};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
-use regrow_model::{CauseId, Name, Recorded, Time, View, desired};
+use regrow_model::spec::EnvironmentValue;
+use regrow_model::{CauseId, Domain, Name, Recorded, Time, View, desired};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A folder that a node has received.
 #[derive(Clone, Debug, PartialEq)]
@@ -18,16 +21,49 @@ pub struct Upload {
     pub info: CommitInfo,
     /// The deploy's folder on the nodes, if this upload creates it.
     pub folder: String,
+    /// Its flags.
+    pub settings: UploadSettings,
+}
+
+/// The flags of `regrow deploy` that become settings of the deploy. Those that are not given stay as they are.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct UploadSettings {
+    /// The name of the copy. Each upload of a copy has it.
+    #[serde(rename = "as")]
+    pub copy: Option<Name>,
+    /// The domain of the copy.
+    pub domain: Vec<Domain>,
+    /// The variables of an environment file.
+    pub environment: Option<BTreeMap<String, EnvironmentValue>>,
+}
+
+impl UploadSettings {
+    /// Whether none is given.
+    pub fn is_empty(&self) -> bool {
+        *self == UploadSettings::default()
+    }
+
+    fn applied_to(&self, old: &desired::Deploy, cause: &CauseId) -> desired::Deploy {
+        let mut spec = old.spec.clone();
+        spec.copy.clone_from(&self.copy);
+        if self.copy.is_some() && !self.domain.is_empty() {
+            spec.domain.clone_from(&self.domain);
+        }
+        spec.environment = self.environment.clone().unwrap_or(spec.environment);
+        desired::Deploy { cause: if spec == old.spec { &old.cause } else { cause }.clone(), spec, ..old.clone() }
+    }
 }
 
 impl Deploy<'_> {
-    /// Calls `work` with the deploy that an upload goes to. If there is none, it gets a new one in `folder`.
+    /// Calls `work` with the deploy that an upload goes to, as it is with `settings`. If there is none, it gets a new one in `folder`.
     ///
-    /// Errors: `FromGit`, `Paused`.
+    /// Errors: `FromGit`, `OtherApp`, `Paused`.
     pub fn for_upload<T>(
         view: &View,
         name: &Name,
         folder: &str,
+        settings: &UploadSettings,
         cause: &CauseId,
         work: impl FnOnce(Deploy<'_>) -> T,
     ) -> Result<T, DeployError> {
@@ -35,8 +71,11 @@ impl Deploy<'_> {
         let deploy = Deploy::of(view, name).unwrap_or(Deploy { view, name, wanted, state });
         match (deploy.wanted.source, &deploy.state.paused) {
             (Source::Git, _) => Err(DeployError::FromGit(name.clone())),
+            _ if view.deploys.contains_key(name) && deploy.wanted.spec.copy != settings.copy => {
+                Err(DeployError::OtherApp(name.clone()))
+            }
             (Source::Folder, Some(why)) => Err(DeployError::Paused { deploy: name.clone(), why: why.clone() }),
-            (Source::Folder, None) => Ok(work(deploy)),
+            (Source::Folder, None) => Ok(work(Deploy { wanted: &settings.applied_to(deploy.wanted, cause), ..deploy })),
         }
     }
 }
@@ -44,9 +83,9 @@ impl Deploy<'_> {
 impl Upload {
     /// The transaction that queues it.
     pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, DeployError> {
-        Deploy::for_upload(view, name, &self.folder, cause, |deploy| {
+        Deploy::for_upload(view, name, &self.folder, &self.settings, cause, |deploy| {
             let mut edit = Edit::new(deploy, cause.clone(), now);
-            if !view.deploys.contains_key(name) {
+            if view.deploys.get(name).is_none_or(|old| **old != *deploy.wanted) {
                 edit.recorded
                     .changes
                     .push(Change::Put(Record::DesiredDeploy(name.clone(), deploy.wanted.clone().into())));

@@ -23,6 +23,7 @@ pub fn rights_needed(resolved: &Resolved) -> Vec<(Ref, String)> {
         all.extend(group.into_iter().flat_map(|it| it.secrets()).map(|it| (Ref::new(Kind::Job, name), it.to_string())));
     }
     for (name, deploy) in &resolved.spec.deploy {
+        all.extend(deploy.environment_secrets().map(|secret| (Ref::new(Kind::Deploy, name), secret.to_string())));
         all.extend(deploy.secrets.iter().map(|pattern| (Ref::new(Kind::Deploy, name), pattern.clone())));
     }
     all

@@ -70,6 +70,13 @@ impl Containers {
         found(&format!("cannot remove {} {}", resource.kind.as_str(), resource.name), removed).map(drop)
     }
 
+    /// Removes a tag, and with its last tag the image. Docker refuses that while a container uses it.
+    pub async fn untag(&self, name: &str) -> Result<(), WorldError> {
+        let client = self.engine.client().await?;
+        let removed = client.remove_image(name, Some(RemoveImageOptionsBuilder::default().build()), None).await;
+        found(&format!("cannot remove image {name}"), removed).map(drop)
+    }
+
     /// Records that this agent has put an image on the node.
     pub(super) fn own_image(&self, id: &str, name: &str, tag: Option<&str>) {
         self.change_own_images(|own| {

@@ -3,7 +3,7 @@
 use super::folder_of;
 use clap::Args;
 use regrow_client::exit::{Code, Failure, plain, print, say};
-use regrow_client::imported::{absolute, write_new};
+use regrow_client::imported::{absolute, environment, read_if_present, write_new};
 use regrow_compose::{FILE_NAMES, Input, Severity};
 use std::path::{Path, PathBuf};
 
@@ -48,9 +48,6 @@ impl Compose {
         let text = regrow_text::read(&file).map_err(Failure::usage)?;
         let folder = absolute(folder_of(&file))?;
         let destination = absolute(self.output.as_deref().map_or(Path::new(""), folder_of))?;
-        let environment = std::env::vars_os()
-            .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-            .collect();
         let input = Input {
             text: &text,
             folder: &folder,
@@ -59,7 +56,7 @@ impl Compose {
             node: self.node.as_deref(),
             profiles: &self.profile,
             env_files: &self.env_file.iter().map(|path| absolute(path)).collect::<Result<Vec<_>, _>>()?,
-            environment: &environment,
+            environment: &environment(),
             read: &|path| read_if_present(&Path::new(&folder).join(path)),
         };
         let translation = regrow_compose::translate(&input).map_err(|error| {
@@ -78,14 +75,5 @@ impl Compose {
             say(regrow_compose::report(&translation.notes));
         }
         written
-    }
-}
-
-fn read_if_present(path: &Path) -> Result<Option<String>, String> {
-    match regrow_text::read(path) {
-        Ok(text) => Ok(Some(text)),
-        // Python projects often have a folder named `.env`.
-        Err(error) if error.is_missing() || path.is_dir() => Ok(None),
-        Err(error) => Err(error.to_string()),
     }
 }

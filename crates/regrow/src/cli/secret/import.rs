@@ -12,7 +12,6 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 const VAULT: &str = "$ANSIBLE_VAULT;";
-const SOPS: &str = "ENC[AES256_GCM,data:";
 
 /// Set secrets from a .env file or a file of Ansible Vault
 ///
@@ -35,13 +34,8 @@ pub(super) struct Import {
 impl Import {
     pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
         let text = regrow_text::read(&self.file).map_err(Failure::usage)?;
-        let variables = if text.contains(SOPS) {
-            Err("sops has encrypted it; import the result of `sops --decrypt`".to_owned())
-        } else if text.contains(VAULT) {
-            self.vault(&text)
-        } else {
-            self.dotenv(&text)
-        };
+        let variables = regrow_compose::dotenv::check_decrypted(&text)
+            .and_then(|()| if text.contains(VAULT) { self.vault(&text) } else { self.dotenv(&text) });
         let values = variables.and_then(|variables| self.named(variables));
         let values =
             values.map_err(|why| Failure::usage(format!("{}: {why}\n  nothing was changed", self.file.display())))?;
@@ -52,17 +46,7 @@ impl Import {
         if matches!(self.file.extension().and_then(|it| it.to_str()), Some("yml" | "yaml" | "json")) {
             return yaml(text);
         }
-        if let Some(why) = doubt(text) {
-            return Err(format!("{why} Single quotes keep a value as it is."));
-        }
-        let mut variables = Variables::new();
-        let notes = regrow_compose::read_env_file("as .env", text, &Variables::new(), &mut variables)
-            .map_err(|it| it.to_string())?;
-        // Most likely a password with a dollar sign, which would be cut short.
-        notes
-            .into_iter()
-            .next()
-            .map_or(Ok(variables), |note| Err(format!("{note} Single quotes keep a value as it is.")))
+        regrow_compose::dotenv::read_secrets(text)
     }
 
     /// A whole encrypted file, or one with values that are marked `!vault`.
@@ -105,24 +89,6 @@ impl Import {
         }
         if values.is_empty() { Err("it has no values".to_owned()) } else { Ok(values) }
     }
-}
-
-/// Why a value of a .env file would not be read as it was probably meant. No command shows a secret, so nobody would notice.
-fn doubt(text: &str) -> Option<String> {
-    let is_base64 = |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));
-    let lines: Vec<&str> = text.lines().map(str::trim).collect();
-    lines.iter().zip(1..).filter(|(line, _)| !line.starts_with('#')).find_map(|(line, number)| {
-        let value = line.split_once('=')?.1.trim_start();
-        // `base64` wraps its output after 76 characters, and `openssl` after 64.
-        let goes_on = |next: &&str| {
-            next.len().is_multiple_of(4) && next.contains(char::is_lowercase) && is_base64(next.trim_end_matches('='))
-        };
-        if matches!(value.len(), 64 | 76) && is_base64(value) && lines.get(number).is_some_and(goes_on) {
-            return Some(format!("Line {number} seems to go on in the next line."));
-        }
-        (value.contains("$$") && !value.starts_with('\''))
-            .then(|| format!("Line {number} has `$$`, which would become `$`."))
-    })
 }
 
 /// Numbers stay as they are written: `0123` may be a PIN.

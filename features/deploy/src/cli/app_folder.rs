@@ -1,0 +1,237 @@
+//! The folder of an app: the file that describes it, its spec, and its build.
+
+use super::compose;
+use super::secrets::SecretValues;
+use crate::decide::default_spec::{DefaultSpec, Settings};
+use clap::Args;
+use regrow_client::bundle::{self, DEFAULT};
+use regrow_client::exit::{Failure, say};
+use regrow_compose::FILE_NAMES as COMPOSE_FILES;
+use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
+use regrow_delivery::app::{Slug, procfile};
+use regrow_model::spec::{Group, Provider};
+use regrow_model::{Domain, Name};
+use regrow_spec::SourceFile;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+/// The flags that say which app is built.
+#[derive(Args, Default, PartialEq)]
+pub(super) struct AppFlags {
+    /// The app's folder. Default: this one
+    #[arg(long, short = 'C', value_name = "DIR")]
+    folder: Option<PathBuf>,
+    /// The file in it that describes the app: a spec, Procfile, Dockerfile, or a Compose file with `compose` in its name
+    #[arg(long, short, value_name = "FILE")]
+    file: Option<String>,
+    /// Without regrow.yaml, the app's name. Default: that of its folder
+    #[arg(long, value_name = "NAME")]
+    name: Option<Name>,
+    /// Deploy a copy with its own names, data and secrets, which all begin with NAME
+    #[arg(long = "as", value_name = "NAME")]
+    pub(super) copy: Option<Name>,
+    /// The domain of a copy, or of an app without regrow.yaml; can be repeated. Default: the ones that it has
+    #[arg(long, value_name = "DOMAIN")]
+    pub(super) domain: Vec<Domain>,
+    /// Do not install dependencies
+    #[arg(long)]
+    no_install: bool,
+}
+
+pub(super) struct AppFolder<'a> {
+    flags: &'a AppFlags,
+    pub(super) path: PathBuf,
+    file: AppFile,
+    app: Name,
+    /// The name of its deploy: that of the app, or of the copy.
+    pub(super) deploy: Name,
+}
+
+/// The file that describes an app.
+enum AppFile {
+    /// With the app's name, and its text.
+    Spec(Option<Name>, String),
+    /// Each type of process with its line for the shell.
+    Procfile(Vec<(String, String)>),
+    Dockerfile,
+    /// With its name.
+    Compose(String),
+}
+
+impl<'a> AppFolder<'a> {
+    /// `is_printed`: the spec is only printed, perhaps into the folder.
+    pub(super) fn open(flags: &'a AppFlags, is_printed: bool) -> Result<AppFolder<'a>, Failure> {
+        let named = flags.folder.as_deref().unwrap_or(Path::new("."));
+        let path =
+            named.canonicalize().map_err(|it| Failure::usage(format!("cannot open {}: {it}", named.display())))?;
+        let file = AppFile::read(&path, flags.file.as_deref().map_or_else(|| default_file(&path, is_printed), Ok)?)?;
+        let app = app_name(flags, &path, &file)?;
+        let deploy = flags.prefixed(&app)?;
+        Ok(AppFolder { flags, path, file, app, deploy })
+    }
+
+    pub(super) fn is_compose(&self) -> bool {
+        matches!(self.file, AppFile::Compose(_))
+    }
+
+    /// The text of its spec, and the secrets that come with it. `env_file` is for a Compose file.
+    pub(super) fn spec(
+        &self,
+        slug: &mut Slug<'_>,
+        current: &Settings,
+        env_file: Option<&Path>,
+    ) -> Result<(String, SecretValues), Failure> {
+        let default = DefaultSpec { app: &self.app, domains: &self.flags.domain, current };
+        let text = match &self.file {
+            AppFile::Spec(_, text) => text.clone(),
+            AppFile::Procfile(processes) => default.of_procfile(processes).map_err(Failure::usage)?,
+            AppFile::Dockerfile => {
+                self.check_not_compose(current)?;
+                default.of_dockerfile(&slug.add_image(&self.deploy, "")?)
+            }
+            AppFile::Compose(file) => {
+                let translation = compose::translate(&self.path, file, &default, self.flags.copy.is_some(), env_file)?;
+                let secrets = translation.secrets.into_iter().map(|(name, it)| Ok((self.flags.prefixed(&name)?, it)));
+                return Ok((translation.spec, secrets.collect::<Result<_, Failure>>()?));
+            }
+        };
+        Ok((text, SecretValues::new()))
+    }
+
+    /// Adds the files, dependencies and images that the spec needs, and the spec. Returns it if it may not need all files.
+    pub(super) fn build(&self, slug: &mut Slug<'_>, text: &str) -> Result<Option<Resolved>, Failure> {
+        let resolved = match self.file {
+            AppFile::Spec(..) | AppFile::Compose(_) => Some(self.resolve(text)?),
+            AppFile::Procfile(_) => slug.add_app(!self.flags.no_install, &[]).map(|()| None)?,
+            // Its spec has needed the image already.
+            AppFile::Dockerfile => None,
+        };
+        if let Some(Resolved { spec, .. }) = &resolved {
+            let has_processes = spec.groups.values().any(|group| group.provider == Provider::Process);
+            slug.add_app(has_processes && !self.flags.no_install, &spec.build)?;
+            for source in BTreeSet::from_iter(spec.groups.values().filter_map(Group::image_folder)) {
+                slug.add_image(&self.deploy, &source)?;
+            }
+        }
+        slug.add_text(DEFAULT, text, false)?;
+        Ok(resolved)
+    }
+
+    fn resolve(&self, text: &str) -> Result<Resolved, Failure> {
+        let name = self.flags.file.as_deref().unwrap_or(DEFAULT).to_owned();
+        let refuse = |errors: ResolveErrors| Failure::usage(errors.render(&[(name.clone(), text.to_owned())], false));
+        let files = [SourceFile { name: name.clone(), text: text.to_owned() }];
+        let spec =
+            regrow_spec::load_as(&files, self.flags.copy.as_ref().map(Name::as_str)).map_err(|it| refuse(it.into()))?;
+        let mut sources = BTreeMap::new();
+        for template in spec.templates.values() {
+            for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {
+                sources.insert(source.clone(), regrow_text::read(&self.path.join(source)).map_err(Failure::usage)?);
+            }
+        }
+        apply::with_sources("/", spec, &sources, SizeLimit::FULL).map_err(refuse)
+    }
+
+    /// A forgotten `--file` must not replace all services of a Compose file by one.
+    fn check_not_compose(&self, current: &Settings) -> Result<(), Failure> {
+        let Some(file) = compose_file(&self.path).filter(|_| self.flags.file.is_none()) else { return Ok(()) };
+        if current.has_networks {
+            let deploy = &self.deploy;
+            return Err(Failure::usage(format!(
+                "{deploy} runs a Compose file: add `--file {file}`, or `--file Dockerfile`"
+            )));
+        }
+        say(format!("Building the Dockerfile. To deploy all services of {file}, add `--file {file}`."));
+        Ok(())
+    }
+}
+
+impl AppFlags {
+    /// A name of the app as its copy has it.
+    fn prefixed(&self, name: &Name) -> Result<Name, Failure> {
+        let prefix = self.copy.as_ref().map(|copy| format!("{copy}-")).unwrap_or_default();
+        Name::new(&format!("{prefix}{name}")).map_err(Failure::usage)
+    }
+}
+
+impl AppFile {
+    fn read(folder: &Path, name: &str) -> Result<AppFile, Failure> {
+        Ok(match name {
+            _ if name.contains('/') => {
+                return Err(Failure::usage("--file names a file in the app's folder; name that with --folder"));
+            }
+            "Procfile" => {
+                AppFile::Procfile(procfile::read(folder)?.iter().map(|it| (it.name.clone(), it.shell_line())).collect())
+            }
+            "Dockerfile" => AppFile::Dockerfile,
+            _ if name.contains("compose") => AppFile::Compose(name.to_owned()),
+            _ => {
+                let mut bundle = bundle::read(&folder.join(name))?;
+                let resolved =
+                    bundle.resolve().map_err(|errors| Failure::usage(errors.render(&bundle.files, false)))?;
+                AppFile::Spec(resolved.spec.app, bundle.files.remove(0).1)
+            }
+        })
+    }
+}
+
+/// The app whose folder is the working directory.
+pub(super) fn app_here() -> Option<Name> {
+    let folder = std::env::current_dir().ok()?;
+    match bundle::read(&folder.join(DEFAULT)) {
+        Ok(bundle) => bundle.resolve().ok()?.spec.app,
+        Err(_) => Name::new(&default_name(&folder)).ok().filter(|_| default_file(&folder, true).is_ok()),
+    }
+}
+
+fn default_file(folder: &Path, is_printed: bool) -> Result<&'static str, Failure> {
+    let has = |file: &&str| folder.join(file).symlink_metadata().is_ok();
+    // `--print >regrow.yaml` creates the file before this command runs.
+    let is_output = is_printed && folder.join(DEFAULT).metadata().is_ok_and(|file| file.len() == 0);
+    if has(&DEFAULT) && !is_output {
+        Ok(DEFAULT)
+    } else if has(&"regrow.yml") {
+        Err(Failure::usage(format!("rename regrow.yml to {DEFAULT}")))
+    } else if has(&"Procfile") && has(&"Dockerfile") && !is_printed {
+        Err(Failure::usage(
+            "there is a Procfile and a Dockerfile, so it is not clear whether the app runs in containers\n  \
+             add `--file Procfile` or `--file Dockerfile`",
+        ))
+    } else {
+        ["Procfile", "Dockerfile"].into_iter().find(has).or(compose_file(folder)).ok_or_else(|| {
+            Failure::usage(format!(
+                "there is no {DEFAULT}, Procfile, Dockerfile or compose.yaml in {}\n  \
+                 write a Procfile with a line like `web: node server.js`, or see `regrow deploy --help`",
+                folder.display()
+            ))
+        })
+    }
+}
+
+fn compose_file(folder: &Path) -> Option<&'static str> {
+    COMPOSE_FILES.into_iter().find(|file| folder.join(file).exists())
+}
+
+fn app_name(flags: &AppFlags, folder: &Path, file: &AppFile) -> Result<Name, Failure> {
+    match file {
+        AppFile::Spec(..) if flags.name.is_some() || !flags.domain.is_empty() && flags.copy.is_none() => {
+            Err(Failure::usage(format!(
+                "this app has a {DEFAULT}: write `app` and `domain` there, instead of --name and --domain"
+            )))
+        }
+        AppFile::Spec(app, _) => app.clone().ok_or_else(|| {
+            Failure::usage(format!(
+                "{DEFAULT} is the spec of a cluster\n  run `regrow apply`, or change its `cluster:` to `app:`"
+            ))
+        }),
+        AppFile::Procfile(_) | AppFile::Dockerfile | AppFile::Compose(_) => {
+            let own = default_name(folder);
+            let name = flags.name.clone().or(Name::new(&own).ok());
+            name.ok_or_else(|| Failure::usage(format!("`{own}` cannot be the name of an app: give one with --name")))
+        }
+    }
+}
+
+fn default_name(folder: &Path) -> String {
+    folder.file_name().unwrap_or_default().to_string_lossy().to_lowercase().replace([' ', '_', '.'], "-")
+}

@@ -1,0 +1,39 @@
+//! The spec of an app that has a Compose file.
+
+use crate::decide::default_spec::DefaultSpec;
+use regrow_client::exit::{Failure, plain, say};
+use regrow_client::imported::{absolute, environment, read_if_present};
+use regrow_compose::{App, Input, Translation};
+use regrow_model::Name;
+use std::path::Path;
+
+/// Also prints the settings that are not carried over. `env_file`: in place of `.env`.
+pub(super) fn translate(
+    folder: &Path,
+    file: &str,
+    DefaultSpec { app, domains, current }: &DefaultSpec<'_>,
+    is_copy: bool,
+    env_file: Option<&Path>,
+) -> Result<Translation, Failure> {
+    let input = Input {
+        text: &regrow_text::read(&folder.join(file)).map_err(Failure::usage)?,
+        folder: &absolute(folder)?,
+        is_same_folder: true,
+        project_name: Some(app.as_str()),
+        node: current.node.as_ref().map(Name::as_str),
+        profiles: &[],
+        env_files: &Vec::from_iter(env_file.map(absolute).transpose()?),
+        environment: &environment(),
+        read: &|path| read_if_present(&folder.join(path)),
+    };
+    let kept = current.domains.values().next().map_or(&[][..], Vec::as_slice);
+    let app = App { domains: if domains.is_empty() { kept } else { domains }, is_copy };
+    let translation = regrow_compose::translate_app(&input, &app).map_err(|error| {
+        let why: Vec<String> = error.to_string().lines().map(plain).collect();
+        Failure::usage(format!("cannot deploy {file}: {}", why.join("\n")))
+    })?;
+    if !translation.notes.is_empty() {
+        say(regrow_compose::report(&translation.notes));
+    }
+    Ok(translation)
+}

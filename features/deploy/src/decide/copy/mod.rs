@@ -1,0 +1,27 @@
+//! Turns the spec of an app into that of a copy, which runs beside the app with its own names, domains and secrets.
+//!
+//! Relative data is separate already, because each deploy has its own folder. What cannot be separated is refused.
+
+mod domains;
+mod names;
+mod overlap;
+#[cfg(test)]
+mod tests;
+
+use regrow_model::desired;
+use regrow_model::spec::{EnvironmentValue, Spec};
+
+/// `original`: the spec without the keys of `copies`; `spec`: with them.
+pub(super) fn make(wanted: &desired::Deploy, original: &Spec, spec: &mut Spec) -> Result<(), String> {
+    let Some((name, stage)) = wanted.spec.copy.as_ref().zip(wanted.stage()) else { return Ok(()) };
+    overlap::check(original, spec).map_err(|why| format!("{why}; change that in `copies.{stage}` of the spec"))?;
+    domains::replace(original, spec, &wanted.spec.domain)?;
+    names::add_prefixes(spec, name, stage)?;
+    let domain = wanted.spec.domain.first().map(|domain| ("REGROW_DOMAIN", domain.to_string()));
+    for (variable, text) in domain.into_iter().chain([("REGROW_COPY", name.to_string())]) {
+        for group in spec.groups.values_mut() {
+            group.environment.insert(variable.to_owned(), EnvironmentValue::Text(text.clone()));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,65 @@
+#!/bin/bash
+# A Compose file is deployed as it is: two images to build, a migration, a volume, and a password from .env.
+# shellcheck source=tests/delivery/lib.sh disable=SC2016
+. "$REPOSITORY/tests/delivery/lib.sh"
+
+mount -t tmpfs none /dev/shm
+mkdir -p /var/lib/docker shop/{bin,db/bin}
+mount -t tmpfs none /var/lib/docker
+start 1 docker dockerd
+soon docker version
+export REGROW_DATA=$PWD/n1
+regrow secret new-key master.key
+agent 1 --master-key master.key
+
+tee shop/{bin,db/bin}/busybox </bin/busybox >/dev/null
+chmod +x shop/{bin,db/bin}/busybox
+printf 'FROM scratch\nCOPY . /\n' | tee shop/{,db/}Dockerfile
+echo db >shop/.dockerignore
+echo one >shop/version
+echo 'DB_PASSWORD=pass-of-production' >shop/.env
+cat >shop/compose.yaml <<'END'
+services:
+  db:
+    build: {context: ./db}
+    volumes: [data:/data]
+    environment: ["PASSWORD=${DB_PASSWORD}"]
+    command: [busybox, sh, -c, 'echo "$$PASSWORD" >>/data/log; exec busybox httpd -f -h /data -p 5432']
+    healthcheck: {test: [CMD, busybox, wget, -qO-, "127.0.0.1:5432/log"], interval: 200ms}
+    init: true
+  migrate:
+    build: .
+    command: [busybox, wget, -qO-, "db:5432/log"]
+    depends_on: {db: {condition: service_healthy}}
+  web:
+    build: .
+    ports: ["8000:3000"]
+    command: [busybox, sh, -c, 'busybox wget -qO /db.txt db:5432/log; exec busybox httpd -f -p 3000']
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    cap_add: [NET_ADMIN]
+    init: true
+volumes: {data: }
+END
+deploy() { regrow deploy -C shop "$@"; }
+get() { curl -sS --cacert ca.pem "https://$1"; }
+images() { docker images -q regrow-app/shop | wc -l; }
+
+has 'services.web.cap_add' deploy -f compose.yaml --domain shop.localhost
+regrow proxy ca >ca.pem
+is pass-of-production get shop.localhost/db.txt
+exits 1 grep -r pass-of-production n1/uploads n1.log <(regrow events) <(deploy -f compose.yaml --print)
+has 'add `--file compose.yaml`' exits 2 deploy
+
+echo "--- the database stays, and old images go"
+for version in two three; do
+    echo $version >shop/version
+    deploy -f compose.yaml
+done
+is three get shop.localhost/version
+is pass-of-production get shop.localhost/db.txt
+soon is 2 images
+
+echo "--- a copy has its own network, volume and password"
+echo 'DB_PASSWORD=pass-of-staging' >staging.env
+deploy -f compose.yaml --as staging --domain staging.localhost --env-file staging.env
+is pass-of-staging get staging.localhost/db.txt
