@@ -44,6 +44,18 @@ fn routes_from_a_commit() {
 }
 
 #[test]
+fn commits_are_built() {
+    needs!(SCRIPT, "age", "git", "node", "npm");
+    run("deploy/builds.sh", 1, &[], &[]);
+}
+
+#[test]
+fn branches_get_previews() {
+    needs!(SCRIPT, "busybox", "git", "haproxy");
+    run("deploy/previews.sh", 1, &[], &[]);
+}
+
+#[test]
 fn nodes_kills_and_full_disks() {
     needs!(SCRIPT, "busybox", "etcdctl", "git");
     run("deploy/nodes.sh", 2, &[], &[]);

@@ -223,6 +223,9 @@ pub struct Deploy {
     /// Where its releases come from.
     #[serde(default, skip_serializing_if = "deploy::Source::is_git")]
     pub source: deploy::Source,
+    /// The deploy whose `previews` has created it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preview_of: Option<Name>,
     /// The folder that its own relative paths start from, absolute.
     pub root: String,
     /// Its folder on each node, absolute.
@@ -238,12 +241,23 @@ impl Deploy {
             "git": "", "branch": "", "path": "regrow.yaml", "healthy_for": "500ms", "drift": "report", "secrets": ["*"]
         });
         let spec = serde_json::from_value(settings).expect("all other keys have defaults");
-        Deploy { spec, source: deploy::Source::Folder, root: folder.to_owned(), folder: folder.to_owned(), cause }
+        let (root, folder) = (folder.to_owned(), folder.to_owned());
+        Deploy { spec, source: deploy::Source::Folder, preview_of: None, root, folder, cause }
     }
 
     /// For a copy of an app, its entry in `copies`, with which the names of its secrets begin.
     pub fn stage(&self) -> Option<&str> {
-        self.spec.copy.as_ref().map(Name::as_str)
+        self.preview_of.as_ref().map(|_| spec::Previews::STAGE).or(self.spec.copy.as_ref().map(Name::as_str))
+    }
+
+    /// Whether its new releases are built, and their files shipped between the nodes instead of through the store.
+    pub fn is_built(&self) -> bool {
+        !self.source.is_git() || self.spec.build
+    }
+
+    /// The folder with a folder for each of its previews. It is beside its own, which other users may not enter.
+    pub fn previews_folder(&self) -> String {
+        format!("{}.previews", self.folder.trim_end_matches('/'))
     }
 
     /// The folder with a folder for each tree.

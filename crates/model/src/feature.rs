@@ -50,10 +50,12 @@ pub enum Feature {
     Copies,
     /// `image: ./FOLDER`.
     ImageFolders,
+    /// `build`, `tag` and `previews` of a deploy.
+    Previews,
 }
 
 impl Feature {
-    const ALL: [Feature; 20] = [
+    const ALL: [Feature; 21] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -74,6 +76,7 @@ impl Feature {
         Feature::JobEnvironment,
         Feature::Copies,
         Feature::ImageFolders,
+        Feature::Previews,
     ];
 
     /// Its name in records and messages.
@@ -96,6 +99,7 @@ impl Feature {
             Feature::Canary => "update.canary",
             Feature::Shell => "shell, in",
             Feature::DeployTopic => "on: deployed",
+            Feature::Previews => "deploy.build, tag, previews",
             Feature::ImageFolders => "image: ./FOLDER",
             Feature::Copies => "deploy --as, --env-file",
             Feature::JobEnvironment => "environment for jobs",
@@ -122,6 +126,7 @@ impl Feature {
             | Feature::JobEnvironment
             | Feature::Copies
             | Feature::ImageFolders
+            | Feature::Previews
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
@@ -181,6 +186,7 @@ impl Feature {
         let spec = &deploy.spec;
         let used = [
             (!deploy.source.is_git()).then_some(Feature::Uploads),
+            (spec.build || spec.tag.is_some() || spec.previews.is_some()).then_some(Feature::Previews),
             (spec.copy.is_some() || !spec.domain.is_empty() || !spec.environment.is_empty()).then_some(Feature::Copies),
         ];
         used.into_iter().flatten().collect()

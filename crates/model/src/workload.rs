@@ -34,6 +34,14 @@ pub enum Workload {
 }
 
 impl Workload {
+    /// The working directory of a process, or the sources of a container's mounts.
+    pub fn node_paths(&self) -> Vec<&String> {
+        match self {
+            Workload::Process(process) => vec![&process.directory],
+            Workload::Docker(container) => container.mounts.iter().map(|mount| &mount.source).collect(),
+        }
+    }
+
     /// The provider that runs it.
     pub fn provider(&self) -> Provider {
         match self {

@@ -2,6 +2,7 @@
 
 use super::file_store::FileStore;
 use crate::client::blobs::Blobs;
+use crate::client::build::BuildFolder;
 use crate::client::{Mirror, Remote};
 use regrow_agent::Agent;
 use regrow_api::AgentError;
@@ -28,6 +29,9 @@ pub(crate) struct Context {
     /// The folder with the [`Blobs`] of each app.
     pub(super) uploads: PathBuf,
     mirrors: Mutex<BTreeMap<Name, Arc<Mirror>>>,
+    pub(super) builds: BuildFolder,
+    /// A slow branch must not hold up a release.
+    pub(super) preview_builds: BuildFolder,
 }
 
 /// The records of deploys at one revision.
@@ -48,7 +52,17 @@ pub(super) struct Task {
 
 impl Context {
     pub(super) fn new(agent: Agent, store: Arc<dyn Store>, folder: PathBuf) -> Context {
-        Context { uploads: agent.data.join("uploads"), agent, store, folder, mirrors: Mutex::default() }
+        let [builds, preview_builds] =
+            ["releases", "previews"].map(|it| BuildFolder::new(&agent.data.join("commit-builds").join(it)));
+        Context {
+            uploads: agent.data.join("uploads"),
+            agent,
+            store,
+            folder,
+            mirrors: Mutex::default(),
+            builds,
+            preview_builds,
+        }
     }
 
     pub(super) async fn snapshot(&self) -> Result<Arc<Snapshot>, AgentError> {

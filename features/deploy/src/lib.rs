@@ -46,6 +46,7 @@ pub fn start(agent: &Agent) -> Feature {
     Feature {
         tasks: vec![
             regrow_agent::Task::new("uploads", context.clone(), tasks::uploads::run).every(tasks::uploads::PERIOD),
+            regrow_agent::Task::new("previews", context.clone(), tasks::previews::run).every(tasks::previews::PERIOD),
             regrow_agent::Task::new("deploys", context, supervise).on_change(TICK),
         ],
         apis,

@@ -42,7 +42,7 @@ impl Context {
         }
         match wanted.is_empty() {
             true => blocking(move || blobs.tree(id)).await.map_err(failed),
-            false => Err(format!("no node that answers has its files{failure}; run `regrow deploy` again")),
+            false => Err(format!("no node that answers has its files{failure}; deploy them again")),
         }
     }
 

@@ -29,6 +29,12 @@ impl Context {
         let (Ok(deploy), Some(cluster)) = (Deploy::of(view, &name), &view.cluster) else {
             return Err(refusal(DeployError::NotFound(name)));
         };
+        // A build runs the commit's programs, which a reader must not be able to ask for.
+        if deploy.wanted.spec.build {
+            return Err(AgentError::Usage(format!(
+                "deploy {name} builds its commits, so their changes are not known before"
+            )));
+        }
         let commit = self.fetch(deploy, revision.as_deref()).await.map_err(AgentError::Unavailable)?;
         let result = match builder::read(self, &cluster.name, deploy, &commit).await {
             Ok((build, _)) => {

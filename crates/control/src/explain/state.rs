@@ -52,6 +52,9 @@ fn deploy(deploy: Deploy<'_>, now: Time) -> State {
     let summary = format!("{}: {}", status.state.as_str(), status.position());
     let mut lines = status.notes;
     let source = match wanted.source {
+        Source::Git if wanted.spec.build => {
+            format!("fetches and builds {} every {}", wanted.spec.git, wanted.spec.interval)
+        }
         Source::Git => format!("fetches {} every {}", wanted.spec.git, wanted.spec.interval),
         Source::Folder => "comes from a folder".to_owned(),
     };

@@ -323,7 +323,8 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
         let peer = view.local.peers.by_name.get(name);
         member.standing == Standing::Alive && peer.is_some_and(|peer| peer.standing == Standing::Failed)
     };
-    if view.members.iter().any(has_just_failed) || Deploy::all(view).any(|it| it.progress() == Progress::Deploying) {
+    let is_deploying = |it: Deploy<'_>| it.wanted.preview_of.is_none() && it.progress() == Progress::Deploying;
+    if view.members.iter().any(has_just_failed) || Deploy::all(view).any(is_deploying) {
         return Overall::Changing;
     }
     if groups.iter().all(whole) && templates.iter().all(|template| template.state == "loaded") {

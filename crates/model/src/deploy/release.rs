@@ -29,6 +29,9 @@ pub struct ReleaseObject {
 pub struct UsedFiles {
     /// The tree that it runs in: that of the last commit that changed the object.
     pub tree: Digest,
+    /// It is a commit that was built, so the store does not have this tree.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub built: bool,
     /// The digest of each file or folder that it watches. The whole tree is the empty path.
     pub watched: BTreeMap<String, Digest>,
 }

@@ -35,6 +35,9 @@ pub struct DeployState {
     pub fetches_done: u64,
     /// Why the last fetch failed.
     pub fetch_error: Option<String>,
+    /// The number of matching branches that have no preview.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub without_preview: Option<usize>,
     /// Why the forge did not take the last status.
     pub status_error: Option<String>,
     /// Since when each object differs from `current`. Edited files are listed under the deploy itself.

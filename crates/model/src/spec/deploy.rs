@@ -17,13 +17,22 @@ pub struct Deploy {
     /// Default `main`.
     #[serde(default = "default_branch")]
     pub branch: String,
+    /// Instead of `branch`, follows the tag with the highest version among those that match, such as `v*`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tag: Option<String>,
+    /// The leader builds each commit as `regrow deploy` builds a folder. Its files then go past the store and its limits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub build: bool,
+    /// Gives other branches a copy of the app each.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previews: Option<Previews>,
     /// The spec in the repository: a folder, or one `*.yaml` file. Default: the top folder.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub path: String,
     /// Runs the app as a copy with this name, such as `staging`. The names of its objects and secrets begin with it.
     #[serde(default, rename = "as", skip_serializing_if = "Option::is_none")]
     pub copy: Option<Name>,
-    /// The domain of that copy, in place of the app's own.
+    /// The domain of that copy, in place of the app's own. With `build`, also that of an app without a spec.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Domains")]
     pub domain: Vec<Domain>,
@@ -82,6 +91,31 @@ pub struct Deploy {
     /// Shows the verdict on each commit at the forge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<ForgeStatus>,
+}
+
+/// A copy of the app for each matching branch. It is removed with its data when the branch is deleted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Previews {
+    /// A pattern such as `feature/*`, in which `*` stands for any text.
+    pub branches: String,
+    /// The branch `feature/login` gets `feature-login.DOMAIN`. Default: previews have no domain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domain: Option<Domain>,
+    /// Most previews at a time. 1 to 100; default 10.
+    #[serde(default = "default_previews_max")]
+    #[schemars(range(min = 1, max = 100))]
+    pub max: u32,
+}
+
+impl Previews {
+    /// The entry in `copies` for all previews, and the start of the names of their secrets.
+    pub const STAGE: &str = "preview";
+
+    /// The pattern of the only secrets that previews may use.
+    pub fn secrets() -> String {
+        format!("{}-*", Previews::STAGE)
+    }
 }
 
 /// What happens to changes that were made by hand.
@@ -157,6 +191,10 @@ impl Deploy {
 
 fn default_branch() -> String {
     "main".to_owned()
+}
+
+fn default_previews_max() -> u32 {
+    10
 }
 
 fn default_interval() -> Span {

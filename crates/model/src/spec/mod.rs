@@ -45,7 +45,7 @@ pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_p
 pub use canary::{Canary, Share};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
-pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Signers, is_spec_file};
+pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Previews, Signers, is_spec_file};
 pub use extra_port::ExtraPort;
 pub use governor::{Budget, Freeze, Governor};
 pub use group::{Backoff, Cpus, Group, Hook, Hooks, Limits, Logs, Ports, Registry, Stop, Update};

@@ -193,7 +193,8 @@ fn refused(status: &Status) -> Option<String> {
     let never_ran = status
         .deploys
         .iter()
-        .filter(|deploy| deploy.source.is_git() && deploy.commit.is_none() && deploy.state == Progress::Failed);
+        .filter(|deploy| deploy.source.is_git() && deploy.preview_of.is_none())
+        .filter(|deploy| deploy.commit.is_none() && deploy.state == Progress::Failed);
     let machines = status.machine_groups.iter().filter_map(|group| {
         Some(format!("version {} of group {} failed: {}", group.version, group.name, group.refused.as_ref()?))
     });

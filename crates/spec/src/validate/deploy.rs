@@ -34,13 +34,30 @@ fn repository(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
     if !is_ref_name(&deploy.branch) || deploy.branch.starts_with("refs/") {
         wrong.value(&at.get("branch"), "`branch` is not the name of a branch", "for example `main`");
     }
+    let branches = deploy.previews.as_ref().map(|it| (at.get("previews").get("branches"), &it.branches));
+    for (at, pattern) in branches.into_iter().chain(deploy.tag.as_ref().map(|tag| (at.get("tag"), tag))) {
+        if !is_ref_name(&pattern.replace('*', "x")) || pattern.starts_with("refs/") {
+            wrong.value(
+                &at,
+                format!("{} is not a name or a pattern", quoted(pattern)),
+                "for example `v*` or `feature/*`",
+            );
+        }
+    }
+    if deploy.tag.is_some() && at.get("branch").is_written() {
+        wrong.key(&at.get("tag"), "a deploy follows a `branch` or a `tag`", "leave one of them out");
+    }
+    if deploy.previews.iter().flat_map(|it| &it.domain).any(|it| it.is_wildcard() || !it.can_have_certificate()) {
+        let help = "write `preview.example.com`, and give `*.preview.example.com` a record in DNS";
+        wrong.value(&at.get("previews").get("domain"), "the name of a branch cannot be put before this domain", help);
+    }
     if deploy.path.split('/').any(|part| part == "..") || deploy.path.contains(|c: char| c.is_control() || c == '\\') {
         wrong.value(&at.get("path"), "`path` is not a path inside the repository", "for example `deploy/production`");
     }
 }
 
 fn app(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
-    if !deploy.domain.is_empty() && deploy.copy.is_none() {
+    if !deploy.domain.is_empty() && deploy.copy.is_none() && !deploy.build {
         wrong.key(
             &at.get("domain"),
             "`domain` is for a copy of the app",

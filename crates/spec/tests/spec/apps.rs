@@ -36,6 +36,17 @@ fn mistakes_are_named() {
         ("app: a", "provider: docker, image: ./../b", "not the name of an image"),
         ("app: a, copies: [staging]", "command: [c]", "a map by name"),
         ("app: a, copies: {staging: 1}", "command: [c]", "keys of the spec"),
+        ("cluster: a, deploy: {b: {git: /b, tag: 'v*', branch: main}}", "command: [c]", "a `branch` or a `tag`"),
+        (
+            "cluster: a, deploy: {b: {git: /b, previews: {branches: '--a *'}}}",
+            "command: [c]",
+            "not a name or a pattern",
+        ),
+        (
+            "cluster: a, deploy: {b: {git: /b, previews: {branches: a, domain: '*.a.test'}}}",
+            "command: [c]",
+            "before this domain",
+        ),
         ("cluster: a, deploy: {b: {git: /b, domain: b.test}}", "command: [c]", "for a copy"),
         ("cluster: a, deploy: {b: {git: /b, environment: {PORT: 1}}}", "command: [c]", "set by Regrow"),
     ] {

@@ -158,7 +158,7 @@ fn with_secrets(view: &View, names: Vec<Name>) -> Cow<'_, View> {
 }
 
 /// The settings have the names of the app's own spec, also for a copy. `this_node`: for an app that runs nowhere yet.
-fn running(view: &View, app: &Name, this_node: Name) -> App {
+pub(crate) fn running(view: &View, app: &Name, this_node: Name) -> App {
     let (is_own, mut found) = (|kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app), App::default());
     let prefix = view.deploys.get(app).and_then(|it| Some(format!("{}-", it.spec.copy.as_ref()?))).unwrap_or_default();
     let in_spec = |name: &Name| name.as_str().strip_prefix(&prefix).unwrap_or(name.as_str()).to_owned();

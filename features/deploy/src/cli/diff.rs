@@ -21,6 +21,10 @@ pub(super) async fn run(
         say("`regrow deploy --dry-run` in the app's folder shows what a new release would change.");
         return if json { print_json(&json!({"drift": deploy.drift})) } else { Ok(()) };
     }
+    if deploy.build && revision.revision.is_none() {
+        say("The changes of a commit are not known before it is built.");
+        return if json { print_json(&json!({"drift": deploy.drift})) } else { Ok(()) };
+    }
     let diff: Diff = client.post(&super::route(deploy, "diff"), revision).await?;
     let title = &format!("commit {}", diff.commit);
     if json {

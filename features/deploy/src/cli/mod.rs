@@ -4,6 +4,7 @@ mod diff;
 mod folder;
 mod follow;
 mod ls;
+mod pack;
 mod secrets;
 mod ship;
 mod wait;
@@ -42,9 +43,17 @@ use wait::Wait;
 #[command(verbatim_doc_comment)]
 pub struct Deploy {
     #[command(subcommand)]
-    command: Option<Command>,
+    command: Option<AnyCommand>,
     #[command(flatten)]
     folder: folder::Folder,
+}
+
+#[derive(Subcommand)]
+enum AnyCommand {
+    #[command(flatten)]
+    ForDeploy(Command),
+    #[command(hide = true)]
+    Pack(pack::Pack),
 }
 
 #[derive(Subcommand)]
@@ -131,8 +140,12 @@ struct WhichCommit {
 impl Deploy {
     /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
+        let command = match self.command {
+            None => return self.folder.run(&target.client()?).await,
+            Some(AnyCommand::Pack(pack)) => return pack.run(),
+            Some(AnyCommand::ForDeploy(command)) => command,
+        };
         let client = &target.client()?;
-        let Some(command) = self.command else { return self.folder.run(client).await };
         if self.folder.has_flags() {
             return Err(Failure::usage("flags before the command are for deploying a folder: write them after it"));
         }
@@ -223,7 +236,8 @@ async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool) -> 
 
 fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, Failure> {
     let has_apps = all.iter().any(|deploy| !deploy.status.source.is_git());
-    match (name.or_else(|| app_folder::app_here().filter(|_| has_apps)), all) {
+    let own: Vec<&DeployDetails> = all.iter().filter(|deploy| deploy.status.preview_of.is_none()).collect();
+    match (name.or_else(|| app_folder::app_here().filter(|_| has_apps)), &own[..]) {
         (Some(name), _) => {
             let found = all.iter().find(|deploy| deploy.status.name == name);
             found.ok_or_else(|| Failure::new(Code::NotFound, DeployError::NotFound(name)))

@@ -1,6 +1,6 @@
 //! Sends a node those files of an app that it does not have.
 
-use crate::client::blobs::append;
+use crate::client::blobs::{Blobs, append};
 use crate::client::pipe;
 use crate::decide::built::remove_unused;
 use crate::decide::manifest::Manifest;
@@ -86,6 +86,21 @@ impl Shipment {
             });
             client.upload(&format!("/api/apps/{app}/files"), archive).await?;
             sent += bytes;
+        }
+    }
+
+    /// The same for the node that this runs on. Blocks.
+    pub(super) fn store(mut self, to: &Blobs) -> io::Result<Digest> {
+        loop {
+            let batch: Option<Vec<_>> = to.missing(self.tree)?.iter().map(|it| self.blobs.remove_entry(it)).collect();
+            let batch = batch.ok_or_else(|| io::Error::other("some were removed meanwhile"))?;
+            if batch.is_empty() {
+                return Ok(self.tree);
+            }
+            let (reader, writer) = io::pipe()?;
+            let writing = std::thread::spawn(move || write(&batch, writer));
+            to.receive(reader)?;
+            writing.join().expect("writing does not panic")?;
         }
     }
 }

@@ -108,6 +108,9 @@ impl Blobs {
             let entry = entry?;
             let (blob, length) = (Digest::parse(&String::from_utf8_lossy(&entry.path_bytes())), entry.size());
             let blob = blob.ok_or_else(|| invalid("a file is not named by its digest".to_owned()))?;
+            if length > UPLOAD_FILE_BYTES_MAX {
+                return Err(invalid(format!("a file is larger than {}", regrow_text::size(UPLOAD_FILE_BYTES_MAX))));
+            }
             check_room(incoming.path(), length)?;
             if Digest::copy(entry, length, File::create(incoming.path().join(blob.to_string()))?)? != blob {
                 return Err(invalid("a file has changed while it was sent; deploy again".to_owned()));
@@ -202,10 +205,7 @@ pub(crate) fn append(
     archive.append_data(&mut header, blob.to_string(), content.take(length))
 }
 
-fn check_room(folder: &Path, bytes: u64) -> io::Result<()> {
-    if bytes > UPLOAD_FILE_BYTES_MAX {
-        return Err(invalid(format!("a file is larger than {}", regrow_text::size(UPLOAD_FILE_BYTES_MAX))));
-    }
+pub(super) fn check_room(folder: &Path, bytes: u64) -> io::Result<()> {
     let disk = rustix::fs::statvfs(folder)?;
     if disk.f_bavail.saturating_mul(disk.f_frsize) < bytes + FREE_BYTES_MIN {
         let why = format!("its disk would have less than {} left; free some space", regrow_text::size(FREE_BYTES_MIN));

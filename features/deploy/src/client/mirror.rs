@@ -5,7 +5,7 @@
 
 use super::{Remote, cannot};
 use regrow_control::features::deploy::Fetched;
-use regrow_model::deploy::{CommitId, CommitInfo};
+use regrow_model::deploy::{CommitId, CommitInfo, is_ref_name};
 use regrow_model::limits::COMMITS_KEPT;
 use regrow_node::program::{self, LOCAL_TIMEOUT};
 use std::fs::{self, DirBuilder};
@@ -51,9 +51,38 @@ impl Mirror {
         let _ = fs::remove_dir_all(self.git_dir());
     }
 
-    /// Fetches the deploy's branch, and returns its head.
+    /// Fetches the deploy's branch or its newest tag, and returns that commit.
     pub async fn fetch_branch(&self, remote: &Remote<'_>) -> Result<CommitId, String> {
-        self.fetch(remote, &format!("refs/heads/{}", remote.deploy.spec.branch), "refs/deployed").await
+        let spec = &remote.deploy.spec;
+        let from = match &spec.tag {
+            None => format!("refs/heads/{}", spec.branch),
+            Some(pattern) => {
+                let newest = self.list(remote, "refs/tags/", pattern).await?.pop();
+                format!("refs/tags/{}", newest.ok_or_else(|| format!("no tag of {} matches {pattern}", spec.git))?.0)
+            }
+        };
+        self.fetch(remote, &from, "refs/deployed").await
+    }
+
+    /// The server's references below `prefix` that match a pattern, each with its id. They are in the order of versions, with
+    /// `v2-rc1` before `v2`. Names that git could take for something else are left out.
+    pub async fn list(
+        &self,
+        remote: &Remote<'_>,
+        prefix: &str,
+        pattern: &str,
+    ) -> Result<Vec<(String, CommitId)>, String> {
+        let (mut git, private) = (self.git(), self.private_folder()?);
+        let url = remote.prepare(&mut git, private.path())?;
+        git.args(["-c", "versionsort.suffix=-", "ls-remote", "--refs", "--sort=version:refname", "--", &url]);
+        let listed = program::output(git.arg(format!("{prefix}{pattern}")), &[], ANSWER_TIMEOUT).await;
+        let cannot =
+            |error| format!("cannot list {pattern} at {}: {}", remote.deploy.spec.git, remote.explained(error));
+        let reference = |line: &str| {
+            let (id, name) = line.split_once('\t')?;
+            Some((name.strip_prefix(prefix).filter(|it| is_ref_name(it))?.to_owned(), id.to_owned().try_into().ok()?))
+        };
+        Ok(String::from_utf8_lossy(&listed.map_err(cannot)?).lines().filter_map(reference).collect())
     }
 
     /// Fetches another branch, a tag or a full commit id, and returns its commit.

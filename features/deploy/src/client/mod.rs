@@ -3,6 +3,7 @@
 //! `git`, `ssh`, `gpg`, `age` and `sops` do the work. Errors are sentences for people, without secrets.
 
 pub(crate) mod blobs;
+pub(crate) mod build;
 mod decrypt;
 pub mod folder;
 pub mod forge;

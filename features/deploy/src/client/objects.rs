@@ -1,8 +1,10 @@
 //! Reads a folder of a commit from git's objects. Source: git-ls-tree(1) and git-cat-file(1), "OUTPUT".
 
 use super::Mirror;
+use super::blobs::check_room;
 use regrow_model::deploy::{CommitFile, CommitFiles, CommitId};
-use regrow_model::limits::{TREE_BYTES_MAX, TREE_FILES_MAX};
+use regrow_model::limits::{TREE_BYTES_MAX, TREE_FILES_MAX, UPLOAD_FILES_MAX};
+use std::path::Path;
 
 const SUBMODULE: &str = "160000";
 const LINK: &str = "120000";
@@ -28,11 +30,9 @@ struct Listed<'a> {
 impl Mirror {
     /// All files in a folder of a commit; none if it has no such folder. Limits are checked before any file is read.
     pub async fn files(&self, commit: &CommitId, folder: &str) -> Result<CommitFiles, ReadError> {
-        let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
-        let mut arguments = vec!["--literal-pathspecs", "ls-tree", "-r", "-z", "--long", commit.as_str(), "--"];
-        arguments.extend(Some(prefix.as_str()).filter(|prefix| !prefix.is_empty()));
-        let listing = self.run(&arguments, &[]).await.map_err(ReadError::Mirror)?;
+        let (listing, prefix) = self.listing(commit, folder).await?;
         let listed = parse(&listing, &prefix).map_err(ReadError::Refused)?;
+        check_size(&listed, &prefix).map_err(ReadError::Refused)?;
         let ids: String = listed.iter().flat_map(|file| [file.id, "\n"]).collect();
         let output = self.run(&["cat-file", "--batch", "--buffer"], ids.as_bytes()).await.map_err(ReadError::Mirror)?;
         let (mut rest, mut files) = (output.as_slice(), CommitFiles::new());
@@ -49,6 +49,33 @@ impl Mirror {
             files.insert(path.to_owned(), file);
         }
         Ok(files)
+    }
+
+    /// Writes a folder of a commit as a tar archive, and returns the paths of its files.
+    pub async fn export(&self, commit: &CommitId, folder: &str, archive: &Path) -> Result<Vec<String>, ReadError> {
+        let (listing, prefix) = self.listing(commit, folder).await?;
+        let listed = parse(&listing, &prefix).map_err(ReadError::Refused)?;
+        if !(1..=UPLOAD_FILES_MAX).contains(&listed.len()) {
+            let count = listed.len();
+            return Err(ReadError::Refused(format!(
+                "./{prefix} has {count} files, and a build takes 1 to {UPLOAD_FILES_MAX}"
+            )));
+        }
+        // The archive or its files, the copy that is built, and the blobs.
+        let bytes: u64 = listed.iter().map(|file| 3 * file.size as u64).sum();
+        let room = check_room(archive.parent().unwrap_or(archive), bytes);
+        room.map_err(|error| ReadError::Refused(format!("the leader cannot build it: {error}")))?;
+        let (output, tree) = (format!("--output={}", archive.display()), format!("{}:{folder}", commit.as_str()));
+        self.run(&["archive", "--format=tar", &output, &tree], &[]).await.map_err(ReadError::Mirror)?;
+        Ok(listed.iter().map(|file| file.path.to_owned()).collect())
+    }
+
+    /// The output of `git ls-tree`, and the start of each path in it.
+    async fn listing(&self, commit: &CommitId, folder: &str) -> Result<(Vec<u8>, String), ReadError> {
+        let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
+        let mut arguments = vec!["--literal-pathspecs", "ls-tree", "-r", "-z", "--long", commit.as_str(), "--"];
+        arguments.extend(Some(prefix.as_str()).filter(|prefix| !prefix.is_empty()));
+        Ok((self.run(&arguments, &[]).await.map_err(ReadError::Mirror)?, prefix))
     }
 }
 
@@ -70,15 +97,19 @@ fn parse<'a>(listing: &'a [u8], prefix: &str) -> Result<Vec<Listed<'a>>, String>
         }
         all.push(file);
     }
+    Ok(all)
+}
+
+fn check_size(all: &[Listed<'_>], prefix: &str) -> Result<(), String> {
     let bytes: usize = all.iter().map(|file| file.size).sum();
     if all.len() > TREE_FILES_MAX || bytes > TREE_BYTES_MAX {
         let (files, mib, mib_max) = (all.len(), bytes.div_ceil(1 << 20), TREE_BYTES_MAX >> 20);
         return Err(format!(
             "./{prefix} has {files} files with {mib} MiB, and the limit is {TREE_FILES_MAX} files and {mib_max} MiB; \
-             name a smaller folder in `path`, or use an image"
+             name a smaller folder in `path`, or add `build: true` to the deploy"
         ));
     }
-    Ok(all)
+    Ok(())
 }
 
 fn listed<'a>(line: &'a str, prefix: &str) -> Option<Listed<'a>> {

@@ -2,16 +2,16 @@
 
 use super::{ReadText, watch};
 use regrow_control::apply::Resolved;
-use regrow_model::deploy::{BuiltImage, LAUNCHER, Source, Tree, join};
+use regrow_model::deploy::{BuiltImage, LAUNCHER, Tree, join};
 use regrow_model::spec::{Group, Provider};
 
-pub(super) fn connect(source: Source, resolved: &mut Resolved, tree: &Tree, read: ReadText<'_>) -> Result<(), String> {
+pub(super) fn connect(is_built: bool, resolved: &mut Resolved, tree: &Tree, read: ReadText<'_>) -> Result<(), String> {
     let groups = &mut resolved.spec.groups;
-    if source == Source::Git {
+    if !is_built {
         return match resolved.spec.build.is_empty() && !groups.values().any(Group::has_own_image) {
             true => Ok(()),
             false => {
-                Err("commits are not built: for `build` or `image: .`, run `regrow deploy` in a checkout".to_owned())
+                Err("commits are not built: for `build` or `image: .`, add `build: true` to the deploy".to_owned())
             }
         };
     }

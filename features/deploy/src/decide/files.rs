@@ -14,32 +14,39 @@ const LINKS_MAX: usize = 8;
 const LFS_POINTER: &[u8] = b"version https://git-lfs.github.com/spec/";
 
 pub(super) fn tree(files: &CommitFiles) -> Result<Tree, String> {
-    let mut tree = Tree::default();
+    let entry = |(path, file): (&String, &CommitFile)| match file {
+        CommitFile::Link(target) => (path.clone(), TreeEntry::Link(target.clone())),
+        CommitFile::File { content, executable } => {
+            (path.clone(), TreeEntry::File { content: Digest::of([content.as_slice()]), executable: *executable })
+        }
+    };
+    let mut tree = Tree { entries: files.iter().map(entry).collect(), ..Tree::default() };
     for (path, file) in files {
-        let (name, entry) = match file {
-            CommitFile::Link(target) => (path.as_str(), TreeEntry::Link(target.clone())),
-            CommitFile::File { content, .. } if content.starts_with(LFS_POINTER) => {
-                return Err(format!(
-                    "{path} is in Git LFS, which is not fetched; commit the file itself, or use an image"
-                ));
-            }
-            CommitFile::File { content: bytes, executable } => {
-                let content = Digest::of([bytes.as_slice()]);
-                let encrypted = |encryption| TreeEntry::Encrypted { content, encryption, owner: None };
-                match path.strip_suffix(".age") {
-                    Some(name) => (name, encrypted(Encryption::Age)),
-                    None if is_sops(bytes) && !path.ends_with(".md") => (path.as_str(), encrypted(Encryption::Sops)),
-                    None => (path.as_str(), TreeEntry::File { content, executable: *executable }),
-                }
-            }
-        };
-        if tree.entries.insert(name.to_owned(), entry).is_some() {
-            return Err(format!(
-                "{name} was committed beside {name}.age; remove it, and change the secret that is in it"
-            ));
+        if let CommitFile::File { content, .. } = file {
+            classify(&mut tree, path, content)?;
         }
     }
     Ok(tree)
+}
+
+/// Marks a committed file of the tree as encrypted if it is, and refuses a pointer of Git LFS.
+pub(crate) fn classify(tree: &mut Tree, path: &str, bytes: &[u8]) -> Result<(), String> {
+    let Some(&TreeEntry::File { content, .. }) = tree.entries.get(path) else { return Ok(()) };
+    if bytes.starts_with(LFS_POINTER) {
+        return Err(format!("{path} is in Git LFS, which is not fetched; commit the file itself, or use an image"));
+    }
+    let (name, encryption) = match path.strip_suffix(".age") {
+        Some(name) => (name, Encryption::Age),
+        None if is_sops(bytes) && !path.ends_with(".md") => (path, Encryption::Sops),
+        None => return Ok(()),
+    };
+    tree.entries.remove(path);
+    match tree.entries.insert(name.to_owned(), TreeEntry::Encrypted { content, encryption, owner: None }) {
+        Some(_) => {
+            Err(format!("{name} was committed beside {name}.age; remove it, and change the secret that is in it"))
+        }
+        None => Ok(()),
+    }
 }
 
 pub(super) fn check_links(tree: &Tree) -> Result<(), String> {

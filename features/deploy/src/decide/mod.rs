@@ -6,8 +6,10 @@
 pub mod built;
 mod copy;
 pub mod default_spec;
-mod files;
+pub(crate) mod files;
 pub mod manifest;
+#[cfg(test)]
+mod preview_tests;
 #[cfg(test)]
 mod release_tests;
 #[cfg(test)]
@@ -20,7 +22,7 @@ mod watch;
 
 use regrow_control::apply::{self, Resolved};
 use regrow_control::features::deploy::Deploy;
-use regrow_model::deploy::{CommitFile, CommitFiles, Release, ReleaseObject, Source, Tree, UsedFiles};
+use regrow_model::deploy::{CommitFile, CommitFiles, Release, ReleaseObject, Tree, TreeEntry, UsedFiles};
 use regrow_model::limits::RELEASE_BYTES_MAX;
 use regrow_model::{Definition, Digest, Kind, Name, Ref, desired};
 use std::collections::BTreeMap;
@@ -67,9 +69,11 @@ impl Build {
         mut tree: Tree,
         read: ReadText<'_>,
     ) -> Result<Build, String> {
+        // Encrypted files are for the app itself. A preview has no key for them.
+        tree.entries.retain(|_, entry| wanted.preview_of.is_none() || !matches!(entry, TreeEntry::Encrypted { .. }));
         files::check_links(&tree)?;
         let mut resolved = spec_files::take(cluster, wanted, &mut tree, read)?;
-        built::connect(wanted.source, &mut resolved, &tree, read)?;
+        built::connect(wanted.is_built(), &mut resolved, &tree, read)?;
         shared::link(wanted, &mut resolved.spec, &mut tree)?;
         let definitions = resolved.definitions();
         files::check_secrets(&wanted.spec, &definitions, &tree)?;
@@ -79,10 +83,7 @@ impl Build {
             return Err(format!("the path {path:?} is not safe to check out"));
         }
         let watched = watch::digests(paths, &resolved, &tree);
-        let tree_id = match wanted.source {
-            Source::Git => Digest::of_json(&tree),
-            Source::Folder => manifest::Manifest::of(&tree).id,
-        };
+        let tree_id = if wanted.is_built() { manifest::Manifest::of(&tree).id } else { Digest::of_json(&tree) };
         resolved.root = wanted.tree_folder(tree_id);
         Ok(Build { resolved, tree, watched, tree_id })
     }
@@ -133,8 +134,8 @@ impl Build {
         };
         let same = old.filter(|old| version(deploy, &old.definition) == version(deploy, &definition));
         let unchanged = same.and_then(|old| old.files.as_ref()).filter(|old| old.watched == *watched);
-        let tree = unchanged.map_or(self.tree_id, |old| old.tree);
-        let files = Some(UsedFiles { tree, watched: watched.clone() });
+        let (tree, built) = unchanged.map_or((self.tree_id, deploy.wanted.spec.build), |old| (old.tree, old.built));
+        let files = Some(UsedFiles { tree, built, watched: watched.clone() });
         ReleaseObject { definition: definition.moved_to(deploy.wanted.tree_folder(tree)), files }
     }
 }

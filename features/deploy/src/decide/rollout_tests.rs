@@ -47,7 +47,7 @@ impl Shop {
         shop
     }
 
-    fn apply(&mut self, settings: &str, rest: &str) -> Result<(), DeployError> {
+    pub(super) fn apply(&mut self, settings: &str, rest: &str) -> Result<(), DeployError> {
         let text = format!("{{cluster: prod, deploy: {{shop: {{git: /git, {settings}}}}}, {rest}}}");
         let resolved = apply::resolve("/etc", &[("regrow.yaml".to_owned(), text)], &BTreeMap::new()).expect("a spec");
         settings::check(&self.world.view, &resolved)?;

@@ -55,6 +55,8 @@ fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, String> {
     let found: Vec<String> =
         plain.filter(|path| !path.contains('/') && regrow_model::spec::is_spec_file(path)).cloned().collect();
     match file {
+        // The build has saved the spec under this name.
+        _ if deploy.build => Ok(vec!["regrow.yaml".to_owned()]),
         Some(file) => Ok(vec![file.to_owned()]),
         None if found.is_empty() => {
             Err(format!("the commit has no *.yaml, *.yml or *.json file in ./{folder}; check `path`"))

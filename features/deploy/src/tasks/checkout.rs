@@ -6,8 +6,9 @@ use crate::context::{Context, Task};
 use crate::file_store::FileError;
 use regrow_control::features::deploy::{Deploy, Request};
 use regrow_model::Digest;
-use regrow_model::deploy::{Checkout, Source, TreeEntry};
-use std::collections::BTreeSet;
+use regrow_model::deploy::{Checkout, Tree, TreeEntry};
+use regrow_model::limits::TREE_BYTES_MAX;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -50,49 +51,72 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
 
 /// Checks out a tree, or restores its edited files.
 pub(super) async fn install(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), FileError> {
-    match deploy.wanted.source {
-        Source::Git => install_commit(context, deploy, id).await,
-        // The first attempt removes a damaged file, and the second one fetches it again.
-        Source::Folder => match install_upload(context, deploy, id).await? {
-            Ok(()) => Ok(()),
-            Err(_) => install_upload(context, deploy, id).await?,
-        },
+    if !deploy.is_shipped(id) {
+        return install_stored(context, deploy, id).await;
+    }
+    // The first attempt removes a damaged file, and the second one fetches it again.
+    match install_shipped(context, deploy, id).await? {
+        Ok(()) => Ok(()),
+        Err(_) => install_shipped(context, deploy, id).await?,
     }
 }
 
 /// The outer error is that of the fetch.
-async fn install_upload(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<Result<(), FileError>, FileError> {
+async fn install_shipped(
+    context: &Context,
+    deploy: Deploy<'_>,
+    id: Digest,
+) -> Result<Result<(), FileError>, FileError> {
     let (tree, blobs) =
         (context.fetch_tree(deploy.name, id).await.map_err(FileError::Node)?, context.blobs(deploy.name));
-    let installed = in_folder(deploy, move |folder| {
-        let base = folder.newest().and_then(|base| Some((base, blobs.tree(base).ok()?)));
-        folder.install(id, &tree, base, &|content, file| blobs.copy(content, file))
-    });
+    let installed = async {
+        let read = |content| blobs.read(content, TREE_BYTES_MAX).map_err(|error| error.to_string());
+        let plain = decrypted(context, deploy, &tree, read).await?;
+        in_folder(deploy, move |folder| {
+            let base = folder.newest().and_then(|base| Some((base, blobs.tree(base).ok()?)));
+            folder.install(id, &tree, base, &|content, file| match plain.get(&content) {
+                Some(bytes) => file.write_all(bytes),
+                None => blobs.copy(content, file),
+            })
+        })
+        .await
+    };
     Ok(installed.await)
 }
 
-async fn install_commit(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), FileError> {
+async fn install_stored(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), FileError> {
     let files = context.files(deploy.name);
     let tree = files.tree(id).await?;
     let (mut contents, tree) = in_folder(deploy, |folder| Ok((folder.known_contents(&tree), tree))).await?;
     let missing: BTreeSet<Digest> = tree.contents().filter(|content| !contents.contains_key(content)).collect();
     contents.extend(files.get_all(missing).await?);
-    let mut decrypted = Vec::new();
-    for (path, entry) in &tree.entries {
-        let TreeEntry::Encrypted { content, encryption, .. } = entry else { continue };
-        let key = context.secret(deploy.wanted, "age_key", deploy.wanted.spec.age_key.as_ref()).await;
-        let key =
-            key.and_then(|key| key.ok_or_else(|| format!("{path} needs an `age_key`"))).map_err(FileError::Node)?;
-        decrypted
-            .push((*content, decrypt(path, &contents[content], *encryption, &key).await.map_err(FileError::Node)?));
-    }
-    contents.extend(decrypted);
+    let plain = decrypted(context, deploy, &tree, |content| Ok(contents[&content].clone())).await?;
+    contents.extend(plain);
     in_folder(deploy, move |folder| {
         folder.install(id, &tree, None, &|content, file| {
             file.write_all(contents.get(&content).ok_or(io::ErrorKind::NotFound)?)
         })
     })
     .await
+}
+
+/// The plain bytes of a tree's encrypted files, by the digests of those files.
+async fn decrypted(
+    context: &Context,
+    deploy: Deploy<'_>,
+    tree: &Tree,
+    read: impl Fn(Digest) -> Result<Vec<u8>, String>,
+) -> Result<BTreeMap<Digest, Vec<u8>>, FileError> {
+    let mut all = BTreeMap::new();
+    for (path, entry) in &tree.entries {
+        let TreeEntry::Encrypted { content, encryption, .. } = entry else { continue };
+        let key = context.secret(deploy.wanted, "age_key", deploy.wanted.spec.age_key.as_ref()).await;
+        let key =
+            key.and_then(|key| key.ok_or_else(|| format!("{path} needs an `age_key`"))).map_err(FileError::Node)?;
+        let bytes = read(*content).map_err(FileError::Node)?;
+        all.insert(*content, decrypt(path, &bytes, *encryption, &key).await.map_err(FileError::Node)?);
+    }
+    Ok(all)
 }
 
 /// Errors: the store does not answer. Other failures are part of the result.
@@ -109,7 +133,7 @@ async fn update(context: &Context, deploy: Deploy<'_>, known: Option<&Checkout>)
                 Err(error) => _ = checkout.errors.insert(id, error.to_string()),
             }
         }
-        if deploy.wanted.source == Source::Folder
+        if deploy.is_shipped(id)
             && let Err(why) = images::load(context, deploy.wanted, id).await
         {
             checkout.errors.insert(id, why);
@@ -126,7 +150,7 @@ async fn prune(context: &Context, deploy: Deploy<'_>) -> Result<(), FileError> {
     let used =
         context.agent.inspect(move |it| Deploy::of(it.view(), &name).map(|deploy| deploy.trees_in_use(it.node())));
     let Ok(Ok(used)) = used.await else { return Ok(()) };
-    if deploy.wanted.source == Source::Folder {
+    if deploy.wanted.is_built() {
         let (mut kept, all) = (used.clone(), in_folder(deploy, |folder| Ok(folder.trees())).await?);
         let mut old = all.into_iter().filter(|id| !used.contains(id));
         // The release before stays loaded, so that the way back is quick.

@@ -2,31 +2,51 @@
 
 use crate::context::{Context, Task};
 use regrow_control::features::deploy::{Deploy, Fetched, Request};
+use regrow_model::deploy::CommitId;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// The wait after the first failure. It doubles up to the interval, so that a push is not late for one lost packet.
 const RETRY_MIN: Duration = Duration::from_secs(2);
 
+/// Failures in a row that are not recorded, so that one bad answer of a forge opens no incident.
+const SILENT_FAILURES: u32 = 2;
+
 pub(crate) async fn run(mut task: Task) -> Option<()> {
-    let (mut due, mut retry) = (Instant::now(), RETRY_MIN);
+    let (mut due, mut retry, mut failures) = (Instant::now(), RETRY_MIN, 0);
     loop {
         let snapshot = task.next().await?;
         let Ok(deploy @ Deploy { wanted, state, .. }) = Deploy::of(&snapshot.view, &task.name) else { continue };
         if Instant::now() < due && state.fetches_done >= state.fetches_asked {
             continue;
         }
-        let result = fetch(&task.context, deploy).await.map_err(|why| format!("node/{}: {why}", snapshot.node));
-        let (settings, after, is_fetched) = (wanted.cause.clone(), state.head.clone(), result.is_ok());
-        let is_recorded = task.submit(Request::Fetched { settings, after, asked: state.fetches_asked, result }).await;
+        let fetched = fetch(&task.context, deploy).await.map_err(|why| format!("node/{}: {why}", snapshot.node));
+        let (settings, after, is_fetched) = (wanted.cause.clone(), state.head.clone(), fetched.is_ok());
+        failures = if is_fetched { 0 } else { failures + 1 };
+        let is_awaited = state.head.is_none() || state.fetches_done < state.fetches_asked;
+        // Before the fetch is recorded, so that the previews are there when `regrow deploy sync --wait` ends.
+        if let Ok((_, Some(heads))) = &fetched {
+            task.submit(Request::Branches { settings: settings.clone(), heads: heads.clone() }).await;
+        }
+        let request = Request::Fetched { settings, after, asked: state.fetches_asked, result: fetched.map(|it| it.0) };
+        let is_recorded = (is_awaited || !(1..=SILENT_FAILURES).contains(&failures)) && task.submit(request).await;
         let interval = wanted.spec.interval.0;
         let wait = if is_fetched && is_recorded { interval } else { retry.min(interval) };
         (due, retry) = (Instant::now() + wait, if is_fetched && is_recorded { RETRY_MIN } else { 2 * wait });
     }
 }
 
-async fn fetch(context: &Context, deploy: Deploy<'_>) -> Result<Fetched, String> {
-    let mirror = context.mirror(deploy.name);
-    let head = mirror.fetch_branch(&context.remote(deploy.wanted).await?).await?;
-    mirror.commits_since(deploy.state.head.as_ref(), &head).await
+/// The new commits, and the branches that match `previews`.
+async fn fetch(context: &Context, deploy: Deploy<'_>) -> Result<(Fetched, Option<BTreeMap<String, CommitId>>), String> {
+    let (mirror, remote, spec) =
+        (context.mirror(deploy.name), context.remote(deploy.wanted).await?, &deploy.wanted.spec);
+    let head = mirror.fetch_branch(&remote).await?;
+    // The commits between two tags are no releases.
+    let known = deploy.state.head.as_ref().filter(|old| spec.tag.is_none() || **old == head);
+    let branches = match &spec.previews {
+        Some(previews) => Some(mirror.list(&remote, "refs/heads/", &previews.branches).await?.into_iter().collect()),
+        None => None,
+    };
+    Ok((mirror.commits_since(known, &head).await?, branches))
 }

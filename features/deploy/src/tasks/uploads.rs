@@ -41,10 +41,12 @@ async fn round(context: &Arc<Context>) -> Result<(), String> {
 
 fn kept(view: &View) -> BTreeSet<(Name, Digest)> {
     let mut all = BTreeSet::new();
-    for deploy in Deploy::all(view).filter(|deploy| !deploy.wanted.source.is_git()) {
+    for deploy in Deploy::all(view) {
         let queued = deploy.state.commits.iter().filter(|it| it.verdict.is_pending()).filter_map(|it| it.info.upload);
-        let trees = deploy.releases().flat_map(|(_, release)| release.trees()).chain(queued);
-        all.extend(trees.map(|id| (deploy.name.clone(), id)));
+        let trees: BTreeSet<Digest> = deploy.releases().flat_map(|(_, release)| release.trees()).collect();
+        all.extend(
+            trees.into_iter().filter(|id| deploy.is_shipped(*id)).chain(queued).map(|id| (deploy.name.clone(), id)),
+        );
     }
     all
 }

@@ -5,6 +5,7 @@ use super::outage::Outages;
 use super::outbox::Sent;
 use super::signal::Signal;
 use super::{Cursor, Delivery, Incident, Notice, Readings, SendFailure};
+use regrow_control::features::deploy::is_of_preview;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::spec::{NotifyTarget, Topic};
 use regrow_model::{Digest, Event, EventId, Kind, Name, Ref, Time, View};
@@ -83,11 +84,15 @@ impl Ledger {
         let events = facts.events.iter().filter(|(id, _)| self.cursor.advance(id));
         let mut signals: Vec<Signal> = events.map(|(_, event)| Signal::of(event)).collect();
         signals.extend(self.failed_runs(facts));
-        for signal in signals {
+        // A broken branch must not wake anybody.
+        let matters = |signal: &Signal| signal.topic.is_none() || !is_of_preview(facts.view, &signal.object);
+        for signal in signals.into_iter().filter(matters) {
             self.add(Signal { topic: signal.topic.filter(|topic| target.wants(*topic)), ..signal }, facts.cluster);
         }
         let outages = self.outages.observe(facts.view, facts.now);
-        for signal in condition::full_disks(facts).into_iter().chain(self.held_change(facts)).chain(outages) {
+        for signal in
+            condition::full_disks(facts).into_iter().chain(self.held_change(facts)).chain(outages).filter(matters)
+        {
             let is_wanted = signal.topic.is_some_and(|topic| target.wants(topic));
             if is_wanted && !self.incidents.iter().any(|it| it.covers(&signal)) && self.make_room() {
                 self.add(signal, facts.cluster);

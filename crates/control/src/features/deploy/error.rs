@@ -27,6 +27,10 @@ pub enum DeployError {
     FromFolder(Name),
     #[error("deploy {0} is another app, or a copy of another one; choose another name, or run `regrow deploy rm {0}`")]
     OtherApp(Name),
+    #[error(
+        "deploy {deploy} is a preview; it goes when its branch is deleted, or no longer matches `previews` of {parent}"
+    )]
+    Preview { deploy: Name, parent: Name },
     #[error("this is the spec of the app {0}; nothing was changed\n  run `regrow deploy` in its folder")]
     AppApplied(Name),
     #[error("deploy {deploy} is paused: {why}\n  `regrow deploy resume {deploy}` ends the pause")]

@@ -2,7 +2,7 @@
 //!
 //! Flow: the leader fetches and queues commits (`history`). It reads the next one and builds its release. The
 //! planner waits until all nodes have the files, runs the release `commands`, applies what differs from the current release, and watches it
-//! (`rollout`, `health`). Between commits it looks for changes by hand (`drift`).
+//! (`rollout`, `health`). Between commits it looks for changes by hand (`drift`). Other branches can get a deploy each (`previews`).
 //!
 //! Guarantees: one commit at a time, in the order of the branch. Objects and the deploy's state change in the same
 //! transaction, so another leader continues where this one stopped. A rollback needs nothing but the store. An object
@@ -17,6 +17,7 @@ mod edit;
 pub(crate) mod error;
 mod health;
 mod history;
+mod previews;
 pub(crate) mod records;
 mod request;
 mod rollout;
@@ -26,6 +27,7 @@ mod upload;
 
 pub use error::DeployError;
 pub use history::{Fetched, next_to_build};
+pub use previews::is_of_preview;
 pub use records::{Deploy, owner};
 pub use request::Request;
 pub use status::{DeployDetails, DeployStatus, Progress};

@@ -2,7 +2,7 @@
 
 use super::error::DeployError;
 use regrow_model::deploy::{Checkout, CommitId, DeployState, Phase, Release, ReleaseObject, Rollout};
-use regrow_model::{Digest, InstanceId, Kind, Name, Ref, Time, View, Workload, desired};
+use regrow_model::{Digest, InstanceId, Kind, Name, Ref, Time, View, desired};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The empty release of a deploy before its first commit.
@@ -81,13 +81,17 @@ impl<'a> Deploy<'a> {
         coming.into_iter().chain([self.current()]).flat_map(Release::trees).collect()
     }
 
-    /// The same, and the trees of older commits that instances on a node still run in.
+    /// Whether the files of a tree are shipped between the nodes. Otherwise the store has them.
+    pub fn is_shipped(self, tree: Digest) -> bool {
+        let mut used = self.releases().flat_map(|(_, release)| release.all()).filter_map(|(_, it)| it.files.as_ref());
+        used.find(|files| files.tree == tree)
+            .map_or(self.wanted.is_built(), |it| it.built || !self.wanted.source.is_git())
+    }
+
+    /// The needed trees, and those of older commits that instances on a node still run in.
     pub fn trees_in_use(self, node: &Name) -> BTreeSet<Digest> {
         let here = self.view.assignments.values().filter(|assignment| assignment.node == *node);
-        let paths = here.flat_map(|assignment| match &assignment.value.workload {
-            Workload::Process(process) => vec![&process.directory],
-            Workload::Docker(container) => container.mounts.iter().map(|mount| &mount.source).collect(),
-        });
+        let paths = here.flat_map(|assignment| assignment.value.workload.node_paths());
         let parent = self.wanted.trees_folder();
         let trees = paths.filter_map(|path| Digest::parse(path.strip_prefix(&parent)?.split('/').nth(1)?));
         trees.chain(self.needed_trees()).collect()

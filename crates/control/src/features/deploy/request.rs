@@ -4,12 +4,13 @@ use super::edit::{Edit, shortened};
 use super::error::DeployError;
 use super::history::{Fetched, next_to_build};
 use super::records::Deploy;
-use super::{history, rollout, upload};
+use super::{history, previews, rollout, upload};
 use crate::features::canary::{self, CanaryError};
 use regrow_model::deploy::{Checkout, CommitId, Release, Source, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Digest, Name, Recorded, Time, View};
+use std::collections::BTreeMap;
 
 const CANCELLED: &str = "cancelled by `regrow deploy back`";
 
@@ -40,6 +41,13 @@ pub enum Request {
         asked: u64,
         /// The new commits, or why it failed.
         result: Result<Fetched, String>,
+    },
+    /// The leader has listed the branches that match `previews`.
+    Branches {
+        /// The cause of the settings that it used.
+        settings: CauseId,
+        /// The newest commit of each.
+        heads: BTreeMap<String, CommitId>,
     },
     /// The leader has read a commit, and its files are in the store.
     Built {
@@ -77,8 +85,11 @@ impl Request {
             Request::Back(digits) => back(&mut edit, digits.as_deref())?,
             Request::Retry => retry(&mut edit)?,
             Request::Canaries(request) => decide(&mut edit, request)?,
-            Request::Fetched { settings, .. } | Request::Built { settings, .. } if *settings != deploy.wanted.cause => {
-            }
+            Request::Fetched { settings, .. }
+            | Request::Built { settings, .. }
+            | Request::Branches { settings, .. }
+                if *settings != deploy.wanted.cause => {}
+            Request::Branches { heads, .. } => previews::follow(&mut edit, heads),
             Request::Fetched { after, .. } if *after != state.head => {}
             Request::Fetched { asked, result, .. } => fetched(&mut edit, *asked, result),
             Request::Built { base, .. } if *base != state.current.as_ref().map(|current| current.release) => {}

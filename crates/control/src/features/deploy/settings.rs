@@ -19,6 +19,9 @@ pub fn check(view: &View, resolved: &Resolved) -> Result<(), DeployError> {
         if !deploy.wanted.source.is_git() {
             return Err(DeployError::FromFolder(deploy.name.clone()));
         }
+        if let Some(parent) = &deploy.wanted.preview_of {
+            return Err(DeployError::Preview { deploy: deploy.name.clone(), parent: parent.clone() });
+        }
         let has_run = deploy.state.current.is_some() || deploy.state.rollout.is_some();
         if has_run && folder(view, &resolved.root, deploy.name, spec) != deploy.wanted.folder {
             return Err(DeployError::Moved { deploy: deploy.name.clone(), folder: deploy.wanted.folder.clone() });
@@ -40,7 +43,14 @@ pub(crate) fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time
         let difference = Difference::between(Ref::new(Kind::Deploy, name), old.map(|old| &old.wanted.spec), spec);
         let difference = difference.with("folder of the spec", old.map(|old| old.wanted.root.as_str()), &root);
         let folder = folder(view, &root, name, spec);
-        let record = desired::Deploy { spec: spec.clone(), source: Source::Git, root, folder, cause: cause.clone() };
+        let record = desired::Deploy {
+            spec: spec.clone(),
+            source: Source::Git,
+            preview_of: None,
+            root,
+            folder,
+            cause: cause.clone(),
+        };
         applied.put(difference, Record::DesiredDeploy(name.clone(), Box::new(record)));
         applied.recorded.changes.extend(match old {
             Some(old) => changed(Edit::new(old, cause.clone(), now), spec).changes,
@@ -52,13 +62,26 @@ pub(crate) fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time
     }
 }
 
-/// Whether a deploy is still there after a spec is applied. One from a folder is in no spec.
+/// Whether a deploy is still there after a spec is applied. One from a folder is in no spec, and a preview follows its parent.
 pub(crate) fn stays(view: &View, resolved: &Resolved, name: &Name) -> bool {
-    resolved.spec.deploy.contains_key(name) || view.deploys.get(name).is_some_and(|deploy| !deploy.source.is_git())
+    let has_previews = |parent: &Name| resolved.spec.deploy.get(parent).is_some_and(|it| it.previews.is_some());
+    let is_implied =
+        |deploy: &desired::Deploy| !deploy.source.is_git() || deploy.preview_of.as_ref().is_some_and(has_previews);
+    resolved.spec.deploy.contains_key(name) || view.deploys.get(name).is_some_and(|deploy| is_implied(deploy))
+}
+
+/// Removes a deploy with all its objects.
+pub(super) fn remove_with_objects(deploy: Deploy<'_>, cause: &CauseId) -> Recorded {
+    let mut applied = Applied::default();
+    for object in deploy.view.defined().filter(|object| deploy.owns(object)) {
+        applied.undefine(deploy.view, &object, cause);
+    }
+    remove(deploy, cause, &mut applied);
+    applied.recorded
 }
 
 /// Removes the deploy's own records.
-pub(super) fn remove(deploy: Deploy<'_>, cause: &CauseId, applied: &mut Applied) {
+fn remove(deploy: Deploy<'_>, cause: &CauseId, applied: &mut Applied) {
     applied.undefine(deploy.view, &deploy.object(), cause);
     let releases = deploy.releases().map(|(id, _)| Key::Release(deploy.name.clone(), id));
     let checkouts = deploy.checkouts().map(|(node, _)| Key::Checkout(deploy.name.clone(), node.clone()));
@@ -67,11 +90,12 @@ pub(super) fn remove(deploy: Deploy<'_>, cause: &CauseId, applied: &mut Applied)
 }
 
 /// New settings are used at once. With other files or variables, or after a refusal, the deploy starts again at the head.
-fn changed(mut edit: Edit<'_>, new: &spec::Deploy) -> Recorded {
+pub(super) fn changed(mut edit: Edit<'_>, new: &spec::Deploy) -> Recorded {
     let old = &edit.deploy.wanted.spec;
-    let is_other_source = (&old.git, &old.branch, &old.path) != (&new.git, &new.branch, &new.path);
+    let is_other_source = (&old.git, &old.branch, &old.tag, &old.path, old.build)
+        != (&new.git, &new.branch, &new.tag, &new.path, new.build);
     edit.state.fetches_asked += 1;
-    edit.state.status_error = None;
+    (edit.state.status_error, edit.state.without_preview) = (None, None);
     let is_other_app = (&old.copy, &old.domain, &old.environment) != (&new.copy, &new.domain, &new.environment);
     if is_other_source || is_other_app || edit.deploy.failed_head().is_some_and(|head| head.verdict == Verdict::Refused)
     {

@@ -17,8 +17,11 @@ pub struct DeployStatus {
     /// Where its releases come from.
     #[serde(default)]
     pub source: Source,
-    /// Its branch; empty for a folder.
+    /// Its branch, or the pattern of its tags; empty for a folder.
     pub branch: String,
+    /// The deploy whose preview it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preview_of: Option<Name>,
     /// The last commit that became healthy.
     pub commit: Option<CommitId>,
     /// One word for the whole.
@@ -55,6 +58,9 @@ pub struct DeployDetails {
     pub revision: Revision,
     /// Its repository.
     pub git: String,
+    /// Its commits are built.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub build: bool,
     /// The newest commit of its branch.
     pub head: Option<CommitId>,
     /// The commit that is being rolled out or back.
@@ -107,11 +113,13 @@ impl<'a> Deploy<'a> {
     /// The summary.
     pub fn status(self, now: Time) -> DeployStatus {
         let commit = self.state.current.as_ref().map(|current| current.commit.clone());
-        let (name, branch) = (self.name.clone(), self.wanted.spec.branch.clone());
+        let (name, branch) =
+            (self.name.clone(), self.wanted.spec.tag.as_ref().unwrap_or(&self.wanted.spec.branch).clone());
         DeployStatus {
             name,
             source: self.wanted.source,
             branch,
+            preview_of: self.wanted.preview_of.clone(),
             commit,
             state: self.progress(),
             notes: self.notes(now),
@@ -124,6 +132,7 @@ impl<'a> Deploy<'a> {
             status: self.status(now),
             revision: self.view.revision,
             git: self.wanted.spec.git.clone(),
+            build: self.wanted.spec.build,
             head: self.state.head.clone(),
             rollout: self.state.rollout.as_ref().map(|rollout| rollout.commit.clone()),
             fetching: self.state.fetches_asked > self.state.fetches_done,
@@ -161,6 +170,8 @@ impl<'a> Deploy<'a> {
     /// fails goes on running a healthy commit of that source.
     pub fn has_never_worked(self) -> bool {
         match self.progress() {
+            // A broken branch is no fault of the cluster.
+            _ if self.wanted.preview_of.is_some() => false,
             // No spec asks for an app from a folder, and its user has seen the failure.
             Progress::Failed => self.state.current.is_none() && self.wanted.source.is_git(),
             Progress::Unreachable => self.state.current.is_none() || self.state.head.is_none(),
@@ -183,6 +194,9 @@ impl<'a> Deploy<'a> {
     fn notes(self, now: Time) -> Vec<String> {
         let Deploy { name, state, .. } = self;
         let mut notes = Vec::from_iter(state.rollout.as_ref().map(|rollout| self.activity(rollout, now)));
+        notes.extend(
+            history::next_to_build(state).filter(|_| self.wanted.spec.build).map(|id| format!("building {id}")),
+        );
         notes.extend(state.paused.iter().map(|why| format!("paused until `regrow deploy resume {name}`: {why}")));
         notes.extend(state.fetch_error.clone());
         notes.extend(self.failed_head().map(|head| format!("{} was {}", self.title(&head.info.id), head.summary())));
@@ -202,6 +216,13 @@ impl<'a> Deploy<'a> {
             self.checkouts().find_map(|(node, it)| Some(format!("node/{node}: {}", it.errors.values().next()?))),
         );
         notes.extend(state.status_error.clone());
+        notes.extend(
+            state
+                .without_preview
+                .map(|count| format!("matching branches without a preview: {count}; see `previews.max`")),
+        );
+        let domain = self.wanted.spec.domain.first().map(|domain| format!(" at {domain}")).unwrap_or_default();
+        notes.extend(self.wanted.preview_of.iter().map(|parent| format!("a preview of deploy/{parent}{domain}")));
         notes.iter().filter_map(|note| note.lines().next()).map(str::to_owned).collect()
     }
 

@@ -5,7 +5,6 @@ use super::error::DeployError;
 use super::history::{self, Fetched};
 use super::records::Deploy;
 use super::settings;
-use crate::apply::applied::Applied;
 use regrow_model::deploy::{CommitInfo, DeployState, Source};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
@@ -101,13 +100,11 @@ impl Upload {
 
 /// Removes a deploy from a folder with all its objects. Their data stays on the nodes.
 pub(super) fn remove(deploy: Deploy<'_>, cause: &CauseId) -> Result<Recorded, DeployError> {
-    if deploy.wanted.source == Source::Git {
-        return Err(DeployError::FromGit(deploy.name.clone()));
+    match (deploy.wanted.source, &deploy.wanted.preview_of) {
+        (Source::Folder, _) => Ok(settings::remove_with_objects(deploy, cause)),
+        (Source::Git, Some(parent)) => {
+            Err(DeployError::Preview { deploy: deploy.name.clone(), parent: parent.clone() })
+        }
+        (Source::Git, None) => Err(DeployError::FromGit(deploy.name.clone())),
     }
-    let mut applied = Applied::default();
-    for object in deploy.view.defined().filter(|object| deploy.owns(object)) {
-        applied.undefine(deploy.view, &object, cause);
-    }
-    settings::remove(deploy, cause, &mut applied);
-    Ok(applied.recorded)
 }

@@ -2,6 +2,7 @@
 
 use crate::apply::resolved::Resolved;
 use regrow_model::secret::Pins;
+use regrow_model::spec::Previews;
 use regrow_model::{Definition, Kind, Name, Ref, View};
 use serde::Serialize;
 use serde_json::Value;
@@ -23,6 +24,7 @@ pub fn rights_needed(resolved: &Resolved) -> Vec<(Ref, String)> {
         all.extend(group.into_iter().flat_map(|it| it.secrets()).map(|it| (Ref::new(Kind::Job, name), it.to_string())));
     }
     for (name, deploy) in &resolved.spec.deploy {
+        all.extend(deploy.previews.iter().map(|_| (Ref::new(Kind::Deploy, name), Previews::secrets())));
         all.extend(deploy.environment_secrets().map(|secret| (Ref::new(Kind::Deploy, name), secret.to_string())));
         all.extend(deploy.secrets.iter().map(|pattern| (Ref::new(Kind::Deploy, name), pattern.clone())));
     }

@@ -1,0 +1,44 @@
+//! Deletes the files and data of removed previews from this node.
+
+use crate::client::pipe::blocking;
+use crate::context::Context;
+use regrow_agent::Ticker;
+use regrow_model::{Name, View};
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(crate) const PERIOD: Duration = Duration::from_secs(60);
+
+pub(crate) async fn run(context: Arc<Context>, mut ticker: Ticker) {
+    loop {
+        ticker.tick().await;
+        ticker.report(&round(&context).await);
+    }
+}
+
+async fn round(context: &Context) -> Result<(), String> {
+    let parents = context.agent.inspect(|it| Vec::from_iter(it.view().deploys.values().map(|it| it.previews_folder())));
+    let parents = parents.await.map_err(|error| error.to_string())?;
+    let found =
+        blocking(move || Ok(parents.iter().flat_map(fs::read_dir).flatten().flatten().map(|it| it.path()).collect()));
+    let mut unused: Vec<PathBuf> = found.await.map_err(|error| error.to_string())?;
+    if unused.is_empty() {
+        return Ok(());
+    }
+    // After the listing, so that a preview that is new has its record by now.
+    let used = context.agent.inspect(|it| used_paths(it.view(), it.node())).await.map_err(|error| error.to_string())?;
+    let Some(used) = used else { return Ok(()) };
+    unused.retain(|folder| !used.iter().any(|path| path.starts_with(folder)));
+    let removed = blocking(move || unused.iter().try_for_each(fs::remove_dir_all));
+    removed.await.map_err(|error| format!("cannot remove the folder of a preview: {error}"))
+}
+
+/// `None`: a record that this agent cannot read may need any folder.
+fn used_paths(view: &View, node: &Name) -> Option<Vec<PathBuf>> {
+    let here = view.assignments.values().filter(|assignment| assignment.node == *node);
+    let running = here.flat_map(|assignment| assignment.value.workload.node_paths());
+    let all = view.deploys.values().map(|deploy| &deploy.folder).chain(running);
+    view.unknown.is_empty().then(|| all.map(PathBuf::from).collect())
+}
