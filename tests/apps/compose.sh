@@ -25,7 +25,7 @@ services:
     volumes: [data:/data]
     environment: ["PASSWORD=${DB_PASSWORD}"]
     command: [busybox, sh, -c, 'echo "$$PASSWORD" >>/data/log; exec busybox httpd -f -h /data -p 5432']
-    healthcheck: {test: [CMD, busybox, wget, -qO-, "127.0.0.1:5432/log"], interval: 200ms}
+    healthcheck: {test: [CMD, busybox, wget, -qO-, "127.0.0.1:5432/log"], interval: 3s}
     init: true
   migrate:
     build: .
@@ -42,7 +42,6 @@ volumes: {data: }
 END
 deploy() { regrow deploy -C shop "$@"; }
 get() { curl -sS --cacert ca.pem "https://$1"; }
-images() { docker images -q regrow-app/shop | wc -l; }
 
 has 'services.web.cap_add' deploy -f compose.yaml --domain shop.localhost
 regrow proxy ca >ca.pem
@@ -51,13 +50,15 @@ exits 1 grep -r pass-of-production n1/uploads n1.log <(regrow events) <(deploy -
 has 'add `--file compose.yaml`' exits 2 deploy
 
 echo "--- the database stays, and old images go"
-for version in two three; do
+images=()
+for version in two three four; do
     echo $version >shop/version
-    deploy -f compose.yaml
+    images+=("$(deploy -f compose.yaml 2>&1 | sed -n 's/^ *image: .* → //p' | tail -n 1)")
 done
-is three get shop.localhost/version
+is four get shop.localhost/version
 is pass-of-production get shop.localhost/db.txt
-soon is 2 images
+soon has 'No such image' exits 1 docker image inspect "${images[0]}"
+docker image inspect "${images[@]:1}" >/dev/null
 
 echo "--- a copy has its own network, volume and password"
 echo 'DB_PASSWORD=pass-of-staging' >staging.env

@@ -14,12 +14,15 @@ use bollard::query_parameters::CreateContainerOptionsBuilder;
 use nix::sys::signal::Signal;
 use regrow_model::container::{Container, ContainerId, RunningContainer};
 use regrow_model::observed::{WorldError, WorldErrorKind};
+use regrow_model::process::ProcessId;
 use regrow_model::{Handle, InstanceId, Outcome};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Grace for another incarnation that still runs when a new one starts.
 const OLDER_GRACE: Duration = Duration::from_secs(5);
+/// Stands for the first process of a container that ended before it was inspected. No process has this id.
+const ENDED: ProcessId = ProcessId { pid: 0, start_ticks: 0 };
 
 impl Containers {
     /// Starts a container, or finds the one that this incarnation has already.
@@ -72,15 +75,7 @@ impl Containers {
         // the container.
         record::write(&folder, &state).map_err(cannot)?;
         let running = match self.run(instance, container, listen, &mut state).await {
-            Ok(Some(running)) => running,
-            Ok(None) => {
-                let exit = self.collect(instance, &state).await;
-                let last_line = exit.tail.lines().last().map(|line| format!(": {line}")).unwrap_or_default();
-                return Err(error(
-                    WorldErrorKind::Other,
-                    format!("its container {exit} right after the start{last_line}"),
-                ));
-            }
+            Ok(running) => running,
             Err(refusal) => {
                 let _ = record::write(&folder, &State { exit: Some(unseen()), ..state });
                 return Err(refusal);
@@ -93,14 +88,14 @@ impl Containers {
         Ok(running)
     }
 
-    /// Creates and starts it. `None`: it has ended already.
+    /// Creates and starts it.
     async fn run(
         &self,
         instance: &InstanceId,
         container: &Container,
         listen: Option<&(String, u16)>,
         state: &mut State,
-    ) -> Result<Option<RunningContainer>, WorldError> {
+    ) -> Result<RunningContainer, WorldError> {
         let client = self.engine.client().await?;
         self.clear_slot(&client, instance).await?;
         if let Some((address, port)) = listen.cloned() {
@@ -145,7 +140,7 @@ async fn start_created(
     instance: &InstanceId,
     container: &Container,
     id: &str,
-) -> Result<Option<RunningContainer>, WorldError> {
+) -> Result<RunningContainer, WorldError> {
     // Docker before 25 takes only one network with the creation.
     for network in container.networks.iter().skip(1) {
         let request = NetworkConnectRequest {
@@ -156,5 +151,8 @@ async fn start_created(
         joined.map_err(|source| refused(&format!("cannot join the network {network}"), &source))?;
     }
     client.start_container(id, None).await.map_err(|source| refused("Docker refused", &source))?;
-    running(client, id).await
+    // A container that has ended already was started all the same: the watch reports how it ended, which may be a success.
+    let ended = ContainerId::parse(id).map(|id| RunningContainer { id, process: ENDED });
+    let no_id = || error(WorldErrorKind::Other, format!("Docker gave its container the invalid id {id:?}"));
+    running(client, id).await?.or(ended).ok_or_else(no_id)
 }
