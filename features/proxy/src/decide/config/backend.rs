@@ -118,8 +118,11 @@ fn admission(out: &mut Files, config: &Config, name: &Name, ServedRoute { spec, 
         let port = config.https.first().map(|it| it.port()).filter(|port| *port != 443);
         let url =
             format!("https://%[var(txn.host)]{}%[pathq]", port.map(|port| format!(":{port}")).unwrap_or_default());
-        let scheme = if config.trusts_headers() { "var(txn.scheme)" } else { "fe_name" };
-        put!(out, "  http-request redirect location {url} code 308 if {{ {scheme} -m str http }}");
+        let is_plain = match config.trusts_headers() {
+            true => "var(txn.scheme) -m str http".to_owned(),
+            false => format!("fe_id {}", frontend::HTTP_ID),
+        };
+        put!(out, "  http-request redirect location {url} code 308 if {{ {is_plain} }}");
     }
     if let Some(limit) = spec.rate_limit {
         let period = milliseconds(limit.per);

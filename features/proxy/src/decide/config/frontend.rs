@@ -8,11 +8,15 @@ use std::net::SocketAddr;
 
 /// Most trusted proxies that a request may have passed.
 const HOPS_MAX: usize = 4;
+/// The id of the frontend without TLS, which is cheaper to compare than its name. The detours have 1 and 2.
+pub(super) const HTTP_ID: u8 = 3;
 
 pub(super) fn http(out: &mut Files, config: &Config) {
     let tls = format!(" ssl crt-list {CERTIFICATE_LIST} strict-sni alpn h2,http/1.1");
-    for (scheme, addresses, options) in [("http", &config.http, ""), ("https", &config.https, &tls)] {
+    let frontends = [("http", HTTP_ID, &config.http, ""), ("https", HTTP_ID + 1, &config.https, &tls)];
+    for (scheme, id, addresses, options) in frontends {
         put!(out, "frontend {scheme}");
+        put!(out, "  id {id}");
         listen(out, config, addresses, options);
         put!(out, "  bind unix@run/{scheme} accept-proxy");
         put!(out, "  option http-ignore-probes");
@@ -24,10 +28,10 @@ pub(super) fn http(out: &mut Files, config: &Config) {
         put!(out, "  http-request set-var(txn.host) req.hdr(host),field(1,:/),rtrim(.),lower");
         forwarded(out, config, scheme);
         challenge(out, config);
-        choose_route(out, config);
+        let route = choose_route(out, config);
         // An old worker takes no commands, so its servers are outdated. It passes new requests to the current one.
         put!(out, "  use_backend successor:{scheme} if {{ stopping }}");
-        put!(out, "  use_backend %[var(txn.route)]");
+        put!(out, "  use_backend %[{route}]");
         put!(out, "  default_backend unknown\n");
         put!(out, "backend successor:{scheme}");
         put!(out, "  http-request set-log-level silent");
@@ -97,8 +101,9 @@ fn challenge(out: &mut Files, config: &Config) {
     put!(out, "  http-request return status 200 content-type text/plain lf-string {answer} if {is_challenge}");
 }
 
-/// Sets `txn.route`. The first map leads from a domain to its backend, or, if it has routes by path, to its key in the second.
-fn choose_route(out: &mut Files, config: &Config) {
+/// Returns the expression for a request's backend. The first map leads from a domain to its backend, or, if it has routes by
+/// path, to its key in the second.
+fn choose_route(out: &mut Files, config: &Config) -> String {
     let mut domains: BTreeMap<Domain, BTreeMap<String, String>> = BTreeMap::new();
     for (name, route) in &config.routes {
         for claim in route.spec.claims() {
@@ -118,8 +123,14 @@ fn choose_route(out: &mut Files, config: &Config) {
         }
     }
     let by_domain = out.list("routes by domain", by_domain);
-    put!(out, "  http-request set-var(txn.route) var(txn.host),map({by_domain})");
-    if domains.keys().any(Domain::is_wildcard) {
+    let of_domain = format!("var(txn.host),map({by_domain})");
+    let has_wildcards = domains.keys().any(Domain::is_wildcard);
+    // A variable costs a hundredth of a whole request.
+    if !has_wildcards && by_path.is_empty() {
+        return of_domain;
+    }
+    put!(out, "  http-request set-var(txn.route) {of_domain}");
+    if has_wildcards {
         for key in ["var(txn.host),regsub(^[^.]+,*)", "str(*)"] {
             put!(out, "  http-request set-var(txn.route) {key},map({by_domain}) unless {{ var(txn.route) -m found }}");
         }
@@ -134,4 +145,5 @@ fn choose_route(out: &mut Files, config: &Config) {
         put!(out, "  http-request deny status 400 if has_paths {{ var(txn.path) -m sub /../ /./ }}");
         put!(out, "  http-request set-var(txn.route) var(txn.route),concat(,txn.path),map_beg({by_path}) if has_paths");
     }
+    "var(txn.route)".to_owned()
 }
