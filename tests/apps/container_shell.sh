@@ -25,6 +25,11 @@ environment: {URL: "db://${secret.key}@db", KEY_FILE: {secret: key, as_file: tru
 groups:
   web: {provider: docker, image: ., user: nobody, init: true, port: 3000, host_port: 3000, check: /version, networks: [a, b]}
 END
+# Docker takes the name `a` for the start of an id, unless a network has that name. Two ids make it ambiguous.
+until [ "$(docker network ls -q | grep -c ^a)" -ge 2 ]; do
+    id=$(docker network create --config-only "other-$RANDOM$RANDOM")
+    [[ $id = a* ]] || docker network rm "$id" >/dev/null
+done
 echo hunter2oftheshop | regrow secret set key
 regrow deploy -C shop
 containers() { echo "$(docker ps -aq | wc -l) $(docker volume ls -q | wc -l)"; }

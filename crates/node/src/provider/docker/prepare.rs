@@ -70,9 +70,9 @@ impl Containers {
     async fn network(&self, client: &Docker, name: &str) -> Result<(), WorldError> {
         let _creating = self.networks.lock().await;
         let cannot = format!("cannot create the network {name}");
-        // Docker also finds a network whose id begins with the name, such as `db`.
-        let known = found(&cannot, client.inspect_network(name, None).await)?;
-        if known.is_none_or(|known| known.name.as_deref() != Some(name)) {
+        // To inspect it would find the networks whose ids begin with a name such as `db`, and fail if there are two.
+        let all = client.list_networks(None).await.map_err(|source| refused(&cannot, &source))?;
+        if !all.iter().any(|known| known.name.as_deref() == Some(name)) {
             let labels = Some(create::owner(&self.data));
             let request = NetworkCreateRequest { name: name.to_owned(), labels, ..Default::default() };
             client.create_network(request).await.map_err(|source| refused(&cannot, &source))?;
