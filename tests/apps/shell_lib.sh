@@ -19,8 +19,9 @@ check_shell() { # WORD…: the command, up to `--`
     cmp random copy
     python3 "$REPOSITORY/tests/apps/terminal.py" "$@"
 
-    # A signal passes input that nobody reads.
-    start 1 shell sh -c 'exec "$@" </dev/zero' sh "$@" -- sh -c "trap 'exit 9' TERM; sleep $mark & wait"
+    # A signal passes input that nobody reads. Until the command is attached, which its output shows, it would end `regrow` itself.
+    start 1 shell sh -c 'exec "$@" </dev/zero' sh "$@" -- sh -c "trap 'exit 9' TERM; sleep $mark & echo $mark; wait"
+    soon grep -x $mark shell.log
     soon is 1 sleepers $mark
     kill "$(<shell.pid)"
     exits 9 wait "$(<shell.pid)"
