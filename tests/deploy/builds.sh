@@ -41,7 +41,7 @@ is "$before" pids web
 git -C work checkout -q HEAD~ regrow.yaml
 
 echo "--- only the highest tag is deployed"
-for version in 9 10-rc1 10 untagged; do
+for version in 9 endor 10-rc1 10rc2 10.rc3 10 untagged; do
     echo "module.exports = '$version'" >work/greeting/index.js
     commit "$version"
     [ $version = untagged ] || git -C work tag "v$version"

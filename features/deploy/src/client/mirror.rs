@@ -32,6 +32,9 @@ const SETTINGS: [&str; 4] =
 const DAMAGE: [&str; 7] =
     [".lock", "not a git repository", "corrupt", "is empty", "bad object", "did not send all", "unresolved delta"];
 
+/// A version that goes on with one of these comes before the same one without it.
+const PRERELEASES: [&str; 7] = ["-", "a", ".alpha", "b", ".beta", "rc", ".rc"];
+
 /// The copy of one repository.
 #[derive(Debug)]
 pub struct Mirror {
@@ -57,7 +60,11 @@ impl Mirror {
         let from = match &spec.tag {
             None => format!("refs/heads/{}", spec.branch),
             Some(pattern) => {
-                let newest = self.list(remote, "refs/tags/", pattern).await?.pop();
+                // `vendor` matches `v*`, and comes after all versions.
+                let start = pattern.split('*').next().unwrap_or_default();
+                let rest = |tag: &str| tag.strip_prefix(start)?.trim_start_matches('v').chars().next();
+                let tags = self.list(remote, "refs/tags/", pattern).await?.into_iter();
+                let newest = tags.max_by_key(|(tag, _)| rest(tag).is_some_and(|first| first.is_ascii_digit()));
                 format!("refs/tags/{}", newest.ok_or_else(|| format!("no tag of {} matches {pattern}", spec.git))?.0)
             }
         };
@@ -74,7 +81,8 @@ impl Mirror {
     ) -> Result<Vec<(String, CommitId)>, String> {
         let (mut git, private) = (self.git(), self.private_folder()?);
         let url = remote.prepare(&mut git, private.path())?;
-        git.args(["-c", "versionsort.suffix=-", "ls-remote", "--refs", "--sort=version:refname", "--", &url]);
+        git.args(PRERELEASES.iter().flat_map(|suffix| ["-c".to_owned(), format!("versionsort.suffix={suffix}")]));
+        git.args(["ls-remote", "--refs", "--sort=version:refname", "--", &url]);
         let listed = program::output(git.arg(format!("{prefix}{pattern}")), &[], ANSWER_TIMEOUT).await;
         let cannot =
             |error| format!("cannot list {pattern} at {}: {}", remote.deploy.spec.git, remote.explained(error));
