@@ -4,7 +4,7 @@
 . "$REPOSITORY/tests/delivery/lib.sh"
 
 mount -t tmpfs none /dev/shm
-mkdir -p /var/lib/docker shop/{bin,db/bin}
+mkdir -p /var/lib/docker shop/{bin,db/bin,empty}
 mount -t tmpfs none /var/lib/docker
 start 1 docker dockerd
 soon docker version
@@ -15,6 +15,7 @@ agent 1 --master-key master.key
 tee shop/{bin,db/bin}/busybox </bin/busybox >/dev/null
 chmod +x shop/{bin,db/bin}/busybox
 printf 'FROM scratch\nCOPY . /\n' | tee shop/{,db/}Dockerfile
+echo 'COPY empty /empty' >>shop/Dockerfile
 echo db >shop/.dockerignore
 echo one >shop/version
 echo 'DB_PASSWORD=pass-of-production' >shop/.env
@@ -62,5 +63,7 @@ docker image inspect "${images[@]:1}" >/dev/null
 
 echo "--- a copy has its own network, volume and password"
 echo 'DB_PASSWORD=pass-of-staging' >staging.env
+has "would get the app's passwords" exits 2 deploy -f compose.yaml --as staging --domain staging.localhost
 deploy -f compose.yaml --as staging --domain staging.localhost --env-file staging.env
+has 'add `--env-file staging.env` again' exits 2 deploy -f compose.yaml --as staging
 is pass-of-staging get staging.localhost/db.txt

@@ -18,10 +18,14 @@ groups:
     domain: shop.test
     drain: 100ms
 jobs:
-  dump: {exec: {command: [sh, -c, 'echo "$$URL $$KEY"; echo "$$URL $$KEY" >data/job']}}
+  dump: {exec: {command: [sh, -c, 'echo "$$URL $$KEY $$REGROW_COPY"; echo "$$URL $$KEY" >data/job']}}
 END
-printf '\xef\xbb\xbfexport KEY="key of $production"\r\nDEBUG=false\r\nPORT=3000\r\nGREETING=unused\r\n' >shop/prod.env
+printf '\xef\xbb\xbfexport KEY="key of $production"\r\nDEBUG=false\r\nPORT=3000\r\nWORKERS=2\r\nGREETING=unused\r\n' >shop/prod.env
 echo 'p@ss-of-production' | regrow secret set db
+has 'prod.env would be shipped' exits 2 deploy --env-file shop/prod.env
+echo prod.env >shop/.regrowignore
+touch shop/.env.staging
+has '.env.staging is shipped.*it is empty' exits 2 deploy --env-file /dev/null
 has 'Line 1 uses a variable' exits 2 deploy --env-file shop/prod.env
 sed -i "s/\"/'/g" shop/prod.env
 has 'Would set the secrets: shop-greeting, shop-key' deploy --env-file shop/prod.env --dry-run
@@ -49,6 +53,7 @@ echo "--- the copy, and a release that keeps its domain and variables"
 [ "$(staging --domain staging.test --env-file shop/.env)" = https://staging.test ]
 is 'hi key-of-staging  staging.test' get https://staging.test
 is 'pg://shop:other@db' get https://staging.test/migrated
+has '@db \*\*\* staging' regrow job run staging-dump
 sed -i 's/GREETING: hi/&gh/' shop/regrow.yaml
 [ "$(staging)" = https://staging.test ]
 is 'high key-of-staging  staging.test' get https://staging.test

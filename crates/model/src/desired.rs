@@ -226,6 +226,9 @@ pub struct Deploy {
     /// The deploy whose `previews` has created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview_of: Option<Name>,
+    /// The last `--env-file` of an app from a Compose file, as it was typed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub env_file: Option<String>,
     /// The folder that its own relative paths start from, absolute.
     pub root: String,
     /// Its folder on each node, absolute.
@@ -242,7 +245,7 @@ impl Deploy {
         });
         let spec = serde_json::from_value(settings).expect("all other keys have defaults");
         let (root, folder) = (folder.to_owned(), folder.to_owned());
-        Deploy { spec, source: deploy::Source::Folder, preview_of: None, root, folder, cause }
+        Deploy { spec, source: deploy::Source::Folder, preview_of: None, env_file: None, root, folder, cause }
     }
 
     /// For a copy of an app, its entry in `copies`, with which the names of its secrets begin.

@@ -1,21 +1,23 @@
 //! The differences for `regrow deploy`, which builds the images and keeps passwords out of the spec.
 
+use crate::dotenv::is_password;
 use crate::node::Node;
 use crate::project::Project;
-use crate::{Error, Variables};
+use crate::{Error, Severity, Variables};
 use regrow_model::deploy::join;
+use regrow_model::spec::ExtraPort;
 use regrow_model::{Domain, Name};
 use serde_json::{Value, json};
-
-/// A variable with one of these in its name is taken for a password.
-const PASSWORD_WORDS: [&str; 4] = ["PASS", "SECRET", "TOKEN", "KEY"];
 
 /// The keys whose values would show in plans and in the list of processes.
 const VISIBLE: [&str; 4] = ["command", "entrypoint", "healthcheck.test", "labels"];
 
+/// Ports that speak no plain HTTP: SSH, HTTPS, MySQL, PostgreSQL, AMQP, Redis, memcached and MongoDB.
+const NOT_HTTP: [u64; 8] = [22, 443, 3306, 5432, 5672, 6379, 11211, 27017];
+
 /// The settings of an app that a Compose file cannot have.
 pub struct App<'a> {
-    /// For the service `web`, or the only one with a port.
+    /// For the service `web`, or the only one with a port for HTTP.
     pub domains: &'a [Domain],
     /// It runs beside another app from the same file, which has the fixed ports of the node.
     pub is_copy: bool,
@@ -24,8 +26,13 @@ pub struct App<'a> {
 /// `image` for a service with `build`.
 pub(crate) fn image(build: &Node) -> Result<String, Error> {
     let context = build.as_text().or(build.text("context")).unwrap_or(".");
-    let is_known = |key: &&Node| key.key == "context" || key.key == "dockerfile" && key.as_text() == Some("Dockerfile");
-    if let Some(other) = build.entries().iter().find(|key| !is_known(key)) {
+    let changes_image = |node: &&Node| match node.key.as_str() {
+        "dockerfile" => !matches!(node.as_text(), Some("Dockerfile" | "./Dockerfile")),
+        // The last two become notes.
+        "context" | "cache_from" | "pull" => false,
+        key => !key.starts_with("x-") && !(node.items().is_empty() && node.entries().is_empty()),
+    };
+    if let Some(other) = build.entries().iter().find(changes_image) {
         return Err(
             other.invalid("only the `Dockerfile` of `context` is built; write this into it, or name a pushed `image`")
         );
@@ -51,19 +58,22 @@ pub(crate) fn secret(project: &Project<'_>, service: &Node, variable: &str, valu
 
 pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -> Result<(), Error> {
     check_passwords(project)?;
-    let web = if app.domains.is_empty() { None } else { Some(web(project)?) };
+    let web = if app.domains.is_empty() { None } else { Some(web(project, spec)?) };
     for (name, service) in &project.services {
-        let (group, is_web) = (&mut spec["groups"][name], web == Some(name));
-        // With a free port, a new instance can start before the old one stops.
-        if is_web || app.is_copy {
-            ["host_port", "host_address", "extra_ports"].into_iter().for_each(|key| group[key] = Value::Null);
-        }
-        if is_web {
-            let exposed = service.list("expose").iter().find_map(|port| port.as_text()?.parse::<u16>().ok());
-            let port = group["port"].as_u64().or(exposed.map(u64::from));
-            group["port"] =
-                json!(port.ok_or_else(|| service.invalid("a domain needs its port in `ports` or `expose`"))?);
+        let group = &mut spec["groups"][name];
+        let port = web.filter(|(web, _)| *web == name).map(|(_, port)| port);
+        if let Some(port) = port {
+            if let Some(ports) = service.get("ports").filter(|_| published(group).any(|other| other != port)) {
+                let advice =
+                    format!("The domain leads to port {port}, and the service's other ports are not published.");
+                ports.note(Severity::Lost, &advice);
+            }
+            group["port"] = json!(port);
             group["domain"] = json!(app.domains);
+        }
+        // With a free port, a new instance can start before the old one stops.
+        if port.is_some() || app.is_copy {
+            ["host_port", "host_address", "extra_ports"].into_iter().for_each(|key| group[key] = Value::Null);
         }
         if project.services.len() == 1 {
             group["placement"]["nodes"] = Value::Null;
@@ -72,17 +82,31 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
     Ok(())
 }
 
-fn web<'a>(project: &'a Project<'_>) -> Result<&'a String, Error> {
-    let has_port = |service: &Node| service.get("ports").or(service.get("expose")).is_some();
-    let servers: Vec<_> = project.services.iter().filter(|(_, service)| has_port(service)).collect();
-    let web = project.services.iter().find(|(_, service)| service.key == "web");
-    let only = servers.first().copied().filter(|_| servers.len() == 1);
-    let why = "a domain needs a service named `web`, or only one with `ports` or `expose`";
-    web.or(only).map(|(name, _)| name).ok_or_else(|| Error::invalid("services", why))
+/// The group that gets the domain, and its port.
+fn web<'a>(project: &'a Project<'_>, spec: &Value) -> Result<(&'a String, u64), Error> {
+    let with_port = |(name, service): &'a (String, &Node)| {
+        let exposed =
+            service.list("expose").iter().filter_map(|it| it.as_text()?.trim_end_matches("/tcp").parse().ok());
+        Some((name, published(&spec["groups"][name]).chain(exposed).find(|port| !NOT_HTTP.contains(port))?))
+    };
+    if let Some(web) = project.services.iter().find(|(_, service)| service.key == "web") {
+        return with_port(web).ok_or_else(|| web.1.invalid("a domain needs its port for HTTP in `ports` or `expose`"));
+    }
+    let why = "a domain needs a service named `web`, or only one with a port for HTTP in `ports` or `expose`";
+    match project.services.iter().filter_map(with_port).collect::<Vec<_>>()[..] {
+        [only] => Ok(only),
+        _ => Err(Error::invalid("services", why)),
+    }
+}
+
+/// The TCP ports inside the container.
+fn published(group: &Value) -> impl Iterator<Item = u64> {
+    let extra = group["extra_ports"].as_array().into_iter().flatten();
+    let extra = extra.filter_map(|port| serde_json::from_value::<ExtraPort>(port.clone()).ok());
+    group["port"].as_u64().into_iter().chain(extra.filter(|port| !port.udp).map(|port| port.inside.into()))
 }
 
 fn check_passwords(project: &Project<'_>) -> Result<(), Error> {
-    let is_password = |name: &str| PASSWORD_WORDS.iter().any(|word| name.to_ascii_uppercase().contains(word));
     let others: Variables = project.variables.clone().into_iter().filter(|(name, _)| !is_password(name)).collect();
     let mut visible =
         project.services.iter().flat_map(|(_, service)| VISIBLE.iter().filter_map(|key| service.get(key)));

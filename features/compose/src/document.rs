@@ -15,7 +15,7 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
     let name = name(input, &document, &variables)?;
     variables.insert("COMPOSE_PROJECT_NAME".to_owned(), name.clone());
     let root = &Node::new(&document, String::new(), "", &variables)?;
-    let services = services(input, root, &variables, &app.map(|_| format!("{name}-")).unwrap_or_default())?;
+    let services = services(input, root, &variables, app.map(|_| name.as_str()))?;
     let project =
         Project { input, name, services, variables, root, is_app: app.is_some(), secrets: Default::default() };
 
@@ -58,7 +58,13 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
     }
     root.collect(&mut notes);
     notes.sort_by_key(|note| note.severity);
-    notes.retain(|note| !project.is_app || note.severity == Severity::Lost);
+    if project.is_app {
+        // Nobody reads the spec before it runs, and an empty password would replace the right one.
+        if let Some(note) = notes.iter().find(|note| note.severity == Severity::Doubtful) {
+            return Err(Error::invalid(note.places.join(", "), &note.advice));
+        }
+        notes.retain(|note| note.severity == Severity::Lost);
+    }
     let command = if project.is_app { "deploy" } else { "import compose" };
     Ok(Translation { spec: write::spec(&spec, &notes, command), notes, secrets: project.secrets.take() })
 }
@@ -70,7 +76,7 @@ fn variables(input: &Input<'_>, notes: &mut Vec<Note>) -> Result<Variables, Erro
         let text = (input.read)(file).map_err(Error::Read)?.or(default.map(|_| String::new()));
         let text = text.ok_or_else(|| Error::invalid(file, "there is no such file"))?;
         for advice in variables::read(file, &text, input.environment, &mut all)? {
-            note::add(notes, Severity::Differs, file, &advice);
+            note::add(notes, Severity::Doubtful, file, &advice);
         }
     }
     all.extend(input.environment.clone());
@@ -91,13 +97,14 @@ fn name(input: &Input<'_>, document: &Value, variables: &Variables) -> Result<St
     }
 }
 
-/// `prefix`: the start of the names of their groups.
+/// `app`: its name, with which those of the groups begin.
 fn services<'a>(
     input: &Input<'_>,
     root: &'a Node,
     variables: &Variables,
-    prefix: &str,
+    app: Option<&str>,
 ) -> Result<Vec<(String, &'a Node)>, Error> {
+    let prefix = app.map(|app| format!("{app}-")).unwrap_or_default();
     let active: Vec<&str> = match variables.get("COMPOSE_PROFILES") {
         Some(list) if input.profiles.is_empty() => list.split(',').map(str::trim).collect(),
         _ => input.profiles.iter().map(String::as_str).collect(),
@@ -107,8 +114,12 @@ fn services<'a>(
         let profiles = service.names("profiles");
         let name: String = prefix.chars().chain(slug(key).chars()).take(GROUP_NAME_LENGTH_MAX).collect();
         if !profiles.is_empty() && !active.contains(&"*") && !profiles.iter().any(|(name, _)| active.contains(name)) {
+            let why = "This is left out because its profiles are not active.";
             service.skip();
-            service.differs("This is left out because its profiles are not active. Add `--profile NAME` to import it.");
+            match app {
+                Some(_) => service.lose(&format!("{why} To run it, name one in the variable `COMPOSE_PROFILES`.")),
+                None => service.differs(&format!("{why} Add `--profile NAME` to import it.")),
+            }
         } else if service.text("image").is_none() && service.get("build").is_none() {
             service
                 .lose("There is no `image` or `build`. For `extends`, import the output of `docker compose config`.");
@@ -123,7 +134,7 @@ fn services<'a>(
     }
     if services.is_empty() {
         let why = "no active service has `image` or `build`\n  \
-                   choose a profile with --profile; for `include` or `extends`, import the output of `docker compose config`";
+                   choose a profile with COMPOSE_PROFILES; for `include` or `extends`, import the output of `docker compose config`";
         return Err(Error::invalid("services", why));
     }
     Ok(services)

@@ -20,6 +20,9 @@ const COMMON: [&str; 14] = [
     "test",
 ];
 
+const NUMBER_DIGITS_MAX: usize = 5;
+const PASSWORD_WORDS: [&str; 4] = ["PASS", "SECRET", "TOKEN", "KEY"];
+
 /// Reads a file as Compose does, but refuses a line that may not be read as it was meant.
 pub fn read_secrets(text: &str) -> Result<Variables, String> {
     check_decrypted(text)?;
@@ -41,9 +44,16 @@ pub fn check_decrypted(text: &str) -> Result<(), String> {
     }
 }
 
-/// Whether a value can stay plain text.
-pub fn is_common(value: &str) -> bool {
-    COMMON.iter().any(|word| value.eq_ignore_ascii_case(word))
+/// Whether a variable's value can stay plain text: a common word, or a short number such as a port.
+pub fn is_common(name: &str, value: &str) -> bool {
+    let is_number = value.len() <= NUMBER_DIGITS_MAX && value.bytes().all(|byte| byte.is_ascii_digit());
+    is_number && !is_password(name) || COMMON.iter().any(|word| value.eq_ignore_ascii_case(word))
+}
+
+/// Whether the name of a variable suggests a password.
+pub(crate) fn is_password(name: &str) -> bool {
+    let name = name.to_ascii_uppercase();
+    PASSWORD_WORDS.iter().any(|word| name.contains(word)) || name.split('_').any(|word| word == "PIN")
 }
 
 /// Why a value of a .env file would not be read as it was probably meant. No command shows a secret, so nobody would notice.

@@ -31,7 +31,7 @@ pub(crate) fn variables(project: &Project<'_>, service: &Node) -> Result<Value, 
         }
     }
     let entry = |(name, value): (&String, &String)| {
-        let is_secret = project.is_app && !public.contains(name.as_str()) && !dotenv::is_common(value);
+        let is_secret = project.is_app && !public.contains(name.as_str()) && !dotenv::is_common(name, value);
         Ok((
             name.clone(),
             if is_secret { app::secret(project, service, name, value)? } else { variables::escape(value).into() },
@@ -55,12 +55,16 @@ pub(crate) fn labels(service: &Node) -> Value {
 fn read_file(project: &Project<'_>, node: &Node, all: &mut Variables) -> Result<(), Error> {
     let file = node.as_text().or(node.text("path")).ok_or_else(|| node.invalid("`path` is missing"))?;
     let is_required = node.flag("required") != Some(false);
+    // Otherwise a container in production would get the developer's values.
+    let named = project.input.env_files.last().filter(|_| project.is_app && file.trim_start_matches("./") == ".env");
+    let file = named.map_or(file, String::as_str);
     match (project.input.read)(&project.expand_home(file)).map_err(Error::Read)? {
         None if is_required => return Err(node.invalid(&format!("there is no file {file}"))),
         None => node.differs("This optional file does not exist. If you create it, import again."),
         Some(_) if node.text("format").is_some() => node.lose(crate::note::OTHER_FILE),
         Some(text) => {
-            variables::read(file, &text, &project.variables, all)?.iter().for_each(|advice| node.differs(advice));
+            let doubts = variables::read(file, &text, &project.variables, all)?;
+            doubts.iter().for_each(|advice| node.note(Severity::Doubtful, advice));
             node.differs("The variables are copied into the spec. Change them there, and keep passwords out of Git.");
         }
     }

@@ -57,7 +57,9 @@ impl Node {
             for name in unset {
                 // A name without braces may be the end of a password with a dollar sign.
                 let which = if text.contains(&format!("${{{name}}}")) { &format!("`{name}`") } else { "after `$`" };
-                node.differs(&format!("The variable {which} is not set and counts as empty. Set it if it is needed."));
+                let advice =
+                    format!("The variable {which} is not set. Set it, or give it a default, as in `${{NAME:-}}`.");
+                node.note(Severity::Doubtful, &advice);
             }
         }
         *bytes += node.path.len() + node.text.as_ref().map_or(0, String::len);

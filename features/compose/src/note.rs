@@ -16,6 +16,8 @@ pub struct Note {
 pub enum Severity {
     /// It is not carried over.
     Lost,
+    /// A variable is not set, or a line of a file may not be read as it was meant. An app is refused for it.
+    Doubtful,
     /// It is carried over, but behaves differently or needs a step by hand.
     Differs,
 }
@@ -32,6 +34,7 @@ pub fn report(notes: &[Note]) -> String {
     for section in notes.chunk_by(|one, other| one.severity == other.severity) {
         out += match section[0].severity {
             Severity::Lost => "\nNot carried over:\n",
+            Severity::Doubtful => "\nValues that may be wrong:\n",
             Severity::Differs => "\nCheck before you apply:\n",
         };
         for note in section {
@@ -67,6 +70,7 @@ pub(crate) fn advice(key: &str) -> &'static str {
         "driver_opts" | "ipam" | "internal" | "enable_ipv6" => {
             "Regrow creates volumes and networks with Docker's defaults. Create this one on the node before you apply."
         }
+        "cache_from" | "pull" => "The build uses the images and layers that this machine has.",
         "logging" => "Regrow keeps the output. Read it with `regrow logs`, and limit it with the group's `logs`.",
         "pull_policy" => "Tags are looked up when you apply. `regrow group replace --pull` looks them up again.",
         "placement" => "Write the group's `placement` by hand.",

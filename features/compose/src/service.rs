@@ -52,7 +52,17 @@ fn image(project: &Project<'_>, service: &Node) -> Result<String, Error> {
              (or `docker compose build`) and `regrow image push IMAGE`.",
         );
     }
+    // Compose gives a build the name in `image`, by which other services use it.
+    let is_same = |other: &&Node| other.text("image").map(untagged) == named.map(untagged);
+    let shared = project.services.iter().map(|(_, other)| *other).filter(is_same).find_map(|other| other.get("build"));
+    if let Some(build) = shared.filter(|_| project.is_app) {
+        return app::image(build);
+    }
     Ok(named.map_or_else(|| format!("{}-{}", project.name, service.key.to_lowercase()), str::to_owned))
+}
+
+fn untagged(image: &str) -> &str {
+    image.strip_suffix(":latest").unwrap_or(image)
 }
 
 fn size(project: &Project<'_>, service: &Node, group: &mut Value) {

@@ -57,11 +57,12 @@ pub(crate) fn read(file: &str, text: &str, outer: &Variables, own: &mut Variable
     let mut lines = text.lines().zip(1..);
     while let Some((line, number)) = lines.next() {
         let invalid = |why: &str| Error::invalid(format!("{file}, line {number}"), why);
-        let line = line.trim_start();
+        // `cat` leaves the byte order mark of its second file.
+        let line = line.trim_start_matches('\u{feff}').trim_start();
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
-        let line = line.strip_prefix("export ").unwrap_or(line);
+        let line = line.strip_prefix("export ").or(line.strip_prefix("export\t")).unwrap_or(line);
         let pair = line.split_once(['=', ':']);
         let name = pair.map_or(line, |(name, _)| name).trim();
         if name.is_empty() || name.contains(char::is_whitespace) {

@@ -6,11 +6,12 @@ use regrow_spec::SourceFile;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
-const FILES: [(&str, &str); 5] = [
+const FILES: [(&str, &str); 6] = [
     (".env", "PASSWORD=hunter2\nEMPTY=\nV=file"),
     ("web.env", "MODE=production"),
     ("name.env", "COMPOSE_PROJECT_NAME=variable\nCOMPOSE_PROFILES=p"),
     ("forms.env", "# c\nexport A=a#b # c\nB='$A\\n'\nC=\"$A\\n\\$A\nz\" # c\nV\n"),
+    ("cut.env", "A=hunter2$rest"),
     ("open.env", "\nA='hunter2"),
 ];
 
@@ -173,11 +174,34 @@ fn an_app_has_its_images_built_and_its_passwords_in_secrets() {
         ("build: 'https://git.example/a.git'", "in the app's folder"),
         ("image: a, command: 'serve --auth ${PASSWORD}'", "a password would show"),
         ("image: a", "needs its port"),
+        ("image: a, ports: ['5432:5432']", "needs its port"),
+        ("image: a, expose: [80], volumes: ['${DATA}/pg:/pg']", "`DATA` is not set"),
+        ("image: a, expose: [80], env_file: cut.env", "Line 1 uses a variable"),
     ] {
         let text = format!("services: {{web: {{{service}}}}}");
         let why = translate_app(&input(&text), &App { domains: &domains, is_copy: false }).unwrap_err().to_string();
         assert!(why.contains(expected) && !why.contains("hunter2"), "{why}");
     }
+}
+
+#[test]
+fn an_app_shares_its_builds_and_its_domain_leads_to_http() {
+    let text = "services:
+      api: {build: {context: ., dockerfile: ./Dockerfile, args: {}}, image: shop, ports: ['443:443', '80:80'], env_file: .env}
+      worker: {image: 'shop:latest'}
+      db: {image: db, ports: ['5432:5432']}
+      debug: {image: '${UNSET}', profiles: [debug]}";
+    let (domains, env_files) = (["shop.test".parse().unwrap()], ["web.env".to_owned()]);
+    let Translation { spec, notes, .. } =
+        translate_app(&Input { env_files: &env_files, ..input(text) }, &App { domains: &domains, is_copy: false })
+            .unwrap();
+    assert_eq!(
+        notes.iter().flat_map(|note| &note.places).collect::<Vec<_>>(),
+        ["services.api.ports", "services.debug"]
+    );
+    let spec = json!(regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap());
+    let (api, worker) = (&spec["groups"]["myshop-api"], &spec["groups"]["myshop-worker"]);
+    assert_eq!(json!([api["port"], api["environment"], worker["image"]]), json!([80, {"MODE": "production"}, "."]));
 }
 
 fn input(text: &str) -> Input<'_> {

@@ -105,6 +105,11 @@ impl<'a> Slug<'a> {
         Ok(exposed.filter_map(|(port, _)| port.strip_suffix("/tcp")?.parse().ok()).collect())
     }
 
+    /// The paths in the app's folder that are shipped, and that builds see.
+    pub fn source_paths(&self) -> Result<Vec<PathBuf>> {
+        Ok(self.sources(&[])?.into_keys().collect())
+    }
+
     /// Adds a file that is not in the app's folder, or replaces one that is.
     pub fn add_text(&mut self, name: &str, text: &str, is_executable: bool) -> Result<()> {
         let folder = self.scratch.root().join("generated");
@@ -150,9 +155,12 @@ impl<'a> Slug<'a> {
         let mut listing = Listing::new();
         for entry in walk.build() {
             let entry = entry.map_err(|error| Error::Failed(format!("cannot read the app's folder: {error}")))?;
+            let Ok(path) = entry.path().strip_prefix(self.folder) else { continue };
             if entry.file_type().is_some_and(|kind| kind.is_dir()) {
                 check_ignore_files(entry.path())?;
-            } else if let Ok(path) = entry.path().strip_prefix(self.folder) {
+                // A build may need an empty one.
+                listing.extend((entry.depth() > 0).then(|| (path.to_owned(), Entry::Folder)));
+            } else {
                 listing.extend(tree::list(self.folder, path, &|_| false)?);
             }
         }

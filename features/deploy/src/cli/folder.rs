@@ -8,7 +8,7 @@ use crate::api::{App, Diff, NewRelease, Queued};
 use crate::decide::default_spec::Settings;
 use clap::Args;
 use regrow_client::connection::Client;
-use regrow_client::exit::{Code, Failure, print, say};
+use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_client::plan::differences;
 use regrow_control::features::deploy::UploadSettings;
 use regrow_delivery::app::Slug;
@@ -52,18 +52,14 @@ impl Folder {
             Err(failure) if self.print && failure.code == Code::Unreachable => Settings::default(),
             running => running?.settings,
         };
-        let env_file = self.read_env_file(&folder, &current)?;
         let scratch = CacheFolder::of_environment().scratch()?;
         let mut slug = Slug::new(&scratch, &folder.path);
+        let env_file = self.read_env_file(&folder, &slug, &current)?;
         let (text, mut secrets) = folder.spec(&mut slug, &current, self.env_file.as_deref())?;
         if self.print {
             return print(&text);
         }
         let spec = folder.build(&mut slug, &text)?;
-        // Its values reach the nodes only as secrets.
-        if let Some(path) = self.env_file.as_ref().and_then(|path| path.canonicalize().ok()) {
-            slug.files.retain(|name, _| folder.path.join(name) != path);
-        }
         let tree = Shipment::of(slug.files, spec.as_ref())?.send(client, app).await?;
         drop(scratch);
 
@@ -71,6 +67,7 @@ impl Folder {
             secrets.extend(file.secrets);
             file.variables
         });
+        let env_file = self.env_file.as_ref().filter(|_| folder.is_compose()).map(|path| path.display().to_string());
         let domain = self.app.copy.as_ref().map(|_| self.app.domain.clone()).unwrap_or_default();
         let author = git(&folder.path, &["config", "user.name"]).or(std::env::var("USER").ok());
         let subject = self.message.clone().or_else(|| git(&folder.path, &["log", "-1", "--format=%h %s"]));
@@ -78,21 +75,48 @@ impl Folder {
             tree,
             author: author.unwrap_or_else(|| "unknown".to_owned()),
             subject: subject.unwrap_or_else(|| "from a folder".to_owned()),
-            settings: UploadSettings { copy: self.app.copy.clone(), domain, environment },
+            settings: UploadSettings { copy: self.app.copy.clone(), domain, environment, env_file },
             new_secrets: secrets.keys().cloned().collect(),
         };
         self.release(client, app, &release, &secrets).await
     }
 
     /// A Compose file reads its variables itself.
-    fn read_env_file(&self, folder: &AppFolder<'_>, current: &Settings) -> Result<Option<EnvFile>, Failure> {
-        if folder.is_compose() || self.print {
-            return Ok(None);
+    fn read_env_file(
+        &self,
+        folder: &AppFolder<'_>,
+        slug: &Slug<'_>,
+        current: &Settings,
+    ) -> Result<Option<EnvFile>, Failure> {
+        match &self.env_file {
+            _ if self.print => Ok(None),
+            None => self.check_without_env_file(folder, current).map(|()| None),
+            Some(path) => {
+                secrets::check_not_shipped(path, &folder.path, &slug.source_paths()?)?;
+                (!folder.is_compose()).then(|| EnvFile::read(path, &folder.deploy)).transpose()
+            }
         }
-        if self.env_file.is_none() && current.sizes.is_empty() && folder.path.join(".env").is_file() {
-            say(".env stays on this machine. To give the app such variables, add `--env-file FILE`.");
+    }
+
+    /// A Compose file then reads `.env`, which must not replace the secrets of another file, or give a copy those of the app.
+    fn check_without_env_file(&self, folder: &AppFolder<'_>, current: &Settings) -> Result<(), Failure> {
+        let has_default = folder.path.join(".env").is_file();
+        if !folder.is_compose() {
+            if has_default && current.sizes.is_empty() {
+                say(".env stays on this machine. To give the app such variables, add `--env-file FILE`.");
+            }
+            Ok(())
+        } else if let Some(file) = &current.env_file {
+            let deploy = &folder.deploy;
+            Err(Failure::usage(format!(
+                "{deploy} has its variables from a file: add `--env-file {}` again",
+                plain(file)
+            )))
+        } else if has_default && self.app.copy.is_some() {
+            Err(Failure::usage("the copy would get the app's passwords from .env: add `--env-file FILE` with its own"))
+        } else {
+            Ok(())
         }
-        self.env_file.as_ref().map(|path| EnvFile::read(path, &folder.deploy)).transpose()
     }
 
     async fn release(
@@ -102,11 +126,12 @@ impl Folder {
         release: &NewRelease,
         secrets: &SecretValues,
     ) -> Result<(), Failure> {
+        let mut has_changed_secrets = false;
         // A new value reaches the groups that use it at once, so none is set for a release that is refused.
         if self.dry_run || !secrets.is_empty() {
             let plan: Diff = client.post(&format!("/api/apps/{app}/plan"), release).await?;
             if plan.refused.is_none() {
-                secrets::set(client, secrets, self.dry_run).await?;
+                has_changed_secrets = secrets::set(client, secrets, self.dry_run).await?;
             }
             if self.dry_run || plan.refused.is_some() {
                 return diff::show(&plan, "this release", self.json && self.dry_run);
@@ -114,7 +139,12 @@ impl Folder {
         }
         let queued: Queued = client.post(&format!("/api/apps/{app}/releases"), release).await?;
         say(format!("Release {} of {app}\n{}", queued.commit, differences(&queued.differences)).trim_end());
-        follow::run(client, app, &queued, self.json).await
+        follow::run(client, app, &queued, self.json).await.map_err(|mut failure| {
+            if has_changed_secrets {
+                failure.message += "\n  the secrets keep their new values; to undo that, deploy with the earlier ones";
+            }
+            failure
+        })
     }
 }
 

@@ -2,13 +2,13 @@
 
 use regrow_agent::secrets::wire::SetSecret;
 use regrow_client::connection::Client;
-use regrow_client::exit::{Failure, say};
+use regrow_client::exit::{Failure, plain, say};
 use regrow_compose::dotenv;
 use regrow_model::Name;
 use regrow_model::spec::{EnvironmentSecret, EnvironmentValue};
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Values by the names of their secrets.
 pub(super) type SecretValues = BTreeMap<Name, String>;
@@ -26,16 +26,22 @@ impl EnvFile {
     pub(super) fn read(path: &Path, deploy: &Name) -> Result<EnvFile, Failure> {
         let refuse = |why: &str| Failure::usage(format!("{}: {why}\n  nothing was changed", path.display()));
         let (text, mut file) = (regrow_text::read(path).map_err(Failure::usage)?, EnvFile::default());
+        // As after a failed `sops --decrypt >FILE`.
+        if text.trim().is_empty() {
+            return Err(refuse("it is empty; to remove all variables, name a file with only a comment"));
+        }
         for (variable, value) in dotenv::read_secrets(&text).map_err(|why| refuse(&why))? {
             let name = Name::new(&format!("{deploy}-{}", variable.to_ascii_lowercase().replace('.', "_")));
             let secret = name.map_err(|_| {
                 refuse("with the app's name, each name must be at most 63 letters, digits, `-` and `_`")
             })?;
             if !regrow_spec::is_free_variable(&variable) {
-                say(format!("Skipped {variable}: Regrow sets it, or it begins with a digit."));
-            } else if dotenv::is_common(&value) {
+                let why =
+                    if variable.starts_with(char::is_numeric) { "it begins with a digit" } else { "Regrow sets it" };
+                say(format!("Skipped {variable}: {why}."));
+            } else if dotenv::is_common(&variable, &value) {
                 file.variables.insert(variable, EnvironmentValue::Text(value));
-            } else if file.secrets.insert(secret.clone(), value).is_some() {
+            } else if file.secrets.insert(secret.clone(), value.clone()).is_some_and(|other| other != value) {
                 return Err(refuse(&format!("two variables would become the secret `{secret}`")));
             } else {
                 file.variables.insert(variable, EnvironmentValue::Secret(EnvironmentSecret { secret, as_file: false }));
@@ -45,15 +51,33 @@ impl EnvFile {
     }
 }
 
-/// Sets all of them or none, and names those that change.
-pub(super) async fn set(client: &Client, values: &SecretValues, dry_run: bool) -> Result<(), Failure> {
+/// Refuses an environment file that is among the `sources` of the app in `folder`, and names others of its kind. To leave it out
+/// would not be enough: a later deploy without the flag would ship it.
+pub(super) fn check_not_shipped(file: &Path, folder: &Path, sources: &[PathBuf]) -> Result<(), Failure> {
+    const REMEDY: &str = "add it to .gitignore or .regrowignore";
+    if file
+        .canonicalize()
+        .is_ok_and(|file| file.strip_prefix(folder).is_ok_and(|it| sources.iter().any(|other| other == it)))
+    {
+        return Err(Failure::usage(format!("{} would be shipped with the app\n  {REMEDY}", file.display())));
+    }
+    let is_example = |name: &str| ["example", "sample", "template", "dist"].iter().any(|it| name.ends_with(it));
+    for name in sources.iter().filter_map(|path| path.to_str()).filter(|it| it.starts_with(".env.") && !is_example(it))
+    {
+        say(format!("{} is shipped with the app. If it has secrets, {REMEDY}.", plain(name)));
+    }
+    Ok(())
+}
+
+/// Sets all of them or none, and names those that change. Returns whether any does.
+pub(super) async fn set(client: &Client, values: &SecretValues, dry_run: bool) -> Result<bool, Failure> {
     if values.is_empty() {
-        return Ok(());
+        return Ok(false);
     }
     let results: Vec<SetSecret> = client.post("/api/secrets", &json!({"values": values, "dry_run": dry_run})).await?;
     let changed: Vec<&str> = results.iter().filter(|it| it.changed).map(|it| it.name.as_str()).collect();
     if !changed.is_empty() {
         say(format!("{} the secrets: {}.", if dry_run { "Would set" } else { "Set" }, changed.join(", ")));
     }
-    Ok(())
+    Ok(!changed.is_empty())
 }

@@ -23,6 +23,9 @@ pub struct Settings {
     /// Whether it has Docker networks, as an app from a Compose file does.
     #[serde(default)]
     pub has_networks: bool,
+    /// The `--env-file` with which its Compose file was last deployed.
+    #[serde(default)]
+    pub env_file: Option<String>,
 }
 
 /// Writes the spec of one app.

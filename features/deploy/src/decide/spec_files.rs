@@ -20,7 +20,10 @@ pub(super) fn take(
     let source = |name: String| Ok(SourceFile { text: read(&name)?.replace("\r\n", "\n").replace('\r', "\n"), name });
     let specs: Vec<SourceFile> = names(&deploy.spec, tree)?.into_iter().map(source).collect::<Result<_, String>>()?;
     let load = |stage| regrow_spec::load_as(&specs, stage).map_err(|errors| described(errors.into(), specs.len()));
-    let mut spec = load(deploy.stage())?;
+    let mut spec = load(deploy.stage()).map_err(|why| match specs.iter().any(|file| file.name == "package.json") {
+        true => "package.json is no spec: to build the app, add `build: true`; or name the spec in `path`".to_owned(),
+        false => why,
+    })?;
     check_sections(cluster, deploy.source, &spec)?;
     if deploy.stage().is_some() {
         copy::make(deploy, &load(None)?, &mut spec)?;

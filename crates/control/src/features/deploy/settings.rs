@@ -47,6 +47,7 @@ pub(crate) fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time
             spec: spec.clone(),
             source: Source::Git,
             preview_of: None,
+            env_file: None,
             root,
             folder,
             cause: cause.clone(),

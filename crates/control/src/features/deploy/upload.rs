@@ -35,6 +35,8 @@ pub struct UploadSettings {
     pub domain: Vec<Domain>,
     /// The variables of an environment file.
     pub environment: Option<BTreeMap<String, EnvironmentValue>>,
+    /// For a Compose file, the name of that file instead.
+    pub env_file: Option<String>,
 }
 
 impl UploadSettings {
@@ -50,7 +52,8 @@ impl UploadSettings {
             spec.domain.clone_from(&self.domain);
         }
         spec.environment = self.environment.clone().unwrap_or(spec.environment);
-        desired::Deploy { cause: if spec == old.spec { &old.cause } else { cause }.clone(), spec, ..old.clone() }
+        let new = desired::Deploy { spec, env_file: self.env_file.clone().or(old.env_file.clone()), ..old.clone() };
+        if new == *old { new } else { desired::Deploy { cause: cause.clone(), ..new } }
     }
 }
 

@@ -10,6 +10,7 @@ mod tests;
 
 use regrow_model::desired;
 use regrow_model::spec::{EnvironmentValue, Spec};
+use std::collections::BTreeMap;
 
 /// `original`: the spec without the keys of `copies`; `spec`: with them.
 pub(super) fn make(wanted: &desired::Deploy, original: &Spec, spec: &mut Spec) -> Result<(), String> {
@@ -18,10 +19,9 @@ pub(super) fn make(wanted: &desired::Deploy, original: &Spec, spec: &mut Spec) -
     domains::replace(original, spec, &wanted.spec.domain)?;
     names::add_prefixes(spec, name, stage)?;
     let domain = wanted.spec.domain.first().map(|domain| ("REGROW_DOMAIN", domain.to_string()));
-    for (variable, text) in domain.into_iter().chain([("REGROW_COPY", name.to_string())]) {
-        for group in spec.groups.values_mut() {
-            group.environment.insert(variable.to_owned(), EnvironmentValue::Text(text.clone()));
-        }
-    }
+    let variables = domain.into_iter().chain([("REGROW_COPY", name.to_string())]);
+    let variables: BTreeMap<_, _> = variables.map(|(name, it)| (name.to_owned(), EnvironmentValue::Text(it))).collect();
+    spec.groups.values_mut().for_each(|group| group.environment.extend(variables.clone()));
+    spec.jobs.values_mut().for_each(|job| job.add_variables(&variables));
     Ok(())
 }
