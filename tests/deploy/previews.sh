@@ -56,8 +56,5 @@ git -C work push -q origin :feature/Login
 regrow deploy sync --wait 1m
 is 'feature-broken-shop shop' deploys
 soon is 0 eval 'regrow status --json | jq "[.groups[] | select(.name != \"web\")] | length"'
-# An agent cleans up once a minute, and when it starts.
-stop KILL n1
-agent 1 --master-key master.key
 soon exits 2 ls deploy/shop.previews/feature-login
 is 'one of-production' get shop.test

@@ -58,7 +58,7 @@ impl Node {
                 // A name without braces may be the end of a password with a dollar sign.
                 let which = if text.contains(&format!("${{{name}}}")) { &format!("`{name}`") } else { "after `$`" };
                 let advice =
-                    format!("The variable {which} is not set. Set it, or give it a default, as in `${{NAME:-}}`.");
+                    format!("The variable {which} is not set. Set it, or write `${{NAME:-}}`, or `$$` for `$`.");
                 node.note(Severity::Doubtful, &advice);
             }
         }
