@@ -30,7 +30,8 @@ pub(crate) fn image(build: &Node) -> Result<String, Error> {
         "dockerfile" => !matches!(node.as_text(), Some("Dockerfile" | "./Dockerfile")),
         // The last two become notes.
         "context" | "cache_from" | "pull" => false,
-        key => !key.starts_with("x-") && !(node.items().is_empty() && node.entries().is_empty()),
+        key if key.starts_with("x-") => false,
+        _ => !node.items().is_empty() || !node.entries().is_empty(),
     };
     if let Some(other) = build.entries().iter().find(changes_image) {
         return Err(
