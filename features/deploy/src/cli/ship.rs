@@ -18,6 +18,8 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
 
 /// A transfer of more bytes is announced, because it can take a while.
 const ANNOUNCED_BYTES: u64 = 1 << 20;
@@ -42,12 +44,14 @@ impl Shipment {
             )));
         }
         let (mut tree, mut blobs) = (Tree::default(), BTreeMap::new());
+        let mut hashes = hash_all(&files);
         for (name, file) in files {
             let entry = match file {
                 SlugFile::Link(target) => TreeEntry::Link(target),
                 SlugFile::File { path, is_executable } => {
+                    let hashed = hashes.remove(&name).expect("each file was hashed");
                     let (content, length) =
-                        hash(&path).map_err(|error| Failure::failed(format!("cannot ship {name}: {error}")))?;
+                        hashed.map_err(|error| Failure::failed(format!("cannot ship {name}: {error}")))?;
                     blobs.insert(content, Blob::File { path, length });
                     TreeEntry::File { content, executable: is_executable }
                 }
@@ -98,7 +102,7 @@ impl Shipment {
                 return Ok(self.tree);
             }
             let (reader, writer) = io::pipe()?;
-            let writing = std::thread::spawn(move || write(&batch, writer));
+            let writing = thread::spawn(move || write(&batch, writer));
             to.receive(reader)?;
             writing.join().expect("writing does not panic")?;
         }
@@ -112,6 +116,21 @@ impl Blob {
             Blob::Manifest(json) => json.len() as u64,
         }
     }
+}
+
+/// The digest and length of each regular file. On all cores, because this is most of the command's work when little has changed.
+fn hash_all(files: &BTreeMap<String, SlugFile>) -> BTreeMap<String, io::Result<(Digest, u64)>> {
+    let queue = Mutex::new(files.iter().filter_map(|(name, file)| match file {
+        SlugFile::File { path, .. } => Some((name, path)),
+        SlugFile::Link(_) => None,
+    }));
+    let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let work = || std::iter::from_fn(next).map(|(name, path)| (name.clone(), hash(path))).collect::<Vec<_>>();
+    thread::scope(|scope| {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
+        workers.into_iter().flat_map(|worker| worker.join().expect("hashing does not panic")).collect()
+    })
 }
 
 fn hash(path: &Path) -> io::Result<(Digest, u64)> {
