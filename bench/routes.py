@@ -3,6 +3,7 @@
 import http.client
 import json
 import os
+import random
 import re
 import signal
 import socket
@@ -23,6 +24,11 @@ TITLE = "Domains and HTTPS"
 TRAEFIK = "/usr/local/lib/regrow-tests/traefik/bin/traefik"
 # The agent reads the counters of all routes once in this time.
 TRAFFIC_PERIOD_S = 10
+# A shared machine changes its speed from second to second. In turns this short, all proxies meet the same changes.
+TURN_S = 0.1
+TURNS = 80
+# All connect at once before the first turn.
+CONNECTING_S = 0.5
 DEFAULTS = "defaults\n  mode http\n  timeout connect 2s\n  timeout client 1m\n  timeout server 1m\n"
 APP = f"""global
   nbthread 1
@@ -34,10 +40,10 @@ APP = f"""global
 
 
 @contextmanager
-def regrow(routes: int, https: int, folder: Path) -> Iterator[Cluster]:
+def regrow(routes: int, https: int, folder: Path, ports: str = "23060-23079") -> Iterator[Cluster]:
     """Three instances on https://localhost. Each other route has a registered service of its own."""
     web = {"command": ["haproxy", "-db", "-f", "app.cfg"], "size": 3, "check": "/", "domain": "localhost",
-           "port": "23060-23079", "backoff": {"first": "1ms", "max": "1ms", "reset": "1ms"}}
+           "port": ports, "backoff": {"first": "1ms", "max": "1ms", "reset": "1ms"}}
     others = {f"r{n}": {"domain": f"r{n}.test", "service": f"r{n}"} for n in range(1, routes)}
     spec = {"cluster": "bench", "proxy": {"address": "127.0.0.1", "http": free_port(), "https": https},
             "groups": {"web": web}, "routes": others}
@@ -98,11 +104,37 @@ def answers(port: int) -> bool:
         return False
 
 
-def requests_a_second(port: int, *flags: str) -> float:
-    output = subprocess.check_output(["wrk", "-t1", "-c32", "-d10s", *flags, f"https://localhost:{port}/"], text=True)
+def requests_a_second(ports: dict[str, int], *flags: str) -> dict[str, float]:
+    """Each proxy has a `wrk` of its own, which is stopped outside its turns."""
+    with ExitStack() as stack:
+        loads = {}
+        for name, port in ports.items():
+            command = ["wrk", "-t1", "-c32", "-d2m", "--timeout", "1m", *flags, f"https://localhost:{port}/"]
+            loads[name] = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
+            stack.callback(loads[name].kill)
+        time.sleep(CONNECTING_S)
+        seconds = dict.fromkeys(loads, CONNECTING_S / len(loads))
+        for load in loads.values():
+            load.send_signal(signal.SIGSTOP)
+        for _ in range(TURNS):
+            for name in random.sample(list(loads), len(loads)):
+                start = time.monotonic()
+                loads[name].send_signal(signal.SIGCONT)
+                time.sleep(TURN_S)
+                loads[name].send_signal(signal.SIGSTOP)
+                seconds[name] += time.monotonic() - start
+        # A stopped `wrk` could give SIGINT to a thread that does not end it.
+        for last in (signal.SIGCONT, signal.SIGINT):
+            for load in loads.values():
+                load.send_signal(last)
+            time.sleep(0.01)
+        return {name: requests(load.communicate()[0]) / seconds[name] for name, load in loads.items()}
+
+
+def requests(output: str) -> int:
     if re.search("Socket errors|Non-2xx", output):
         raise SystemExit(f"requests failed:\n{output}")
-    return float(output.split("Requests/sec:")[1].split()[0])
+    return int(output.split(" requests in ")[0].split()[-1])
 
 
 def throughput(folder: Path, rounds: int) -> Table:
@@ -116,10 +148,10 @@ def throughput(folder: Path, rounds: int) -> Table:
             stack.callback(peer.terminate)
             ports[name] = port
         until("all answer", lambda: all(map(answers, ports.values())))
-        runs = [{name: requests_a_second(port) for name, port in list(ports.items())[::(-1) ** n]} for n in range(rounds)]
+        runs = [requests_a_second(ports) for _ in range(rounds)]
         (folder / "post.lua").write_text('wrk.method = "POST"\nwrk.body = "hello"\n')
         script = f"-s{folder}/post.lua"
-        posts = [{name: requests_a_second(port, script) for name, port in ports.items()} for _ in range(rounds // 8 or 1)]
+        posts = [requests_a_second(ports, script)]
     table = Table("HTTPS", "requests a second", "Regrow's ratio", "wanted", "met")
     table.row("Regrow", spread([run["Regrow"] for run in runs], "{:,.0f}"), "", "", "")
     for name, wanted in {"HAProxy by hand": 0.95, "Caddy": 2, "Traefik": 2}.items():
@@ -142,35 +174,44 @@ def cpu_ms_since(pid: int, before: dict[str, int]) -> float:
     return sum(ns - before.get(thread, 0) for thread, ns in thread_times_ns(pid).items()) / 1e6
 
 
-def kills(folder: Path, routes: int, count: int) -> tuple[list[float], list[float], float]:
-    """Milliseconds: until each killed instance is out of rotation, of the agent's CPU for each, and of it in an idle second."""
-    https, times, busy = free_port(), [], []
-    with regrow(routes, https, folder) as cluster:
-        listener = subprocess.check_output(["ss", "-Hltnp", f"sport = {https}"], text=True)
-        admin = f"/proc/{listener.split('pid=')[1].split(',')[0]}/cwd/run/admin"
-        for number in range(count):
-            victim = cluster.instances("web")[number % 3]
-            time.sleep(0.3)
-            before, start = thread_times_ns(cluster.agent.pid), time.monotonic()
-            os.kill(victim["pid"], signal.SIGKILL)
-            until("out of rotation", lambda: not is_in_rotation(admin, victim["id"]), 0.0005)
-            times.append((time.monotonic() - start) * 1000)
-            until("back in rotation", lambda: is_in_rotation(admin, victim["id"]))
-            time.sleep(0.2)
-            busy.append(cpu_ms_since(cluster.agent.pid, before))
-        before = thread_times_ns(cluster.agent.pid)
+def kill(cluster: Cluster, admin: str, number: int) -> tuple[float, float]:
+    """Milliseconds: until the instance is out of rotation, and of the agent's CPU until it is back."""
+    victim = cluster.instances("web")[number % 3]
+    time.sleep(0.3)
+    before, start = thread_times_ns(cluster.agent.pid), time.monotonic()
+    os.kill(victim["pid"], signal.SIGKILL)
+    until("out of rotation", lambda: not is_in_rotation(admin, victim["id"]), 0.0005)
+    took = (time.monotonic() - start) * 1000
+    until("back in rotation", lambda: is_in_rotation(admin, victim["id"]))
+    time.sleep(0.2)
+    return took, cpu_ms_since(cluster.agent.pid, before)
+
+
+def kills(folder: Path, sizes: list[int], count: int) -> Table:
+    """A cluster for each number of routes. They run at the same time, and take turns."""
+    table = Table("SIGKILL of an instance", "ms until out of rotation", "wanted", "met", "agent's CPU ms until back",
+                  "idle, CPU ms a second")
+    with ExitStack() as stack:
+        clusters = []
+        for index, routes in enumerate(sizes):
+            https, first = free_port(), 23060 + 20 * index
+            cluster = stack.enter_context(regrow(routes, https, folder, f"{first}-{first + 19}"))
+            listener = subprocess.check_output(["ss", "-Hltnp", f"sport = {https}"], text=True)
+            clusters.append((cluster, f"/proc/{listener.split('pid=')[1].split(',')[0]}/cwd/run/admin"))
+        turns = [[kill(cluster, admin, number) for cluster, admin in clusters] for number in range(count)]
+        before = [thread_times_ns(cluster.agent.pid) for cluster, _ in clusters]
         time.sleep(TRAFFIC_PERIOD_S)
-        return times, busy, cpu_ms_since(cluster.agent.pid, before) / TRAFFIC_PERIOD_S
+        for index, (cluster, _) in enumerate(clusters):
+            times, cpu_ms = zip(*(turn[index] for turn in turns), strict=True)
+            idle_ms = cpu_ms_since(cluster.agent.pid, before[index]) / TRAFFIC_PERIOD_S
+            table.row(f"{sizes[index]:,} routes", spread(times, "{:.1f}"), "≤ 20", statistics.median(times) <= 20,
+                      spread(cpu_ms, "{:.1f}"), f"{idle_ms:.1f}")
+    return table
 
 
 def section(quick: bool) -> str:
     with tempfile.TemporaryDirectory() as name:
-        speed = throughput(Path(name), 1 if quick else 8)
-        table = Table("SIGKILL of an instance", "ms until out of rotation", "wanted", "met", "agent's CPU ms until back",
-                      "idle, CPU ms a second")
-        for routes in (10, 100 if quick else 1000):
-            times, cpu_ms, idle_ms = kills(Path(name), routes, 5 if quick else 50)
-            table.row(f"{routes:,} routes", spread(times, "{:.1f}"), "≤ 20", statistics.median(times) <= 20,
-                      spread(cpu_ms, "{:.1f}"), f"{idle_ms:.1f}")
+        speed = throughput(Path(name), 1 if quick else 6)
+        table = kills(Path(name), [10, 100 if quick else 1000], 5 if quick else 50)
     haproxy, traefik = version("haproxy", "-v").split()[2], version(TRAEFIK, "version").split()[-1]
     return f"HAProxy {haproxy}, Caddy {version('caddy', 'version')}, Traefik {traefik}.\n\n{speed}\n\n{table}\n"
