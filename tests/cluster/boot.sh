@@ -25,4 +25,4 @@ if [ ! -e /root/.ssh ]; then
     echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin
 fi
 /usr/sbin/sshd -f /dev/null -h "$keys/host" -o PidFile="$disk/sshd.pid" -o AuthorizedKeysFile=/etc/ssh/authorized_keys \
-    -o Subsystem='sftp internal-sftp' -o StrictModes=no -o UsePAM=no -o PermitRootLogin=yes
+    -o Subsystem='sftp internal-sftp' -o StrictModes=no -o UsePAM=no -o PermitRootLogin=yes -o LogLevel=error -E "$disk/sshd.log"

@@ -2,7 +2,7 @@
 # Machines that have only sshd, with their files in m1, m2 … The script itself is the laptop, and host 1 its network.
 # shellcheck source=tests/cluster/lib.sh
 . "$REPOSITORY/tests/cluster/lib.sh"
-trap '[ $? = 0 ] || tail -n 20 m*/var/lib/regrow/agent.log || true' EXIT
+trap '[ $? = 0 ] || tail -n 20 m*/sshd.log m*/var/lib/regrow/agent.log || true' EXIT
 unset REGROW_DATA SSH_AUTH_SOCK
 export XDG_CONFIG_HOME=$PWD/config
 
@@ -19,6 +19,8 @@ PATH=$PWD/bin:$PATH
 boot() { # HOST…
     local host
     for host in "$@"; do
+        # A killed sshd leaves the namespace before its socket closes, and the new one would fail to listen, with exit code 0.
+        soon is '' on "$host" ss -Hltn 'sport = 22'
         on "$host" unshare --uts bash "$REPOSITORY/tests/cluster/boot.sh" "$PWD/m$host" "n$host"
         soon inside "$host" true
     done

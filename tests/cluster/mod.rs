@@ -68,6 +68,6 @@ fn a_firewalled_node_gets_no_member() {
 
 #[test]
 fn the_store_is_repaired() {
-    needs!(SCRIPT, "etcd");
+    needs!(SCRIPT, "etcd", "etcdctl");
     run("cluster/store.sh", 5, &[], &[]);
 }

@@ -16,10 +16,14 @@ soon has '"can_lose": *1' regrow store status --json
 has n2-4 regrow store status
 
 # n1's database gets the last write, and its log never notes that it was committed.
-regrow kv put last final-write
+is_saved() { # REVISION: n1's database has it. Its bytes are in the file before their transaction is complete.
+    cp n1/etcd/data-*/member/snap/db copy.db
+    ETCDCTL_API=3 etcdctl snapshot status copy.db -w json | jq -e ".revision >= $1"
+}
+revision=$(regrow kv put last final-write 2>&1 | grep -oP 'revision \K\d+')
 power_off 2
 power_off 3
-soon grep -qa final-write n1/etcd/data-*/member/snap/db
+soon is_saved "$revision"
 kill -KILL "$(pids 1 etcd)"
 has 'add --yes' exits 3 regrow store recover
 has 'answers again' regrow store recover --yes
