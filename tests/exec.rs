@@ -88,8 +88,9 @@ fn each_ending_is_told() {
     let (out, err) = fleet.ends(5, &["127.0.42.[1,8-9]", "--", "true"]);
     assert!(out.contains("── 127.0.42.1: ok\n── 127.0.42.[8-9] (2 hosts): unreachable: "), "{out}");
     assert!(out.contains("Connection refused") && err == "regrow: 1 ok, 2 unreachable\n", "{out}{err}");
+    // The time includes the login to the second host, which takes seconds on a busy machine.
     let script = r#"case "$SSH_CONNECTION" in *127.0.42.1\ *) exec sleep 1000;; esac"#;
-    let results = fleet.results(6, &["127.0.42.[1-2]", "--timeout", "2s", "--fanout", "1", "--shell", "--", script]);
+    let results = fleet.results(6, &["127.0.42.[1-2]", "--timeout", "6s", "--fanout", "1", "--shell", "--", script]);
     assert_eq!((&results[0]["status"], &results[1]["exit"]), (&"timed-out".into(), &0.into()), "{results:?}");
 }
 
