@@ -26,14 +26,17 @@ impl Digest {
 
     /// Copies exactly `length` bytes, and returns the same as [`Digest::of`] would for them.
     pub fn copy(from: impl io::Read, length: u64, mut to: impl io::Write) -> io::Result<Digest> {
-        let (mut hasher, mut from) = (blake3::Hasher::new(), from.take(length));
-        let mut buffer = vec![0; length.min(COPY_BYTES) as usize];
-        hasher.update(&length.to_le_bytes());
-        while from.limit() > 0 {
-            let part = &mut buffer[..from.limit().min(COPY_BYTES) as usize];
-            from.read_exact(part)?;
-            hasher.update(part);
-            to.write_all(part)?;
+        let (mut hasher, mut from, prefix) = (blake3::Hasher::new(), from.take(length), length.to_le_bytes());
+        // The prefix shares the first part: BLAKE3 hashes many chunks at once only from aligned positions.
+        let mut buffer = vec![0; prefix.len() + length.min(COPY_BYTES - prefix.len() as u64) as usize];
+        buffer[..prefix.len()].copy_from_slice(&prefix);
+        let mut start = prefix.len();
+        while start > 0 || from.limit() > 0 {
+            let end = start + from.limit().min((buffer.len() - start) as u64) as usize;
+            from.read_exact(&mut buffer[start..end])?;
+            hasher.update(&buffer[..end]);
+            to.write_all(&buffer[start..end])?;
+            start = 0;
         }
         Ok(Digest::finish(&hasher))
     }
@@ -70,7 +73,7 @@ impl Digest {
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        write!(f, "{:032x}", u128::from_be_bytes(self.0))
     }
 }
 
@@ -81,3 +84,26 @@ impl fmt::Debug for Digest {
 }
 
 serde_as_text!(Digest, |text| Digest::parse(text).ok_or("a digest has 32 hex digits"));
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_has_the_digest_of_its_bytes() {
+        let bytes: Vec<u8> = (0..2 * COPY_BYTES).map(|number| (number % 251) as u8).collect();
+        for length in [0, 1, COPY_BYTES - 9, COPY_BYTES - 8, COPY_BYTES - 7, COPY_BYTES, 2 * COPY_BYTES - 1] {
+            let (wanted, mut copy) = (&bytes[..length as usize], Vec::new());
+            assert_eq!(Digest::copy(&bytes[..], length, &mut copy).unwrap(), Digest::of([wanted]), "{length}");
+            assert!(copy == wanted, "{length}");
+        }
+        let error = Digest::copy(&bytes[..3], 4, io::sink()).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
+    }
+
+    #[test]
+    fn its_text_keeps_leading_zeros() {
+        let text = "000102030405060708090a0b0c0d0e0f";
+        assert_eq!(Digest::parse(text).unwrap().to_string(), text);
+    }
+}

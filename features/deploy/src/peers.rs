@@ -1,6 +1,6 @@
 //! Gets the files of an upload from the nodes that have them.
 
-use crate::client::blobs::Blobs;
+use crate::client::blobs::{Blobs, Presence};
 use crate::client::pipe::{self, blocking};
 use crate::context::Context;
 use regrow_agent::other_agents;
@@ -20,17 +20,17 @@ impl Context {
     pub(crate) async fn fetch_tree(&self, app: &Name, id: Digest) -> Result<Tree, String> {
         let blobs = self.blobs(app);
         let failed = |error: io::Error| format!("cannot keep the files in {}: {error}", self.uploads.display());
-        let (mut wanted, mut failure) = (missing(&blobs, id).await.map_err(failed)?, String::new());
+        let (mut here, mut failure) = (presence(&blobs, id).await.map_err(failed)?, String::new());
         for pause in PAUSES {
-            if wanted.is_empty() {
+            if matches!(here, Presence::Whole(_)) {
                 break;
             }
             tokio::time::sleep(pause).await;
             for (node, url) in self.peers().await? {
-                while !wanted.is_empty() {
-                    match self.download(url.clone(), app, &wanted).await {
+                while let Presence::Lacks(wanted) = &here {
+                    match self.download(url.clone(), app, wanted).await {
                         Ok(0) => break,
-                        Ok(_) => wanted = missing(&blobs, id).await.map_err(failed)?,
+                        Ok(_) => here = presence(&blobs, id).await.map_err(failed)?,
                         Err(error) if error.kind() == io::ErrorKind::StorageFull => return Err(failed(error)),
                         Err(error) => {
                             failure = format!(" (node/{node}: {error})");
@@ -40,9 +40,9 @@ impl Context {
                 }
             }
         }
-        match wanted.is_empty() {
-            true => blocking(move || blobs.tree(id)).await.map_err(failed),
-            false => Err(format!("no node that answers has its files{failure}; deploy them again")),
+        match here {
+            Presence::Whole(tree) => Ok(tree),
+            Presence::Lacks(_) => Err(format!("no node that answers has its files{failure}; deploy them again")),
         }
     }
 
@@ -66,7 +66,7 @@ impl Context {
     }
 }
 
-async fn missing(blobs: &Blobs, id: Digest) -> io::Result<BTreeSet<Digest>> {
+async fn presence(blobs: &Blobs, id: Digest) -> io::Result<Presence> {
     let blobs = blobs.clone();
-    blocking(move || blobs.missing(id)).await
+    blocking(move || blobs.presence(id)).await
 }

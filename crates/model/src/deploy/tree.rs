@@ -123,8 +123,11 @@ impl Tree {
     /// A path that would be written outside the folder or through a link. Git can store such paths.
     pub fn unsafe_path(&self) -> Option<&String> {
         let is_special = |part: &str| matches!(part, "" | "." | "..") || part.eq_ignore_ascii_case(".git");
-        let mut paths = self.entries.keys().chain(&self.shared_folders);
-        paths.find(|path| path.split('/').any(is_special) || self.under(path).nth(1).is_some())
+        let special = self.entries.keys().chain(&self.shared_folders).find(|path| path.split('/').any(is_special));
+        // If any path begins with an entry's own, the next one does.
+        let neighbours = self.entries.keys().zip(self.entries.keys().skip(1));
+        let prefixes = neighbours.filter(|(path, next)| next.starts_with(path.as_str())).map(|(path, _)| path);
+        special.or_else(|| prefixes.chain(&self.shared_folders).find(|path| self.under(path).nth(1).is_some()))
     }
 }
 
@@ -139,4 +142,23 @@ pub fn join(folder: &str, path: &str) -> Option<String> {
         }
     }
     (!folder.starts_with('/') && !path.starts_with('/')).then(|| parts.join("/"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_outside_the_folder_or_behind_a_link_are_unsafe() {
+        for (paths, expected) in [
+            (&["a", "a-b", "a.b/c", "ab/c"][..], None),
+            (&["a", "a-b", "a.b/c", "a/c"], Some("a")),
+            (&["a/b", "a/b/c"], Some("a/b")),
+            (&["a", "b/../c"], Some("b/../c")),
+            (&["a/.GIT/config"], Some("a/.GIT/config")),
+        ] {
+            let entries = paths.iter().map(|path| (path.to_string(), TreeEntry::Link("target".to_owned()))).collect();
+            assert_eq!(Tree { entries, ..Tree::default() }.unsafe_path().map(String::as_str), expected);
+        }
+    }
 }

@@ -13,7 +13,7 @@ use regrow_model::Digest;
 use regrow_model::deploy::Tree;
 use regrow_model::limits::{MANIFEST_BYTES_MAX, UPLOAD_FILE_BYTES_MAX};
 use regrow_sys::file::if_exists;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -34,20 +34,45 @@ pub(crate) struct Blobs {
     pub(crate) folder: PathBuf,
 }
 
+/// Whether a node has a tree.
+pub(crate) enum Presence {
+    Whole(Tree),
+    /// The next blobs that it needs; never empty.
+    Lacks(BTreeSet<Digest>),
+}
+
 /// As much of a tree as this node knows.
-#[derive(Default)]
 struct PartialTree {
     tree: Tree,
     /// The index and the pages.
     manifest: Vec<Digest>,
+    /// Those of them that are not here.
+    unread: Vec<Digest>,
 }
 
 impl Blobs {
-    /// The next blobs that a tree lacks here; none if it is complete. Counts as a use of it.
-    pub(crate) fn missing(&self, id: Digest) -> io::Result<BTreeSet<Digest>> {
+    /// Asks for the index, then for pages, then for files. Counts as a use of the tree.
+    pub(crate) fn presence(&self, id: Digest) -> io::Result<Presence> {
         self.keep(id)?;
+        let Some(index) = self.read_index(id)? else { return Ok(Presence::Lacks([id].into())) };
+        let pages: BTreeSet<_> =
+            index.pages.into_iter().filter(|it| !self.path(*it).exists()).take(BATCH_MAX).collect();
+        if !pages.is_empty() {
+            return Ok(Presence::Lacks(pages));
+        }
         let (known, present) = (self.read_tree(id)?, self.list("blobs")?);
-        Ok(known.blobs().filter(|blob| !present.contains(blob)).take(BATCH_MAX).collect())
+        // A damaged page is gone by now. If it has come again since, its entries are still unknown.
+        let absent = known.tree.contents().filter(|blob| !present.contains(blob)).chain(known.unread.iter().copied());
+        let absent: BTreeSet<_> = absent.take(BATCH_MAX).collect();
+        Ok(if absent.is_empty() { Presence::Whole(known.tree) } else { Presence::Lacks(absent) })
+    }
+
+    /// The next blobs that a tree lacks here; none if it is complete.
+    pub(crate) fn missing(&self, id: Digest) -> io::Result<BTreeSet<Digest>> {
+        Ok(match self.presence(id)? {
+            Presence::Whole(_) => BTreeSet::new(),
+            Presence::Lacks(blobs) => blobs,
+        })
     }
 
     /// Counts as a use of a tree.
@@ -56,9 +81,8 @@ impl Blobs {
     }
 
     pub(crate) fn tree(&self, id: Digest) -> io::Result<Tree> {
-        let PartialTree { tree, manifest } = self.read_tree(id)?;
-        manifest.iter().try_for_each(|part| self.path(*part).metadata().map(drop))?;
-        Ok(tree)
+        let known = self.read_tree(id)?;
+        if known.unread.is_empty() { Ok(known.tree) } else { Err(io::ErrorKind::NotFound.into()) }
     }
 
     /// Errors: `NotFound` also for a damaged blob, which is removed so that it is fetched again.
@@ -157,22 +181,30 @@ impl Blobs {
         folder.sync_all()
     }
 
-    fn read_tree(&self, id: Digest) -> io::Result<PartialTree> {
-        let (mut known, mut room) = (PartialTree { manifest: vec![id], ..PartialTree::default() }, MANIFEST_BYTES_MAX);
-        let Some(index) = if_exists(self.read(id, room))? else { return Ok(known) };
-        let index: Index = serde_json::from_slice(&index)?;
-        (known.tree.shared_folders, known.tree.has_other_users) = (index.shared_folders, index.has_other_users);
-        for page in index.pages {
-            known.manifest.push(page);
-            if let Some(json) = if_exists(self.read(page, room))? {
-                room = room.saturating_sub(json.len());
-                known.tree.entries.extend(serde_json::from_slice::<Page>(&json)?);
-            }
-        }
-        Ok(known)
+    fn read_index(&self, id: Digest) -> io::Result<Option<Index>> {
+        Ok(if_exists(self.read(id, MANIFEST_BYTES_MAX))?.map(|json| serde_json::from_slice(&json)).transpose()?)
     }
 
-    fn list(&self, name: &str) -> io::Result<BTreeSet<Digest>> {
+    fn read_tree(&self, id: Digest) -> io::Result<PartialTree> {
+        let Some(Index { pages, shared_folders, has_other_users }) = self.read_index(id)? else {
+            return Ok(PartialTree { tree: Tree::default(), manifest: vec![id], unread: vec![id] });
+        };
+        let (mut entries, mut unread, mut room) = (Vec::new(), Vec::new(), MANIFEST_BYTES_MAX);
+        for page in &pages {
+            match if_exists(self.read(*page, room))? {
+                Some(json) => {
+                    room = room.saturating_sub(json.len());
+                    entries.extend(serde_json::from_slice::<Page>(&json)?);
+                }
+                None => unread.push(*page),
+            }
+        }
+        // They are sorted, so the map is built without a search for each.
+        let tree = Tree { entries: entries.into_iter().collect(), shared_folders, has_other_users };
+        Ok(PartialTree { tree, manifest: [vec![id], pages].concat(), unread })
+    }
+
+    fn list(&self, name: &str) -> io::Result<HashSet<Digest>> {
         let files = if_exists(fs::read_dir(self.folder.join(name)))?.into_iter().flatten();
         files.filter_map(|file| file.map(|it| Digest::parse(&it.file_name().to_string_lossy())).transpose()).collect()
     }
@@ -253,6 +285,18 @@ mod tests {
         for blobs in [from, to] {
             assert_eq!(blobs.missing(id).unwrap(), [digest("bad")].into());
         }
+    }
+
+    #[test]
+    fn a_tree_with_a_damaged_page_is_not_whole() {
+        let folder = tempfile::tempdir().unwrap();
+        let blobs = Blobs { folder: folder.path().to_owned() };
+        let id = add_tree(&blobs, &["file"]);
+        assert!(matches!(blobs.presence(id).unwrap(), Presence::Whole(tree) if tree.entries.len() == 1));
+        let page = blobs.read_index(id).unwrap().unwrap().pages[0];
+        fs::write(blobs.path(page), "{}").unwrap();
+        assert_eq!(blobs.missing(id).unwrap(), [page].into());
+        assert_eq!(blobs.tree(id).unwrap_err().kind(), io::ErrorKind::NotFound);
     }
 
     #[test]
