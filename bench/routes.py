@@ -156,7 +156,7 @@ def throughput(folder: Path, rounds: int) -> Table:
     table.row("Regrow", spread([run["Regrow"] for run in runs], "{:,.0f}"), "", "", "")
     for name, wanted in {"HAProxy by hand": 0.95, "Caddy": 2, "Traefik": 2}.items():
         ratio = statistics.median(run["Regrow"] / run[name] for run in runs)
-        table.row(name, spread([run[name] for run in runs], "{:,.0f}"), f"{ratio:.2f}", f"≥ {wanted}", ratio >= wanted)
+        table.row(name, spread([run[name] for run in runs], "{:,.0f}"), f"{ratio:.3f}", f"≥ {wanted}", ratio >= wanted)
     for name in ports:
         ratio = statistics.median(run["Regrow"] / run[name] for run in posts)
         table.row(f"{name}, POST", spread([run[name] for run in posts], "{:,.0f}"), f"{ratio:.2f}", "", "")
