@@ -227,16 +227,7 @@ impl Leadership {
         match self.store.lease_keep_alive(self.lease.get()).await {
             Ok(_) => {
                 renewed(&self.fence, asked);
-                if self.take(&format!("{AGENTS}{}", self.node), false).await?.is_none() {
-                    return Err(LeadershipError::NameTaken(self.node.clone()));
-                }
-                self.lead = self.take(LEADER, true).await?;
-                self.record_node(vec![Compare::new(
-                    Key::Node(self.node.clone()).to_string(),
-                    CompareOp::Equal,
-                    CompareTarget::Version(0),
-                )])
-                .await?;
+                self.restore_records().await?;
             }
             Err(Error::LeaseNotFound(_)) => {
                 tracing::warn!(
@@ -249,6 +240,31 @@ impl Leadership {
         }
         if self.lead.is_some() {
             staged_commits::finish(&*self.store).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes those of this agent's records that are missing, and runs for leader if nobody leads.
+    ///
+    /// It reads first: etcd logs and syncs every transaction that could write, also one whose condition fails.
+    async fn restore_records(&mut self) -> Result<(), LeadershipError> {
+        let (name_key, node_key) = (format!("{AGENTS}{}", self.node), Key::Node(self.node.clone()).to_string());
+        let reads =
+            [name_key.as_str(), LEADER, node_key.as_str()].map(|key| Op::Range(RangeRequest::key(key.to_owned())));
+        let request = TxnRequest { compare: Vec::new(), success: reads.into(), failure: Vec::new() };
+        let mut answers = self.store.txn(request).await?.responses.into_iter();
+        let [name, leader, node] = std::array::from_fn(|_| answers.next().and_then(found));
+        let lease = self.lease.get();
+        if name.is_none_or(|it| it.lease != lease) && self.take(&name_key, false).await?.is_none() {
+            return Err(LeadershipError::NameTaken(self.node.clone()));
+        }
+        self.lead = match leader {
+            Some(leader) if leader.lease == lease => Some(Revision(leader.create_revision.0)),
+            Some(leader) if !self.holder.succeeds(&leader.value) => None,
+            Some(_) | None => self.take(LEADER, true).await?,
+        };
+        if node.is_none() {
+            self.record_node(vec![Compare::new(node_key, CompareOp::Equal, CompareTarget::Version(0))]).await?;
         }
         Ok(())
     }
@@ -280,7 +296,7 @@ impl Leadership {
             if answer.succeeded {
                 return Ok(Some(Revision(answer.revision.0)));
             }
-            let Some(found) = first(answer.responses) else { continue };
+            let Some(found) = answer.responses.into_iter().next().and_then(found) else { continue };
             if found.lease == self.lease.get() {
                 return Ok(Some(Revision(found.create_revision.0)));
             }
@@ -295,8 +311,9 @@ impl Leadership {
     }
 }
 
-fn first(responses: Vec<OpResponse>) -> Option<KeyValue> {
-    match responses.into_iter().next()? {
+/// The record that a read of one key has found.
+fn found(response: OpResponse) -> Option<KeyValue> {
+    match response {
         OpResponse::Range(found) => found.kvs.into_iter().next(),
         OpResponse::Put(_) | OpResponse::DeleteRange(_) | OpResponse::Txn(_) => None,
     }

@@ -117,6 +117,14 @@ impl Side {
             },
             Origin::Elsewhere(remote) => {
                 let compare = vec![Compare::new(MOVED, CompareOp::Equal, CompareTarget::CreateRevision(Revision(0)))];
+                // etcd logs and syncs a transaction that has another one inside, even if both only read.
+                if let Op::Txn(reads) = &op
+                    && reads.compare.is_empty()
+                    && crate::check::is_read_only(reads)
+                {
+                    let answer = remote.txn(TxnRequest { compare, ..reads.clone() }).await?;
+                    return Ok(answer.succeeded.then_some(OpResponse::Txn(answer)));
+                }
                 let request = TxnRequest { compare, success: vec![op], failure: Vec::new() };
                 let answer = remote.txn(request).await?;
                 if !answer.succeeded {
