@@ -2,9 +2,11 @@
 
 import json
 import random
+import secrets
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -15,6 +17,7 @@ from figures import Table, spread, version
 TITLE = "Logs"
 INSTANCES = 20
 RATE = 1000
+SECRETS = 21
 SPEC = """
 cluster: bench
 groups:
@@ -23,6 +26,7 @@ groups:
     provider: process
     command: [{python}, -B, {script}, "{paced}", "{total}"]
     logs: {{keep: 30, archive_mib: 8192}}
+    environment: {environment}
 """
 
 
@@ -46,6 +50,10 @@ def instance(paced, total):
     for first in range(paced, total, 1000):
         print("".join(map(line, range(first, first + 1000))), end="", flush=True)
     time.sleep(3600)
+
+
+def run(cluster: Cluster, *words: str, stdin: str = "") -> None:
+    subprocess.run([REGROW, *words], cwd=cluster.folder, env=cluster.env, input=stdin, text=True, check=True, capture_output=True)
 
 
 def logs(cluster, *words):
@@ -78,8 +86,9 @@ def ingest(cluster, paced, total):
     late = time.monotonic() - start - paced / RATE
     agent, *shims = [(proc.cpu_s(pid) - used) * RATE / paced for pid, used in zip(pids, before)]
     cores = agent + sum(shims)
-    table.row(f"cores for {INSTANCES * RATE:,} lines a second, {paced // RATE} s", "< 0.5",
-              f"{cores:.2f}: agent {agent:.2f}, shims {sum(shims):.2f}", cores < 0.5)
+    table.row(f"cores for {INSTANCES * RATE:,} lines a second with {SECRETS} secrets masked, {paced // RATE} s", "≤ 0.25",
+              f"{cores:.2f}: agent {agent:.2f}, shims {sum(shims):.2f}", cores <= 0.25)
+    table.row("a shim's own memory meanwhile", "", f"{max(proc.memory_mb(pid, 'Anonymous') for pid in pids[1:]):.2f} MB", "")
     table.row("from the end until all can be searched", "", f"{late:.1f} s", "")
     start = time.monotonic()
     (cluster.folder / "flood").touch()
@@ -130,13 +139,22 @@ def search(cluster):
 def section(quick):
     """The section of RESULTS.md."""
     paced, total = (3000, 10_000) if quick else (30_000, 500_000)
-    cluster = Cluster(SPEC.format(size=INSTANCES, python=sys.executable, script=__file__, paced=paced, total=total))
-    try:
-        cluster.until_healthy()
-        peers = f"{version('grep', '--version')}, {version('jq', '--version')}."
-        return f"{peers}\n\n{ingest(cluster, paced, total)}\n\n{search(cluster)}\n"
-    finally:
-        cluster.close()
+    environment = json.dumps({f"KEY_{number}": {"secret": f"key-{number}"} for number in range(SECRETS)})
+    with tempfile.TemporaryDirectory() as keys:
+        subprocess.run([REGROW, "secret", "new-key", f"{keys}/master.key"], check=True, capture_output=True)
+        cluster = Cluster("cluster: bench\n", flags=["--master-key", f"{keys}/master.key"])
+        try:
+            cluster.until_healthy()
+            for number in range(SECRETS):
+                run(cluster, "secret", "set", f"key-{number}", stdin=secrets.token_urlsafe(24))
+            spec = SPEC.format(size=INSTANCES, python=sys.executable, script=__file__, paced=paced, total=total,
+                               environment=environment)
+            (cluster.folder / "regrow.yaml").write_text(spec)
+            run(cluster, "apply", "--wait")
+            peers = f"{version('grep', '--version')}, {version('jq', '--version')}."
+            return f"{peers}\n\n{ingest(cluster, paced, total)}\n\n{search(cluster)}\n"
+        finally:
+            cluster.close()
 
 
 if __name__ == "__main__":

@@ -84,7 +84,7 @@ def first_plan():
 
 
 def idle(count, seconds):
-    """Resident MB of the agent, its share of a core in percent, and the MB of all shims."""
+    """Resident MB of the agent, its share of a core in percent, and the most MB that a shim has of its own."""
     spec = f"""
 cluster: idle
 services:
@@ -116,7 +116,7 @@ groups:
         for entry in Path("/proc").iterdir():
             try:
                 if entry.name.isdigit() and b"\0shim\0" in (entry / "cmdline").read_bytes():
-                    shims += proc.memory_mb(entry.name, "Pss")
+                    shims = max(shims, proc.memory_mb(entry.name, "Anonymous"))
             except OSError:
                 pass
         return proc.memory_mb(pid), share, shims
@@ -148,8 +148,8 @@ def section(quick):
         median, worst = speed[name]
         table.row(figure, f"≤ {wanted} ms", f"median {median:.1f} ms, worst {worst:.1f} ms", median <= wanted)
     memory, share, shims = idle(100, seconds)
-    table.row("idle agent with 100 instances: resident memory", "≤ 40 MB",
-              f"{memory:.1f} MB (and its 100 shims together {shims:.0f} MB)", memory <= 40)
+    table.row("idle agent with 100 instances: resident memory", "≤ 40 MB", f"{memory:.1f} MB", memory <= 40)
+    table.row("a shim's own memory", "≤ 0.3 MB", f"{shims:.2f} MB", shims <= 0.3)
     table.row("idle agent with 100 instances: processor", "≤ 1 % of a core", f"{share:.2f} %", share <= 1)
     times = first_plan()
     table.row("start of the process → first plan", "≤ 200 ms",

@@ -1,13 +1,12 @@
-//! Gives the program the commit that it is built from, for `--version`, and lets the build for tests start quickly.
+//! Gives the program the commit that it is built from, for `--version`, and a fixed address.
 
 use std::path::Path;
 use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    let is = |name, value| std::env::var(name).is_ok_and(|it| it == value);
-    // At a fixed address, it needs no half a million relocations at each start. Only the profile `test` matches.
-    if is("OPT_LEVEL", "0") && is("DEBUG", "false") && is("CARGO_CFG_TARGET_ENV", "gnu") {
+    // At a fixed address the loader relocates nothing, so all shims share the program's tables: docs/design/0004-shim.md.
+    if std::env::var("CARGO_CFG_TARGET_ENV").is_ok_and(|it| it == "gnu") {
         println!("cargo::rustc-link-arg-bins=-no-pie");
     }
     let version = env!("CARGO_PKG_VERSION");

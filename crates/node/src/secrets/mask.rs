@@ -5,7 +5,7 @@
 //! white space are left out. A secret in base64 is looked for as well, wherever in the encoded text it begins.
 
 use super::{json, parts::parts};
-use aho_corasick::AhoCorasick;
+use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use regrow_text::Secret;
@@ -91,9 +91,12 @@ impl Mask {
         }
         let patterns: Vec<Pattern> =
             patterns.into_iter().filter(|pattern| pattern.text.len() >= MASK_FORM_BYTES_MIN).collect();
+        // Each shim has its own, and the table of a DFA would take most of its memory.
+        let mut builder = AhoCorasick::builder();
+        builder.kind(Some(AhoCorasickKind::ContiguousNFA));
         // Only a total length beyond 2 GiB is refused.
-        let plain = AhoCorasick::new(plain).expect("secrets are bounded");
-        let forms = AhoCorasick::new(patterns.iter().map(|pattern| &pattern.text)).expect("secrets are bounded");
+        let plain = builder.build(plain).expect("secrets are bounded");
+        let forms = builder.build(patterns.iter().map(|pattern| &pattern.text)).expect("secrets are bounded");
         Mask { plain, forms, patterns }
     }
 
@@ -104,7 +107,7 @@ impl Mask {
 
     /// A text without secrets.
     pub fn masked(&self, text: String) -> String {
-        if self.is_idle() { text } else { self.look(text.as_bytes()).masked(text, false) }
+        if self.is_idle() { text } else { self.whole(text.as_bytes()).masked(text, false) }
     }
 
     /// Whether there is a secret in it.
@@ -115,7 +118,7 @@ impl Mask {
         let mut rest = bytes;
         loop {
             let piece = &rest[..rest.len().min(PIECE_BYTES + overlap)];
-            if !self.is_idle() && !self.look(piece).ranges.is_empty() {
+            if !self.is_idle() && !self.whole(piece).ranges.is_empty() {
                 return true;
             }
             if piece.len() == rest.len() {
@@ -125,12 +128,28 @@ impl Mask {
         }
     }
 
-    /// Looks for secrets.
+    /// Looks for secrets, and for the beginning of one at the end of the text.
     pub fn look(&self, text: &[u8]) -> SecretRanges {
+        let (units, bytes) = reduced_with_bytes(text);
+        let begun = self.patterns.iter().filter_map(|pattern| {
+            let longest = bytes.len().min(pattern.text.len().saturating_sub(1));
+            let begun = (1..=longest).rev().find(|length| bytes.ends_with(&pattern.text[..*length]))?;
+            let is_most = begun >= SECRET_BYTES_MIN && 2 * begun >= pattern.text.len();
+            Some((units[bytes.len() - begun].from, is_most))
+        });
+        let begun = begun.min_by_key(|(from, is_most)| (!is_most, *from));
+        SecretRanges { ranges: self.ranges(text, &units, &bytes), begun }
+    }
+
+    /// Looks only for whole secrets. Unlike the search for beginnings, its cost does not grow with their number.
+    fn whole(&self, text: &[u8]) -> SecretRanges {
+        let (units, bytes) = reduced_with_bytes(text);
+        SecretRanges { ranges: self.ranges(text, &units, &bytes), begun: None }
+    }
+
+    fn ranges(&self, text: &[u8], units: &[Unit], bytes: &[u8]) -> Vec<Range<usize>> {
         let mut ranges: Vec<Range<usize>> = self.plain.find_overlapping_iter(text).map(|found| found.range()).collect();
-        let units = reduced(text);
-        let bytes: Vec<u8> = units.iter().map(|unit| unit.byte).collect();
-        for found in self.forms.find_overlapping_iter(&bytes) {
+        for found in self.forms.find_overlapping_iter(bytes) {
             let range = units[found.start()].from..units[found.end() - 1].to;
             let by_chance = self.patterns[found.pattern()].is_short
                 && text[range.clone()].iter().any(|byte| is_blank(char::from(*byte)));
@@ -146,13 +165,7 @@ impl Mask {
                 None => apart.push(range),
             }
         }
-        let begun = self.patterns.iter().filter_map(|pattern| {
-            let longest = bytes.len().min(pattern.text.len().saturating_sub(1));
-            let begun = (1..=longest).rev().find(|length| bytes.ends_with(&pattern.text[..*length]))?;
-            let is_most = begun >= SECRET_BYTES_MIN && 2 * begun >= pattern.text.len();
-            Some((units[bytes.len() - begun].from, is_most))
-        });
-        SecretRanges { ranges: apart, begun: begun.min_by_key(|(from, is_most)| (!is_most, *from)) }
+        apart
     }
 }
 
@@ -205,7 +218,7 @@ const WIDE: u8 = 0x80;
 /// A text without colours, quotes, backslashes, white space and `+` (a space in a form), its escapes read.
 fn reduced(text: &[u8]) -> Vec<Unit> {
     let mut units: Vec<Unit> = Vec::with_capacity(text.len());
-    let mut is_colour = false;
+    let (mut is_colour, has_escapes) = (false, text.iter().any(|byte| matches!(byte, b'%' | b'&' | b'\\')));
     for (at, byte) in text.iter().enumerate() {
         match byte {
             0x1b => is_colour = true,
@@ -213,12 +226,19 @@ fn reduced(text: &[u8]) -> Vec<Unit> {
             b'm' | b'K' if is_colour => is_colour = false,
             _ => {
                 is_colour = false;
-                push(&mut units, Unit { byte: *byte, from: at, to: at + 1 });
+                let unit = Unit { byte: *byte, from: at, to: at + 1 };
+                if has_escapes || !byte.is_ascii_alphanumeric() { push(&mut units, unit) } else { units.push(unit) }
             }
         }
     }
     units.retain(|unit| unit.byte != b'\\');
     units
+}
+
+fn reduced_with_bytes(text: &[u8]) -> (Vec<Unit>, Vec<u8>) {
+    let units = reduced(text);
+    let bytes = units.iter().map(|unit| unit.byte).collect();
+    (units, bytes)
 }
 
 /// Adds a byte; an escape that it completes is read, and may complete another.

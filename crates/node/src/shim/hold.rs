@@ -3,6 +3,7 @@
 use super::cgroup::{self, Group, Limited};
 use super::keep::Keep;
 use super::line::{self, Splitter, Tail};
+use super::pace::{self, Pace};
 use crate::clock::now;
 use crate::durable::Reserved;
 use crate::error::{error, io_error};
@@ -95,6 +96,7 @@ struct Holder {
     state: State,
     pidfd: OwnedFd,
     streams: [Stream; 2],
+    pace: Pace,
     tail: Tail,
     keep: Keep,
     exit_file: Reserved,
@@ -147,6 +149,7 @@ impl Holder {
             state,
             pidfd,
             streams: [stream("stdout", stdout), stream("stderr", stderr)],
+            pace: Pace::new(Instant::now()),
             tail: Tail::default(),
             keep: Keep::open(&folder.logs(), order.process.logs),
             exit_file,
@@ -226,8 +229,14 @@ impl Holder {
         }
         for (index, ready) in open.into_iter().zip(&ready[1..]) {
             if *ready {
-                self.take(index);
+                let bytes = self.take(index);
+                self.pace.note(index, bytes, Instant::now());
             }
+        }
+        if ready.contains(&true) && self.pace.should_pause() {
+            // The end of the process cuts it short.
+            let pause = Timespec::try_from(pace::PAUSE).unwrap_or_default();
+            let _ = poll(&mut [PollFd::new(&self.pidfd, PollFlags::IN)], Some(&pause));
         }
         false
     }
