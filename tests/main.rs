@@ -53,6 +53,7 @@ mod registry;
 mod released;
 mod replicated;
 mod routes;
+mod scale;
 mod secrets;
 mod store_cli;
 mod store_linear;

@@ -1,12 +1,13 @@
-//! Events, from the store.
+//! Events: the past ones from the view, and new ones from the store.
 
-use super::record_store::RecordStore;
+use super::Agent;
 use super::task::spawn;
 use regrow_api::wire::EventsQuery;
 use regrow_api::{AgentError, Lines};
-use regrow_model::key::{EVENTS, Key, Record};
+use regrow_model::key::{EVENTS, Key, LEADER, Record};
+use regrow_model::records::Events;
 use regrow_model::{Event, EventId, Ref};
-use regrow_store::{Error, EventKind, WatchItem};
+use regrow_store::{Error, EventKind, RangeRequest, WatchItem};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -18,12 +19,22 @@ const LINES_WAITING: usize = 256;
 /// How long the store may take: people wait for it.
 const READ_MAX: Duration = Duration::from_secs(5);
 
-/// All events kept, oldest first.
-pub async fn all(record_store: &RecordStore) -> Result<Vec<(EventId, Event)>, Error> {
-    let answer = tokio::time::timeout(READ_MAX, record_store.read(EVENTS)).await;
-    let late = || Error::Unavailable { reason: format!("no answer in {} s", READ_MAX.as_secs()) };
-    let (changes, _) = answer.unwrap_or_else(|_| Err(late()))?;
-    Ok(changes.iter().filter_map(|change| read(&change.key, change.value.as_deref()?)).collect())
+impl Agent {
+    /// Waits until the view has all that the store has now, so that a reader finds the events of its own last command.
+    pub(super) async fn catch_up(&self) -> Result<(), Error> {
+        let wait = async {
+            let current = self.store.range(RangeRequest::key(LEADER)).await?.revision;
+            let mut published = self.published.revision.clone();
+            published.wait_for(|seen| seen.0 >= current.0).await.map(drop).map_err(|_| Error::Closed)
+        };
+        let late = || Error::Unavailable { reason: format!("no answer in {} s", READ_MAX.as_secs()) };
+        tokio::time::timeout(READ_MAX, wait).await.unwrap_or_else(|_| Err(late()))
+    }
+
+    /// The events that this agent knows. It does not ask the store.
+    pub async fn known_events(&self) -> Result<Events, AgentError> {
+        self.inspect(|it| it.view().events.clone()).await
+    }
 }
 
 /// Reads one.
@@ -43,7 +54,7 @@ pub(super) fn log(event: &Event) {
 }
 
 /// The events that a query asks for, as lines.
-pub(super) async fn lines(record_store: RecordStore, query: EventsQuery) -> Result<Lines, AgentError> {
+pub(super) async fn lines(agent: &Agent, query: EventsQuery) -> Result<Lines, AgentError> {
     let unavailable = |error: Error| AgentError::Unavailable(error.to_string());
     let object: Option<Ref> = match &query.object {
         Some(text) => Some(text.parse().map_err(|error| AgentError::Refused(format!("{error}")))?),
@@ -55,11 +66,12 @@ pub(super) async fn lines(record_store: RecordStore, query: EventsQuery) -> Resu
             && cause.as_ref().is_none_or(|cause| event.cause.as_str() == cause)
     };
     // The watch begins before the read, so that nothing falls between them; what both have is sent once.
-    let watch = if query.follow { Some(record_store.watch(EVENTS).await.map_err(unavailable)?) } else { None };
-    let mut events = all(&record_store).await.map_err(unavailable)?;
-    events.retain(|(_, event)| wanted(event));
-    let last = query.last.unwrap_or(100).min(LAST_MAX);
-    events.drain(..events.len().saturating_sub(last));
+    let watch = if query.follow { Some(agent.records.watch(EVENTS).await.map_err(unavailable)?) } else { None };
+    agent.catch_up().await.map_err(unavailable)?;
+    let (known, last) = (agent.known_events().await?, query.last.unwrap_or(100).min(LAST_MAX));
+    let newest_first = known.iter().rev().filter(|(_, event)| wanted(event)).take(last);
+    let mut events: Vec<(EventId, Event)> = newest_first.map(|(id, event)| (id.clone(), event.clone())).collect();
+    events.reverse();
     let (sender, lines) = mpsc::channel(LINES_WAITING);
     spawn(async move {
         let newest = events.last().map(|(id, _)| id.clone());

@@ -25,8 +25,10 @@ impl Agent {
     /// The cluster at a glance.
     pub fn status(&self) -> BoxFuture<'_, Result<Status, AgentError>> {
         Box::pin(async {
-            let status =
-                self.report(|it| Status { node: Some(it.node.clone()), ..status::status(&it.view, &it.held, now()) });
+            let status = self.report(|it| Status {
+                node: Some(it.node.clone()),
+                ..status::status(&it.view, &it.all_held(now()), now())
+            });
             let status = status.await?;
             let store_outage = self.store_contact.outage((Instant::now(), status.at));
             Ok(Status { store_outage, ..status })
@@ -115,17 +117,13 @@ impl Agent {
     /// Why an object is as it is.
     pub fn explain(&self, object: Ref) -> BoxFuture<'_, Result<Explanation, AgentError>> {
         Box::pin(async move {
-            let (events, missing) = match events::all(&self.records).await {
-                Ok(events) => (events, None),
-                Err(error) => {
-                    (Vec::new(), Some(format!("the store does not answer, so its events are missing: {error}")))
-                }
-            };
+            let missing = self.catch_up().await.err();
+            let missing = missing.map(|error| format!("the store does not answer, so new events are missing: {error}"));
             let (name, job, is_job) = (object.to_string(), object.name.clone(), object.kind == Kind::Job);
             let history = self.gossip.as_ref().filter(|_| object.kind == Kind::Node);
             let history = history.map(|gossip| gossip.history().of(object.name.as_str())).unwrap_or_default();
             let mut explanation =
-                self.report(move |it| explain::explain(&it.view, &events, &it.held, &object, now())).await?;
+                self.report(move |it| explain::explain(&it.view, &it.all_held(now()), &object, now())).await?;
             explanation.now.extend(missing);
             if is_job {
                 explanation.now.extend(crate::last_runs::last_runs(&*self.queue, &job, now()).await);
@@ -168,13 +166,13 @@ impl Agent {
 
     /// Events, oldest first.
     pub fn events(&self, query: EventsQuery) -> BoxFuture<'_, Result<Lines, AgentError>> {
-        Box::pin(events::lines(self.records.clone(), query))
+        Box::pin(events::lines(self, query))
     }
 
     /// Output of instances, oldest first, from whichever nodes have it.
     pub fn logs(&self, of: OutputOf, query: LogsQuery) -> BoxFuture<'_, Result<Lines, AgentError>> {
-        let (world, record_store, others) = (self.world.clone(), self.records.clone(), self.others.clone());
-        Box::pin(Logs { agent: self.clone(), world, record_store, others }.lines(of, query))
+        let (world, others) = (self.world.clone(), self.others.clone());
+        Box::pin(Logs { agent: self.clone(), world, others }.lines(of, query))
     }
 }
 

@@ -416,7 +416,7 @@ impl World {
         let before = &self.view.nodes[&name("n1")].value;
         let node = observed::Node { since: self.now, ..observed::Node::clone(before) };
         self.put(Record::Node(name("n1"), node));
-        for (id, seen) in self.view.instances.clone() {
+        for (id, seen) in BTreeMap::clone(&self.view.instances) {
             let there = self.processes.get(&id).is_some_and(|(life, _)| *life == seen.incarnation);
             if seen.phase == Phase::Running && !there {
                 let (exit, cause) = (self.exit(9), self.cause());
@@ -431,6 +431,7 @@ impl World {
         let event_id = EventId::new(self.now, self.events.len() as u32, &name("n1"));
         let Draft { kind, object, message, detail, cause } = draft;
         let event = Event { at: self.now, node: name("n1"), kind, object, message, detail, cause };
+        self.view.put(Record::Event(event_id.clone(), Box::new(event.clone())), self.view.revision);
         self.events.push((event_id, event));
     }
 

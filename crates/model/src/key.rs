@@ -22,7 +22,7 @@
 use crate::view::Entry;
 use crate::{Digest, EventId, InstanceId, Name, Revision};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
 pub use crate::records::{Key, Record};
@@ -215,22 +215,6 @@ impl<A: Ord, B: Ord, T> Keep<(A, B)> for BTreeMap<A, BTreeMap<B, Entry<T>>> {
 
     fn revision(&self, (first, second): &(A, B)) -> Option<Revision> {
         self.get(first)?.get(second).map(|entry| entry.revision)
-    }
-}
-
-impl Keep<(EventId,)> for BTreeSet<EventId> {
-    type Record = crate::Event;
-
-    fn put(&mut self, (id,): (EventId,), _: Entry<crate::Event>) {
-        self.insert(id);
-    }
-
-    fn remove(&mut self, (id,): &(EventId,)) {
-        BTreeSet::remove(self, id);
-    }
-
-    fn revision(&self, _: &(EventId,)) -> Option<Revision> {
-        None
     }
 }
 

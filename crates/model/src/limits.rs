@@ -52,8 +52,12 @@ pub const CHECKS_MAX: usize = 16;
 pub const COMMAND_WORDS_MAX: usize = 1_024;
 /// Kept output of a check, a reload or a command that failed, bytes: enough for a reason, small enough for a record.
 pub const OUTPUT_BYTES_MAX: usize = 4_096;
-/// Events kept; the oldest go first.
+/// So many of the newest events are always kept.
 pub const EVENTS_KEPT: usize = 10_000;
+/// Further events that are kept, first of all the last ones of each object.
+pub const OLDER_EVENTS_KEPT: usize = 5_000;
+/// So many of an object's last events are preferred among the older ones. A group's instances count for it.
+pub const EVENTS_OF_OBJECT_KEPT: usize = 100;
 /// Versions of one object remembered as bad.
 pub const BAD_VERSIONS_KEPT: usize = 16;
 /// Shortest interval of a check: below it the checks themselves become the load.

@@ -150,13 +150,13 @@ impl View {
     pub fn clock_set(&mut self, by: i64) {
         self.pause.iter_mut().for_each(|entry| shift(entry, by));
         self.governor.iter_mut().for_each(|entry| shift(entry, by));
-        self.assignments.values_mut().for_each(|entry| shift(entry, by));
+        self.assignments.records_mut().values_mut().for_each(|entry| shift(entry, by));
         self.nodes.values_mut().for_each(|entry| shift(entry, by));
         self.members.values_mut().for_each(|entry| shift(entry, by));
         self.service_index.values_mut().for_each(|entry| shift(entry, by));
-        self.endpoints.values_mut().flat_map(|all| all.values_mut()).for_each(|entry| shift(entry, by));
+        self.endpoints.records_mut().values_mut().flat_map(|all| all.values_mut()).for_each(|entry| shift(entry, by));
         self.group_status.values_mut().for_each(|entry| shift(entry, by));
-        self.instances.values_mut().for_each(|entry| shift(entry, by));
+        self.instances.records_mut().values_mut().for_each(|entry| shift(entry, by));
         self.template_status.values_mut().for_each(|entry| shift(entry, by));
         self.images.values_mut().for_each(|entry| shift(entry, by));
         self.backups.values_mut().for_each(|entry| shift(entry, by));
@@ -170,16 +170,20 @@ impl View {
         match key {
             Key::Pause => self.pause.iter_mut().for_each(|entry| settle(entry, now)),
             Key::Governor => self.governor.iter_mut().for_each(|entry| settle(entry, now)),
-            Key::Assignment(id) => self.assignments.get_mut(id).into_iter().for_each(|entry| settle(entry, now)),
+            Key::Assignment(id) => {
+                self.assignments.records_mut().get_mut(id).into_iter().for_each(|entry| settle(entry, now))
+            }
             Key::Node(name) => self.nodes.get_mut(name).into_iter().for_each(|entry| settle(entry, now)),
             Key::Member(name) => self.members.get_mut(name).into_iter().for_each(|entry| settle(entry, now)),
             Key::Service(name) => self.service_index.get_mut(name).into_iter().for_each(|entry| settle(entry, now)),
             Key::Endpoint(service, id) => {
-                let entry = self.endpoints.get_mut(service).and_then(|all| all.get_mut(id));
+                let entry = self.endpoints.records_mut().get_mut(service).and_then(|all| all.get_mut(id));
                 entry.into_iter().for_each(|entry| settle(entry, now));
             }
             Key::Group(name) => self.group_status.get_mut(name).into_iter().for_each(|entry| settle(entry, now)),
-            Key::Instance(id) => self.instances.get_mut(id).into_iter().for_each(|entry| settle(entry, now)),
+            Key::Instance(id) => {
+                self.instances.records_mut().get_mut(id).into_iter().for_each(|entry| settle(entry, now))
+            }
             Key::Template(name, node) => {
                 let entry = self.template_status.get_mut(&(name.clone(), node.clone()));
                 entry.into_iter().for_each(|entry| settle(entry, now));

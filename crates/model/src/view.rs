@@ -111,9 +111,7 @@ impl View {
         let Some(key) = Key::parse(key) else { return Ok(()) };
         self.unknown.remove(&key);
         match (key, value) {
-            (Key::Event(id), Some(_)) => {
-                self.events.insert(id);
-            }
+            (Key::Event(id), Some(value)) => self.events.insert(id, serde_json::from_slice(value).ok().map(Arc::new)),
             (key, Some(value)) => match Record::from_newer_json(&key, value) {
                 Ok((record, fields)) => {
                     self.put(record, revision);
@@ -188,6 +186,14 @@ impl View {
     /// All assignments that are not parked.
     pub fn active_assignments(&self) -> impl Iterator<Item = (&InstanceId, &Entry<desired::Assignment>)> {
         self.assignments.iter().filter(|(id, assignment)| !self.is_parked(id, assignment))
+    }
+
+    /// The assignments of one node that are not parked.
+    pub fn active_assignments_on<'a>(
+        &'a self,
+        node: &Name,
+    ) -> impl Iterator<Item = (&'a InstanceId, &'a Entry<desired::Assignment>)> + use<'a> {
+        self.assignments.on(node).filter(|(id, assignment)| !self.is_parked(id, assignment))
     }
 
     /// The assignments of one group that are not parked, in the order of their slots.

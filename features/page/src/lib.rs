@@ -1,14 +1,11 @@
 //! The web page and its data. All open pages share one snapshot, and none waits long for the store or for other nodes.
 
 pub mod api;
-mod events;
 mod output;
 pub mod scripts;
 
 use api::{LogSource, Snapshot};
-use events::EventCache;
 use regrow_access::api::login::LimitedLogins;
-use regrow_agent::record_store::RecordStore;
 use regrow_agent::task::spawn;
 use regrow_agent::{Agent, Feature};
 use regrow_api::wire::UsageQuery;
@@ -35,7 +32,7 @@ const KEPT_MAX: Duration = Duration::from_secs(5);
 /// Time between two questions to all nodes, while a page is open.
 const USAGE_EVERY: Duration = Duration::from_secs(30);
 /// Longest wait for the store.
-pub(crate) const STORE_WAIT_MAX: Duration = Duration::from_millis(500);
+const STORE_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Runs in a snapshot.
 const RUNS: usize = 6;
 
@@ -43,7 +40,6 @@ const RUNS: usize = 6;
 pub struct DashboardApi {
     agent: Agent,
     jobs: Arc<dyn Jobs>,
-    events: EventCache,
     usage: watch::Sender<Arc<Usage>>,
     cache: Mutex<Option<Cached>>,
 }
@@ -59,7 +55,7 @@ struct Cached {
 pub fn start(agent: &Agent, logins: Arc<LimitedLogins>, logs: LogArchive, proxy: Arc<regrow_proxy::Proxy>) -> Feature {
     let (jobs, scripts) =
         (Arc::new(JobsApi::new(agent.clone())), Arc::new(scripts::runner::ScriptRunner(agent.clone())));
-    let dashboard = Arc::new(DashboardApi::new(agent.clone(), jobs.clone(), agent.records.clone()));
+    let dashboard = Arc::new(DashboardApi::new(agent.clone(), jobs.clone()));
     let (agent, logs, streams) = (agent.clone(), logs, Default::default());
     let pages = api::Pages { dashboard, agent, jobs, scripts: scripts.clone(), logins, logs, proxy, streams };
     let apis = api::apis(pages).into_iter().chain([scripts::api(scripts)]).collect();
@@ -67,14 +63,8 @@ pub fn start(agent: &Agent, logins: Arc<LimitedLogins>, logs: LogArchive, proxy:
 }
 
 impl DashboardApi {
-    pub(crate) fn new(agent: Agent, jobs: Arc<dyn Jobs>, record_store: RecordStore) -> DashboardApi {
-        DashboardApi {
-            agent,
-            jobs,
-            events: EventCache::new(record_store),
-            usage: Default::default(),
-            cache: Mutex::default(),
-        }
+    pub(crate) fn new(agent: Agent, jobs: Arc<dyn Jobs>) -> DashboardApi {
+        DashboardApi { agent, jobs, usage: Default::default(), cache: Mutex::default() }
     }
 
     async fn is_current(&self, cached: &mut Cached) -> Result<bool, AgentError> {
@@ -95,7 +85,7 @@ impl DashboardApi {
         let runs =
             timeout(STORE_WAIT_MAX, self.jobs.runs(RunsQuery { ended: false, limit: RUNS, ..RunsQuery::default() }));
         let runs = if status.store_outage.is_none() { runs.await.ok().and_then(Result::ok) } else { None };
-        let events = self.events.all().await;
+        let events = self.agent.known_events().await?;
         let (usage, history) = (self.usage.borrow().clone(), self.agent.samples.all());
         Ok(Snapshot { status, events, usage, history, runs: runs.unwrap_or_default() })
     }
@@ -128,8 +118,7 @@ impl DashboardApi {
 
     /// Why an object is as it is. It does not wait for the store.
     pub(crate) async fn explain(&self, object: Ref) -> Result<Explanation, AgentError> {
-        let events = self.events.all().await;
-        self.agent.report(move |it| explain(&it.view, &events, &it.held, &object, now())).await
+        self.agent.report(move |it| explain(&it.view, &it.all_held(now()), &object, now())).await
     }
 
     /// The plan of the first steps that would follow a command.

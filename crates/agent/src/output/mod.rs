@@ -16,10 +16,9 @@ mod filter;
 
 pub use filter::time as parse_time;
 
+use super::Agent;
 use super::other_agents::{self, OtherAgents};
-use super::record_store::RecordStore;
 use super::task::spawn;
-use super::{Agent, events};
 use files::{BUSY, CAUGHT_UP, Files, assigned, missing, time_of, time_text};
 use filter::Filter;
 use regrow_api::wire::LogsQuery;
@@ -49,7 +48,6 @@ const RETRY: Duration = Duration::from_secs(5);
 pub(super) struct Logs {
     pub(super) agent: Agent,
     pub(super) world: LocalNode,
-    pub(super) record_store: RecordStore,
     pub(super) others: OtherAgents,
 }
 
@@ -104,11 +102,11 @@ impl Logs {
     /// The nodes that have started an instance, as far as events are kept; the last one first.
     async fn past_nodes(&self, id: &InstanceId) -> Vec<Name> {
         let object = Ref::instance(id);
-        let events = events::all(&self.record_store).await.unwrap_or_default();
-        let started = events.into_iter().rev().map(|(_, event)| event);
+        let events = self.agent.known_events().await.unwrap_or_default();
+        let started = events.iter().rev().map(|(_, event)| event);
         let started = started.filter(|event| event.kind == EventKind::Started && event.object == object);
         let mut seen = BTreeSet::new();
-        started.map(|event| event.node).filter(|node| seen.insert(node.clone())).collect()
+        started.map(|event| event.node.clone()).filter(|node| seen.insert(node.clone())).collect()
     }
 }
 
@@ -202,7 +200,7 @@ impl Merge {
             (query.since, query.tail) = (Some(time), None);
         }
         let (sender, lines) = mpsc::channel(LINES_WAITING);
-        let Logs { agent, world, others, .. } = self.logs.clone();
+        let Logs { agent, world, others } = self.logs.clone();
         let (of, own) = (self.of.clone(), self.own.clone());
         let ended = match place.url {
             None => spawn(async move {

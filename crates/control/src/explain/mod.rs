@@ -14,9 +14,8 @@ mod text;
 
 pub use explanation::{Explanation, Step};
 
-use regrow_model::event::Event;
 use regrow_model::plan::Held;
-use regrow_model::{CauseId, EventId, Kind, Ref, Time, View};
+use regrow_model::{CauseId, Kind, Ref, Time, View};
 use std::collections::BTreeSet;
 
 /// Newest chains of causes that are shown.
@@ -26,9 +25,9 @@ pub const STEPS_MAX: usize = 50;
 
 /// Explains an object, whether it is there or not.
 ///
-/// `events`: those kept, in the order of their ids. `held`: what the last plans hold back.
-pub fn explain(view: &View, events: &[(EventId, Event)], held: &[Held], object: &Ref, now: Time) -> Explanation {
-    let state = state::of(view, object, now);
+/// `held`: what the last plans hold back.
+pub fn explain(view: &View, held: &[Held], object: &Ref, now: Time) -> Explanation {
+    let (state, events) = (state::of(view, object, now), &view.events);
     let concerned: BTreeSet<Ref> = state.parts.iter().cloned().chain([object.clone()]).collect();
     let whole = object.kind == Kind::Cluster;
     let waiting = held.iter().filter(|held| whole || concerned.contains(&held.object));

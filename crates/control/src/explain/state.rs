@@ -375,7 +375,7 @@ fn node(view: &View, name: &Name, now: Time) -> Option<State> {
     let Some(node) = view.nodes.get(name) else {
         return member(view, name, now);
     };
-    let mine: Vec<_> = view.assignments.iter().filter(|(_, assignment)| assignment.node == *name).collect();
+    let mine: Vec<_> = view.assignments.on(name).collect();
     let summary = format!("runs regrow {} at {} for {}", node.version, node.address, ago(node.since, now));
     let mut lines = vec![format!("{} instances are assigned to it", mine.len())];
     if let Some(wanted) = view.node_goals.get(name) {
@@ -419,7 +419,7 @@ fn member(view: &View, name: &Name, now: Time) -> Option<State> {
             "it was reported as failed before while it was running: next time its lease must expire first".to_owned(),
         );
     }
-    let mine = view.active_assignments().filter(|(_, assignment)| assignment.node == *name);
+    let mine = view.active_assignments_on(name);
     let parts: Vec<Ref> = mine.map(|(id, _)| Ref::instance(id)).collect();
     if !view.nodes.contains_key(name) {
         lines.push(format!("{} instances are assigned to it", parts.len()));

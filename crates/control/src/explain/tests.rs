@@ -19,7 +19,7 @@ fn shop() -> World {
 /// The explanation, with versions and chains blotted out: they are hashes.
 fn told(world: &World, plan: &Plan, object: &str) -> String {
     let object: Ref = object.parse().expect("an object");
-    let text = explain(&world.view, &world.events, &plan.held, &object, world.now).to_string();
+    let text = explain(&world.view, &plan.held, &object, world.now).to_string();
     let blot = |word: &str| {
         let core = word.trim_end_matches([',', ':', ';']);
         let hash = core.len() == 8 && core.bytes().all(|b| b.is_ascii_hexdigit());
@@ -248,7 +248,7 @@ fn an_explanation_has_an_end_and_a_form_for_machines() {
         world.pass(120 * SECOND);
     }
     let object = Ref::instance(&id("web-1"));
-    let explanation = explain(&world.view, &world.events, &[], &object, world.now);
+    let explanation = explain(&world.view, &[], &object, world.now);
     let chains: std::collections::BTreeSet<_> = explanation.chain.iter().map(|step| &step.cause).collect();
     assert!(explanation.chain.len() <= STEPS_MAX && chains.len() <= CHAINS_MAX);
     let json = serde_json::to_value(&explanation).expect("it serialises");

@@ -5,7 +5,10 @@
 
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::{Entry, InstanceId, Name, Time, View, desired, observed};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Looking up the records of an instance costs about so many steps of the merge.
+const LOOKUP_COST: usize = 8;
 
 /// An assigned instance with what is known of it.
 #[derive(Clone, Copy, Debug)]
@@ -93,11 +96,38 @@ impl<'a> Roster<'a> {
             .flat_map(|(service, all)| all.iter().map(move |(id, endpoint)| (id, service, endpoint)))
             .collect();
         endpoints.sort_by(|left, right| left.0.cmp(right.0));
+        Roster::merged(view, view.assignments.iter(), view.instances.iter(), endpoints)
+    }
+
+    /// One that has at least the instances of a node. Its cost follows their number, not the size of the cluster.
+    pub(crate) fn around(view: &'a View, node: &Name) -> Roster<'a> {
+        match view.assignments.ids_on(node).len() * LOOKUP_COST >= view.assignments.len() {
+            true => Roster::of(view),
+            false => Roster::of_node(view, node),
+        }
+    }
+
+    /// Only the instances that are assigned to a node, or were last seen there.
+    pub(crate) fn of_node(view: &'a View, node: &Name) -> Roster<'a> {
+        let ids: BTreeSet<&InstanceId> = view.assignments.ids_on(node).chain(view.instances.ids_on(node)).collect();
+        let endpoints = ids.iter().flat_map(|id| view.endpoints.of(id).map(|(service, it)| (*id, service, it)));
+        let assignments = ids.iter().filter_map(|id| view.assignments.get_key_value(*id));
+        let instances = ids.iter().filter_map(|id| view.instances.get_key_value(*id));
+        Roster::merged(view, assignments, instances, endpoints.collect())
+    }
+
+    /// All three are in the order of ids.
+    fn merged(
+        view: &'a View,
+        assignments: impl Iterator<Item = (&'a InstanceId, &'a Entry<desired::Assignment>)>,
+        instances: impl Iterator<Item = (&'a InstanceId, &'a Entry<observed::Instance>)>,
+        endpoints: Vec<Placed<'a>>,
+    ) -> Roster<'a> {
         let mut roster = Roster { endpoints, ..Roster::default() };
-        let mut instances = view.instances.iter().peekable();
+        let mut instances = instances.peekable();
         let mut next = 0;
         let mut group: Option<(&Name, Served, Vec<Member<'a>>)> = None;
-        for (id, assignment) in &view.assignments {
+        for (id, assignment) in assignments {
             while let Some(orphan) = instances.next_if(|(other, _)| *other < id) {
                 roster.orphans.push(orphan);
             }
@@ -181,7 +211,7 @@ mod tests {
     use super::Roster;
     use crate::world::{Fate, World, id, name};
     use regrow_model::desired::Assignment;
-    use regrow_model::key::Record;
+    use regrow_model::key::{Key, Record};
     use regrow_model::observed::Instance;
     use serde_json::json;
 
@@ -219,8 +249,8 @@ mod tests {
     fn what_nobody_wants_is_an_orphan_or_left_over() {
         let mut world = World::web(json!({"size": 3}));
         world.settle();
-        world.view.assignments.remove(&id("web-0"));
-        world.view.assignments.remove(&id("web-2"));
+        world.view.delete(&Key::Assignment(id("web-0")));
+        world.view.delete(&Key::Assignment(id("web-2")));
         let roster = Roster::of(&world.view);
         let ids = |found: Vec<String>| found.join(" ");
         assert_eq!(ids(roster.orphans.iter().map(|(id, _)| id.to_string()).collect()), "web-0 web-2");

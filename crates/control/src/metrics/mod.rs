@@ -71,7 +71,7 @@ fn instances(page: &mut Page, known: Known<'_>) {
     let Known { view, node, tally, leads, now, .. } = known;
     let mut states: BTreeMap<(&Name, &str), usize> = BTreeMap::new();
     let mut here: BTreeSet<&Name> = BTreeSet::new();
-    for (id, assignment) in view.assignments.iter().filter(|(_, assignment)| assignment.node == *node) {
+    for (id, assignment) in view.assignments.on(node) {
         *states.entry((&id.group, instance_state(view, id, assignment, now).1)).or_default() += 1;
         here.insert(&id.group);
     }
@@ -111,7 +111,7 @@ fn by_name(
 /// The checks that this node runs.
 fn checks(page: &mut Page, known: Known<'_>) {
     let mut metric = page.metric("regrow_checks", Gauge, "Checks of instances on this node, by service and result.");
-    for (service, endpoints) in &known.view.endpoints {
+    for (service, endpoints) in known.view.endpoints.iter() {
         let here = endpoints.values().filter(|endpoint| endpoint.node == *known.node);
         let mut counts = None;
         for endpoint in here.filter(|endpoint| endpoint.state != EndpointState::Down) {
@@ -173,7 +173,7 @@ fn limit(rule: Rule) -> Option<&'static str> {
     }
 }
 
-/// Every agent knows what rules hold back in the cluster; templates are its own.
+/// Only the leader counts what rules hold back in the cluster; templates are each agent's own.
 fn held(page: &mut Page, known: Known<'_>) {
     let help = "Changes that a safety limit holds back, by limit.";
     let mut metric = page.metric("regrow_changes_held", Gauge, help);

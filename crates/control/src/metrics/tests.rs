@@ -217,7 +217,7 @@ fn counters() {
     }
     // Who leads no more, and runs none of it any more, still tells what it has counted.
     let mut gone = world;
-    gone.view.assignments.clear();
+    gone.view.assignments = Default::default();
     let page = page_with(&gone, "n1", false, &tally);
     assert_eq!(value(&page, "regrow_group_rollbacks_total{group=\"web\"}"), Some(1.0));
     assert_eq!(value(&page, "regrow_instance_failures_total{group=\"web\"}"), Some(2.0));

@@ -37,7 +37,7 @@ pub(super) fn compare(
         ),
         cause,
     ));
-    for (id, instance) in view.instances.iter().filter(|(_, instance)| instance.node == *node) {
+    for (id, instance) in view.instances.on(node) {
         if !matches!(instance.phase, Phase::Running | Phase::Stopping) {
             continue;
         }

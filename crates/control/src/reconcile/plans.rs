@@ -14,11 +14,19 @@ pub(super) struct Plans {
 
 impl Plans {
     pub(super) fn of(view: &View, node: &Name, leads: bool, now: Time) -> Plans {
+        Plans { node: Plans::of_node(view, node, leads, now), cluster: Plans::of_cluster(view, leads, now) }
+    }
+
+    pub(super) fn of_node(view: &View, node: &Name, leads: bool, now: Time) -> Plan {
         // Verdicts on nodes come first: what they change is what the others wait for.
         let mut own = member::plan(view, node, leads, now);
         own.merge(unknown::spare(view, template::plan(view, node, now)));
         own.merge(image::plan(view, node, now));
         own.merge(instance::plan(view, node, now));
+        own
+    }
+
+    pub(super) fn of_cluster(view: &View, leads: bool, now: Time) -> Plan {
         let mut cluster = member::confirm(view, now);
         cluster.merge(group::plan(view, now));
         if leads {
@@ -26,7 +34,7 @@ impl Plans {
             cluster.merge(machines::plan(view, now));
             cluster.merge(unknown::spare(view, pool::plan(view, now)));
         }
-        Plans { node: own, cluster: governor::admit(view, now, cluster) }
+        governor::admit(view, now, cluster)
     }
 
     pub(super) fn merged(mut self) -> Plan {

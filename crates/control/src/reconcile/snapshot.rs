@@ -26,6 +26,12 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// What rules hold back on this node and in the cluster. A node that does not lead plans for the cluster only when asked.
+    pub fn all_held(&self, now: Time) -> Vec<Held> {
+        let cluster = (!self.leads).then(|| Plans::of_cluster(&self.view, false, now).held);
+        self.held.iter().cloned().chain(cluster.into_iter().flatten()).collect()
+    }
+
     /// The plan at this moment.
     pub fn plan(&self, now: Time) -> Plan {
         Plans::of(&self.view, &self.node, self.leads, now).merged()

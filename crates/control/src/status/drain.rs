@@ -29,7 +29,7 @@ pub enum Effect {
 
 /// What draining a node does to each instance there.
 pub fn drained(view: &View, node: &Name) -> Vec<Drained> {
-    let here = view.assignments.iter().filter(|(_, assignment)| assignment.node == *node);
+    let here = view.assignments.on(node);
     let mut room = Bookings::of(view);
     // Takes room on the first node that has it, so that the next instance does not count on the same.
     let mut finds_place = |spec: &spec::Group| {

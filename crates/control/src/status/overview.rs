@@ -15,7 +15,7 @@ use crate::features::{Roster, condition, group, member};
 use regrow_model::observed::{Inputs, Phase};
 use regrow_model::{Digest, Entry, Held, InstanceId, Key, Name, Revision, Standing, Time, View, desired, observed};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The cluster at a glance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -342,7 +342,7 @@ fn nodes(view: &View, now: Time) -> Vec<NodeStatus> {
             address: node.address.clone(),
             version: node.version.clone(),
             since: node.since,
-            instances: view.assignments.values().filter(|assignment| assignment.node == *name).count(),
+            instances: view.assignments.ids_on(name).len(),
             tags: view.tags(name).cloned().unwrap_or_default(),
             goal: view.node_goals.get(name).map(|wanted| wanted.goal),
             leaving: view.node_goals.get(name).map(|wanted| leaving(view, name, wanted.goal)).unwrap_or_default(),
@@ -364,7 +364,7 @@ pub(crate) fn leaving(view: &View, node: &Name, goal: desired::NodeGoal) -> Vec<
 }
 
 fn members(view: &View, now: Time) -> Vec<MemberStatus> {
-    let on_other_store: Vec<&Name> = member::on_other_store(view, now).collect();
+    let on_other_store: BTreeSet<&Name> = member::on_other_store(view, now).collect();
     let status = |(name, member): (&Name, &Entry<observed::Member>)| {
         let alive = member.standing == Standing::Alive;
         let is_dead = member.standing == Standing::Failed && view.is_lost(name);

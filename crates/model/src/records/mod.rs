@@ -8,10 +8,14 @@
 
 #[macro_use]
 mod table;
+mod events;
+mod indexes;
 #[cfg(test)]
 mod tests;
 mod unknown;
 
+pub use events::Events;
+pub use indexes::{ByNode, Endpoints, OnNode};
 pub use unknown::Unknown;
 
 use crate::condition::Condition;
@@ -25,7 +29,7 @@ use crate::secret::{Keyring, NodeKeys, StoredSecret};
 use crate::view::{Entry, Local, TableVersion, UserKey};
 use crate::{Digest, Domain, Event, EventId, InstanceId, Name, Revision, desired, observed};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -97,7 +101,7 @@ records! {
     StoreMembers = "desired/store-members", desired::StoreMembers, store_members: Option<Entry<desired::StoreMembers>>;
     /// An instance as a planner has assigned it.
     Assignment(instance: InstanceId) = "desired/instance", Box<desired::Assignment>,
-        assignments: BTreeMap<InstanceId, Entry<desired::Assignment>>;
+        assignments: ByNode<desired::Assignment>;
     /// A node.
     Node(name: Name) = "observed/node", observed::Node,
         nodes: BTreeMap<Name, Entry<observed::Node>>;
@@ -114,7 +118,7 @@ records! {
         service_index: BTreeMap<Name, Entry<observed::Service>>;
     /// An endpoint, by service and instance.
     Endpoint(service: Name, instance: InstanceId) = "observed/endpoint", Box<observed::Endpoint>,
-        endpoints: BTreeMap<Name, BTreeMap<InstanceId, Entry<observed::Endpoint>>>;
+        endpoints: Endpoints;
     /// A group as observed.
     Group(name: Name) = "observed/group", Box<observed::Group>,
         group_status: BTreeMap<Name, Entry<observed::Group>>;
@@ -127,7 +131,7 @@ records! {
     Pool(name: Name) = "observed/pool", Box<PoolState>, pools: BTreeMap<Name, Entry<PoolState>>;
     /// An instance as observed.
     Instance(instance: InstanceId) = "observed/instance", Box<observed::Instance>,
-        instances: BTreeMap<InstanceId, Entry<observed::Instance>>;
+        instances: ByNode<observed::Instance>;
     /// Where an instance's data is.
     Data(instance: InstanceId) = "observed/data", observed::Data, data: BTreeMap<InstanceId, Entry<observed::Data>>;
     /// A template as observed, by template and node.
@@ -167,6 +171,6 @@ records! {
     Secret(name: Name) = "secrets/value", StoredSecret, secrets: BTreeMap<Name, Entry<StoredSecret>>;
     /// The master keys of a node.
     NodeKeys(node: Name) = "secrets/node", NodeKeys, node_keys: BTreeMap<Name, Entry<NodeKeys>>;
-    /// An event. The view has only its id; the event itself stays in the store.
-    Event(id: EventId) = "events", Box<Event>, events: BTreeSet<EventId>;
+    /// An event.
+    Event(id: EventId) = "events", Box<Event>, events: Events;
 }

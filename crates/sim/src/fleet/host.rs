@@ -7,7 +7,7 @@ use super::watchdog::Watchdog;
 use super::{BEAT, CHECKS, Fleet, LEASE, Step};
 use crate::seam::Operation;
 use crate::spec_generator::name;
-use regrow_control::features::group::at_most_one;
+use regrow_control::features::{group::at_most_one, instance};
 use regrow_control::reconcile::{CommitError, Input, Output, Reconciler, StoreChange, Ticket, Transaction};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Node;
@@ -51,6 +51,8 @@ pub(super) struct Host {
     pub(super) opinions: BTreeMap<usize, Opinion>,
     pub(super) told_members: Option<Peers>,
     led: Option<Revision>,
+    /// The revision at which its plans from the index and from a scan were last compared.
+    compared: Revision,
     undelivered: Vec<StoreChange>,
     delivering: bool,
     wakes_at: Option<Time>,
@@ -79,6 +81,7 @@ impl Host {
             opinions: BTreeMap::new(),
             told_members: None,
             led: None,
+            compared: Revision::ZERO,
             undelivered: Vec::new(),
             delivering: false,
             wakes_at: None,
@@ -169,9 +172,13 @@ impl Fleet<'_> {
 
     fn poll(&mut self, host: usize) {
         let now = self.timeline.now();
-        let Host { agent: Some(agent), watchdog, name, .. } = &mut self.hosts[host] else { return };
+        let Host { agent: Some(agent), watchdog, name, compared, .. } = &mut self.hosts[host] else { return };
         watchdog.instances = at_most_one::on_node(agent.view(), name);
         let outputs = agent.poll(now);
+        if std::mem::replace(compared, agent.view().revision) != agent.view().revision {
+            let [indexed, scanned] = instance::plan_both_ways(agent.view(), name, now);
+            assert_eq!(indexed, scanned, "{name} plans differently from the index of its instances");
+        }
         let frozen = agent.held().iter().any(|held| held.rule == regrow_model::plan::Rule::Freeze);
         self.tally.frozen += u32::from(frozen);
         for output in outputs {

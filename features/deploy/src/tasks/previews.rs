@@ -37,7 +37,7 @@ async fn round(context: &Context) -> Result<(), String> {
 
 /// `None`: a record that this agent cannot read may need any folder.
 fn used_paths(view: &View, node: &Name) -> Option<Vec<PathBuf>> {
-    let here = view.assignments.values().filter(|assignment| assignment.node == *node);
+    let here = view.assignments.on(node).map(|(_, assignment)| assignment);
     let running = here.flat_map(|assignment| assignment.value.workload.node_paths());
     let all = view.deploys.values().map(|deploy| &deploy.folder).chain(running);
     view.unknown.is_empty().then(|| all.map(PathBuf::from).collect())

@@ -23,7 +23,7 @@ impl Cursor {
 
     /// The first and the last event that are new.
     pub fn unread(&self, view: &View) -> Option<(EventId, EventId)> {
-        let mut unread = view.events.iter().filter(|id| self.is_new(id));
+        let mut unread = view.events.ids().filter(|id| self.is_new(id));
         let first = unread.next()?;
         Some((first.clone(), unread.next_back().unwrap_or(first).clone()))
     }

@@ -38,8 +38,9 @@ use regrow_api::OutputOf;
 use regrow_control::access::Asked;
 use regrow_control::status::Status;
 use regrow_control::status::usage::Usage;
+use regrow_model::records::Events;
 use regrow_model::run::Run;
-use regrow_model::{Event, EventId, Kind, RunId};
+use regrow_model::{Kind, RunId};
 use std::sync::Arc;
 use viewer::Viewer;
 
@@ -49,7 +50,7 @@ pub struct Snapshot {
     /// As `regrow status` has it.
     pub status: Status,
     /// The oldest first.
-    pub events: Arc<Vec<(EventId, Event)>>,
+    pub events: Events,
     /// Up to half a minute old; empty at first.
     pub usage: Arc<Usage>,
     /// Of the last hour, the oldest first.

@@ -91,7 +91,7 @@ async fn progress(proxy: &Proxy, draining: &[Draining]) -> Option<BTreeMap<Insta
 
 fn draining(view: &View) -> Vec<Draining> {
     let mut all = Vec::new();
-    for (service, endpoints) in &view.endpoints {
+    for (service, endpoints) in view.endpoints.iter() {
         for (id, endpoint) in endpoints.iter().filter(|(_, it)| it.state == EndpointState::Draining) {
             let routes = view.routes.iter().filter(|(_, route)| route.spec.service.as_ref() == Some(service));
             all.push(Draining {

@@ -90,7 +90,7 @@ impl<'a> Deploy<'a> {
 
     /// The needed trees, and those of older commits that instances on a node still run in.
     pub fn trees_in_use(self, node: &Name) -> BTreeSet<Digest> {
-        let here = self.view.assignments.values().filter(|assignment| assignment.node == *node);
+        let here = self.view.assignments.on(node).map(|(_, assignment)| assignment);
         let paths = here.flat_map(|assignment| assignment.value.workload.node_paths());
         let parent = self.wanted.trees_folder();
         let trees = paths.filter_map(|path| Digest::parse(path.strip_prefix(&parent)?.split('/').nth(1)?));

@@ -148,7 +148,7 @@ fn last_good<'a>(view: &'a View, group: &Name) -> Option<&'a desired::Group> {
 /// The images that a node needs, by their pinned names: those that its instances have, and those that their groups change
 /// to. One that it could not get stays needed, so that the node can take instances again later.
 fn needed<'a>(view: &'a View, node: &Name, known: &Images) -> BTreeMap<String, Needed<'a>> {
-    let here = view.assignments.iter().filter(|(_, assignment)| assignment.node == *node);
+    let here = view.assignments.on(node);
     let mut in_use: BTreeMap<&Name, BTreeSet<&str>> = BTreeMap::new();
     for (id, assignment) in here {
         in_use.entry(&id.group).or_default().extend(assignment.workload.image());

@@ -59,7 +59,7 @@ pub struct Hooked<'a> {
 
 /// The runs that instances of a node want now.
 pub fn wanted(view: &View, node: &Name) -> Vec<Wanted> {
-    let roster = Roster::of(view);
+    let roster = Roster::around(view, node);
     let members = roster.groups().flat_map(|(_, members)| members.iter());
     members.filter(|member| member.assignment.node == *node).filter_map(|member| of_member(view, member)).collect()
 }

@@ -36,7 +36,15 @@ use regrow_model::{Key, Name, Plan, Planned, Ref, Standing, Time, View};
 
 /// What this node should do about the instances that are assigned to it, and about those that no longer are.
 pub fn plan(view: &View, node: &Name, now: Time) -> Plan {
-    let roster = Roster::of(view);
+    plan_from(view, &Roster::around(view, node), node, now)
+}
+
+/// [`plan`] from the index of the node's instances, and from a scan of all. The simulator checks that they are the same.
+pub fn plan_both_ways(view: &View, node: &Name, now: Time) -> [Plan; 2] {
+    [Roster::of_node(view, node), Roster::of(view)].map(|roster| plan_from(view, &roster, node, now))
+}
+
+fn plan_from(view: &View, roster: &Roster<'_>, node: &Name, now: Time) -> Plan {
     let mut plan = Plan::default();
     plan.actions.extend(data::restore(view, node));
     let mut starts = Vec::new();

@@ -68,9 +68,8 @@ pub fn ending(
     if recorded(view, node, instance, incarnation).is_none_or(|seen| seen.phase == Phase::Stopping) {
         return changed;
     }
-    for (service, endpoints) in &view.endpoints {
-        let current = endpoints.get(instance).filter(|endpoint| endpoint.incarnation == incarnation);
-        let Some(current) = current.filter(|endpoint| endpoint.state == EndpointState::Passing) else { continue };
+    let endpoints = view.endpoints.of(instance).filter(|(_, endpoint)| endpoint.incarnation == incarnation);
+    for (service, current) in endpoints.filter(|(_, endpoint)| endpoint.state == EndpointState::Passing) {
         // Unlike a failing endpoint, it cannot return by the late result of a check.
         let next =
             Endpoint { state: EndpointState::Draining, since: now, cause: cause.clone(), ..Endpoint::clone(current) };
@@ -163,10 +162,7 @@ fn started(view: &View, id: &InstanceId, seen: &Instance, handle: Handle, adopte
     };
     let message = format!("{verb} as {handle}");
     recorded.events.push(Draft::new(kind, Ref::instance(id), message, &seen.cause));
-    for (service, endpoints) in &view.endpoints {
-        let Some(current) = endpoints.get(id).filter(|endpoint| endpoint.incarnation == seen.incarnation) else {
-            continue;
-        };
+    for (service, current) in view.endpoints.of(id).filter(|(_, endpoint)| endpoint.incarnation == seen.incarnation) {
         if current.state != EndpointState::Starting || has_checks(view, service) || seen.is_booting() {
             continue;
         }

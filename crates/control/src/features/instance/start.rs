@@ -88,7 +88,7 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
 ///
 /// `None`: the instance must wait for the store. Another node may run it by now, or its `on_boot` job cannot run.
 pub(crate) fn restart_alone(view: &View, node: &Name, id: &InstanceId, why: String, now: Time) -> Option<Planned> {
-    let roster = Roster::of(view);
+    let roster = Roster::around(view, node);
     let member = roster.members(&id.group).iter().find(|member| member.id == id)?;
     let is_wanted =
         member.assignment.goal == desired::Goal::Run && member.assignment.node == *node && view.halt.is_none();

@@ -80,8 +80,7 @@ pub(super) fn down(
     now: Time,
     changes: &mut Vec<Change>,
 ) {
-    for (service, endpoints) in &view.endpoints {
-        let Some(current) = endpoints.get(id).filter(|endpoint| endpoint.incarnation == incarnation) else { continue };
+    for (service, current) in view.endpoints.of(id).filter(|(_, endpoint)| endpoint.incarnation == incarnation) {
         if current.state != EndpointState::Down {
             let state = EndpointState::Down;
             let next = Endpoint { state, since: now, cause: cause.clone(), ..Endpoint::clone(current) };

@@ -182,7 +182,7 @@ fn what_nobody_wants_here_is_stopped() {
     assert_eq!(the_plan(&world)[0].why, "incarnation 1 of web-0 is not scheduled on n1");
     edit(&mut world, |assignment| (assignment.node, assignment.incarnation) = (name("n1"), 2));
     assert_eq!(the_plan(&world)[0].why, "incarnation 1 of web-0 is not scheduled on n1", "the life before goes first");
-    world.view.assignments.clear();
+    world.view.assignments = Default::default();
     let planned = the_plan(&world).remove(0);
     assert!(matches!(planned.action, Action::Stop { incarnation: 1, .. }));
 }
@@ -230,7 +230,7 @@ fn a_boot_comes_before_the_pool() {
     assert!(world.serves(&id("web-0")));
     let before = world.view.clone();
     hook_ends(&mut world, Moment::OnBoot, false);
-    assert_eq!(before.instances, world.view.instances, "twice is once");
+    assert_eq!(*before.instances, *world.view.instances, "twice is once");
 }
 
 fn instance_hooks(world: &World) -> Vec<Wanted> {

@@ -29,13 +29,13 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
     let seen = peer.is_some_and(|peer| peer.standing == Standing::Alive);
     let leased = view.nodes.contains_key(name);
     let failed = member.standing == Standing::Failed;
-    let instances = view.assignments.values().filter(|assignment| assignment.node == *name).count();
+    let instances = view.assignments.ids_on(name).len();
     // Data and what belongs to the node stay.
     let moves = |id: &InstanceId| {
         let group = view.groups.get(&id.group).map(|group| &group.spec);
         group.is_none_or(|group| !group.has_data() && group.placement.per_node.is_none())
     };
-    let moving = view.assignments.iter().filter(|(id, wanted)| wanted.node == *name && moves(id)).count();
+    let moving = view.assignments.ids_on(name).filter(|id| moves(id)).count();
     let mut hold = |what: String, rule, why| {
         plan.held.push(Held { object: object(name), what, rule, why, until: None });
     };

@@ -61,7 +61,7 @@ impl FailedShare {
                     peer.standing == Standing::Alive && peer.incarnation > record.incarnation && !peer.suspect
                 });
                 let fresh_until = record.since.after(FRESH);
-                let placed = record.confirmed.is_some() && !view.active_assignments().any(|(_, it)| it.node == *name);
+                let placed = record.confirmed.is_some() && view.active_assignments_on(name).next().is_none();
                 if placed && !returned {
                     if fresh_until <= now {
                         return None;

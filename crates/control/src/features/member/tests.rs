@@ -431,8 +431,9 @@ fn a_forgotten_node_has_no_backups() {
     world.put(Record::Backup(gone.clone(), Backup::default()));
     world.view.delete(&Key::Node(gone.clone()));
     world.view.local.peers.by_name.remove(&gone);
-    world.view.assignments.retain(|_, wanted| wanted.node != gone);
-    world.view.endpoints.clear();
+    let there: Vec<_> = world.view.assignments.ids_on(&gone).cloned().map(regrow_model::Key::Assignment).collect();
+    there.iter().for_each(|key| world.view.delete(key));
+    world.view.endpoints = Default::default();
     let plan = confirm(&world.view, world.now.after(super::FRESH));
     let [Planned { action: Action::Record { changes }, .. }] = &plan.actions[..] else { panic!("{}", lines(&plan)) };
     let deleted: Vec<Key> = changes.iter().map(Change::key).collect();

@@ -5,21 +5,27 @@ use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
 use regrow_model::spec::Check;
 use regrow_model::{InstanceId, Kind, Name, Ref, View, Workload, desired, observed};
+use std::collections::BTreeMap;
 
 /// The endpoints that this node must check, in the order of services and ids.
 ///
 /// Only running processes are checked, and only while it matters: not what has left or is leaving. Services whose
 /// only check is `process` have none to run: the kernel reports the end of a process by itself.
 pub fn targets(view: &View, node: &Name) -> Vec<CheckTarget> {
+    let mut here: BTreeMap<&Name, Vec<_>> = BTreeMap::new();
+    for id in view.instances.ids_on(node) {
+        view.endpoints.of(id).for_each(|(service, endpoint)| here.entry(service).or_default().push((id, endpoint)));
+    }
     let mut targets = Vec::new();
-    for (service, wanted) in &view.services {
+    for (service, endpoints) in here {
+        let Some(wanted) = view.services.get(service) else { continue };
         let checks: Vec<Check> = wanted.spec.checks.iter().filter(|check| !check.is_process()).cloned().collect();
         if checks.is_empty() {
             continue;
         }
         let directory = folder_of(view, &Ref::new(Kind::Service, service))
             .unwrap_or_else(|| view.cluster.as_ref().map_or_else(|| "/".to_owned(), |cluster| cluster.root.clone()));
-        for (id, endpoint) in view.endpoints.get(service).into_iter().flatten() {
+        for (id, endpoint) in endpoints {
             let Some((assignment, _)) = checkable(view, node, id, endpoint) else { continue };
             targets.push(CheckTarget {
                 service: service.clone(),

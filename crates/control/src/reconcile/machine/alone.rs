@@ -43,7 +43,7 @@ impl Reconciler {
             return Cow::Borrowed(&self.view);
         }
         let (mut view, revision, node) = (self.view.clone(), self.view.revision, Id::from(&self.node));
-        for (service, endpoints) in &self.view.endpoints {
+        for (service, endpoints) in self.view.endpoints.iter() {
             let failing = overlay.failing.iter().filter_map(|id| endpoints.get(id));
             for endpoint in failing.filter(|endpoint| endpoint.state == EndpointState::Passing) {
                 let next = Endpoint { state: EndpointState::Failing, ..Endpoint::clone(endpoint) };

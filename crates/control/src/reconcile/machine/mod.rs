@@ -130,7 +130,7 @@ impl Reconciler {
         &self.node
     }
 
-    /// What rules held back when it last planned.
+    /// What rules held back when it last planned. Only the leader plans for the cluster: see [`Snapshot::all_held`].
     pub fn held(&self) -> &[Held] {
         &self.held
     }
@@ -239,7 +239,10 @@ impl Reconciler {
             self.dirty = false;
             self.recheck_at = None;
             self.cooling.tidy(now);
-            let plans = Plans::of(&self.view, &self.node, self.leads(), now);
+            let plans = match self.leads() {
+                true => Plans::of(&self.view, &self.node, true, now),
+                false => Plans { node: Plans::of_node(&self.view, &self.node, false, now), cluster: Plan::default() },
+            };
             self.carry_out(plans, now);
             // Afterwards: when to look again for it is added to what the plans ask for.
             self.stop_superseded(now);
@@ -521,7 +524,7 @@ impl Reconciler {
             }
         }
         transaction.expect.dedup();
-        transaction.changes.extend(self.recorder.stamp(&recorded.events, now, self.view.events.last()));
+        transaction.changes.extend(self.recorder.stamp(&recorded.events, now, self.view.events.ids().next_back()));
         transaction
     }
 
@@ -633,7 +636,7 @@ impl Reconciler {
         }
     }
 
-    /// The node's own plan, and the cluster's where this node leads. What rules hold back is told on every node.
+    /// The node's own plan, and the cluster's where this node leads.
     fn carry_out(&mut self, plans: Plans, now: Time) {
         let lead = self.lead;
         let own = self.arrival.clone().into_iter().chain(plans.node.actions).map(|planned| (planned, None));
@@ -731,15 +734,14 @@ impl Reconciler {
         self.out.push(Output::Answer { ticket: asked.ticket, result });
     }
 
-    /// Removes the oldest events when there are too many, a bounded number at a time. The leader's business.
+    /// Removes old events when there are too many, a bounded number at a time. The leader's business.
     fn prune(&mut self) {
-        let Some(lead) = self.lead else { return };
-        let most = regrow_model::limits::EVENTS_KEPT + limits::EVENTS_PRUNED_AT_ONCE;
-        if self.pruning.is_some() || self.view.events.len() <= most {
+        let Some(lead) = self.lead.filter(|_| self.pruning.is_none()) else { return };
+        let surplus = self.view.events.surplus(limits::EVENTS_PRUNED_AT_ONCE);
+        if surplus.is_empty() {
             return;
         }
-        let oldest = self.view.events.iter().take(limits::EVENTS_PRUNED_AT_ONCE);
-        let changes = oldest.map(|id| Change::Delete(Key::Event(id.clone()))).collect();
+        let changes = surplus.into_iter().map(|id| Change::Delete(Key::Event(id.clone()))).collect();
         self.pruning = Some(Revision(i64::MAX));
         let ticket = self.ticket(Waiter::Prune);
         let (base, fence) = (self.view.revision, Some(lead));

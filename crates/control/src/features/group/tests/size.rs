@@ -173,7 +173,7 @@ fn one_fixed_port_serves_one_instance_of_a_node() {
     assert_eq!(lines(&plan), "held group/web: start web-1 [placement] port 8080 is taken on every node\n");
     assert_eq!(world.serving(), ["web-0 1 v1 :8080"]);
     world.view.nodes.clear();
-    world.view.assignments.clear();
+    world.view.assignments = Default::default();
     assert_eq!(
         lines(&world.plan()).lines().next(),
         Some("stop instance/web-0: incarnation 1 of web-0 is not scheduled on n1")
