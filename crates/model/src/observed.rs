@@ -452,7 +452,7 @@ pub struct Problem {
     pub cause: CauseId,
 }
 
-/// The governor's memory: `/regrow/observed/governor`.
+/// The governor's memory of one group: `/regrow/observed/governor/<group>`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Governor {
     /// When each disruptive change of the current window was let through, oldest first.

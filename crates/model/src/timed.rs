@@ -149,7 +149,7 @@ impl View {
     /// The clock was set, by so many milliseconds: all that is known moves along with it.
     pub fn clock_set(&mut self, by: i64) {
         self.pause.iter_mut().for_each(|entry| shift(entry, by));
-        self.governor.iter_mut().for_each(|entry| shift(entry, by));
+        self.governor.values_mut().for_each(|entry| shift(entry, by));
         self.assignments.records_mut().values_mut().for_each(|entry| shift(entry, by));
         self.nodes.values_mut().for_each(|entry| shift(entry, by));
         self.members.values_mut().for_each(|entry| shift(entry, by));
@@ -169,7 +169,7 @@ impl View {
     pub fn arrived(&mut self, key: &Key, now: Time) {
         match key {
             Key::Pause => self.pause.iter_mut().for_each(|entry| settle(entry, now)),
-            Key::Governor => self.governor.iter_mut().for_each(|entry| settle(entry, now)),
+            Key::Governor(group) => self.governor.get_mut(group).into_iter().for_each(|entry| settle(entry, now)),
             Key::Assignment(id) => {
                 self.assignments.records_mut().get_mut(id).into_iter().for_each(|entry| settle(entry, now))
             }

@@ -39,8 +39,8 @@ pub fn admit(view: &View, now: Time, plan: Plan) -> Plan {
                 });
             }
             (None, Some(disruption)) => {
-                gate.spend(&disruption.clone());
-                pay(&mut planned, &gate);
+                let payment = gate.spend(disruption);
+                pay(&mut planned, payment);
                 admitted.actions.push(planned);
             }
             (None, None) => admitted.actions.push(planned),
@@ -50,8 +50,7 @@ pub fn admit(view: &View, now: Time, plan: Plan) -> Plan {
 }
 
 /// Puts the governor's record into an action's own transaction.
-fn pay(planned: &mut Planned, gate: &Gate<'_>) {
-    let payment = Change::Put(Record::Governor(Governor { spent: gate.spent.clone() }));
+fn pay(planned: &mut Planned, payment: Change) {
     match &mut planned.action {
         Action::Record { changes } => changes.push(payment),
         _ => planned.intent.push(payment),
@@ -77,17 +76,14 @@ struct Gate<'a> {
     partitioned: Option<String>,
     /// Healthy instances of each group that are to go on, less what this plan takes away.
     healthy: BTreeMap<Name, u32>,
-    /// Disruptions of the window, oldest first, with this plan's.
-    spent: Vec<Time>,
+    /// Each group's disruptions of the window, oldest first, with this plan's.
+    spent: BTreeMap<Name, Vec<Time>>,
     admitted: usize,
 }
 
 impl<'a> Gate<'a> {
     fn of(view: &'a View, roster: &'a Roster<'a>, rules: &'a spec::Governor, now: Time) -> Gate<'a> {
         let pause = view.pause.as_ref().filter(|pause| pause.until.is_none_or(|until| until > now));
-        let opened = now.0.saturating_sub(u64::try_from(rules.budget.per.0.as_millis()).unwrap_or(u64::MAX));
-        let mut spent = view.governor.as_ref().map(|governor| governor.spent.clone()).unwrap_or_default();
-        spent.retain(|at| at.0 > opened);
         Gate {
             view,
             roster,
@@ -97,7 +93,7 @@ impl<'a> Gate<'a> {
             frozen: frozen(view, roster, &rules.freeze),
             partitioned: FailedShare::of(view, now).why(),
             healthy: BTreeMap::new(),
-            spent,
+            spent: BTreeMap::new(),
             admitted: 0,
         }
     }
@@ -121,11 +117,12 @@ impl<'a> Gate<'a> {
             );
             return Some(Refusal { rule: Rule::MinHealthy, why, until: None });
         }
-        if self.spent.len() >= self.budget.changes as usize {
+        let (budget, spent) = (self.budget, self.spent(&disruption.group));
+        if spent.len() >= budget.changes as usize {
             // The place of the oldest that must fall out for one more.
-            let oldest = self.spent.len().saturating_sub(self.budget.changes.max(1) as usize);
-            let until = self.spent.get(oldest).map(|at| at.after(self.budget.per.0));
-            let why = format!("the budget of {} changes in {} is used up", self.spent.len(), self.budget.per);
+            let oldest = spent.len().saturating_sub(budget.changes.max(1) as usize);
+            let until = spent.get(oldest).map(|at| at.after(budget.per.0));
+            let why = format!("the budget of {} changes in {} is used up", spent.len(), budget.per);
             return Some(Refusal { rule: Rule::Budget, why, until });
         }
         if self.admitted >= DISRUPTIONS_PER_PLAN_MAX {
@@ -135,13 +132,23 @@ impl<'a> Gate<'a> {
         None
     }
 
-    fn spend(&mut self, disruption: &Disruption) {
+    /// Returns the group's new record.
+    fn spend(&mut self, disruption: &Disruption) -> Change {
         if self.costs(disruption) {
             let left = self.healthy(&disruption.group).saturating_sub(1);
             self.healthy.insert(disruption.group.clone(), left);
         }
-        self.spent.push(self.now);
         self.admitted += 1;
+        let (now, spent) = (self.now, self.spent(&disruption.group));
+        spent.push(now);
+        Change::Put(Record::Governor(disruption.group.clone(), Governor { spent: spent.clone() }))
+    }
+
+    fn spent(&mut self, group: &Name) -> &mut Vec<Time> {
+        self.spent.entry(group.clone()).or_insert_with(|| {
+            let recorded = self.view.governor.get(group).into_iter().flat_map(|record| &record.spent);
+            recorded.copied().filter(|at| at.after(self.budget.per.0) > self.now).collect()
+        })
     }
 
     /// It takes away one that the floor counts.

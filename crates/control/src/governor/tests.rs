@@ -2,7 +2,7 @@
 
 use crate::world::{Fate, World, id, lines, name};
 use regrow_model::desired::Goal;
-use regrow_model::key::{Change, Record};
+use regrow_model::key::{Change, Key, Record};
 use regrow_model::{Action, Plan};
 use serde_json::json;
 use std::time::Duration;
@@ -74,8 +74,20 @@ fn a_spent_budget_holds_until_its_window_moves_on() {
     assert_eq!((world.processes.len(), plan.recheck_at), (2, Some(spent.after(60 * SECOND))));
     world.pass(60 * SECOND);
     assert_eq!(world.processes.len(), 1);
-    let record = world.view.governor.as_ref().expect("its record");
+    let record = &world.view.governor[&name("web")];
     assert_eq!(record.spent, [world.now], "what fell out of the window is forgotten");
+}
+
+#[test]
+fn each_group_has_a_budget_of_its_own_until_it_is_gone() {
+    let mut world = shrinking(json!({"budget": {"changes": 2, "per": "1m"}}));
+    world.group("worker", json!({"size": 2, "service": null}));
+    world.settle();
+    world.view.delete(&Key::DesiredGroup(name("worker")));
+    let plan = world.settle();
+    assert!(lines(&plan).contains("[budget]"), "{}", lines(&plan));
+    assert_eq!(world.processes.keys().map(|id| id.group.as_str()).collect::<Vec<_>>(), ["web", "web"]);
+    assert_eq!(world.view.governor.keys().collect::<Vec<_>>(), [&name("web")]);
 }
 
 #[test]
@@ -85,7 +97,7 @@ fn what_is_let_through_pays_in_its_own_transaction() {
     let paid = plan.actions.iter().filter(|planned| planned.disrupts.is_some()).map(|planned| {
         let Action::Record { changes } = &planned.action else { panic!("a record") };
         let payment = changes.iter().find_map(|change| match change {
-            Change::Put(Record::Governor(record)) => Some(record.spent.len()),
+            Change::Put(Record::Governor(_, record)) => Some(record.spent.len()),
             _ => None,
         });
         payment.expect("a payment")

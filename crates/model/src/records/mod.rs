@@ -156,8 +156,9 @@ records! {
         certificates: BTreeMap<Domain, Entry<Certificate>>;
     /// The keys with which certificates are obtained.
     ProxyKeys = "proxy/keys", ProxyKeys, proxy_keys: Option<Entry<ProxyKeys>>;
-    /// The governor's memory.
-    Governor = "observed/governor", observed::Governor, governor: Option<Entry<observed::Governor>>;
+    /// What a group has spent of its budget of changes.
+    Governor(group: Name) = "observed/governor", observed::Governor,
+        governor: BTreeMap<Name, Entry<observed::Governor>>;
     /// A registered endpoint, by node and id.
     Registration(node: Id, id: Id) = "registry/service", Box<Registration>, registrations: Registrations;
     /// What is registered for a whole node.

@@ -37,7 +37,7 @@ fn keys_stay() {
         "/regrow/observed/instance/web-0",
         "/regrow/observed/template/web/web",
         "/regrow/observed/backup/web",
-        "/regrow/observed/governor",
+        "/regrow/observed/governor/web",
         "/regrow/registry/service/App%2F1%252F/App%2F1%252F",
         "/regrow/registry/node/App%2F1%252F",
         "/regrow/events/0000000000007-000001-web",

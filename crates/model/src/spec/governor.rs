@@ -22,7 +22,7 @@ pub struct Governor {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Budget {
-    /// Changes in any window of `per`. 1 to 10,000; default 120: a rolling replace of a hundred goes through at once,
+    /// Changes of one group in any window of `per`. 1 to 10,000; default 120: a rolling replace of a hundred goes through at once,
     /// a planner that loops does not.
     #[schemars(range(min = 1, max = limits::BUDGET_CHANGES_MAX))]
     pub changes: u32,

@@ -129,6 +129,14 @@ fn forget(cluster: &mut Cluster<'_>) {
             cluster.plan.actions.push(record(object, changes, format!("group {name} is gone"), cause));
         }
     }
+    let is_gone = |name: &&Name| !view.groups.contains_key(*name) && roster.members(name).is_empty();
+    for name in view.governor.keys().filter(is_gone) {
+        let (object, changes) = (Ref::new(Kind::Group, name), vec![Change::Delete(Key::Governor(name.clone()))]);
+        if view.left_alone(&object).is_none() {
+            let why = format!("forget the budget of group {name}");
+            cluster.plan.actions.push(record(object, changes, why, &CauseId::new(now, 0)));
+        }
+    }
     let is_alive = |node: &Name| {
         let alive = |member: &observed::Member| member.standing == Standing::Alive;
         view.nodes.contains_key(node) || view.members.get(node).is_some_and(|member| alive(member))

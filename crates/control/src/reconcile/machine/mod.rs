@@ -518,7 +518,7 @@ impl Reconciler {
         let mut transaction = Transaction { base, fence: None, expect: Vec::new(), changes: recorded.changes };
         for change in &transaction.changes {
             let key = change.key();
-            if !matches!(key, Key::Service(_) | Key::Governor | Key::Event(_) | Key::Node(_) | Key::Listing(_)) {
+            if !matches!(key, Key::Service(_) | Key::Governor(_) | Key::Event(_) | Key::Node(_) | Key::Listing(_)) {
                 let revision = self.view.revision_of(&key);
                 transaction.expect.push((key, revision));
             }
