@@ -53,7 +53,10 @@ def instance(paced, total):
 
 
 def run(cluster: Cluster, *words: str, stdin: str = "") -> None:
-    subprocess.run([REGROW, *words], cwd=cluster.folder, env=cluster.env, input=stdin, text=True, check=True, capture_output=True)
+    done = subprocess.run([REGROW, *words], cwd=cluster.folder, env=cluster.env, input=stdin, text=True, check=False,
+                          capture_output=True)
+    if done.returncode:
+        raise SystemExit(done.stderr)
 
 
 def logs(cluster, *words):
@@ -150,7 +153,7 @@ def section(quick):
             spec = SPEC.format(size=INSTANCES, python=sys.executable, script=__file__, paced=paced, total=total,
                                environment=environment)
             (cluster.folder / "regrow.yaml").write_text(spec)
-            run(cluster, "apply", "--wait")
+            run(cluster, "apply", "--wait", "1m")
             peers = f"{version('grep', '--version')}, {version('jq', '--version')}."
             return f"{peers}\n\n{ingest(cluster, paced, total)}\n\n{search(cluster)}\n"
         finally:
