@@ -26,7 +26,7 @@ fn ports(cluster: &Cluster) -> Vec<String> {
 fn servers_become_a_cluster() {
     needs!("redis-cli", "redis-server");
     let mut cluster = Cluster::with_spec("cluster: shop\n");
-    cluster.start_and_wait(&["up"]);
+    cluster.up_healthy();
     let range = cluster.ports.range(12);
     let base = ["redis", "create", "--launch", "6", "--replicas", "1", "--ports", &range];
     let with = |more: &[&'static str]| -> Vec<String> {
