@@ -3,7 +3,7 @@
 use super::cgroup::{self, Group, Limited};
 use super::keep::Keep;
 use super::line::{self, Splitter, Tail};
-use super::pace::{self, Pace};
+use super::read_rate::{self, ReadRate};
 use crate::clock::now;
 use crate::durable::Reserved;
 use crate::error::{error, io_error};
@@ -96,7 +96,7 @@ struct Holder {
     state: State,
     pidfd: OwnedFd,
     streams: [Stream; 2],
-    pace: Pace,
+    read_rate: ReadRate,
     tail: Tail,
     keep: Keep,
     exit_file: Reserved,
@@ -149,7 +149,7 @@ impl Holder {
             state,
             pidfd,
             streams: [stream("stdout", stdout), stream("stderr", stderr)],
-            pace: Pace::new(Instant::now()),
+            read_rate: ReadRate::new(Instant::now()),
             tail: Tail::default(),
             keep: Keep::open(&folder.logs(), order.process.logs),
             exit_file,
@@ -230,15 +230,26 @@ impl Holder {
         for (index, ready) in open.into_iter().zip(&ready[1..]) {
             if *ready {
                 let bytes = self.take(index);
-                self.pace.note(index, bytes, Instant::now());
+                self.read_rate.note(index, bytes, Instant::now());
             }
         }
-        if ready.contains(&true) && self.pace.should_pause() {
-            // The end of the process cuts it short.
-            let pause = Timespec::try_from(pace::PAUSE).unwrap_or_default();
-            let _ = poll(&mut [PollFd::new(&self.pidfd, PollFlags::IN)], Some(&pause));
+        if let Some(index) = self.read_rate.stream_to_pause().filter(|_| ready.contains(&true)) {
+            self.pause(index);
         }
         false
+    }
+
+    /// Lets the lines of one stream gather. Output on the other one or the end of the process cuts that short, and then the
+    /// gathered lines are taken first: they were written before the error or the exit.
+    fn pause(&mut self, index: usize) {
+        let other = self.streams[if index == STDOUT { STDERR } else { STDOUT }].pipe.as_ref();
+        let mut fds = vec![PollFd::new(&self.pidfd, PollFlags::IN)];
+        fds.extend(other.map(|pipe| PollFd::from_borrowed_fd(pipe.as_fd(), PollFlags::IN)));
+        let woken = poll(&mut fds, Some(&Timespec::try_from(read_rate::PAUSE).unwrap_or_default()));
+        drop(fds);
+        if woken.is_ok_and(|count| count > 0) {
+            self.take(index);
+        }
     }
 
     /// One read of one stream; how many bytes came.

@@ -16,7 +16,7 @@ mod keep;
 mod launch;
 pub(crate) mod line;
 pub(crate) mod one_off;
-mod pace;
+mod read_rate;
 
 pub(crate) use hold::note;
 pub(crate) use keep::Keep;

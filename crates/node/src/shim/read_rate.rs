@@ -1,4 +1,4 @@
-//! When a shim lets lines gather in the pipe. Waking up for a line costs ten times as much as keeping it.
+//! Decides when a shim lets lines gather in the pipe, so that it need not wake up for each.
 
 use std::time::{Duration, Instant};
 
@@ -13,29 +13,30 @@ const SLOW_BYTES_MAX: usize = 32 << 10;
 
 /// The reads of the current window.
 #[derive(Debug)]
-pub(super) struct Pace {
+pub(super) struct ReadRate {
     since: Instant,
     /// For each stream.
     reads: [usize; 2],
     bytes: usize,
 }
 
-impl Pace {
-    pub(super) fn new(now: Instant) -> Pace {
-        Pace { since: now, reads: [0; 2], bytes: 0 }
+impl ReadRate {
+    pub(super) fn new(now: Instant) -> ReadRate {
+        ReadRate { since: now, reads: [0; 2], bytes: 0 }
     }
 
     pub(super) fn note(&mut self, stream: usize, bytes: usize, now: Instant) {
         if now.duration_since(self.since) >= WINDOW {
-            *self = Pace::new(now);
+            *self = ReadRate::new(now);
         }
         self.reads[stream] += 1;
         self.bytes += bytes;
     }
 
-    /// Whether to pause before the next read. Never while both streams are in use, whose lines would lose their order.
-    pub(super) fn should_pause(&self) -> bool {
-        self.reads.contains(&0) && self.reads.iter().sum::<usize>() > PROMPT_READS && self.bytes < SLOW_BYTES_MAX
+    /// The stream whose next read should wait. None while both are in use, because their lines would lose their order.
+    pub(super) fn stream_to_pause(&self) -> Option<usize> {
+        let is_slow_and_alone = self.reads.contains(&0) && self.bytes < SLOW_BYTES_MAX;
+        self.reads.iter().position(|reads| *reads > PROMPT_READS).filter(|_| is_slow_and_alone)
     }
 }
 
@@ -46,9 +47,11 @@ mod tests {
     /// Whether it pauses after 20 reads.
     fn pauses(gap_ms: u64, bytes: usize, streams: usize) -> bool {
         let start = Instant::now();
-        let mut pace = Pace::new(start);
-        (0..20).for_each(|read| pace.note(read % streams, bytes, start + Duration::from_millis(gap_ms * read as u64)));
-        pace.should_pause()
+        let mut read_rate = ReadRate::new(start);
+        (0..20).for_each(|read| {
+            read_rate.note(read % streams, bytes, start + Duration::from_millis(gap_ms * read as u64))
+        });
+        read_rate.stream_to_pause() == Some(0)
     }
 
     #[test]
