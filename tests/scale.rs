@@ -1,4 +1,4 @@
-//! What a node costs when it is idle or not involved. `make bench` has the times.
+//! The costs of a node that is idle or not involved. `make bench` has the times.
 
 use crate::support::etcd::Etcd;
 use crate::support::http::ask;

@@ -7,7 +7,7 @@ use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::{Entry, InstanceId, Name, Time, View, desired, observed};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Looking up the records of an instance costs about so many steps of the merge.
+/// An estimate: looking up the records of an instance costs as much as so many steps of the merge.
 const LOOKUP_COST: usize = 8;
 
 /// An assigned instance with what is known of it.

@@ -26,7 +26,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// What rules hold back on this node and in the cluster. A node that does not lead plans for the cluster only when asked.
+    /// The held actions of this node and of the cluster. A node that does not lead plans for the cluster only when asked.
     pub fn all_held(&self, now: Time) -> Vec<Held> {
         let cluster = (!self.leads).then(|| Plans::of_cluster(&self.view, false, now).held);
         self.held.iter().cloned().chain(cluster.into_iter().flatten()).collect()

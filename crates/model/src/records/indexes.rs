@@ -7,14 +7,14 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 /// A record that belongs to a node.
-pub trait OnNode {
+pub trait HasNode {
     /// That node.
     fn node(&self) -> &Name;
 }
 
 /// Records of instances, by instance and by node.
 #[derive(Clone, Debug)]
-pub struct ByNode<T> {
+pub struct InstanceTable<T> {
     all: BTreeMap<InstanceId, Entry<T>>,
     /// Shared between copies: most changes of a record leave it on its node.
     by_node: BTreeMap<Name, Arc<BTreeSet<InstanceId>>>,
@@ -30,19 +30,19 @@ pub struct Endpoints {
     services: BTreeMap<Name, BTreeSet<Name>>,
 }
 
-impl OnNode for desired::Assignment {
+impl HasNode for desired::Assignment {
     fn node(&self) -> &Name {
         &self.node
     }
 }
 
-impl OnNode for observed::Instance {
+impl HasNode for observed::Instance {
     fn node(&self) -> &Name {
         &self.node
     }
 }
 
-impl<T> ByNode<T> {
+impl<T> InstanceTable<T> {
     /// The instances that have their record on a node, in order.
     pub fn ids_on<'a>(&'a self, node: &Name) -> impl ExactSizeIterator<Item = &'a InstanceId> + use<'a, T> {
         self.by_node.get(node).map(|ids| ids.iter()).unwrap_or_default()
@@ -67,13 +67,13 @@ impl<T> ByNode<T> {
     }
 }
 
-impl<T> Default for ByNode<T> {
+impl<T> Default for InstanceTable<T> {
     fn default() -> Self {
-        ByNode { all: BTreeMap::new(), by_node: BTreeMap::new() }
+        InstanceTable { all: BTreeMap::new(), by_node: BTreeMap::new() }
     }
 }
 
-impl<T> Deref for ByNode<T> {
+impl<T> Deref for InstanceTable<T> {
     type Target = BTreeMap<InstanceId, Entry<T>>;
 
     fn deref(&self) -> &Self::Target {
@@ -81,7 +81,7 @@ impl<T> Deref for ByNode<T> {
     }
 }
 
-impl<T: OnNode> Keep<(InstanceId,)> for ByNode<T> {
+impl<T: HasNode> Keep<(InstanceId,)> for InstanceTable<T> {
     type Record = T;
 
     fn put(&mut self, (id,): (InstanceId,), entry: Entry<T>) {

@@ -15,7 +15,7 @@ mod tests;
 mod unknown;
 
 pub use events::Events;
-pub use indexes::{ByNode, Endpoints, OnNode};
+pub use indexes::{Endpoints, HasNode, InstanceTable};
 pub use unknown::Unknown;
 
 use crate::condition::Condition;
@@ -101,7 +101,7 @@ records! {
     StoreMembers = "desired/store-members", desired::StoreMembers, store_members: Option<Entry<desired::StoreMembers>>;
     /// An instance as a planner has assigned it.
     Assignment(instance: InstanceId) = "desired/instance", Box<desired::Assignment>,
-        assignments: ByNode<desired::Assignment>;
+        assignments: InstanceTable<desired::Assignment>;
     /// A node.
     Node(name: Name) = "observed/node", observed::Node,
         nodes: BTreeMap<Name, Entry<observed::Node>>;
@@ -131,7 +131,7 @@ records! {
     Pool(name: Name) = "observed/pool", Box<PoolState>, pools: BTreeMap<Name, Entry<PoolState>>;
     /// An instance as observed.
     Instance(instance: InstanceId) = "observed/instance", Box<observed::Instance>,
-        instances: ByNode<observed::Instance>;
+        instances: InstanceTable<observed::Instance>;
     /// Where an instance's data is.
     Data(instance: InstanceId) = "observed/data", observed::Data, data: BTreeMap<InstanceId, Entry<observed::Data>>;
     /// A template as observed, by template and node.
@@ -156,7 +156,7 @@ records! {
         certificates: BTreeMap<Domain, Entry<Certificate>>;
     /// The keys with which certificates are obtained.
     ProxyKeys = "proxy/keys", ProxyKeys, proxy_keys: Option<Entry<ProxyKeys>>;
-    /// What a group has spent of its budget of changes.
+    /// A group's recent changes, which count against its budget.
     Governor(group: Name) = "observed/governor", observed::Governor,
         governor: BTreeMap<Name, Entry<observed::Governor>>;
     /// A registered endpoint, by node and id.

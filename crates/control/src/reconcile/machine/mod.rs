@@ -130,7 +130,7 @@ impl Reconciler {
         &self.node
     }
 
-    /// What rules held back when it last planned. Only the leader plans for the cluster: see [`Snapshot::all_held`].
+    /// The actions that its last plan held back. Only the leader plans for the cluster: see [`Snapshot::all_held`].
     pub fn held(&self) -> &[Held] {
         &self.held
     }
