@@ -3,24 +3,27 @@
 use crate::key::Keep;
 use crate::limits::{EVENTS_KEPT, EVENTS_OF_OBJECT_KEPT, OLDER_EVENTS_KEPT};
 use crate::{Entry, Event, EventId, Kind, Ref, Revision};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// All events in the store, the oldest first. Cloning shares them.
 ///
 /// An event that this agent cannot read, as of a newer release, has only its id: it counts, and is removed like the others.
 #[derive(Clone, Debug, Default)]
-pub struct Events(Arc<BTreeMap<EventId, Option<Arc<Event>>>>);
+pub struct Events {
+    all: Arc<BTreeMap<EventId, Option<Arc<Event>>>>,
+    by_subject: Arc<BTreeMap<Option<Ref>, Arc<BTreeSet<EventId>>>>,
+}
 
 impl Events {
     /// The ids of all.
     pub fn ids(&self) -> impl DoubleEndedIterator<Item = &EventId> {
-        self.0.keys()
+        self.all.keys()
     }
 
     /// Those that this agent can read.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&EventId, &Event)> {
-        self.0.iter().filter_map(|(id, event)| Some((id, event.as_deref()?)))
+        self.all.iter().filter_map(|(id, event)| Some((id, event.as_deref()?)))
     }
 
     /// The `count` events to remove next; none until so many are beyond the limits.
@@ -28,22 +31,34 @@ impl Events {
     /// The newest [`EVENTS_KEPT`] stay. Of the older ones, those of busy objects go first, so that a crash loop cannot push out
     /// the history of another group.
     pub fn surplus(&self, count: usize) -> Vec<&EventId> {
-        if self.0.len() < EVENTS_KEPT + OLDER_EVENTS_KEPT + count {
+        if self.all.len() < EVENTS_KEPT + OLDER_EVENTS_KEPT + count {
             return Vec::new();
         }
-        let mut newer: BTreeMap<Option<Ref>, usize> = BTreeMap::new();
-        let ranked = self.0.iter().rev().map(|(id, event)| {
-            let seen = newer.entry(event.as_deref().map(subject)).or_default();
-            *seen += 1;
-            (*seen <= EVENTS_OF_OBJECT_KEPT, id)
+        let Some(first_kept) = self.ids().nth_back(EVENTS_KEPT - 1) else { return Vec::new() };
+        let of_busy = self.by_subject.values().flat_map(|ids| {
+            let excess = ids.len().saturating_sub(EVENTS_OF_OBJECT_KEPT);
+            ids.iter().take(excess.min(count)).filter(|id| *id < first_kept)
         });
-        let mut older: Vec<(bool, &EventId)> = ranked.collect::<Vec<_>>().split_off(EVENTS_KEPT);
-        older.sort_unstable();
-        older.into_iter().take(count).map(|(_, id)| id).collect()
+        let of_busy: BTreeSet<&EventId> = of_busy.collect();
+        let others = self.ids().filter(|id| !of_busy.contains(id));
+        of_busy.iter().copied().chain(others).take(count).collect()
     }
 
     pub(crate) fn insert(&mut self, id: EventId, event: Option<Arc<Event>>) {
-        Arc::make_mut(&mut self.0).insert(id, event);
+        self.delete(&id);
+        let ids = Arc::make_mut(&mut self.by_subject).entry(event.as_deref().map(subject)).or_default();
+        Arc::make_mut(ids).insert(id.clone());
+        Arc::make_mut(&mut self.all).insert(id, event);
+    }
+
+    fn delete(&mut self, id: &EventId) {
+        let Some(event) = Arc::make_mut(&mut self.all).remove(id) else { return };
+        let (by_subject, subject) = (Arc::make_mut(&mut self.by_subject), event.as_deref().map(subject));
+        let Some(ids) = by_subject.get_mut(&subject) else { return };
+        Arc::make_mut(ids).remove(id);
+        if ids.is_empty() {
+            by_subject.remove(&subject);
+        }
     }
 }
 
@@ -60,7 +75,7 @@ impl Keep<(EventId,)> for Events {
     }
 
     fn remove(&mut self, (id,): &(EventId,)) {
-        Arc::make_mut(&mut self.0).remove(id);
+        self.delete(id);
     }
 
     fn revision(&self, _: &(EventId,)) -> Option<Revision> {
