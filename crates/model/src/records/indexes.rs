@@ -1,24 +1,33 @@
-//! Tables of the view with an index, so that a node finds its own records without a scan. Each reads like its plain map.
+//! Tables of the view with an index, so that planners find records without a scan. Each reads like its plain map.
 
 use crate::key::Keep;
+use crate::observed::EndpointState;
 use crate::{Entry, InstanceId, Name, Revision, desired, observed};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Deref;
+use std::ops::{Deref, RangeInclusive};
 use std::sync::Arc;
 
 /// A record that belongs to a node.
 pub trait HasNode {
     /// That node.
     fn node(&self) -> &Name;
+
+    /// The address and port that the record reserves there.
+    fn port(&self) -> Option<(&str, u16)> {
+        None
+    }
 }
 
-/// Records of instances, by instance and by node.
+/// Records of instances, by instance, by node and by port.
 #[derive(Clone, Debug)]
 pub struct InstanceTable<T> {
     all: BTreeMap<InstanceId, Entry<T>>,
     /// Shared between copies: most changes of a record leave it on its node.
     by_node: BTreeMap<Name, Arc<BTreeSet<InstanceId>>>,
+    by_address: BTreeMap<Arc<str>, Arc<ByPort>>,
 }
+
+type ByPort = BTreeMap<u16, Vec<InstanceId>>;
 
 type OfService = BTreeMap<InstanceId, Entry<observed::Endpoint>>;
 
@@ -28,11 +37,16 @@ pub struct Endpoints {
     by_service: BTreeMap<Name, OfService>,
     /// For each group the services that have endpoints of it; more than one while a roll-out changes its service.
     services: BTreeMap<Name, BTreeSet<Name>>,
+    unhealthy: usize,
 }
 
 impl HasNode for desired::Assignment {
     fn node(&self) -> &Name {
         &self.node
+    }
+
+    fn port(&self) -> Option<(&str, u16)> {
+        Some((&self.address, self.port))
     }
 }
 
@@ -53,23 +67,57 @@ impl<T> InstanceTable<T> {
         self.ids_on(node).map(|id| (id, &self.all[id]))
     }
 
-    /// For changes that leave each record on its node.
+    /// The records of a group, in the order of their slots.
+    pub fn of_group<'a>(&'a self, group: &Name) -> impl Iterator<Item = (&'a InstanceId, &'a Entry<T>)> + use<'a, T> {
+        self.all.range(slots(group))
+    }
+
+    /// The instances that reserve a port of an address.
+    pub fn ids_at(&self, address: &str, port: u16) -> &[InstanceId] {
+        self.by_address.get(address).and_then(|ports| ports.get(&port)).map_or(&[], Vec::as_slice)
+    }
+
+    /// For changes that leave each record on its node and port.
     pub(crate) fn records_mut(&mut self) -> &mut BTreeMap<InstanceId, Entry<T>> {
         &mut self.all
     }
+}
 
-    fn unlist(&mut self, node: &Name, id: &InstanceId) {
-        let Some(ids) = self.by_node.get_mut(node) else { return };
+impl<T: HasNode> InstanceTable<T> {
+    fn list(&mut self, id: InstanceId, record: &T) {
+        if let Some((address, port)) = record.port() {
+            Arc::make_mut(self.by_address.entry(address.into()).or_default()).entry(port).or_default().push(id.clone());
+        }
+        Arc::make_mut(self.by_node.entry(record.node().clone()).or_default()).insert(id);
+    }
+
+    fn unlist(&mut self, id: &InstanceId, record: &T) {
+        if let Some((address, port)) = record.port() {
+            self.release(id, address, port);
+        }
+        let Some(ids) = self.by_node.get_mut(record.node()) else { return };
         Arc::make_mut(ids).remove(id);
         if ids.is_empty() {
-            self.by_node.remove(node);
+            self.by_node.remove(record.node());
+        }
+    }
+
+    fn release(&mut self, id: &InstanceId, address: &str, port: u16) {
+        let Some(ports) = self.by_address.get_mut(address).map(Arc::make_mut) else { return };
+        let Some(ids) = ports.get_mut(&port) else { return };
+        ids.retain(|other| other != id);
+        if ids.is_empty() {
+            ports.remove(&port);
+        }
+        if ports.is_empty() {
+            self.by_address.remove(address);
         }
     }
 }
 
 impl<T> Default for InstanceTable<T> {
     fn default() -> Self {
-        InstanceTable { all: BTreeMap::new(), by_node: BTreeMap::new() }
+        InstanceTable { all: BTreeMap::new(), by_node: BTreeMap::new(), by_address: BTreeMap::new() }
     }
 }
 
@@ -85,18 +133,18 @@ impl<T: HasNode> Keep<(InstanceId,)> for InstanceTable<T> {
     type Record = T;
 
     fn put(&mut self, (id,): (InstanceId,), entry: Entry<T>) {
-        let node = entry.node().clone();
+        let new = entry.value.clone();
         match self.all.insert(id.clone(), entry) {
-            Some(old) if *old.node() == node => return,
-            Some(old) => self.unlist(old.node(), &id),
+            Some(old) if old.node() == new.node() && old.port() == new.port() => return,
+            Some(old) => self.unlist(&id, &old),
             None => {}
         }
-        Arc::make_mut(self.by_node.entry(node).or_default()).insert(id);
+        self.list(id, &new);
     }
 
     fn remove(&mut self, (id,): &(InstanceId,)) {
         if let Some(old) = self.all.remove(id) {
-            self.unlist(old.node(), id);
+            self.unlist(id, &old);
         }
     }
 
@@ -115,9 +163,35 @@ impl Endpoints {
         services.filter_map(move |service| Some((service, self.by_service.get(service)?.get(id)?)))
     }
 
-    /// For changes that add and remove none.
+    /// How many are starting or failing.
+    pub fn unhealthy(&self) -> usize {
+        self.unhealthy
+    }
+
+    /// The groups that have endpoints.
+    pub fn groups(&self) -> impl Iterator<Item = &Name> {
+        self.services.keys()
+    }
+
+    /// The endpoints of a group with their services, in the order of those.
+    pub fn of_group<'a>(
+        &'a self,
+        group: &Name,
+    ) -> impl Iterator<Item = (&'a InstanceId, &'a Name, &'a Entry<observed::Endpoint>)> + use<'a> {
+        let (services, slots) = (self.services.get(group).into_iter().flatten(), slots(group));
+        services.flat_map(move |service| {
+            self.by_service[service].range(slots.clone()).map(move |(id, it)| (id, service, it))
+        })
+    }
+
+    /// For changes that add and remove none, and keep their states.
     pub(crate) fn records_mut(&mut self) -> &mut BTreeMap<Name, OfService> {
         &mut self.by_service
+    }
+
+    fn is_unhealthy(&self, (service, id): &(Name, InstanceId)) -> bool {
+        let endpoint = self.by_service.get(service).and_then(|all| all.get(id));
+        endpoint.is_some_and(|it| matches!(it.state, EndpointState::Starting | EndpointState::Failing))
     }
 }
 
@@ -134,10 +208,14 @@ impl Keep<(Name, InstanceId)> for Endpoints {
 
     fn put(&mut self, (service, id): (Name, InstanceId), entry: Entry<observed::Endpoint>) {
         self.services.entry(id.group.clone()).or_default().insert(service.clone());
-        self.by_service.put((service, id), entry);
+        let key = (service, id);
+        self.unhealthy -= usize::from(self.is_unhealthy(&key));
+        self.by_service.put(key.clone(), entry);
+        self.unhealthy += usize::from(self.is_unhealthy(&key));
     }
 
     fn remove(&mut self, key @ (service, id): &(Name, InstanceId)) {
+        self.unhealthy -= usize::from(self.is_unhealthy(key));
         Keep::remove(&mut self.by_service, key);
         let first = InstanceId { group: id.group.clone(), slot: 0 };
         let next = self.by_service.get(service).and_then(|all| all.range(first..).next());
@@ -154,4 +232,8 @@ impl Keep<(Name, InstanceId)> for Endpoints {
     fn revision(&self, key: &(Name, InstanceId)) -> Option<Revision> {
         self.by_service.revision(key)
     }
+}
+
+fn slots(group: &Name) -> RangeInclusive<InstanceId> {
+    InstanceId { group: group.clone(), slot: 0 }..=InstanceId { group: group.clone(), slot: u32::MAX }
 }
