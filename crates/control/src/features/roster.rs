@@ -116,6 +116,13 @@ impl<'a> Roster<'a> {
         Roster::merged(view, assignments, instances, endpoints.collect())
     }
 
+    /// Only the instances of a group.
+    pub(crate) fn of_group(view: &'a View, group: &Name) -> Roster<'a> {
+        let mut endpoints: Vec<Placed<'a>> = view.endpoints.of_group(group).collect();
+        endpoints.sort_by_key(|(id, ..)| id.slot);
+        Roster::merged(view, view.assignments.of_group(group), view.instances.of_group(group), endpoints)
+    }
+
     /// All three are in the order of ids.
     fn merged(
         view: &'a View,

@@ -6,8 +6,9 @@ use crate::features::member::FailedShare;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Governor;
 use regrow_model::plan::{Disruption, Held, Rule};
-use regrow_model::{Action, Name, Plan, Planned, Time, View, spec};
-use std::collections::BTreeMap;
+use regrow_model::{Action, InstanceId, Name, Plan, Planned, Time, View, spec};
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Most disruptions that one plan lets through; the rest follow when these are recorded. Each carries the whole list of
 /// what was spent, which would otherwise grow with the square of the plan.
@@ -19,9 +20,8 @@ pub fn admit(view: &View, now: Time, plan: Plan) -> Plan {
     if view.halt.is_some() || plan.actions.iter().all(|planned| planned.disrupts.is_none()) {
         return plan;
     }
-    let roster = Roster::of(view);
     let rules = view.cluster.as_ref().map(|cluster| cluster.governor.clone()).unwrap_or_default();
-    let mut gate = Gate::of(view, &roster, &rules, now);
+    let mut gate = Gate::of(view, &rules, now);
     let mut admitted = Plan { actions: Vec::new(), ..plan };
     for mut planned in plan.actions {
         let refusal = planned.disrupts.as_ref().and_then(|disruption| gate.refusal(disruption));
@@ -67,30 +67,31 @@ struct Refusal {
 /// The state of the rules while a plan goes through.
 struct Gate<'a> {
     view: &'a View,
-    roster: &'a Roster<'a>,
+    freeze: &'a spec::Freeze,
     budget: &'a spec::Budget,
     now: Time,
     paused: Option<(String, Option<Time>)>,
-    frozen: Option<String>,
+    /// Computed on demand, because it may count all endpoints.
+    frozen: OnceCell<Option<String>>,
     /// Why so many nodes look dead that nothing at all is taken away.
     partitioned: Option<String>,
     /// Healthy instances of each group that are to go on, less what this plan takes away.
-    healthy: BTreeMap<Name, u32>,
+    healthy: BTreeMap<Name, BTreeSet<&'a InstanceId>>,
     /// Each group's disruptions of the window, oldest first, with this plan's.
     spent: BTreeMap<Name, Vec<Time>>,
     admitted: usize,
 }
 
 impl<'a> Gate<'a> {
-    fn of(view: &'a View, roster: &'a Roster<'a>, rules: &'a spec::Governor, now: Time) -> Gate<'a> {
+    fn of(view: &'a View, rules: &'a spec::Governor, now: Time) -> Gate<'a> {
         let pause = view.pause.as_ref().filter(|pause| pause.until.is_none_or(|until| until > now));
         Gate {
             view,
-            roster,
+            freeze: &rules.freeze,
             budget: &rules.budget,
             now,
             paused: pause.map(|pause| (pause.why.clone(), pause.until)),
-            frozen: frozen(view, roster, &rules.freeze),
+            frozen: OnceCell::new(),
             partitioned: FailedShare::of(view, now).why(),
             healthy: BTreeMap::new(),
             spent: BTreeMap::new(),
@@ -105,14 +106,17 @@ impl<'a> Gate<'a> {
         if let Some(why) = &self.partitioned {
             return Some(Refusal { rule: Rule::Freeze, why: why.clone(), until: None });
         }
-        if let Some(why) = self.frozen.as_ref().filter(|_| disruption.destroys_alive) {
+        if disruption.destroys_alive
+            && let Some(why) = self.frozen.get_or_init(|| frozen(self.view, self.freeze))
+        {
             return Some(Refusal { rule: Rule::Freeze, why: why.clone(), until: None });
         }
         let floor = self.view.groups.get(&disruption.group).map_or(0, |group| group.spec.floor());
         let healthy = self.healthy(&disruption.group);
-        if self.costs(disruption) && healthy <= floor {
+        if healthy.contains(&disruption.instance) && healthy.len() <= floor as usize {
             let why = format!(
-                "{healthy} instances of group {} are healthy, and at least {floor} must stay healthy",
+                "{} instances of group {} are healthy, and at least {floor} must stay healthy",
+                healthy.len(),
                 disruption.group
             );
             return Some(Refusal { rule: Rule::MinHealthy, why, until: None });
@@ -134,10 +138,7 @@ impl<'a> Gate<'a> {
 
     /// Returns the group's new record.
     fn spend(&mut self, disruption: &Disruption) -> Change {
-        if self.costs(disruption) {
-            let left = self.healthy(&disruption.group).saturating_sub(1);
-            self.healthy.insert(disruption.group.clone(), left);
-        }
+        self.healthy(&disruption.group).remove(&disruption.instance);
         self.admitted += 1;
         let (now, spent) = (self.now, self.spent(&disruption.group));
         spent.push(now);
@@ -151,17 +152,10 @@ impl<'a> Gate<'a> {
         })
     }
 
-    /// It takes away one that the floor counts.
-    fn costs(&self, disruption: &Disruption) -> bool {
-        let members = self.roster.members(&disruption.group);
-        let found = members.binary_search_by(|member| member.id.cmp(&disruption.instance));
-        found.is_ok_and(|at| members[at].is_available())
-    }
-
-    fn healthy(&mut self, group: &Name) -> u32 {
-        *self.healthy.entry(group.clone()).or_insert_with(|| {
-            let available = self.roster.members(group).iter().filter(|member| member.is_available()).count();
-            u32::try_from(available).unwrap_or(u32::MAX)
+    fn healthy(&mut self, group: &Name) -> &mut BTreeSet<&'a InstanceId> {
+        self.healthy.entry(group.clone()).or_insert_with(|| {
+            let roster = Roster::of_group(self.view, group);
+            roster.members(group).iter().filter(|member| member.is_available()).map(|member| member.id).collect()
         })
     }
 }

@@ -11,10 +11,16 @@ use regrow_model::spec::Freeze;
 /// it was healthy and is not, or has not been healthy and a check of it has failed. Instances of a version other than
 /// their group's good one are not counted: that a new version fails says nothing of the network, and the freeze must not
 /// hold its roll-back.
-pub(super) fn frozen(view: &View, roster: &Roster<'_>, freeze: &Freeze) -> Option<String> {
+pub(super) fn frozen(view: &View, freeze: &Freeze) -> Option<String> {
     let mut live = 0u32;
     let mut failing = 0u32;
-    for (group, members) in roster.groups() {
+    for group in view.endpoints.groups() {
+        // The other groups cannot change the answer.
+        if view.endpoints.unhealthy() as f64 <= freeze.share * f64::from(live) {
+            return None;
+        }
+        let roster = Roster::of_group(view, group);
+        let members = roster.members(group);
         let good = view.group_status.get(group).and_then(|status| status.good.as_ref()).map(|good| good.version);
         for member in members.iter().filter(|member| good.is_none_or(|good| good == member.assignment.version)) {
             let Some((_, endpoint)) = member.endpoint.filter(|_| member.running_since().is_some()) else { continue };
