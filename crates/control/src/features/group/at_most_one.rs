@@ -19,10 +19,9 @@ pub fn is_set(view: &View, group: &Name) -> bool {
 
 /// The instances that a node must stop when its lease ends, and how.
 pub fn on_node(view: &View, node: &Name) -> BTreeMap<InstanceId, spec::Stop> {
-    let groups = view.groups.iter().filter(|(_, group)| group.spec.at_most_one);
-    let instances = groups.flat_map(|(name, group)| {
-        let here = view.assignments_of(name).filter(|(_, assignment)| assignment.node == *node);
-        here.map(|(id, _)| (id.clone(), group.spec.stop.clone()))
+    let instances = view.active_assignments_on(node).filter_map(|(id, _)| {
+        let group = view.groups.get(&id.group).filter(|group| group.spec.at_most_one)?;
+        Some((id.clone(), group.spec.stop.clone()))
     });
     instances.collect()
 }

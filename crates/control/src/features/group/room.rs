@@ -3,12 +3,14 @@
 //! A slot keeps its room from one incarnation to the next, so that a waiting instance cannot take it during a restart.
 
 use regrow_model::{Name, Resources, View, spec};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 /// The room that is taken on each node.
 pub(crate) struct Bookings<'a> {
     view: &'a View,
-    nodes: BTreeMap<&'a Name, Booked>,
+    /// A node's sums are computed when they are first needed.
+    nodes: RefCell<BTreeMap<Name, Booked>>,
 }
 
 /// The sums over the instances of one node.
@@ -20,42 +22,55 @@ pub(crate) struct Booked {
     pub(crate) expected: Resources,
 }
 
+impl Booked {
+    fn with(self, group: &spec::Group, operation: fn(Resources, Resources) -> Resources) -> Booked {
+        Booked {
+            reserved: operation(self.reserved, group.reserved()),
+            expected: operation(self.expected, group.expected()),
+        }
+    }
+}
+
 impl<'a> Bookings<'a> {
     pub(crate) fn of(view: &'a View) -> Bookings<'a> {
-        let mut bookings = Bookings { view, nodes: BTreeMap::new() };
-        for (name, group) in view.groups.iter().filter(|(_, group)| group.spec.expected() != Resources::NONE) {
-            view.assignments_of(name).for_each(|(_, assignment)| bookings.add(&assignment.value.node, &group.spec));
-        }
-        bookings
+        Bookings { view, nodes: RefCell::default() }
     }
 
     pub(crate) fn on(&self, node: &Name) -> Booked {
-        self.nodes.get(node).copied().unwrap_or_default()
+        *self.nodes.borrow_mut().entry(node.clone()).or_insert_with(|| {
+            let groups = self.view.active_assignments_on(node).filter_map(|(id, _)| self.view.groups.get(&id.group));
+            groups.fold(Booked::default(), |sums, group| sums.with(&group.spec, Resources::plus))
+        })
     }
 
-    pub(crate) fn add(&mut self, node: &'a Name, group: &spec::Group) {
-        let Booked { reserved, expected } = self.nodes.entry(node).or_default();
-        (*reserved, *expected) = (reserved.plus(group.reserved()), expected.plus(group.expected()));
+    pub(crate) fn add(&mut self, node: &Name, group: &spec::Group) {
+        self.book(node, group, Resources::plus);
     }
 
-    pub(super) fn remove(&mut self, node: &'a Name, group: &spec::Group) {
-        let Booked { reserved, expected } = self.nodes.entry(node).or_default();
-        (*reserved, *expected) = (reserved.minus(group.reserved()), expected.minus(group.expected()));
+    pub(super) fn remove(&mut self, node: &Name, group: &spec::Group) {
+        self.book(node, group, Resources::minus);
+    }
+
+    fn book(&mut self, node: &Name, group: &spec::Group, operation: fn(Resources, Resources) -> Resources) {
+        if group.expected() != Resources::NONE {
+            let sums = self.on(node).with(group, operation);
+            self.nodes.get_mut().insert(node.clone(), sums);
+        }
     }
 
     /// Whether the `needs` of one more instance fit. Without that, it does not go there.
     pub(crate) fn has_room(&self, node: &Name, group: &spec::Group) -> bool {
-        self.is_within(node, self.on(node).reserved.plus(group.reserved()), group.reserved())
+        self.is_within(node, || self.on(node).reserved.plus(group.reserved()), group.reserved())
     }
 
     /// Whether one more instance fits even if all use their `limits`. Such nodes are preferred.
     pub(super) fn has_ample_room(&self, node: &Name, group: &spec::Group) -> bool {
-        self.is_within(node, self.on(node).expected.plus(group.expected()), group.expected())
+        self.is_within(node, || self.on(node).expected.plus(group.expected()), group.expected())
     }
 
     /// Whether the `needs` of an instance that is there already do not fit, as after they were raised.
     pub(super) fn is_overbooked(&self, node: &Name, group: &spec::Group) -> bool {
-        !self.is_within(node, self.on(node).reserved, group.reserved())
+        !self.is_within(node, || self.on(node).reserved, group.reserved())
     }
 
     /// The room that is not reserved.
@@ -64,9 +79,10 @@ impl<'a> Bookings<'a> {
     }
 
     /// Only the resources that an instance asks for count.
-    fn is_within(&self, node: &Name, total: Resources, asked: Resources) -> bool {
+    fn is_within(&self, node: &Name, total: impl FnOnce() -> Resources, asked: Resources) -> bool {
         asked == Resources::NONE
             || self.capacity(node).is_none_or(|capacity| {
+                let total = total();
                 (asked.memory_mib == 0 || total.memory_mib <= capacity.memory_mib)
                     && (asked.millicpus == 0 || total.millicpus <= capacity.millicpus)
             })
