@@ -1,7 +1,8 @@
 //! The planners, one folder a noun.
 //!
-//! Each gets the whole view and no hint of what changed, has no memory, and leaves no choice to whoever carries its
-//! plan out. What must be remembered is a record.
+//! Each is a pure function of the view and the time, and leaves no choice to whoever carries its plan out. What must be
+//! remembered is a record. The reconciler caches plans, so a planner that reads another kind of record needs a line in
+//! `reconcile::scope`, and one that compares a time with now asks for a recheck.
 
 pub mod backup;
 pub mod canary;

@@ -22,6 +22,16 @@ pub(super) enum Stage {
 }
 
 impl Stage {
+    /// Whether its wait is over when the view has `revision`.
+    pub(super) fn is_due(&self, revision: Revision, now: Time) -> bool {
+        match self {
+            Stage::Settling { revision: at } => *at <= revision,
+            Stage::Waiting { revision: wanted, at, .. } => *wanted <= revision || *at <= now,
+            Stage::Acting { deadline } => *deadline <= now,
+            Stage::Intending | Stage::Recording { .. } => false,
+        }
+    }
+
     /// Moves its times with the clock.
     pub(super) fn clock_set(&mut self, by: i64) {
         match self {
@@ -74,6 +84,11 @@ impl Cooling {
     /// When the object may be acted on again, if that is later than now.
     pub(super) fn until(&self, object: &Ref, now: Time) -> Option<Time> {
         self.until.get(object).map(|(_, until)| *until).filter(|until| *until > now)
+    }
+
+    /// How many objects have failed lately.
+    pub(super) fn count(&self) -> usize {
+        self.until.len()
     }
 
     /// Moves the waits with the clock.

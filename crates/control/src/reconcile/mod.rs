@@ -19,6 +19,7 @@
 //! - A process whose slot has got its next life on another node while this one could not know is stopped as soon as it does.
 //! - What the cluster planners decide is committed only while this node leads, and only if the store agrees that it does
 //!   ([`Transaction::fence`]): a leader that was deposed and does not know it yet changes nothing.
+//! - A plan is the same as if all planners had run for all objects, although only those run that a change concerns.
 //!
 //! **Assumptions.** Store changes arrive in order. The driver answers every [`Output::Commit`].
 //!
@@ -26,11 +27,13 @@
 
 mod boot;
 mod busy;
+mod cache;
 mod command;
 pub mod limits;
 mod machine;
 mod plans;
 mod recorder;
+mod scope;
 mod snapshot;
 #[cfg(test)]
 mod tests;

@@ -2,23 +2,35 @@
 //! whole.
 //!
 //! Each move makes a group more even over the parts of the cluster, or else over the nodes, or else the nodes as a whole. So
-//! moves come to an end.
+//! moves come to an end. They are planned after the turns of all groups, and only if those assign nothing.
 
+use super::nodes;
 use super::placement::{Demand, Placements};
 use crate::features::Member;
-use regrow_model::{Name, Time, View};
+use regrow_model::{Name, View};
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-/// How long a node must have been there before instances move to it: one that fails again and again gets none.
-pub(super) const SETTLED: Duration = Duration::from_secs(30);
+/// No move begins while so many groups are [`Mobility::Leaving`]. A node's load grows only when an instance arrives, so
+/// without a bound every group would stop an instance for the same empty node.
+pub(super) const MOVES_MAX: usize = 8;
+
+/// Whether a group can move an instance.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Mobility {
+    /// It is bound to its nodes, is changing, or cannot spare an instance.
+    #[default]
+    Fixed,
+    /// One of its instances is stopping, and may start on another node.
+    Leaving,
+    /// It is whole, and can spare an instance.
+    Movable,
+}
 
 /// How the instances of a group, and of all groups, are spread.
 pub(super) struct Balance<'b, 'a> {
     view: &'a View,
     places: &'b Placements<'a>,
     demand: Demand<'b>,
-    now: Time,
     parts: BTreeMap<Option<&'a str>, u32>,
     nodes: BTreeMap<&'a Name, u32>,
 }
@@ -29,9 +41,8 @@ impl<'b, 'a> Balance<'b, 'a> {
         places: &'b Placements<'a>,
         demand: Demand<'b>,
         members: &[Member<'a>],
-        now: Time,
     ) -> Balance<'b, 'a> {
-        let mut balance = Balance { view, places, demand, now, parts: BTreeMap::new(), nodes: BTreeMap::new() };
+        let mut balance = Balance { view, places, demand, parts: BTreeMap::new(), nodes: BTreeMap::new() };
         for member in members {
             let node = &member.assignment.value.node;
             *balance.parts.entry(balance.part(node)).or_default() += 1;
@@ -41,7 +52,7 @@ impl<'b, 'a> Balance<'b, 'a> {
     }
 
     fn part(&self, node: &Name) -> Option<&'a str> {
-        self.view.tags(node).and_then(|tags| self.demand.group.placement.part(tags))
+        nodes::part(self.view, self.demand.group, node)
     }
 
     /// The instances of the group in a node's part of the cluster and on the node, and those of all groups there.
@@ -53,17 +64,13 @@ impl<'b, 'a> Balance<'b, 'a> {
     /// Whether an instance on `node` should move to another one.
     pub(super) fn is_crowded(&self, node: &Name) -> bool {
         let (part, group, all) = self.weight(node);
-        let is_settled =
-            |other: &&&Name| self.view.nodes.get(**other).is_some_and(|other| other.since.after(SETTLED) <= self.now);
-        // Otherwise the instance would start where it was, and be chosen again.
-        let is_open = |other: &&&Name| self.places.is_inviting(self.demand, other);
-        let others = self.places.lightest().iter().filter(|other| **other != node);
-        let mut others = others.filter(is_settled).filter(is_open);
+        let mut others = self.places.lightest().iter().map(|(_, other)| other).filter(|other| *other != node);
         others.any(|other| {
             let (other_part, other_group, other_all) = self.weight(other);
             let is_same_part = self.part(other) == self.part(node);
             let after = (if is_same_part { part } else { other_part + 1 }, other_group + 1, other_all + 1);
-            after < (part, group, all)
+            // Unless it can go there, the instance would start where it was, and be chosen again.
+            after < (part, group, all) && self.places.is_inviting(self.demand, other)
         })
     }
 

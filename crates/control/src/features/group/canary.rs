@@ -1,5 +1,6 @@
 //! The turn of a group with a canary. That is one more instance, which stays until the rollout has ended.
 
+use super::balance::Mobility;
 use super::target::Target;
 use super::turn::Turn;
 use super::{leave, status};
@@ -30,6 +31,7 @@ impl<'a> Turn<'_, 'a> {
         let slots = others.slots(changing);
         status::update(others.cluster, others.name, others.wanted, &newest, &slots.kept, current);
         let created = others.advance(slots, changing);
+        self.cluster.mobility = Mobility::Fixed;
 
         let serving = u32::try_from(regular.iter().filter(|it| it.is_available()).count()).unwrap_or(u32::MAX);
         for stale in canaries.iter().filter(|it| current.is_none_or(|current| current.id != it.id)) {

@@ -1,8 +1,8 @@
 //! Which live instances of a group must go: those whose checks fail, those of another version, and those on the wrong node.
 
-use super::balance::Balance;
+use super::balance::{Balance, Mobility};
 use super::turn::Turn;
-use super::{balance, home, leave, status};
+use super::{home, leave, status};
 use crate::features::{Member, condition, image, span};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::EndpointState;
@@ -29,13 +29,14 @@ impl<'a> Turn<'_, 'a> {
     /// Whether it runs, and is to run on another node.
     pub(super) fn is_displaced(&self, member: &Member<'a>) -> bool {
         let node = &member.assignment.node;
-        if member.assignment.goal != Goal::Run || !member.is_live() || !self.cluster.view.nodes.contains_key(node) {
+        if member.assignment.goal != Goal::Run || !member.is_live() {
             return false;
         }
-        match home::of(self.cluster.view, &self.wanted.spec, member.id, Some(member)) {
+        let must_move = match home::of(self.cluster.view, &self.wanted.spec, member.id, Some(member)) {
             Some(home) => home != node || self.cluster.view.node_goals.contains_key(home),
             None => !self.cluster.places.allows(&self.wanted.spec, node),
-        }
+        };
+        must_move && self.cluster.view.nodes.contains_key(node)
     }
 
     /// Takes away live instances that must not stay: those whose checks have failed for too long, and those of another
@@ -112,11 +113,7 @@ impl<'a> Turn<'_, 'a> {
             }
             retired.insert(member.id);
         }
-        if let Some(member) = self.surplus(kept, available).filter(|_| !changing && under_way == 0) {
-            let why = format!("other nodes have fewer instances than node {}", member.assignment.node);
-            self.retire(member, &why, None);
-            retired.insert(member.id);
-        }
+        self.cluster.mobility = self.mobility(available, !changing && under_way == 0);
         retired
     }
 
@@ -148,21 +145,28 @@ impl<'a> Turn<'_, 'a> {
         true
     }
 
-    /// An instance that should move to a node with fewer, while the group is whole and another one serves.
-    fn surplus<'m>(&mut self, kept: &'m [Member<'a>], available: u32) -> Option<&'m Member<'a>> {
+    fn mobility(&self, available: u32, is_steady: bool) -> Mobility {
         let spec = &self.wanted.spec;
+        if spec.has_data() || spec.placement.per_node.is_some() {
+            return Mobility::Fixed;
+        }
+        if self.members.iter().any(|member| member.assignment.goal != Goal::Run && member.is_live()) {
+            return Mobility::Leaving;
+        }
         let is_whole = available == spec.size && self.members.len() == spec.size as usize;
-        let is_free = !spec.has_data() && spec.placement.per_node.is_none();
-        let is_free = is_free && self.cluster.places.lightest().len() > 1;
-        if !is_whole || !is_free || self.cluster.paused || available <= spec.floor().max(1) {
-            return None;
+        match is_steady && is_whole && !self.cluster.paused && available > spec.floor().max(1) {
+            true => Mobility::Movable,
+            false => Mobility::Fixed,
         }
-        let now = self.cluster.now;
-        let arrivals = self.cluster.view.nodes.values().map(|node| node.since.after(balance::SETTLED));
-        if let Some(settled) = arrivals.filter(|settled| *settled > now).min() {
-            self.cluster.plan.recheck(settled);
+    }
+
+    /// Tells an instance to go if another node has fewer. Only for a group that is [`Mobility::Movable`].
+    pub(super) fn rebalance(mut self) {
+        let balance = Balance::of(self.cluster.view, &self.cluster.places, self.demand(), self.members);
+        if let Some(member) = balance.surplus(self.members) {
+            let why = format!("other nodes have fewer instances than node {}", member.assignment.node);
+            self.retire(member, &why, None);
         }
-        Balance::of(self.cluster.view, &self.cluster.places, self.demand(), self.members, now).surplus(kept)
     }
 
     /// Tells an instance to go that is to run on another node.

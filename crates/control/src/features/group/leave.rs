@@ -68,7 +68,7 @@ pub(super) fn drain(cluster: &mut Cluster<'_>, member: &Member<'_>, others: u32)
     if endpoint.state != EndpointState::Draining {
         return hold(&mut cluster.plan, member, format!("its node has not yet taken it out of {service}"), None);
     }
-    let left_at = match cluster.pools.hold(service, endpoint.revision) {
+    let left_at = match cluster.pools().hold(service, endpoint.revision) {
         DrainState::Unread => endpoint.since,
         DrainState::Guarded(_) if others >= floor || is_first_of_leavers(cluster, member) => endpoint.since,
         DrainState::Guarded(why) | DrainState::Held(why) => {

@@ -4,35 +4,29 @@
 //! equals the node with the fewest instances of all groups comes first. Nodes without room for a group's `needs` are left
 //! out. Those without room for its `limits`, and sick ones, come last.
 
+use super::nodes::{self, NodeSummary};
+use super::ports::TakenPorts;
 use super::room::Bookings;
 use super::target::Target;
-use crate::features::condition::{self, Fitness};
+use crate::features::condition::Fitness;
 use crate::features::{Member, image};
-use regrow_model::desired::{Assignment, Goal, NodeGoal};
-use regrow_model::observed::Phase;
+use regrow_model::desired::{Assignment, NodeGoal};
 use regrow_model::spec::{self, Ports};
 use regrow_model::{Digest, Name, Time, View};
+use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Nodes that are looked at when instances move to where there are fewer.
-const LIGHTEST: usize = 32;
-
-/// Load and taken ports of each node.
+/// Load, room and ports of each node: those of the view, and what this plan has added.
 pub(super) struct Placements<'a> {
     view: &'a View,
     now: Time,
     room: Bookings<'a>,
-    /// How many instances each node has that can take more.
-    load: BTreeMap<&'a Name, u32>,
-    /// Those with the fewest instances.
-    lightest: Vec<&'a Name>,
-    /// Nodes that are to leave and still have instances of groups without `per_node`.
-    occupied: BTreeSet<&'a Name>,
-    /// Taken ports of each address: agents that share a machine share its ports.
-    taken: BTreeMap<&'a str, BTreeSet<u16>>,
-    /// Where the search for a free port of a range goes on: below it everything is taken. Without it, a group of
-    /// ten thousand would look at fifty million ports.
-    searched: BTreeMap<(&'a str, u16), u16>,
+    ports: TakenPorts<'a>,
+    summary: &'a NodeSummary,
+    /// How many instances each node has that can take more; counted for the first search.
+    loads: OnceCell<BTreeMap<&'a Name, u32>>,
+    has_drawn: bool,
+    has_searched: Cell<bool>,
     /// Of the group whose turn it is; made when its first instance needs a node.
     spread: Option<Spread<'a>>,
 }
@@ -79,41 +73,16 @@ struct Part<'a> {
 }
 
 impl<'a> Placements<'a> {
-    pub(super) fn of(view: &'a View, now: Time) -> Placements<'a> {
-        // No instance goes to a node that gossip reports as failed, or whose agent has stopped.
-        let fit = view.nodes.iter().filter(|(name, node)| !view.is_unreachable(name) && !node.away);
-        let mut load: BTreeMap<&Name, u32> = fit.map(|(node, _)| (node, 0)).collect();
-        let mut ports: BTreeMap<&str, Vec<u16>> = BTreeMap::new();
-        let mut occupied = BTreeSet::new();
-        for (id, assignment) in view.active_assignments() {
-            let node = &assignment.value.node;
-            if let Some(load) = load.get_mut(node) {
-                *load += 1;
-            }
-            ports.entry(&assignment.value.address).or_default().push(assignment.port);
-            let stays = || view.groups.get(&id.group).is_some_and(|group| group.spec.placement.per_node.is_some());
-            let is_there = || {
-                let runs = view.instances.get(id).is_some_and(|seen| seen.phase != Phase::Exited);
-                runs || assignment.goal == Goal::Run
-            };
-            let is_leaving = view.node_goals.get(node).is_some_and(|wanted| wanted.goal != NodeGoal::Drain);
-            if is_leaving && !stays() && is_there() {
-                occupied.insert(node);
-            }
-        }
-        let taken = ports.into_iter().map(|(address, ports)| (address, ports.into_iter().collect())).collect();
-        let mut lightest: Vec<&Name> = load.keys().copied().collect();
-        lightest.sort_by_key(|node| load.get(node));
-        lightest.truncate(LIGHTEST);
+    pub(super) fn of(view: &'a View, summary: &'a NodeSummary, now: Time) -> Placements<'a> {
         Placements {
             view,
             now,
             room: Bookings::of(view),
-            load,
-            lightest,
-            occupied,
-            taken,
-            searched: BTreeMap::new(),
+            ports: TakenPorts::of(view),
+            summary,
+            loads: OnceCell::new(),
+            has_drawn: false,
+            has_searched: Cell::new(false),
             spread: None,
         }
     }
@@ -121,6 +90,23 @@ impl<'a> Placements<'a> {
     /// Begins the turn of another group.
     pub(super) fn begin(&mut self) {
         self.spread = None;
+        self.has_searched.set(false);
+    }
+
+    /// Whether this plan has given away room or a port that is free in the view.
+    pub(super) fn has_changed(&self) -> bool {
+        self.has_drawn || self.ports.has_changed()
+    }
+
+    /// Whether this turn has looked for a node or a port.
+    pub(super) fn has_searched(&self) -> bool {
+        self.has_searched.get()
+    }
+
+    fn loads(&self) -> &BTreeMap<&'a Name, u32> {
+        self.has_searched.set(true);
+        let view = self.view;
+        self.loads.get_or_init(|| view.nodes.keys().filter_map(|node| Some((node, nodes::load(view, node)?))).collect())
     }
 
     /// Whether the spec and the state of a node allow a group there.
@@ -136,7 +122,9 @@ impl<'a> Placements<'a> {
             None => true,
             Some(NodeGoal::Drain) => per_node,
             // What others on the node need, such as a proxy, goes last.
-            Some(NodeGoal::Leave | NodeGoal::Stop) => per_node && self.occupied.contains(node),
+            Some(NodeGoal::Leave | NodeGoal::Stop) => {
+                per_node && self.view.assignments.ids_on(node).any(|id| nodes::delays_leave(self.view, id))
+            }
         };
         let tags = self.view.tags(node);
         is_open && group.placement.allows(node, tags.unwrap_or(&BTreeMap::new()))
@@ -149,7 +137,7 @@ impl<'a> Placements<'a> {
     /// How likely a node is to start an instance now; smaller is better.
     fn rank(&self, demand: Demand<'_>, node: &Name) -> (bool, Fitness) {
         let lacks_image = image::cannot_start(self.view, node, demand.image).is_some();
-        (lacks_image, condition::fitness(self.view, node, demand.name, demand.version, self.now))
+        (lacks_image, nodes::fitness(self.view, node, demand.name, demand.version, self.now))
     }
 
     fn can_start(&self, demand: Demand<'_>, node: &Name) -> bool {
@@ -179,29 +167,28 @@ impl<'a> Placements<'a> {
 
     fn any_other(&self, demand: Demand<'_>, is_better: impl Fn(&Name) -> bool) -> bool {
         demand.group.placement.per_node.is_none()
-            && self.load.keys().any(|other| is_better(other) && self.can_take(demand, other))
+            && self.loads().keys().any(|other| is_better(other) && self.can_take(demand, other))
     }
 
     /// Whether a node can take instances now.
     pub(super) fn is_reachable(&self, node: &Name) -> bool {
-        self.load.contains_key(node)
+        nodes::load(self.view, node).is_some()
     }
 
     /// How many instances a node has.
     pub(super) fn load(&self, node: &Name) -> u32 {
-        self.load.get(node).copied().unwrap_or(u32::MAX)
+        let load = self.loads.get().map_or_else(|| nodes::load(self.view, node), |loads| loads.get(node).copied());
+        load.unwrap_or(u32::MAX)
     }
 
     /// Whether a node has a port of the range free.
     pub(super) fn has_port(&self, node: &Name, ports: Ports) -> bool {
-        let taken = self.taken.get(address(self.view, node));
-        let taken = taken.map_or(0, |taken| taken.range(ports.first..=ports.last).count());
-        taken <= usize::from(ports.last - ports.first)
+        self.ports.has_free(address(self.view, node), ports)
     }
 
-    /// Nodes with few instances that can take more, the emptiest first.
-    pub(super) fn lightest(&self) -> &[&'a Name] {
-        &self.lightest
+    /// See [`NodeSummary::lightest`].
+    pub(super) fn lightest(&self) -> &'a [(u32, Name)] {
+        &self.summary.lightest
     }
 
     /// A place for an instance on the best node, with the lowest free port.
@@ -211,8 +198,10 @@ impl<'a> Placements<'a> {
             None => self.spread(demand.group, members),
         };
         let found = self.search(demand, &spread);
-        if let Ok((node, _)) = &found {
-            let load = self.load.entry(node).or_default();
+        if let Ok((node, _)) = &found
+            && let Some(load) = self.loads.get_mut().and_then(|loads| loads.get_mut(node))
+        {
+            self.has_drawn = true;
             spread.add(node, *load);
             *load += 1;
             self.room.add(node, demand.group);
@@ -221,7 +210,7 @@ impl<'a> Placements<'a> {
         found.map(|(node, port)| self.take(node, port))
     }
 
-    fn search(&mut self, demand: Demand<'_>, spread: &Spread<'a>) -> Result<(&'a Name, u16), String> {
+    fn search(&self, demand: Demand<'_>, spread: &Spread<'a>) -> Result<(&'a Name, u16), String> {
         let Demand { group, ports, .. } = demand;
         let mut parts: Vec<&Part<'_>> = spread.parts.iter().collect();
         parts.sort_by_key(|part| (part.count, part.nodes.first().map(|(count, load, _)| (*count, *load))));
@@ -255,25 +244,20 @@ impl<'a> Placements<'a> {
         })
     }
 
-    fn free_port(&mut self, node: &Name, ports: Ports) -> Option<u16> {
-        let address = address(self.view, node);
-        let taken = self.taken.entry(address).or_default();
-        let from = *self.searched.get(&(address, ports.first)).unwrap_or(&ports.first);
-        let port = (from..=ports.last).find(|port| !taken.contains(port))?;
-        self.searched.insert((address, ports.first), port);
-        Some(port)
+    fn free_port(&self, node: &Name, ports: Ports) -> Option<u16> {
+        self.ports.lowest_free(address(self.view, node), ports)
     }
 
     fn why_no_node(&self, group: &spec::Group) -> String {
         let placement = &group.placement;
         let allows = |node: &&&Name| placement.allows(node, self.view.tags(node).unwrap_or(&BTreeMap::new()));
-        let no_docker = self.load.keys().filter(allows).map(|node| self.no_docker(group, node));
+        let no_docker = self.loads().keys().filter(allows).map(|node| self.no_docker(group, node));
         let no_docker: Option<Vec<&str>> = no_docker.collect();
-        if self.load.is_empty() {
+        if self.loads().is_empty() {
             "there is no node".to_owned()
         } else if let Some(why) = no_docker.as_ref().and_then(|why| why.first()) {
             format!("no node can run containers: {why}")
-        } else if self.load.keys().any(|node| allows(&node)) {
+        } else if self.loads().keys().any(|node| allows(&node)) {
             "every node that it may use is drained".to_owned()
         } else {
             let selectors: Vec<String> = placement.nodes.iter().map(ToString::to_string).collect();
@@ -289,9 +273,8 @@ impl<'a> Placements<'a> {
         let mut parts: Vec<Part<'_>> = Vec::new();
         let mut known: BTreeMap<Option<&str>, usize> = BTreeMap::new();
         let mut nodes = BTreeMap::new();
-        let none = BTreeMap::new();
-        for (node, load) in self.load.iter().filter(|(node, _)| self.allows(group, node)) {
-            let value = group.placement.part(self.view.tags(node).unwrap_or(&none));
+        for (node, load) in self.loads().iter().filter(|(node, _)| self.allows(group, node)) {
+            let value = nodes::part(self.view, group, node);
             let index = *known.entry(value).or_insert_with(|| {
                 parts.push(Part::default());
                 parts.len() - 1
@@ -315,13 +298,14 @@ impl<'a> Placements<'a> {
         ports: Ports,
         refused: bool,
     ) -> Option<Result<Placement, String>> {
+        self.has_searched.set(true);
         let (node, _) = self.view.nodes.get_key_value(node)?;
         let in_range = (ports.first..=ports.last).contains(&port);
         if in_range && !refused {
             return Some(Ok(self.take(node, port)));
         }
-        let taken = self.taken.entry(address(self.view, node)).or_default();
-        let free = |port: &u16| !taken.contains(port);
+        let address = address(self.view, node);
+        let free = |port: &u16| self.ports.is_free(address, *port);
         let above = if in_range { port.saturating_add(1).max(ports.first) } else { ports.first };
         let found = (above..=ports.last).find(free).or_else(|| (ports.first..=ports.last).find(free));
         let found = found.ok_or_else(|| format!("no other port of {ports} is free on {node}"));
@@ -336,10 +320,11 @@ impl<'a> Placements<'a> {
         members: &[Member<'a>],
     ) -> Result<Placement, String> {
         self.room.remove(&ended.node, demand.group);
-        if let Some(taken) = self.taken.get_mut(ended.address.as_str()) {
-            taken.remove(&ended.port);
-        }
+        self.ports.release(&ended.address, ended.port);
         let place = self.draw(demand, members);
+        if place.is_err() {
+            self.ports.take(&ended.address, ended.port);
+        }
         // Other slots get the room only when the move is recorded: it may fail, or be held back.
         if !place.as_ref().is_ok_and(|place| place.node == ended.node) {
             self.room.add(&ended.node, demand.group);
@@ -349,7 +334,7 @@ impl<'a> Placements<'a> {
 
     fn take(&mut self, node: &'a Name, port: u16) -> Placement {
         let address = address(self.view, node);
-        self.taken.entry(address).or_default().insert(port);
+        self.ports.take(address, port);
         Placement { node: node.clone(), address: address.to_owned(), port }
     }
 }

@@ -5,7 +5,7 @@ use super::balance::Balance;
 use super::cluster::Cluster;
 use super::placement::{Demand, Placement};
 use super::target::Target;
-use super::{at_most_one, home, leave, once, status, trial};
+use super::{at_most_one, home, leave, once, ready, status, trial};
 use crate::features::service::endpoint;
 use crate::features::{Member, condition, ending, image, record, span};
 use regrow_model::desired::{self, Assignment, Goal};
@@ -28,7 +28,7 @@ pub(super) struct Turn<'t, 'a> {
     /// The instances that it assigns are canaries with this share.
     pub(super) share: Option<Share>,
     /// Why the first instance may not start yet, by node; `None` where it may.
-    gate: BTreeMap<Name, Option<String>>,
+    gate: BTreeMap<Option<Name>, Option<String>>,
     begun: bool,
 }
 
@@ -40,17 +40,21 @@ pub(super) struct Slots<'t, 'a> {
 }
 
 impl<'t, 'a> Turn<'t, 'a> {
-    pub(super) fn of(cluster: &'t mut Cluster<'a>, name: &'a Name, wanted: &'a desired::Group) -> Turn<'t, 'a> {
+    pub(super) fn of(
+        cluster: &'t mut Cluster<'a>,
+        name: &'a Name,
+        wanted: &'a desired::Group,
+        members: &'t [Member<'a>],
+    ) -> Turn<'t, 'a> {
         let status = cluster.view.group_status.get(name).map(|status| &*status.value);
-        let members = cluster.roster.members(name);
-        let begun = cluster.ready.has_begun(name);
+        let begun = ready::has_begun(cluster.view, cluster.roster.members(name));
         let target = Target::of(wanted, status);
         Turn { cluster, name, wanted, status, target, members, share: None, gate: BTreeMap::new(), begun }
     }
 
     /// The turn of some of its members.
     pub(super) fn part<'p>(&'p mut self, members: &'p [Member<'a>], target: Target<'a>) -> Turn<'p, 'a> {
-        Turn { members, target, ..Turn::of(self.cluster, self.name, self.wanted) }
+        Turn { target, ..Turn::of(self.cluster, self.name, self.wanted, members) }
     }
 
     /// Everything that this group needs now.
@@ -373,6 +377,9 @@ impl<'t, 'a> Turn<'t, 'a> {
             if !self.assign(&id, None, life, why, Vec::new(), true) {
                 return created;
             }
+            if self.cluster.is_deferred {
+                break;
+            }
         }
         count
     }
@@ -396,6 +403,14 @@ impl<'t, 'a> Turn<'t, 'a> {
             self.cluster.plan.recheck(until);
             return false;
         }
+        if gated && self.waits(id, None) {
+            return true;
+        }
+        let first = before.is_none();
+        if first && self.cluster.new_slots == 0 {
+            self.cluster.is_deferred = true;
+            return true;
+        }
         let place = match self.place(id, before) {
             Ok(place) => place,
             Err((rule, why)) => {
@@ -406,17 +421,12 @@ impl<'t, 'a> Turn<'t, 'a> {
                 return false;
             }
         };
-        if gated && !self.begun {
-            let (ready, after) = (&self.cluster.ready, &self.wanted.spec.after);
-            let gate = self.gate.entry(place.node.clone()).or_insert_with(|| ready.waits_for(after, &place.node));
-            if let Some(why) = gate.clone() {
-                self.hold(id, Rule::After, format!("start {id}"), why, None);
-                return true;
-            }
+        if gated && self.waits(id, Some(&place.node)) {
+            return true;
         }
+        self.cluster.new_slots -= usize::from(first);
         let now = self.cluster.now;
         let cause = life.cause.clone();
-        let first = before.is_none();
         let next = Assignment { canary: self.share, ..assignment(&self.target, id, place, life, now) };
         let message = match first {
             true => format!("assigned to node {} port {}", next.node, next.port),
@@ -447,6 +457,18 @@ impl<'t, 'a> Turn<'t, 'a> {
         true
     }
 
+    /// Holds a slot if its group has not begun, and something in `after` is not ready.
+    fn waits(&mut self, id: &InstanceId, node: Option<&Name>) -> bool {
+        let (view, after) = (self.cluster.view, &self.wanted.spec.after);
+        if self.begun || after.is_empty() {
+            return false;
+        }
+        let gate = self.gate.entry(node.cloned()).or_insert_with(|| ready::waits_for(view, after, node));
+        let Some(why) = gate.clone() else { return false };
+        self.hold(id, Rule::After, format!("start {id}"), why, None);
+        true
+    }
+
     /// The place for a slot's next life: the one that it had, while the node is there and the group may use it.
     fn place(&mut self, id: &InstanceId, before: Option<(&Member<'a>, bool)>) -> Result<Placement, (Rule, String)> {
         let (view, wanted) = (self.cluster.view, self.wanted);
@@ -467,7 +489,7 @@ impl<'t, 'a> Turn<'t, 'a> {
             (None, Some(home)) => places.again(home, 0, ports, false),
             (Some((member, refused)), None) if places.allows(&wanted.spec, &member.assignment.node) => {
                 let node = &member.assignment.node;
-                let balance = || Balance::of(view, places, demand, self.members, self.cluster.now);
+                let balance = || Balance::of(view, places, demand, self.members);
                 let is_crowded = member.assignment.goal != Goal::Run && balance().is_crowded(node);
                 match is_crowded || places.should_leave(demand, node) {
                     true => None,

@@ -1,13 +1,16 @@
 //! The reconciler itself.
 
 mod alone;
+mod planning;
 
 pub use alone::Overlay;
 
 use super::busy::{Busy, Cooling, Origin, Stage, backoff, own_time};
+use super::cache::PlanCache;
 use super::command::{Answer, Command, CommandError};
 use super::plans::Plans;
 use super::recorder::Recorder;
+use super::scope::Scope;
 use super::{CommitError, Input, Output, Snapshot, StoreChange, Ticket, Transaction, boot, limits};
 use crate::apply::Difference;
 use crate::features::{backup, condition, image, instance, service, template};
@@ -19,7 +22,7 @@ use regrow_model::process::Exit;
 use regrow_model::view::Local;
 use regrow_model::{
     Action, CauseId, Found, Handle, Held, InstanceId, Key, Kind, Name, Observation, Outcome, Plan, Planned, Recorded,
-    Ref, Revision, Time, View, desired, observed,
+    Ref, Revision, Time, View, observed,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -40,6 +43,11 @@ pub struct Reconciler {
     /// The revision that the latest command wrote. The next command waits until the view has it.
     commanded: Revision,
     cooling: Cooling,
+    cache: PlanCache,
+    /// The busy objects whose work is a decision for the cluster.
+    deciding: BTreeSet<Ref>,
+    /// Those of them that are new slots.
+    creating: BTreeSet<Ref>,
     held: Vec<Held>,
     targets: Vec<CheckTarget>,
     adopted: bool,
@@ -77,9 +85,6 @@ struct PendingCommand {
     base: Option<Revision>,
 }
 
-/// What the keys of observed instances begin with.
-const INSTANCES: &str = "/regrow/observed/instance/";
-
 /// How often a command is worked out again when the records change in between.
 const COMMAND_TRIES_MAX: u32 = 16;
 
@@ -100,6 +105,9 @@ impl Reconciler {
             asked: Vec::new(),
             commanded: Revision(0),
             cooling: Cooling::default(),
+            cache: PlanCache::default(),
+            deciding: BTreeSet::new(),
+            creating: BTreeSet::new(),
             held: Vec::new(),
             targets: Vec::new(),
             adopted: false,
@@ -151,21 +159,20 @@ impl Reconciler {
         // The others need the store to record their ends. One that cannot end any more loses its lease.
         let hosts_store = self.view.nodes.get(&self.node).is_some_and(|node| node.hosts_store);
         let others = self.view.nodes.keys().any(|node| !ours(node));
-        self.view.halt.is_some()
-            && !(hosts_store && others)
-            && self.may_end()
-            && !self.view.instances.values().any(|instance| ours(&instance.node) && instance.phase != Phase::Exited)
+        self.view.halt.is_some() && !(hosts_store && others) && self.may_end() && !self.has_processes()
     }
 
     /// Whether this node was told to stop, and nothing runs or is to run here any more.
     pub fn is_removed(&self) -> bool {
         let wanted = self.view.node_goals.get(&self.node).is_some_and(|wanted| wanted.goal == NodeGoal::Stop);
-        let runs = |instance: &observed::Instance| instance.node == self.node && instance.phase != Phase::Exited;
-        let is_to_run = |wanted: &desired::Assignment| wanted.node == self.node && wanted.goal == Goal::Run;
         wanted
             && self.may_end()
-            && !self.view.instances.values().any(|instance| runs(instance))
-            && !self.view.assignments.values().any(|assignment| is_to_run(assignment))
+            && !self.has_processes()
+            && !self.view.assignments.on(&self.node).any(|(_, assignment)| assignment.goal == Goal::Run)
+    }
+
+    fn has_processes(&self) -> bool {
+        self.view.instances.on(&self.node).any(|(_, instance)| instance.phase != Phase::Exited)
     }
 
     /// Nothing is in flight that an agent must wait for before it ends. A pull can take minutes, and is not needed then.
@@ -202,7 +209,10 @@ impl Reconciler {
             Input::Seen(observation) => self.seen(observation, now),
             Input::Committed { ticket, result } => self.committed(ticket, result, now),
             Input::Members(peers) => {
-                self.dirty |= peers != self.view.local.peers;
+                if peers != self.view.local.peers {
+                    self.cache.peers_changed();
+                    self.dirty = true;
+                }
                 self.view.local.peers = peers;
             }
             Input::Unread(prefixes) => {
@@ -215,7 +225,9 @@ impl Reconciler {
             }
             Input::Unsaved(unsaved) => self.view.local.unsaved = unsaved,
             Input::Led(lead) => {
-                self.dirty |= lead != self.lead;
+                if lead != self.lead {
+                    self.plan_everything();
+                }
                 self.lead = lead;
             }
             Input::Asked { ticket, command } => {
@@ -234,15 +246,11 @@ impl Reconciler {
     /// What is to be done now.
     pub fn poll(&mut self, now: Time) -> Vec<Output> {
         self.settle(now);
-        let due = self.recheck_at.is_some_and(|at| at <= now);
-        if self.adopted && (self.dirty || due) {
+        if self.must_plan(now) {
             self.dirty = false;
             self.recheck_at = None;
             self.cooling.tidy(now);
-            let plans = match self.leads() {
-                true => Plans::of(&self.view, &self.node, true, now),
-                false => Plans { node: Plans::of_node(&self.view, &self.node, false, now), cluster: Plan::default() },
-            };
+            let plans = self.cache.plans(&self.view, &self.node, self.leads(), self.new_slots(), now);
             self.carry_out(plans, now);
             // Afterwards: when to look again for it is added to what the plans ask for.
             self.stop_superseded(now);
@@ -262,7 +270,7 @@ impl Reconciler {
         self.cooling.clock_set(by);
         self.busy.values_mut().for_each(|busy| busy.stage.clock_set(by));
         self.recheck_at = self.recheck_at.map(|at| at.shifted(by));
-        self.dirty = true;
+        self.plan_everything();
     }
 
     /// The store is at a revision before that of the view: it was restored from a copy. Nobody waits any longer for what was
@@ -276,6 +284,7 @@ impl Reconciler {
         // A key of a user's is newer than what it was in the copy, and would stay.
         self.view.keys = Default::default();
         self.pruning = None;
+        self.cache = PlanCache::default();
         for asked in &mut self.asked {
             asked.base = None;
         }
@@ -292,15 +301,18 @@ impl Reconciler {
         // A revision that changed nothing of the view is none to plan for; what waited for it is freed all the same.
         self.dirty |= !changes.is_empty();
         for change in changes {
-            let ours = self.ours(&change.key);
+            let key = Key::parse(&change.key);
+            let ours = key.as_ref().and_then(|key| self.ours(key));
+            let before = key.as_ref().map(|key| Scope::of(&self.view, key));
             if let Err(error) = self.view.apply(&change.key, change.value.as_deref(), change.revision) {
                 self.out.push(Output::BadRecord(format!(
                     "{error}: {}",
                     std::error::Error::source(&error).map_or_else(String::new, ToString::to_string)
                 )));
             }
-            if let Some(key) = Key::parse(&change.key) {
+            if let Some((key, before)) = key.zip(before) {
                 self.view.arrived(&key, now);
+                self.cache.changed(&self.view, &self.node, &before, &Scope::of(&self.view, &key));
                 match (key, &change.value) {
                     (Key::Data(id), _) => instance::remember_data(&mut self.view, &self.node, &id),
                     (Key::Node(node), None) => _ = self.view.local.lease_ends.insert(node, now),
@@ -321,11 +333,11 @@ impl Reconciler {
     }
 
     /// The life of this node that the record at a key is about, if it may have a process.
-    fn ours(&self, key: &str) -> Option<(InstanceId, u64, CauseId)> {
-        let Key::Instance(id) = key.starts_with(INSTANCES).then(|| Key::parse(key))?? else { return None };
-        let seen = self.view.instances.get(&id)?;
+    fn ours(&self, key: &Key) -> Option<(InstanceId, u64, CauseId)> {
+        let Key::Instance(id) = key else { return None };
+        let seen = self.view.instances.get(id)?;
         let ours = seen.node == self.node && seen.phase != Phase::Exited;
-        ours.then(|| (id, seen.incarnation, seen.cause.clone()))
+        ours.then(|| (id.clone(), seen.incarnation, seen.cause.clone()))
     }
 
     /// Stops processes that were replaced while this node could not know.
@@ -349,7 +361,7 @@ impl Reconciler {
         let unseen = || Exit { code: None, signal: None, at: now, reason: None, tail: String::new() };
         let boot = boot::compare(&self.view, &self.node, found, &cause, unseen);
         self.adopted = true;
-        self.dirty = true;
+        self.plan_everything();
         let object = Ref::new(Kind::Node, &self.node);
         let record = Record::Node(self.node.clone(), self.record.clone());
         let planned = Planned {
@@ -593,14 +605,12 @@ impl Reconciler {
     /// Frees what the view has caught up with, tries again what is due, gives up on outcomes that do not come.
     fn settle(&mut self, now: Time) {
         let revision = self.view.revision;
-        let ready = |busy: &Busy| match &busy.stage {
-            Stage::Settling { revision: at } => *at <= revision,
-            Stage::Waiting { revision: wanted, at, .. } => *wanted <= revision || *at <= now,
-            Stage::Acting { deadline } => *deadline <= now,
-            Stage::Intending | Stage::Recording { .. } => false,
-        };
-        let due: Vec<Ref> =
-            self.busy.iter().filter(|(_, busy)| ready(busy)).map(|(object, _)| object.clone()).collect();
+        let due: Vec<Ref> = self
+            .busy
+            .iter()
+            .filter(|(_, busy)| busy.stage.is_due(revision, now))
+            .map(|(object, _)| object.clone())
+            .collect();
         for object in due {
             let Some(busy) = self.busy.get(&object) else { continue };
             match busy.stage.clone() {
@@ -628,42 +638,13 @@ impl Reconciler {
     /// The object can be worked on again; what was seen meanwhile comes first.
     fn free(&mut self, object: &Ref, now: Time) {
         self.busy.remove(object);
+        self.deciding.remove(object);
+        self.creating.remove(object);
         if let Some(id) = object.instance_id().filter(|_| !self.unrecorded.is_empty()) {
             self.dirty |= self.unrecorded.remove(&id);
         }
         for observation in self.waiting.remove(object).unwrap_or_default() {
             self.seen(observation, now);
-        }
-    }
-
-    /// The node's own plan, and the cluster's where this node leads.
-    fn carry_out(&mut self, plans: Plans, now: Time) {
-        let lead = self.lead;
-        let own = self.arrival.clone().into_iter().chain(plans.node.actions).map(|planned| (planned, None));
-        let cluster = plans.cluster.actions.into_iter().filter_map(|planned| Some((planned, Some(lead?))));
-        let actions: Vec<(Planned, Option<Revision>)> = own.chain(cluster).collect();
-        let mut rest = Plan { held: plans.node.held, recheck_at: plans.node.recheck_at, actions: Vec::new() };
-        rest.merge(Plan { actions: Vec::new(), ..plans.cluster });
-        self.held = rest.held;
-        self.recheck_at = rest.recheck_at;
-        // The governor weighed this plan against the view; a disruption that the view does not show yet would be
-        // weighed twice. An exit that the store has refused would not be weighed at all.
-        let unsettled = !self.unrecorded.is_empty()
-            || self.busy.values().any(|busy| busy.planned.as_ref().is_some_and(|p| p.disrupts.is_some()));
-        // In the same way, the room that an assignment in flight takes would be given away twice.
-        let is_assigning = |planned: &Planned| planned.action.assigned_node().is_some();
-        let is_booking = self.busy.values().any(|busy| busy.planned.as_ref().is_some_and(is_assigning))
-            && self.view.groups.values().any(|group| !group.spec.needs.is_empty());
-        for (planned, fence) in actions {
-            let waits = unsettled && planned.disrupts.is_some() || is_booking && is_assigning(&planned);
-            if waits || self.busy.contains_key(&planned.object) {
-                continue;
-            }
-            if let Some(until) = self.cooling.until(&planned.object, now) {
-                self.recheck_at = Some(self.recheck_at.map_or(until, |sooner| sooner.min(until)));
-                continue;
-            }
-            self.dispatch(planned, fence, now);
         }
     }
 

@@ -222,7 +222,7 @@ fn the_start_after_a_halt_keeps_its_order_and_a_change_of_one_does_not_wait() {
     world.settle();
     world.group("proxy", proxy("q"));
     world.settle();
-    assert!(world.serving().contains(&"proxy-0 2 q :20000".to_owned()), "{:?}", world.serving());
+    assert!(world.serving().contains(&"proxy-0 2 q :20003".to_owned()), "{:?}", world.serving());
     world.halt();
     world.settle();
     world.now = world.now.after(SECOND);

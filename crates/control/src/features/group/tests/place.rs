@@ -375,3 +375,17 @@ fn a_removed_node_leaves_no_record() {
     world.settle();
     assert!(world.view.node_goals.is_empty() && world.view.template_status.keys().all(|(_, node)| *node != name("n2")));
 }
+
+#[test]
+fn few_groups_move_to_a_new_node_at_once() {
+    let mut world = World::new();
+    (0..20).for_each(|number| world.group(&format!("g{number}"), json!({"service": null})));
+    world.pass(5 * SECOND);
+    world.nodes(2);
+    world.now = world.now.after(30 * SECOND);
+    let (plan, _) = world.round(|_| Fate::Done);
+    assert_eq!(plan.actions.len(), crate::features::group::balance::MOVES_MAX);
+    assert!(crate::features::group::plan(&world.view, world.now).actions.is_empty(), "the others wait");
+    world.pass(60 * SECOND);
+    assert_eq!(world.view.assignments.ids_on(&name("n2")).len(), 30);
+}
