@@ -106,7 +106,10 @@ impl Cluster<'_> {
         let now = self.timeline.now();
         let Some(agent) = &mut self.agent else { return };
         let number = agent.number;
-        for output in agent.reconciler.poll(now) {
+        let same = properties::same_plans(&agent.reconciler, now);
+        let outputs = agent.reconciler.poll(now);
+        self.judge(Property::Plans, same);
+        for output in outputs {
             self.follow(number, output);
         }
         let Some(agent) = &mut self.agent else { return };

@@ -174,6 +174,7 @@ impl Fleet<'_> {
         let now = self.timeline.now();
         let Host { agent: Some(agent), watchdog, name, compared, .. } = &mut self.hosts[host] else { return };
         watchdog.instances = at_most_one::on_node(agent.view(), name);
+        let same = crate::properties::same_plans(agent, now);
         let outputs = agent.poll(now);
         if std::mem::replace(compared, agent.view().revision) != agent.view().revision {
             let [indexed, scanned] = instance::plan_both_ways(agent.view(), name, now);
@@ -181,6 +182,9 @@ impl Fleet<'_> {
         }
         let frozen = agent.held().iter().any(|held| held.rule == regrow_model::plan::Rule::Freeze);
         self.tally.frozen += u32::from(frozen);
+        if let Err(what) = same {
+            self.breaks(super::Rule::Plans, what);
+        }
         for output in outputs {
             self.follow(host, output);
         }

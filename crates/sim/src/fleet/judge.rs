@@ -41,6 +41,8 @@ pub enum Rule {
     /// In the end every slot that fits has one healthy process, where it is assigned, and nothing else runs; every member is alive
     /// and listed.
     Whole,
+    /// Planning only what has changed gives the same plan as planning everything.
+    Plans,
 }
 
 impl Fleet<'_> {

@@ -1,11 +1,12 @@
-//! What must hold, one checker each. Each looks at the truth of the store and of the world, never at what the planners
-//! believe.
+//! What must hold, one checker each. All but `plans` look at the truth of the store and of the world, never at what the
+//! planners believe.
 
 mod cause;
 mod data;
 mod floor;
 mod incident;
 mod loaded;
+mod plans;
 mod size;
 mod slot;
 mod traffic;
@@ -13,6 +14,7 @@ mod unknown;
 
 pub(crate) use floor::{Leaving, leaving};
 pub(crate) use incident::Pager;
+pub(crate) use plans::same_plans;
 pub(crate) use traffic::guarded;
 
 use crate::store::Store;
@@ -42,6 +44,8 @@ pub enum Property {
     Unknown,
     /// An outage of a minute has an incident.
     Incident,
+    /// Planning only what has changed gives the same plan as planning everything.
+    Plans,
 }
 
 impl fmt::Display for Property {
@@ -56,6 +60,7 @@ impl fmt::Display for Property {
             Property::Data => "data",
             Property::Unknown => "unknown",
             Property::Incident => "incident",
+            Property::Plans => "plans",
         })
     }
 }
