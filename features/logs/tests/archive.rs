@@ -142,6 +142,14 @@ fn limits_times_histograms_and_deadlines() {
     assert!(node.run(Search { deadline: Instant::now(), ..search("") }).1.unwrap().contains("time limit"));
 }
 
+#[test]
+fn a_histogram_counts_lines_that_are_out_of_order() {
+    let node = Node::new();
+    [10, 19, 20, 19, 9, 10, 45].into_iter().for_each(|time| node.append("web-0", time, "line"));
+    let (found, _) = node.run(Search { limit: 0, step: 10.try_into().ok(), ..search("") });
+    assert_eq!((found.histogram, found.hits), ([(0, 1), (10, 4), (20, 1), (40, 1)].into(), Vec::new()));
+}
+
 /// Shows that damage is reported and hides no other chunk, and by that which searches never decompress the chunk.
 #[test]
 fn indexes_skip_chunks() {

@@ -111,7 +111,17 @@ impl Search {
     fn summarize(&self, source: &Source, mut matches: Vec<(u64, Line<'_>)>) -> Found {
         let mut found = Found { has_more: matches.len() > self.limit, ..Found::default() };
         if let Some(step) = self.step {
-            matches.iter().for_each(|(_, line)| *found.histogram.entry(line.time - line.time % step).or_default() += 1);
+            let mut times = matches.iter().map(|(_, line)| line.time).peekable();
+            // Consecutive lines are mostly in the same step, and share one division and one lookup.
+            while let Some(time) = times.next() {
+                let start = time - time % step;
+                let same_step = start..start.saturating_add(step.get());
+                let following = std::iter::from_fn(|| times.next_if(|time| same_step.contains(time))).count();
+                *found.histogram.entry(start).or_default() += 1 + following as u64;
+            }
+        }
+        if self.limit == 0 {
+            return found;
         }
         matches.sort_by_key(|(number, line)| Reverse((line.time, *number)));
         for (number, Line { time, stream, run, host, text }) in matches.into_iter().take(self.limit) {

@@ -62,10 +62,16 @@ impl Stream {
 
 impl<'a> Line<'a> {
     pub(crate) fn parse(stored: &'a [u8]) -> Option<Line<'a>> {
-        let mut parts = std::str::from_utf8(stored).ok()?.splitn(5, '\t');
-        let (time, name) = (parts.next()?.parse().ok()?, parts.next()?);
+        let mut text = std::str::from_utf8(stored).ok()?;
+        // The columns are so short that a plain loop is faster than `split`.
+        let mut column = || {
+            let (column, rest) = text.split_at(text.bytes().position(|byte| byte == b'\t')?);
+            text = &rest[1..];
+            Some(column)
+        };
+        let (time, name, run, host) = (column()?.parse().ok()?, column()?, column()?, column()?);
         let stream = [Stream::Stdout, Stream::Stderr, Stream::Regrow].into_iter().find(|it| it.as_str() == name)?;
-        Some(Line { time, stream, run: parts.next()?, host: parts.next()?, text: parts.next()? })
+        Some(Line { time, stream, run, host, text })
     }
 }
 

@@ -1,13 +1,14 @@
 //! Fields of JSON lines: exactly with a parser, and approximately without one.
 
-use serde::de::{Deserializer, MapAccess, Visitor};
+mod members;
+
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// The value at a dotted path: a string unescaped, anything else as written. `a.b` is `{"a":{"b":…}}` or `{"a.b":…}`.
 pub(crate) fn field<'a>(line: &'a str, path: &str) -> Option<Cow<'a, str>> {
     let value = find(without_mark(line), path)?;
-    if value.starts_with('"') { serde_json::from_str(value).ok().map(|Text(text)| text) } else { Some(value.into()) }
+    if value.starts_with('"') { members::unescape(value) } else { Some(value.into()) }
 }
 
 /// The line, if it is a JSON object.
@@ -50,34 +51,17 @@ fn without_mark(line: &str) -> &str {
 }
 
 fn find<'a>(object: &'a str, path: &str) -> Option<&'a str> {
-    serde_json::Deserializer::from_str(object).deserialize_map(PathVisitor(path)).ok()?
-}
-
-/// A string that is copied only if it has escapes.
-#[derive(serde::Deserialize)]
-struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
-
-struct PathVisitor<'p>(&'p str);
-
-impl<'a> Visitor<'a> for PathVisitor<'_> {
-    type Value = Option<&'a str>;
-
-    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("an object")
-    }
-
-    fn visit_map<M: MapAccess<'a>>(self, mut map: M) -> Result<Self::Value, M::Error> {
-        let mut found = None;
-        while let Some((Text(key), value)) = map.next_entry::<Text<'a>, &RawValue>()? {
-            let here = self.0.strip_prefix(&*key).and_then(|rest| match rest {
-                "" => Some(value.get()),
-                rest => find(value.get(), rest.strip_prefix('.')?),
-            });
-            // Of a key that occurs twice the last value counts, as in jq.
-            found = here.or(found);
-        }
-        Ok(found)
-    }
+    let mut found = None;
+    members::for_each(object, |key, value| {
+        let here = match path.as_bytes().get(key.len()) {
+            None if path == key => Some(value),
+            Some(b'.') if path.starts_with(key) => find(value, &path[key.len() + 1..]),
+            _ => None,
+        };
+        // Of a key that occurs twice the last value counts, as in jq.
+        found = here.or(found);
+    })?;
+    found
 }
 
 #[cfg(test)]
