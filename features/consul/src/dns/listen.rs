@@ -24,8 +24,11 @@ const CONNECTIONS_MAX: usize = 512;
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Most queries over UDP that wait for a forwarder. Further ones are dropped, which also ends a loop of forwarders.
 const FORWARDS_MAX: usize = 256;
+/// Most queries over UDP that are answered together. The first answer waits for the last.
+const BATCH_MAX: usize = 32;
 /// The pause after an error of a socket, as when there are too many open files.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
+
 /// Answers queries until the future is dropped. `own`: this node. Errors: the thread cannot be set up.
 pub(crate) async fn serve(listener: &DnsListener, config: DnsConfig, catalogs: Catalogs, own: Id) -> io::Result<()> {
     let responder = Arc::new(Responder::new(config, catalogs, own));
@@ -50,33 +53,39 @@ async fn serve_udp(udp: Arc<Udp>, responder: Arc<Responder>) {
     let forwards = Arc::new(Semaphore::new(FORWARDS_MAX));
     let [mut for_trusted, mut for_others] = [(); 2].map(|()| Cache::new(responder.catalogs.clone()));
     // One byte more shows that a packet is too large.
-    let mut buffer = [0; QUERY_BYTES_MAX as usize + 1];
+    let mut buffers = [[0; QUERY_BYTES_MAX as usize + 1]; BATCH_MAX];
+    let mut answers = Vec::new();
     loop {
-        let Ok((length, route)) = udp.receive(&mut buffer).await else {
+        let Ok(queries) = udp.receive(&mut buffers).await else {
             tokio::time::sleep(ERROR_PAUSE).await;
             continue;
         };
-        let (query, client) = (&buffer[..length], route.client.ip());
-        let cache = if responder.trusts(client) { &mut for_trusted } else { &mut for_others };
-        if let Some(answer) = cache.get(query) {
-            udp.send(answer, route);
-            continue;
-        }
-        match responder.reply(query, client, Transport::Udp) {
-            None => {}
-            Some(Reply::Ready(response)) => {
-                cache.encode(query, response).iter().for_each(|bytes| udp.send(bytes, route))
+        for (query, route) in queries {
+            // A flood must leave time for TCP and for forwarded queries.
+            tokio::task::consume_budget().await;
+            let client = route.client.ip();
+            let cache = if responder.trusts(client) { &mut for_trusted } else { &mut for_others };
+            if let Some(answer) = cache.get(query) {
+                answers.push((answer.to_vec(), route));
+                continue;
             }
-            Some(Reply::Forward(response, request)) => {
-                let Ok(permit) = forwards.clone().try_acquire_owned() else { continue };
-                let (udp, responder) = (udp.clone(), responder.clone());
-                tokio::spawn(async move {
-                    let response = forward::complete(response, *request, &responder.config.forwarders, Transport::Udp);
-                    response.await.encode().iter().for_each(|bytes| udp.send(bytes, route));
-                    drop(permit);
-                });
+            match responder.reply(query, client, Transport::Udp) {
+                None => {}
+                Some(Reply::Ready(response)) => answers.extend(cache.encode(query, response).map(|it| (it, route))),
+                Some(Reply::Forward(response, request)) => {
+                    let Ok(permit) = forwards.clone().try_acquire_owned() else { continue };
+                    let (udp, responder) = (udp.clone(), responder.clone());
+                    tokio::spawn(async move {
+                        let forwarders = &responder.config.forwarders;
+                        let response = forward::complete(response, *request, forwarders, Transport::Udp).await;
+                        udp.send(response.encode().map(|it| (it, route)).as_slice());
+                        drop(permit);
+                    });
+                }
             }
         }
+        udp.send(&answers);
+        answers.clear();
     }
 }
 
