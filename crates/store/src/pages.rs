@@ -31,7 +31,7 @@ impl<'a> Pages<'a> {
 
     /// The keys of any range. Its limit and order are not asked for.
     pub fn over(store: &'a dyn Store, request: RangeRequest) -> Pages<'a> {
-        let request = RangeRequest { limit: KEYS_MAX, ..request };
+        let request = RangeRequest { limit: KEYS_MAX, skip_count: true, ..request };
         Pages { store, request, page: VecDeque::new(), more: true }
     }
 

@@ -74,6 +74,9 @@ pub struct RangeRequest {
     pub keys_only: bool,
     /// Only count.
     pub count_only: bool,
+    /// The caller ignores the response's `count`, so the embedded engine stops at the limit instead of visiting the rest
+    /// of the range. etcd's protocol has no such field: a remote store counts anyway.
+    pub skip_count: bool,
     /// Leave out keys last put before; 0: no bound.
     pub min_mod_revision: Revision,
     /// Leave out keys last put after; 0: no bound.
@@ -111,7 +114,7 @@ pub struct RangeResponse {
     pub kvs: Vec<KeyValue>,
     /// Whether the limit cut some off.
     pub more: bool,
-    /// How many keys are in the range, whatever the limit and the bounds on revisions.
+    /// How many keys are in the range, whatever the limit and the bounds on revisions. With `skip_count` it may be less.
     pub count: i64,
 }
 

@@ -7,6 +7,7 @@ mod faults;
 mod format;
 mod full;
 mod model;
+mod pages;
 mod power;
 mod reference;
 mod snapshot;

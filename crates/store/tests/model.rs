@@ -91,6 +91,7 @@ impl Maker {
             serializable: self.one_in(2),
             keys_only: self.one_in(4),
             count_only: self.one_in(6),
+            skip_count: false,
             min_mod_revision: bounds[0],
             max_mod_revision: bounds[1],
             min_create_revision: bounds[2],

@@ -119,9 +119,14 @@ impl Scan {
             request.min_create_revision,
             request.max_create_revision,
         ];
-        // What is sorted or filtered needs all keys. As in etcd a target alone does not: then the first keys by name
-        // are sorted.
-        let all = request.limit <= 0 || request.sort_order != SortOrder::None || bounded.iter().any(|rev| rev.0 != 0);
+        // The index is in the order of keys, and any other order needs all of them. As in etcd a target without an order
+        // or a bound does not: then the first keys by name are sorted.
+        let needs_sorting = match (request.sort_target, request.sort_order) {
+            (SortTarget::Key, SortOrder::None | SortOrder::Ascend) => false,
+            (_, SortOrder::None) => bounded.iter().any(|rev| rev.0 != 0),
+            (_, SortOrder::Ascend | SortOrder::Descend) => true,
+        };
+        let all = request.limit <= 0 || needs_sorting;
         let most = if all { usize::MAX } else { usize::try_from(request.limit).unwrap_or(usize::MAX) };
         Self {
             range: request.range(),
@@ -136,7 +141,7 @@ impl Scan {
         }
     }
 
-    /// Visits some keys; `true` when there are no more.
+    /// Visits some keys; `true` when no more are needed.
     pub(crate) fn step(&mut self, shared: &Shared) -> bool {
         let index = read(&shared.index);
         let after = self.after.take();
@@ -156,6 +161,9 @@ impl Scan {
                         ScannedKey::copied(&index, key, version, self.values, |bytes| self.copies.copy(bytes))
                     };
                     self.found.push(found);
+                    if self.request.skip_count && self.found.len() == self.most {
+                        return true;
+                    }
                 }
             }
         }

@@ -110,6 +110,7 @@ impl TryFrom<pb::RangeRequest> for RangeRequest {
             serializable: request.serializable,
             keys_only: request.keys_only,
             count_only: request.count_only,
+            skip_count: false,
             min_mod_revision: Revision(request.min_mod_revision),
             max_mod_revision: Revision(request.max_mod_revision),
             min_create_revision: Revision(request.min_create_revision),
