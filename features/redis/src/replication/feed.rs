@@ -266,7 +266,7 @@ impl Feed {
     async fn until_mark(&mut self, mark: &[u8], to: &PipeWriter) -> Result<u64, ReplicationError> {
         let mut size = 0;
         loop {
-            let end = self.input.windows(MARK_BYTES).position(|window| window == mark);
+            let end = memchr::memmem::find(&self.input, mark);
             // Without the mark, all but what may be its beginning is good.
             let part = end.unwrap_or_else(|| self.input.len().saturating_sub(MARK_BYTES - 1));
             size += part as u64;
