@@ -3,6 +3,7 @@
 //! A command and its answer, or many at once; each exchange has a deadline. After an error other than [`Error::Reply`] the
 //! position in the stream is unknown: drop the connection and dial again.
 
+use std::borrow::Borrow;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -202,12 +203,12 @@ impl Connection {
 
     /// Sends many commands at once and waits for all answers, refusals among them. All answers are held in memory: the
     /// caller bounds their number.
-    pub async fn pipeline(&mut self, commands: &[Command]) -> Result<Vec<Value>, Error> {
-        let Some(first) = commands.first() else {
+    pub async fn pipeline(&mut self, commands: &[impl Borrow<Command>]) -> Result<Vec<Value>, Error> {
+        let Some(first) = commands.first().map(Borrow::borrow) else {
             return Ok(Vec::new());
         };
         for command in commands {
-            command.encode(&mut self.output);
+            command.borrow().encode(&mut self.output);
         }
         match timeout(
             self.timeout,

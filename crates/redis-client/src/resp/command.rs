@@ -10,22 +10,18 @@ use bytes::{BufMut, BytesMut};
 pub struct Command {
     name: &'static str,
     count: usize,
-    body: BytesMut,
+    body: Vec<u8>,
 }
 
 impl Command {
     /// A command by its name. Words after a space are arguments: `CLUSTER NODES` sends two.
     pub fn new(name: &'static str) -> Self {
-        let mut command = Self { name, count: 0, body: BytesMut::new() };
-        for word in name.split(' ') {
-            command.push(word.as_bytes());
-        }
-        command
+        Self::of(name, name.as_bytes().split(|byte| *byte == b' '))
     }
 
     /// A command of which all words are given. `name` is for messages.
     pub fn of<A: AsRef<[u8]>>(name: &'static str, words: impl IntoIterator<Item = A>) -> Self {
-        Self { name, count: 0, body: BytesMut::new() }.args(words)
+        Self { name, count: 0, body: Vec::with_capacity(SHORT_BYTES) }.args(words)
     }
 
     /// Adds an argument.
@@ -69,18 +65,24 @@ impl Command {
 
     fn push(&mut self, argument: &[u8]) {
         self.count += 1;
-        self.body.reserve(argument.len() + FRAME_BYTES);
+        if self.body.capacity() - self.body.len() < argument.len() + FRAME_BYTES {
+            // The options that follow a long value must not move it again.
+            self.body.reserve(argument.len() + SHORT_BYTES);
+        }
         frame(&mut self.body, b'$', argument.len());
         self.body.put_slice(argument);
         self.body.put_slice(b"\r\n");
     }
 }
 
+/// Room for a name, a key and a few options, so that most commands allocate once.
+const SHORT_BYTES: usize = 96;
+
 /// Bytes around an argument of an ordinary length.
 const FRAME_BYTES: usize = 16;
 
 /// A sign, a number and the end of the line.
-fn frame(out: &mut BytesMut, sign: u8, mut number: usize) {
+fn frame(out: &mut impl BufMut, sign: u8, mut number: usize) {
     let mut digits = [0; 20];
     let mut at = digits.len();
     loop {

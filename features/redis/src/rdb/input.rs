@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 
 use super::crc64::crc64;
 use super::error::Fault;
@@ -81,7 +81,9 @@ impl<R: Read> Input<R> {
             return Err(Fault::Long);
         }
         let ready = self.again.len().min(out.len());
-        out[..ready].copy_from_slice(&self.again.split_to(ready));
+        if ready > 0 {
+            self.again.copy_to_slice(&mut out[..ready]);
+        }
         let rest = &mut out[ready..];
         self.source.read_exact(rest).map_err(|error| {
             if error.kind() == std::io::ErrorKind::UnexpectedEof { Fault::Truncated(what) } else { Fault::Io(error) }
@@ -232,6 +234,9 @@ impl<R: Read> Input<R> {
             return Err(Fault::TooLarge { what, size, limit: STRING_BYTES_MAX });
         }
         self.fits(size)?;
+        if let Some(kept) = &mut self.kept {
+            kept.reserve(STEP.min(size as usize));
+        }
         let (mut step, mut left) = ([0; SKIP_STEP], size);
         while left > 0 {
             let part = usize::try_from(left).unwrap_or(SKIP_STEP).min(SKIP_STEP);

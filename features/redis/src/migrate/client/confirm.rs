@@ -37,7 +37,7 @@ impl ReliableClient {
             if self.routes.contains(&None) {
                 self.refresh().await;
             }
-            let masters: BTreeSet<&Address> = self.routes.iter().flatten().collect();
+            let masters: BTreeSet<&Address> = self.routes.iter().filter_map(Option::as_deref).collect();
             for address in masters {
                 places.entry(address.clone()).or_default();
             }
@@ -49,7 +49,7 @@ impl ReliableClient {
                     Ok(link) => drop(self.links.insert(address.clone(), link)),
                     Err(_) => {
                         self.refresh().await;
-                        if server.is_some() && !self.routes.contains(&Some(address.clone())) {
+                        if server.is_some() && !self.routes.iter().any(|route| route.as_deref() == Some(&address)) {
                             self.gone(&address);
                         }
                         all = false;
@@ -59,7 +59,7 @@ impl ReliableClient {
             }
             // Another connection's writes count for `WAIT` only after a write on this connection.
             let (name, number) = watermark.map_or(("w", 1), |watermark| (&watermark.name, watermark.number));
-            let partition = self.routes.iter().position(|route| route.as_ref() == Some(&address));
+            let partition = self.routes.iter().position(|route| route.as_deref() == Some(&address));
             let key = partition
                 .and_then(|partition| Partition::try_from(partition).ok())
                 .map(|partition| self.partitions.key(partition, name));

@@ -1,5 +1,7 @@
 //! One exchange with one server: which commands are sent for each request, and what the answers mean.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::{Connection, Error};
@@ -64,26 +66,26 @@ async fn exchange(
             }
         })
         .collect();
-    let mut commands = Vec::new();
-    let mut sizes = Vec::new();
+    let mut commands = Vec::with_capacity(attempts.len());
+    let mut sizes = Vec::with_capacity(attempts.len());
     for (attempt, step) in attempts.iter().zip(&steps) {
         let before = commands.len();
         if step.is_none() {
             if asking {
-                commands.push(Command::new("ASKING"));
+                commands.push(Cow::Owned(Command::new("ASKING")));
             }
             if let Some(checkpoint) = &attempt.request.checkpoint {
-                commands.push(Command::new("MULTI"));
-                commands.extend(attempt.request.commands.iter().cloned());
-                commands.push(Command::new("SET").arg(&checkpoint.key).arg(&checkpoint.value));
-                commands.push(Command::new("EXEC"));
+                commands.push(Cow::Owned(Command::new("MULTI")));
+                commands.extend(attempt.request.commands.iter().map(Cow::Borrowed));
+                commands.push(Cow::Owned(Command::new("SET").arg(&checkpoint.key).arg(&checkpoint.value)));
+                commands.push(Cow::Owned(Command::new("EXEC")));
             } else {
                 // Each of several commands must be asked for itself.
                 for (index, command) in attempt.request.commands.iter().enumerate() {
                     if asking && index > 0 {
-                        commands.push(Command::new("ASKING"));
+                        commands.push(Cow::Owned(Command::new("ASKING")));
                     }
-                    commands.push(command.clone());
+                    commands.push(Cow::Borrowed(command));
                 }
             }
         }

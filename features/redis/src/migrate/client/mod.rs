@@ -128,7 +128,8 @@ pub struct ReliableClient {
     links: BTreeMap<Address, Link>,
     /// Connections that broke: server process and client number.
     stale_connections: BTreeMap<Address, Vec<(Arc<str>, i64)>>,
-    routes: Vec<Option<Address>>,
+    /// The master of each partition. Thousands of partitions share one address.
+    routes: Vec<Option<Arc<Address>>>,
     /// Which server process has last executed a request of a partition.
     servers: Vec<Option<Arc<str>>>,
     /// Which one has last executed a request with a checkpoint of it: there its checkpoint is known.
@@ -245,7 +246,7 @@ impl ReliableClient {
 
     /// The error for a refusal that waiting does not help.
     pub fn refused(&self, partition: Partition, command: &'static str, message: &[u8]) -> MigrateError {
-        let address = self.routes[usize::from(partition)].clone().unwrap_or_else(|| Address::new("?", 0));
+        let address = self.routes[usize::from(partition)].as_deref().cloned().unwrap_or_else(|| Address::new("?", 0));
         Error::Reply { address, command, message: String::from_utf8_lossy(message).into_owned() }.into()
     }
 
@@ -265,7 +266,7 @@ impl ReliableClient {
         let mut groups: Vec<(Address, bool, Vec<Attempt>)> = Vec::new();
         for attempt in todo {
             let asking = attempt.ask.is_some();
-            match attempt.ask.as_ref().or(self.routes[usize::from(attempt.request.partition)].as_ref()) {
+            match attempt.ask.as_ref().or(self.routes[usize::from(attempt.request.partition)].as_deref()) {
                 Some(place) => match groups.iter_mut().find(|(at, ask, _)| at == place && *ask == asking) {
                     Some((_, _, attempts)) => attempts.push(attempt),
                     None => groups.push((place.clone(), asking, vec![attempt])),
@@ -331,8 +332,8 @@ impl ReliableClient {
                                 answers[attempt.index] = Some(answer);
                             }
                             Step::Moved(place) => {
-                                redirected |= self.routes[partition].as_ref() != Some(&place);
-                                self.routes[partition] = Some(place);
+                                redirected |= self.routes[partition].as_deref() != Some(&place);
+                                self.routes[partition] = Some(Arc::new(place));
                                 left.push(attempt);
                             }
                             Step::Ask(place) => {
@@ -358,12 +359,13 @@ impl ReliableClient {
     async fn refresh(&mut self) {
         let Ok(shards) = self.deployment.shards().await else { return };
         if !self.partitions.cluster() {
-            self.routes[0] = shards.into_iter().next().map(|shard| shard.address);
+            self.routes[0] = shards.into_iter().next().map(|shard| Arc::new(shard.address));
             return;
         }
         for shard in shards {
+            let address = Arc::new(shard.address);
             for slot in shard.slots.iter() {
-                self.routes[usize::from(slot.number())] = Some(shard.address.clone());
+                self.routes[usize::from(slot.number())] = Some(Arc::clone(&address));
             }
         }
     }
