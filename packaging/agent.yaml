@@ -48,6 +48,8 @@
 
 # URLs of an etcd cluster or of another agent's etcd API, such as https://10.0.0.11:2379; empty: this agent hosts the store.
 #store:
+# URLs of control nodes, such as https://10.0.0.11:8500, which make this node a worker; empty: it is a control node.
+#control:
 # Whether this agent hosts the store. Setting it together with `store` is an error.
 #server: false
 # Size limit of the hosted store, from 1MiB to 64GiB.

@@ -62,3 +62,4 @@ mod store_remote;
 mod support;
 mod templates;
 mod web;
+mod workers;

@@ -1,6 +1,6 @@
 #!/bin/bash
 # `node add` names each machine that is not ready, adds the others, and finishes when it is repeated, also after kills. Then the
-# first node is lost, and the others go on with the secrets and the authority.
+# first node is lost, and the others go on with the secrets and the authority. A fourth machine becomes a worker.
 # shellcheck source=tests/cluster/machines.sh
 . "$REPOSITORY/tests/cluster/machines.sh"
 
@@ -59,6 +59,14 @@ has 'certificate of n2 is revoked' regrow node remove n2
 rm -r m2
 boot 2
 has 'n2 .* joins.*has 3 nodes, and survives' "${add[@]}"
+
+echo "--- a worker"
+boot 5
+has 'n5 .* joins as a worker.*has 3 control nodes and 1 worker' regrow node add root@10.77.0.5
+sed -i 's/size: 2/placement: {per_node: 1}/' app/regrow.yaml
+regrow apply app
+soon is hunter2 cat m5/srv/seen
+is '' find m5 -name master.key -o -name ca.key -o -name gossip.key
 
 echo "--- without an open port, and from a second laptop"
 has 'n4 +ready' regrow --agent ssh://admin@10.77.0.3 node ls

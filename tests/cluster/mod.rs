@@ -7,7 +7,7 @@ use regrow_testing::needs;
 #[test]
 fn machines_are_added_over_ssh() {
     needs!(SCRIPT, SSHD, "busybox", "etcd", "haproxy", "iptables", "openssl", "strip", "sudo");
-    run("cluster/add.sh", 4, &[], &[]);
+    run("cluster/add.sh", 5, &[], &[]);
 }
 
 #[test]

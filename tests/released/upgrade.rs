@@ -1,4 +1,5 @@
 //! Three nodes of the release before are upgraded one by one, while requests go through each one's HAProxy and keys are written.
+//! Then the cluster gets its first worker.
 
 use super::{SECOND, set_secret};
 use crate::support::hosts::{Hosts, shop, write_shop};
@@ -10,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 const HOSTS: [u8; 3] = [1, 2, 3];
+const WORKER: u8 = 4;
 
 /// More groups for the shop, and a job. `VERSION` changes with each upgrade.
 const MORE: &str = r#"  db:
@@ -41,9 +43,11 @@ impl Fleet {
         let (node, [gossip, etcd, http]) = (format!("n{host}"), [7946, 2379, 8500].map(|port| format!("{at}:{port}")));
         let key = self.agents[0].path("master.key").display().to_string();
         let mut words = vec!["agent", "--node", &node, "--address", &at, "--master-key", &key];
-        words.extend(["--gossip", &gossip, "--etcd", &etcd, "--http", &http]);
-        if host > 1 {
-            words.extend(["--store", "https://10.77.0.1:2379"]);
+        words.extend(["--etcd", &etcd, "--http", &http]);
+        match host {
+            1 => words.extend(["--gossip", &gossip]),
+            WORKER => words.extend(["--control", "https://10.77.0.2:8500"]),
+            _ => words.extend(["--gossip", &gossip, "--store", "https://10.77.0.1:2379"]),
         }
         let agent = &mut self.agents[usize::from(host) - 1];
         agent.start_with_site(&self.hosts, host, &self.site, &words);
@@ -82,6 +86,7 @@ impl Fleet {
 fn fleet(program: &Path, site: PathBuf) -> Fleet {
     let mut agents = Vec::from(HOSTS.map(|_| Cluster::empty()));
     agents.iter_mut().for_each(|agent| agent.program = program.to_owned());
+    agents.push(Cluster::empty());
     write_shop(&site, 3, &agents);
     agents[0].ok(&["init", "--node", "n1", "--address", &Hosts::address(1)]);
     agents[0].ok(&["secret", "new-key", "master.key"]);
@@ -90,7 +95,7 @@ fn fleet(program: &Path, site: PathBuf) -> Fleet {
         std::fs::create_dir(agent.path("data")).expect("a folder");
         std::fs::rename(agents[0].path(&format!("n{host}-keys")), agent.path("data/keys")).expect("moved");
     }
-    let mut fleet = Fleet { hosts: Hosts::make(3), site, agents };
+    let mut fleet = Fleet { hosts: Hosts::make(WORKER), site, agents };
     HOSTS.into_iter().for_each(|host| fleet.start(host));
     fleet
 }
@@ -98,7 +103,7 @@ fn fleet(program: &Path, site: PathBuf) -> Fleet {
 #[test]
 #[ignore = "builds the earlier release, which takes minutes"]
 fn a_cluster_is_upgraded_under_load() {
-    needs!(NAMESPACES, WEB, "git");
+    needs!(NAMESPACES, WEB, "curl", "git");
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let built = Command::new(repository.join("scripts/build-release.sh")).arg(SECOND).stderr(Stdio::inherit()).output();
     let old = String::from_utf8(built.expect("it runs").stdout).expect("a path");
@@ -139,6 +144,18 @@ fn a_cluster_is_upgraded_under_load() {
         let refusal = String::from_utf8(narrowed.expect("it runs").stderr).expect("UTF-8");
         assert_eq!(refusal.contains("n3 (0.1.0)"), host != 3, "{refusal}");
     }
+
+    let keys = fleet.agent(WORKER).path("data/keys").display().to_string();
+    std::fs::create_dir(fleet.agent(WORKER).path("data")).expect("a folder");
+    fleet.ok(1, &["key", "node", "n4", "--worker", "--address", &Hosts::address(WORKER), "--out", &keys]);
+    fleet.start(WORKER);
+    fleet.ok(2, &["group", "scale", "web", "4"]);
+    fleet.agent(3).until_status("the worker serves", |status| {
+        let is_there = |group| instances(status, group).iter().any(|it| it["node"] == "n4" && it["healthy"] == true);
+        status["health"] == "healthy" && is_there("web") && is_there("proxy")
+    });
+    let through_worker = fleet.hosts.command(WORKER, "curl").args(["-fsS", "--noproxy", "*", "http://127.0.0.1:8080/"]).output();
+    assert!(through_worker.as_ref().is_ok_and(|it| it.status.success()), "{through_worker:?}");
 
     std::fs::write(&stop, "").expect("written");
     for client in requests {

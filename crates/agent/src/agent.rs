@@ -23,6 +23,7 @@ use regrow_control::metrics::Page;
 use regrow_control::reconcile::{Answer, Command, CommandError, Input, Reconciler};
 use regrow_control::status::StoreOutage;
 use regrow_control::status::usage::NodeUsage;
+use regrow_control::workers::Lookup;
 use regrow_model::{Name, Observation, Standing};
 use regrow_node::LocalNode;
 use regrow_node::clock::now;
@@ -47,8 +48,6 @@ pub struct Shared {
     pub store: Arc<dyn Store>,
     /// The records in the store.
     pub records: RecordStore,
-    /// The queue of runs.
-    pub queue: Arc<dyn Queue>,
     /// This machine.
     pub world: LocalNode,
     /// The agents of other nodes.
@@ -63,6 +62,8 @@ pub struct Shared {
     pub shares_keys: bool,
     /// The figures of the last hour.
     pub samples: History,
+    /// `None` on a worker.
+    pub(crate) queue: Option<Arc<dyn Queue>>,
     pub(crate) inbox: mpsc::Sender<Message>,
     pub(crate) store_contact: StoreContact,
     pub(crate) timed_store: Arc<TimedStore>,
@@ -87,6 +88,28 @@ impl Agent {
         Agent(Arc::new(shared))
     }
 
+    /// Whether this node is a worker: its view has only the records that it needs, and it cannot write to the store.
+    pub fn is_worker(&self) -> bool {
+        self.records.uplink().is_some()
+    }
+
+    /// The queue of runs. Panics on a worker, which starts no feature that uses it.
+    pub fn queue(&self) -> &Arc<dyn Queue> {
+        self.queue.as_ref().expect("only control nodes use the queue")
+    }
+
+    /// Brings a name into the catalog of a worker, and keeps it up to date there.
+    pub async fn follow(&self, lookup: Lookup) -> Result<(), AgentError> {
+        let Some(uplink) = self.records.uplink() else { return Ok(()) };
+        self.check_store()?;
+        uplink.follow(lookup, self.until_published()).await.map_err(|error| AgentError::Unavailable(error.to_string()))
+    }
+
+    /// Whether the catalog has all that there is of a name.
+    pub fn follows(&self, lookup: &Lookup) -> bool {
+        self.records.uplink().is_none_or(|uplink| uplink.follows(lookup))
+    }
+
     /// Refuses while the store does not answer.
     pub fn check_store(&self) -> Result<(), AgentError> {
         if let Some(outage) = self.store_outage() {
@@ -100,7 +123,10 @@ impl Agent {
     pub(super) async fn living_members(&self) -> Result<Vec<String>, AgentError> {
         self.inspect(|reconciler| {
             let members = reconciler.view().members.values();
-            members.filter(|member| member.standing == Standing::Alive).map(|member| member.address.clone()).collect()
+            members
+                .filter(|it| it.standing == Standing::Alive && !it.worker)
+                .map(|member| member.address.clone())
+                .collect()
         })
         .await
     }
@@ -120,9 +146,14 @@ impl Agent {
     /// Sets the changes of this node's registrations that wait for the store. They count for this node's answers.
     pub async fn set_unsaved(&self, unsaved: regrow_model::registry::Unsaved) -> Result<(), AgentError> {
         self.inbox.send(Message::Input(Input::Unsaved(Arc::new(unsaved)))).await.map_err(|_| ending())?;
-        // The loop publishes after each batch of messages, and the second question is in a later batch than the input.
-        self.inspect(|_| ()).await?;
-        self.inspect(|_| ()).await
+        self.until_published().await
+    }
+
+    /// Waits until the loop has published the effects of all messages before.
+    pub(crate) async fn until_published(&self) -> Result<(), AgentError> {
+        let (sender, published) = oneshot::channel();
+        self.inbox.send(Message::AfterPublishing(sender)).await.map_err(|_| ending())?;
+        published.await.map_err(|_| ending())
     }
 
     /// The outage of the store, if it does not answer now.

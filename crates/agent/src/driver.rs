@@ -97,14 +97,8 @@ impl Driver {
         self.data_slots.subscribe()
     }
 
-    /// Feeds the loop with the store's changes and what is seen in the world.
-    pub(super) fn follow(
-        &self,
-        overlay: StagedCommits,
-        watch: Watch,
-        mut seen: mpsc::Receiver<Observation>,
-        moved: tokio::sync::watch::Receiver<u64>,
-    ) {
+    /// Feeds the loop with the store's changes.
+    pub(super) fn follow_store(&self, overlay: StagedCommits, watch: Watch, moved: tokio::sync::watch::Receiver<u64>) {
         let follower = Follower {
             record_store: self.record_store.clone(),
             overlay,
@@ -115,6 +109,10 @@ impl Driver {
             next: Revision(self.reconciler.view().revision.0 + 1),
         };
         spawn_essential(&self.inbox, follower.run(watch));
+    }
+
+    /// Feeds the loop with what is seen on this machine.
+    pub(super) fn follow_machine(&self, mut seen: mpsc::Receiver<Observation>) {
         let (inbox, fence) = (self.inbox.clone(), self.fence.clone());
         spawn(async move {
             while let Some(mut observation) = seen.recv().await {
@@ -136,11 +134,12 @@ impl Driver {
             let own = &self.reconciler.view().local.data;
             if !self.data_slots.borrow().keys().eq(own.keys()) {
                 self.data_slots.send_replace(own.clone());
+                self.record_store.uplink().inspect(|uplink| uplink.set_data(own.keys().cloned().collect()));
             }
+            self.secrets.keychain.follow(self.reconciler.view());
             self.publisher.publish(&self.reconciler);
             // Before the poll: what is planned without the keys that a template reads would be wrong.
             let unread = self.read_new_prefixes().await;
-            self.secrets.keychain.follow(self.reconciler.view());
             if let Err(error) = self.fence.cover(at_most_one::on_node(self.reconciler.view(), self.reconciler.node())) {
                 tracing::error!("cannot guard the instances of groups with `at_most_one`: {error}");
             }
@@ -209,6 +208,8 @@ impl Driver {
                 let now = self.now();
                 self.reconciler.input(Input::Asked { ticket, command }, now);
             }
+            Message::AfterPublishing(sender) => self.publisher.waiting.push(sender),
+            Message::Feed(worker, request) => self.publisher.workers.take_in(worker, *request),
             Message::Leave => {}
         }
     }
@@ -229,6 +230,7 @@ impl Driver {
         let gone: Vec<StoreChange> = gone.map(|key| StoreChange { key, value: None, revision }).collect();
         changes.splice(0..0, gone);
         self.remember(&changes);
+        self.publisher.workers.end_all("it has read the store again");
         self.reconciler.revert(revision);
         let now = self.now();
         self.publisher.feed(&mut self.reconciler, Input::Changed { changes, revision }, now);

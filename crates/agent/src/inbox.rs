@@ -1,6 +1,7 @@
 //! Messages to the reconciler's loop.
 
 use crate::task::spawn;
+use crate::workers::FeedRequest;
 use regrow_control::reconcile::{Answer, Command, CommandError, Input, Reconciler, StoreChange};
 use regrow_model::desired::NodeGoal;
 use regrow_model::{Name, Revision};
@@ -16,6 +17,10 @@ pub(crate) enum Message {
     Ask(Box<Command>, oneshot::Sender<Result<Answer, CommandError>>),
     /// Reads from the reconciler.
     Look(Box<dyn FnOnce(&Reconciler) + Send>),
+    /// Is answered when the loop has published next.
+    AfterPublishing(oneshot::Sender<()>),
+    /// Changes the feed of a worker.
+    Feed(Name, Box<FeedRequest>),
     /// Ends the loop; instances keep running.
     Leave,
 }

@@ -14,6 +14,7 @@ use super::folder::Folder;
 use super::record_store::Lease;
 use super::staged_commits;
 use super::store_contact::StoreContact;
+use crate::claim::{Holder, NameTaken, RENEWAL, extend_fence, found};
 use crate::inbox::Message;
 use crate::store_contact::LEASE_SECONDS;
 use regrow_control::reconcile::Input;
@@ -23,52 +24,22 @@ use regrow_model::{Key, Name, Revision};
 use regrow_node::fence::Fence;
 use regrow_store::relocate::Switch;
 use regrow_store::{
-    Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, KeyValue, LeaseGrantRequest, LeaseId, Op, OpResponse,
-    PutRequest, RangeRequest, Store, TxnRequest, Watch, WatchRequest,
+    Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, LeaseGrantRequest, LeaseId, Op, PutRequest,
+    RangeRequest, Store, TxnRequest, Watch, WatchRequest,
 };
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How often the lease is kept alive: a third of it, as etcd's clients do.
-const BEAT: Duration = Duration::from_millis(LEASE_SECONDS as u64 * 1000 / 3);
-
 /// How long an agent that ends waits for the store to take its lease back.
 const FAREWELL: Duration = Duration::from_secs(2);
-
-/// The holder of a record under a lease.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Holder {
-    /// The node.
-    node: String,
-    /// The data folder's own id: tells a restart of an agent from another one of the same name.
-    agent: String,
-    /// Tells a restart from an agent on a copy of the data folder. Release 0.1.0 wrote none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    lock: Option<String>,
-}
-
-impl Holder {
-    /// Whether a record is of an earlier agent on the same data folder.
-    fn succeeds(&self, record: &[u8]) -> bool {
-        serde_json::from_slice(record).is_ok_and(|Holder { node, agent, lock }| {
-            let is_copy = lock.zip(self.lock.as_ref()).is_some_and(|(theirs, ours)| theirs != *ours);
-            node == self.node && agent == self.agent && !is_copy
-        })
-    }
-}
 
 /// Why an agent has no place.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LeadershipError {
-    /// Another agent, on another data folder or on a copy of this one, is alive under this name. Nothing was changed.
-    #[error(
-        "another agent is alive as node `{0}` on this store\n  give this one another name with --node; if that agent \
-         is dead, its claim ends {LEASE_SECONDS} s after it: start this one again then"
-    )]
-    NameTaken(Name),
+    #[error(transparent)]
+    NameTaken(NameTaken),
     /// The store cannot be asked. Retryable, as its own error says.
     #[error(transparent)]
     Store(#[from] Error),
@@ -85,20 +56,13 @@ pub(super) struct Leadership {
     lead: Option<Revision>,
 }
 
-/// The store has renewed the lease, no earlier than it was `asked`.
-fn renewed(fence: &Fence, asked: Instant) {
-    if let Err(error) = fence.extend(Duration::from_secs(LEASE_SECONDS as u64).saturating_sub(asked.elapsed())) {
-        tracing::error!("cannot guard the instances of groups with `at_most_one`: {error}");
-    }
-}
-
 /// Renews the lease while a beat waits, as for a transaction that was sent to a member just before it failed.
 async fn keep_alive(store: Arc<dyn Store>, lease: Lease, fence: Fence) -> std::convert::Infallible {
     loop {
-        tokio::time::sleep(BEAT / 2).await;
+        tokio::time::sleep(RENEWAL / 2).await;
         let asked = Instant::now();
         if store.lease_keep_alive(lease.get()).await.is_ok() {
-            renewed(&fence, asked);
+            extend_fence(&fence, asked);
         }
     }
 }
@@ -129,9 +93,9 @@ impl Leadership {
         let name = format!("{AGENTS}{}", self.node);
         if self.take(&name, false).await?.is_none() {
             Leadership::end(&*self.store, &self.lease).await;
-            return Err(LeadershipError::NameTaken(self.node.clone()));
+            return Err(LeadershipError::NameTaken(NameTaken(self.node.clone())));
         }
-        renewed(&self.fence, asked);
+        extend_fence(&self.fence, asked);
         self.lead = self.take(LEADER, true).await?;
         Ok(self.lead)
     }
@@ -142,9 +106,9 @@ impl Leadership {
         let mut watch: Option<Watch> = None;
         let mut lost = false;
         loop {
-            let next = Instant::now() + BEAT;
+            let next = Instant::now() + RENEWAL;
             if watch.is_none() {
-                watch = timeout(BEAT, self.store.watch(WatchRequest::key(LEADER))).await.ok().and_then(Result::ok);
+                watch = timeout(RENEWAL, self.store.watch(WatchRequest::key(LEADER))).await.ok().and_then(Result::ok);
             }
             tokio::select! {
                 () = sleep_until(next) => {}
@@ -226,7 +190,7 @@ impl Leadership {
         let asked = Instant::now();
         match self.store.lease_keep_alive(self.lease.get()).await {
             Ok(_) => {
-                renewed(&self.fence, asked);
+                extend_fence(&self.fence, asked);
                 self.restore_records().await?;
             }
             Err(Error::LeaseNotFound(_)) => {
@@ -256,7 +220,7 @@ impl Leadership {
         let [name, leader, node] = std::array::from_fn(|_| answers.next().and_then(found));
         let lease = self.lease.get();
         if name.is_none_or(|it| it.lease != lease) && self.take(&name_key, false).await?.is_none() {
-            return Err(LeadershipError::NameTaken(self.node.clone()));
+            return Err(LeadershipError::NameTaken(NameTaken(self.node.clone())));
         }
         self.lead = match leader {
             Some(leader) if leader.lease == lease => Some(Revision(leader.create_revision.0)),
@@ -277,44 +241,7 @@ impl Leadership {
         self.store.txn(TxnRequest { compare, success, failure: Vec::new() }).await.map(drop)
     }
 
-    /// Puts this agent's record at `key` under its lease, if nobody else's is there; where it was created, then. What
-    /// an agent before this one on the same data folder has left is taken over, `anew` with another creation.
     async fn take(&self, key: &str, anew: bool) -> Result<Option<Revision>, Error> {
-        let holder = serde_json::to_vec(&self.holder).expect("texts always serialise");
-        let put = Op::Put(PutRequest { lease: self.lease.get(), ..PutRequest::new(key.to_owned(), holder) });
-        loop {
-            let request = TxnRequest {
-                compare: vec![Compare::new(
-                    key.to_owned(),
-                    CompareOp::Equal,
-                    CompareTarget::CreateRevision(regrow_store::Revision(0)),
-                )],
-                success: vec![put.clone()],
-                failure: vec![Op::Range(RangeRequest::key(key.to_owned()))],
-            };
-            let answer = self.store.txn(request).await?;
-            if answer.succeeded {
-                return Ok(Some(Revision(answer.revision.0)));
-            }
-            let Some(found) = answer.responses.into_iter().next().and_then(found) else { continue };
-            if found.lease == self.lease.get() {
-                return Ok(Some(Revision(found.create_revision.0)));
-            }
-            if !self.holder.succeeds(&found.value) {
-                return Ok(None);
-            }
-            let step = if anew { Op::DeleteRange(DeleteRangeRequest::key(key.to_owned())) } else { put.clone() };
-            let target = CompareTarget::ModRevision(found.mod_revision);
-            let compare = vec![Compare::new(key.to_owned(), CompareOp::Equal, target)];
-            self.store.txn(TxnRequest { compare, success: vec![step], failure: Vec::new() }).await?;
-        }
-    }
-}
-
-/// The record that a read of one key has found.
-fn found(response: OpResponse) -> Option<KeyValue> {
-    match response {
-        OpResponse::Range(found) => found.kvs.into_iter().next(),
-        OpResponse::Put(_) | OpResponse::DeleteRange(_) | OpResponse::Txn(_) => None,
+        self.holder.take(&*self.store, self.lease.get(), key, anew).await
     }
 }

@@ -76,6 +76,9 @@ impl Listeners {
         if keys.is_some() {
             addresses.insert("tls".into(), true.into());
         }
+        if settings.worker.is_some() {
+            addresses.insert("worker".into(), true.into());
+        }
         addresses.insert("address".into(), own.to_string().into());
         let scheme = if keys.is_some() { "https" } else { "http" };
         // Others cannot use the address of a listener on all interfaces: they get the agent's own address.

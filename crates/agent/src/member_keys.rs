@@ -63,8 +63,9 @@ async fn run((gossip_handle, agent, under): (GossipHandle, Agent, String), mut t
 
 /// Whether this agent is the one that repairs the keys. The others need not read them.
 fn is_first(reconciler: &Reconciler) -> bool {
-    let lists =
-        |member: &observed::Member| member.agent && member.standing == Standing::Alive && member.listing.is_some();
+    let lists = |member: &observed::Member| {
+        member.agent && !member.worker && member.standing == Standing::Alive && member.listing.is_some()
+    };
     let first = reconciler.view().members.iter().find(|(_, member)| lists(member));
     first.is_some_and(|(name, _)| name == reconciler.node())
 }

@@ -44,6 +44,9 @@ pub(super) async fn choose(settings: &Settings) -> Result<(IpAddr, Option<String
     for url in settings.store.iter().flat_map(|store| &store.0) {
         others.extend(resolve("the store", host(url)).await);
     }
+    for url in settings.worker.iter().flat_map(|worker| &worker.control.0) {
+        others.extend(resolve("the control node", host(url)).await);
+    }
     for member in gossip.iter().flat_map(|gossip| &gossip.join) {
         others.extend(resolve("the member", host(member)).await);
     }

@@ -30,7 +30,7 @@ impl OtherAgents {
         if url.starts_with("ssh:") {
             return Err(AgentError::Refused("agents do not reach each other by ssh".to_owned()));
         }
-        Client::find(Some(url), &self.data, &Access::default()).map_err(refused)
+        Client::find(Some(url), &self.data, &Access::default()).map(Client::of_agent).map_err(refused)
     }
 }
 

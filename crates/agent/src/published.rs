@@ -1,11 +1,12 @@
 //! The state that the reconciler's loop publishes, so that APIs and tasks need not ask it.
 
+use crate::workers::Outboxes;
 use regrow_control::features::registry::{Catalog, Stale};
 use regrow_control::reconcile::{Input, Overlay, Reconciler};
 use regrow_model::desired::Cluster;
-use regrow_model::{Key, Revision, Time};
+use regrow_model::{Key, Revision, Time, View};
 use std::sync::Arc;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 /// The leadership and the spec, which decide the background tasks that run.
 #[derive(Clone, Default)]
@@ -27,6 +28,9 @@ pub(crate) struct Publisher {
     /// The facts in the catalog that the store lacks.
     overlay: Overlay,
     was_fed: bool,
+    /// Callers who wait for the next publication.
+    pub(crate) waiting: Vec<oneshot::Sender<()>>,
+    pub(crate) workers: Outboxes,
 }
 
 /// The side of the readers. The channels close when the loop ends.
@@ -34,7 +38,7 @@ pub(crate) struct Publisher {
 pub struct Published {
     /// The services and their endpoints.
     pub catalogs: watch::Receiver<Arc<Catalog>>,
-    /// The view and the catalog have every change up to this revision.
+    /// The view, the catalog and the outboxes of workers have every change up to this revision.
     pub revision: watch::Receiver<Revision>,
     pub role: watch::Receiver<Role>,
     pub changes: watch::Receiver<()>,
@@ -55,9 +59,16 @@ impl Publisher {
         let changes = if let Input::Changed { changes, .. } = &input { &changes[..] } else { &[] };
         let keys: Vec<Key> = changes.iter().filter_map(|change| Key::parse(&change.key)).collect();
         let stale = self.stale.as_mut().expect("the first view is published before the first input");
-        keys.iter().for_each(|key| stale.note(reconciler.view(), key));
+        self.workers.feeds.note_user_keys(changes);
+        let mut note = |view: &View| {
+            for key in &keys {
+                stale.note(view, key);
+                self.workers.feeds.note(view, key);
+            }
+        };
+        note(reconciler.view());
         reconciler.input(input, now);
-        keys.iter().for_each(|key| stale.note(reconciler.view(), key));
+        note(reconciler.view());
         self.was_fed = true;
     }
 
@@ -76,6 +87,8 @@ impl Publisher {
         if let Some(next) = next {
             self.catalog.send_replace(Arc::new(next));
         }
+        // Before the revision: a reply to a worker names that as delivered.
+        self.workers.flush(view);
         self.revision.send_if_modified(|old| std::mem::replace(old, view.revision) != view.revision);
         let role = Role { leads: reconciler.leads(), cluster: view.cluster.as_ref().map(|it| it.value.clone()) };
         let identity = |role: &Role| (role.leads, role.cluster.as_ref().map(Arc::as_ptr));
@@ -83,5 +96,6 @@ impl Publisher {
         if std::mem::take(&mut self.was_fed) {
             self.changes.send_replace(());
         }
+        self.waiting.drain(..).for_each(|sender| _ = sender.send(()));
     }
 }

@@ -1,6 +1,7 @@
 //! The store as the reconciler uses it: load, watch, commit.
 
 use super::staged_commits::{self, Staged};
+use crate::uplink::Uplink;
 use bytes::Bytes;
 use regrow_client::exit::{Code, Failure};
 use regrow_control::metrics::Tally;
@@ -24,6 +25,9 @@ const DESIRED: &str = "/regrow/desired/";
 
 /// The key prefix of node records.
 pub(super) const NODES: &str = "/regrow/observed/node/";
+
+/// The prefixes of the records that end with their node's lease.
+const LEASED: [&str; 2] = [NODES, "/regrow/observed/session/"];
 
 /// Prefixes with much data that no planner needs, in the order of keys.
 const OUTSIDE_VIEW: [&str; 2] = [FILES, JOBS];
@@ -59,19 +63,34 @@ pub struct RecordStore {
     lease: Lease,
     /// The prefix of the ids of this agent's staged changes.
     author: String,
-    /// Knows how many operations a transaction of ours may have where the store is now.
-    switch: Switch,
+    route: WriteRoute,
     staged: Arc<AtomicI64>,
     /// Counts of the recorded events, for monitoring.
     tally: Arc<Mutex<Tally>>,
 }
 
+/// The way of an agent's transactions to the store.
+#[derive(Clone)]
+pub(crate) enum WriteRoute {
+    /// The store itself, wherever it is now.
+    Direct(Switch),
+    /// Through a control node.
+    Uplink(Uplink),
+}
+
 impl RecordStore {
-    /// `switch`: the store itself, wherever it is.
-    pub(super) fn new(store: Arc<dyn Store>, lease: Lease, node: &Name, switch: Switch) -> RecordStore {
+    pub(super) fn new(store: Arc<dyn Store>, lease: Lease, node: &Name, route: WriteRoute) -> RecordStore {
         let staged = i64::try_from(now().0).unwrap_or(0);
         let (author, staged) = (format!("{node}/"), Arc::new(AtomicI64::new(staged)));
-        RecordStore { store, lease, author, switch, staged, tally: Arc::default() }
+        RecordStore { store, lease, author, route, staged, tally: Arc::default() }
+    }
+
+    /// The connection of a worker; `None` on a control node.
+    pub(crate) fn uplink(&self) -> Option<&Uplink> {
+        match &self.route {
+            WriteRoute::Direct(_) => None,
+            WriteRoute::Uplink(uplink) => Some(uplink),
+        }
     }
 
     /// Finishes what was decided and not done when an agent died.
@@ -154,12 +173,28 @@ impl RecordStore {
     /// Commits a transaction whole, or not at all.
     pub async fn commit(&self, transaction: Transaction) -> Result<Revision, CommitError> {
         let tally = Tally::of(&transaction.changes);
-        let revision = self.write(transaction).await?;
+        let revision = self.write(transaction, self.lease.get()).await?;
         self.tally.lock().unwrap_or_else(PoisonError::into_inner).add(tally);
         Ok(revision)
     }
 
-    async fn write(&self, transaction: Transaction) -> Result<Revision, CommitError> {
+    /// The same for the worker with this lease, which counts its events itself.
+    pub(crate) async fn commit_for_worker(
+        &self,
+        transaction: Transaction,
+        lease: LeaseId,
+    ) -> Result<Revision, CommitError> {
+        self.write(transaction, lease).await
+    }
+
+    async fn write(&self, transaction: Transaction, lease: LeaseId) -> Result<Revision, CommitError> {
+        let switch = match &self.route {
+            WriteRoute::Direct(switch) => switch,
+            // Events do not come back to a worker.
+            WriteRoute::Uplink(uplink) => {
+                return uplink.commit(&transaction).await.inspect(|_| log_events(&transaction));
+            }
+        };
         let removes = |change: &Change| matches!(change, Change::Delete(key) if key.to_string().starts_with(DESIRED));
         let marked = transaction.changes.iter().any(removes).then(|| (REMOVED.to_owned(), Some(b"{}".to_vec())));
         let written = transaction.changes.iter().map(|change| match change {
@@ -171,7 +206,7 @@ impl RecordStore {
             key.len() + value.as_ref().map_or(0, Vec::len) + staged_commits::OP_BYTES
         };
         let bytes: usize = changes.iter().map(size).sum();
-        let most = self.switch.txn_ops_max(TXN_OPS_MAX).saturating_sub(COMPARES_MAX);
+        let most = switch.txn_ops_max(TXN_OPS_MAX).saturating_sub(COMPARES_MAX);
         if changes.len() > most || transaction.expect.len() > most || bytes > staged_commits::BYTES_MAX {
             return self.commit_staged(&transaction, changes).await;
         }
@@ -180,15 +215,15 @@ impl RecordStore {
             Compare::new(key.to_string(), CompareOp::Equal, target)
         });
         let success = changes.into_iter().map(|(key, value)| match value {
-            Some(value) if key.starts_with(NODES) => {
-                Op::Put(PutRequest { lease: self.lease.get(), ..PutRequest::new(key, value) })
+            Some(value) if LEASED.iter().any(|prefix| key.starts_with(prefix)) => {
+                Op::Put(PutRequest { lease, ..PutRequest::new(key, value) })
             }
             Some(value) => Op::Put(PutRequest::new(key, value)),
             None => Op::DeleteRange(DeleteRangeRequest::key(key)),
         });
         let compare = expect.chain(transaction.fence.map(fence)).collect();
         let request = TxnRequest { compare, success: success.collect(), failure: Vec::new() };
-        let limit = if self.switch.is_hosted() { Duration::MAX } else { COMMIT_MAX };
+        let limit = if switch.is_hosted() { Duration::MAX } else { COMMIT_MAX };
         let late = || Error::Unavailable {
             reason: format!("no answer in {} s, so it may be done or not", COMMIT_MAX.as_secs()),
         };
@@ -226,7 +261,15 @@ impl RecordStore {
     }
 }
 
-fn change(kv: KeyValue) -> Option<StoreChange> {
+fn log_events(transaction: &Transaction) {
+    for change in &transaction.changes {
+        if let Change::Put(Record::Event(_, event)) = change {
+            crate::events::log(event);
+        }
+    }
+}
+
+pub(crate) fn change(kv: KeyValue) -> Option<StoreChange> {
     Some(StoreChange {
         key: String::from_utf8(kv.key.to_vec()).ok()?,
         value: Some(kv.value.as_ref().into()),

@@ -18,8 +18,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The URLs of the other agents, one a line.
-const AGENTS: &str = "agents";
+/// The URLs of the other control nodes, one a line.
+pub(crate) const AGENTS: &str = "agents";
 /// Between two checks of the certificate.
 const PERIOD: Duration = Duration::from_secs(5);
 const RETRY: Backoff = Backoff::secs(2, 300);
@@ -94,7 +94,7 @@ async fn ask_others(data: &Path, folder: &Folder, old: Certificate) -> Result<St
     let tls = Tls { ca: Some(folder.path(CA)), cert: None, key: None };
     let addresses = urls.lines().filter_map(|url| url.strip_prefix("https://"));
     let clients: Vec<Client> = addresses
-        .map(|address| Client::Tcp { address: address.to_owned(), tls: Some(tls.clone()), token: None })
+        .map(|address| Client::Tcp { address: address.to_owned(), tls: Some(tls.clone()), token: None, of_agent: true })
         .collect();
     let old = &old;
     let ask =
@@ -116,7 +116,7 @@ async fn report((agent, problem): (Agent, Problem), mut ticker: Ticker) {
     let mut written = None;
     loop {
         let urls = agent.inspect(|it| {
-            let others = it.view().nodes.iter().filter(|(name, _)| *name != it.node());
+            let others = it.view().control_nodes().filter(|(name, _)| *name != it.node());
             others.filter_map(|(_, node)| Some(format!("{}\n", node.http.as_ref()?))).collect::<String>()
         });
         // If all others are off, the last ones are still the best guess.

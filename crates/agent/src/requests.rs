@@ -25,13 +25,14 @@ impl Agent {
     /// The cluster at a glance.
     pub fn status(&self) -> BoxFuture<'_, Result<Status, AgentError>> {
         Box::pin(async {
-            let status = self.report(|it| Status {
-                node: Some(it.node.clone()),
-                ..status::status(&it.view, &it.all_held(now()), now())
+            let is_worker = self.is_worker();
+            let status = self.report(move |it| match is_worker {
+                true => status::of_worker(&it.view, &it.node, &it.held, now()),
+                false => status::status(&it.view, &it.all_held(now()), now()),
             });
             let status = status.await?;
             let store_outage = self.store_contact.outage((Instant::now(), status.at));
-            Ok(Status { store_outage, ..status })
+            Ok(Status { node: Some(self.node.clone()), store_outage, ..status })
         })
     }
 
@@ -125,8 +126,8 @@ impl Agent {
             let mut explanation =
                 self.report(move |it| explain::explain(&it.view, &it.all_held(now()), &object, now())).await?;
             explanation.now.extend(missing);
-            if is_job {
-                explanation.now.extend(crate::last_runs::last_runs(&*self.queue, &job, now()).await);
+            if let Some(queue) = self.queue.as_deref().filter(|_| is_job) {
+                explanation.now.extend(crate::last_runs::last_runs(queue, &job, now()).await);
             }
             explanation
                 .now

@@ -74,7 +74,7 @@ pub(super) async fn is_spread(store: &dyn Store, number: u64) -> Result<bool, St
 }
 
 /// Takes what the store has, if it is newer; returns our own if that is.
-fn compare(folder: &Folder, theirs: &[u8]) -> Result<Option<String>, Failure> {
+pub(crate) fn compare(folder: &Folder, theirs: &[u8]) -> Result<Option<String>, Failure> {
     let lock = folder.lock()?;
     let ours = folder.read_if_there(CRL)?.unwrap_or_default();
     let believed = regrow_client::keys::certificates(&folder.path(CA))?;

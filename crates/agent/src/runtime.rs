@@ -16,6 +16,7 @@ use crate::store_members::MemberProcess;
 use futures_util::future::join_all;
 use regrow_api::BoxFuture;
 use regrow_client::exit::{Failure, say};
+use regrow_control::workers::Departure;
 use regrow_model::observed::Node;
 use std::pin::pin;
 use std::time::Duration;
@@ -33,7 +34,7 @@ pub(crate) struct RunningParts {
     pub journal: Journal,
     pub lease: Lease,
     pub record: Node,
-    pub(crate) store_member: MemberProcess,
+    pub(crate) store_member: Option<MemberProcess>,
     pub(crate) is_alone: bool,
 }
 
@@ -105,12 +106,14 @@ impl Runtime {
         }
         drop(tasks);
         journal.close();
-        match &ending {
+        match (&ending, agent.records.uplink()) {
+            (Ok(StopReason::Halted | StopReason::Removed), Some(uplink)) => uplink.depart(Departure::Final).await,
+            (_, Some(uplink)) => uplink.depart(Departure::Restart).await,
             // Otherwise the other nodes would replace the instances that keep running here.
-            Ok(StopReason::Left) if agent.gossip.is_some() => {
+            (Ok(StopReason::Left), None) if agent.gossip.is_some() => {
                 Leadership::rest(&*agent.store, &lease, agent.node.clone(), record).await
             }
-            _ => Leadership::end(&*agent.store, &lease).await,
+            (_, None) => Leadership::end(&*agent.store, &lease).await,
         }
         if let Some(gossip) = &agent.gossip {
             // As Serf's agent: Ctrl-C takes the node out, and a service manager's SIGTERM is mostly a restart.
@@ -120,7 +123,7 @@ impl Runtime {
             }
             gossip.stop().await;
         }
-        if let Ok(ending) = &ending {
+        if let (Ok(ending), Some(store_member)) = (&ending, store_member) {
             store_member.end(ending.into(), &*agent.store, &agent.node).await;
         }
         ending.map_err(|error| Failure::failed(format!("the agent failed: {error}")))

@@ -6,19 +6,20 @@ use crate::agent::Agent;
 use crate::config::Settings;
 use crate::doctor::{self, DoctorApi};
 use crate::feature::Feature;
+use crate::joining::DirectStore;
 use crate::listeners::Listeners;
 use crate::runtime::{RunningParts, Runtime};
 use crate::service_manager::{self, State};
-use crate::store_location::HostedStore;
 use crate::store_members::MemberSupervisor;
+use crate::uplink::{relay_etcd, with_forwarding};
 use crate::{backups, lookups, member_keys, peers, secrets, split_store, tidy, usage};
 use axum::extract::State as Extracted;
 use axum::http::{HeaderValue, Uri};
 use axum::middleware::map_response_with_state;
 use axum::response::Response;
+use futures_util::FutureExt;
 use regrow_api::access::Guard;
 use regrow_api::mount::{Api, mount};
-use regrow_store::relocate::Switch;
 use std::sync::Arc;
 
 /// The agent, its settings and its listeners, for the start of a feature.
@@ -31,10 +32,8 @@ pub struct Setup {
     pub listeners: Listeners,
     /// The access control for requests.
     pub guard: Guard,
-    /// The store, wherever it is moved to.
-    pub switch: Switch,
-    /// The store in this node's data folder.
-    pub hosted: HostedStore,
+    /// `None` on a worker.
+    pub direct: Option<DirectStore>,
     pub(crate) joined: RunningParts,
 }
 
@@ -42,6 +41,11 @@ impl Setup {
     /// The audit log.
     pub fn journal(&self) -> &Journal {
         &self.joined.journal
+    }
+
+    /// Lets workers connect to this control node.
+    pub fn accept_workers(&self) -> Feature {
+        crate::workers::start(&self.agent, &self.guard, self.listeners.urls.etcd.first().cloned())
     }
 
     /// Starts the tasks of the core and of the `features`, and serves their APIs.
@@ -56,7 +60,15 @@ impl Setup {
             flush.extend(feature.flush);
         }
         tasks.into_iter().for_each(|task| self.joined.tasks.start(task));
-        let routes = mount(apis, self.guard).layer(map_response_with_state(self.agent.clone(), mark_outage));
+        let routes = match self.agent.records.uplink() {
+            Some(uplink) => {
+                servers
+                    .extend(self.listeners.etcd.drain(..).map(|listener| relay_etcd(listener, uplink.clone()).boxed()));
+                with_forwarding(apis, self.guard, self.agent.node.clone(), uplink.clone())
+            }
+            None => mount(apis, self.guard),
+        };
+        let routes = routes.layer(map_response_with_state(self.agent.clone(), mark_outage));
         self.listeners.serve(routes, servers);
         service_manager::notify(State::Serving);
         let Setup { joined, settings, listeners, .. } = self;
@@ -82,22 +94,17 @@ impl Setup {
 
     fn core_tasks(&self) -> Vec<crate::Task> {
         let agent = &self.agent;
+        let mut tasks = vec![tidy::task(agent), crate::condition::task(agent), lookups::task(agent)];
+        let Some(direct) = &self.direct else { return tasks };
         let members = MemberSupervisor {
             node: agent.node.clone(),
             agent: agent.clone(),
-            switch: self.switch.clone(),
+            switch: direct.switch.clone(),
             lease: self.joined.lease.clone(),
             access: self.settings.access.clone(),
-            process: self.joined.store_member.clone(),
+            process: direct.member.clone(),
         };
-        let mut tasks = vec![
-            tidy::task(agent),
-            crate::condition::task(agent),
-            backups::task(agent),
-            lookups::task(agent),
-            usage::task(agent),
-            secrets::keyring_task(agent, &self.hosted),
-        ];
+        tasks.extend([backups::task(agent), usage::task(agent), secrets::keyring_task(agent, &direct.hosted)]);
         tasks.extend(members.tasks());
         tasks.extend(agent.shares_keys.then(|| crate::issued::task(agent)));
         if let Some((gossip, folder)) = agent.gossip.as_ref().zip(self.settings.keys.as_ref()) {

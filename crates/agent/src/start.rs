@@ -4,45 +4,40 @@ use crate::access::{self, Journal};
 use crate::agent::{Agent, Shared};
 use crate::background::{Task, Tasks};
 use crate::config::Settings;
+use crate::data_slots::DataSlots;
 use crate::driver::{self, Driver, SEEN};
 use crate::gossip::{self, GossipHandle};
-use crate::inbox::{INBOX, spawn_essential};
-use crate::leadership::{Leadership, LeadershipError};
+use crate::inbox::INBOX;
+use crate::joining::{self, DirectStore, Joined};
+use crate::leadership::Leadership;
 use crate::listeners::{Listeners, Urls};
 use crate::metrics::TimedStore;
 use crate::other_agents::OtherAgents;
 use crate::published::Publisher;
-use crate::record_store::{Lease, RecordStore, unavailable};
+use crate::record_store::{Lease, RecordStore, WriteRoute};
 use crate::renewal;
 use crate::runtime::RunningParts;
 use crate::secrets::{Keychain, Secrets};
-use crate::service_manager::{self, NOTIFY_SOCKET, State};
+use crate::service_manager::NOTIFY_SOCKET;
 use crate::setup::Setup;
-use crate::staged_commits::StagedCommits;
 use crate::store_contact::StoreContact;
-use crate::store_location::{self, HostedStore};
+use crate::store_location;
 use crate::store_members::{self, MemberProcess};
 use crate::task::spawn;
 use crate::tls_reload::TlsReloader;
+use crate::uplink::{ControlNodes, Hello, LoopRecipient, Uplink};
 use crate::{OWN_PROGRAM, folder, logging, node_address, queue, revocation};
-use regrow_client::exit::{Code, Failure};
+use regrow_client::exit::Failure;
 use regrow_control::reconcile::{Input, Reconciler};
+use regrow_encryption::Key;
 use regrow_model::Observation;
 use regrow_model::observed::Node;
 use regrow_node::clock::now;
 use regrow_node::fence::Fence;
 use regrow_node::{LocalNode, ShimCommand};
 use regrow_store::Store;
-use regrow_store::relocate::Switch;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::{Mutex, mpsc};
-
-/// How often an agent that starts asks for a store that is not there.
-const STORE_PAUSE: Duration = Duration::from_secs(1);
-
-/// How often an agent asks for a name that is taken: for longer than the claim of one that has failed lasts.
-const CLAIM_TRIES: u32 = 15;
 
 /// An agent that has its data folder and its listeners, and has started nothing.
 pub struct ListeningAgent {
@@ -52,10 +47,10 @@ pub struct ListeningAgent {
     pub settings: Settings,
     folder: folder::Folder,
     keychain: Keychain,
-    switch: Switch,
-    hosted: HostedStore,
+    direct: Option<DirectStore>,
+    route: WriteRoute,
     store: Arc<TimedStore>,
-    store_member: MemberProcess,
+    data_slots: DataSlots,
     world: LocalNode,
     fence: Fence,
     seen: mpsc::Receiver<Observation>,
@@ -73,13 +68,20 @@ impl ListeningAgent {
         regrow_node::raise_open_files();
         let data = folder::open(&settings.data)?;
         folder::wait_for_previous(&data).await;
-        let keychain = Keychain::new(settings.master_key.clone());
-        let (switch, hosted) =
-            store_location::find(&data, &mut settings.store, &settings.access, settings.quota, &keychain).await?;
-        let store = Arc::new(TimedStore::new(switch.clone()));
-        let folder = folder::claim(&data)?;
-        // Before the store is asked for anything: it may be this member that is missing.
-        let store_member = MemberProcess::open(&data, settings.quota).await?;
+        let worker_key = Key::generate();
+        let (keychain, direct, folder) = match settings.worker {
+            Some(_) => (Keychain::of_worker(worker_key.clone()), None, folder::claim(&data)?),
+            None => {
+                let keychain = Keychain::new(settings.master_key.clone());
+                let (switch, hosted) =
+                    store_location::find(&data, &mut settings.store, &settings.access, settings.quota, &keychain)
+                        .await?;
+                let folder = folder::claim(&data)?;
+                // Before the store is asked for anything: it may be this member that is missing.
+                let member = MemberProcess::open(&data, settings.quota).await?;
+                (keychain, Some(DirectStore { switch, hosted, member }), folder)
+            }
+        };
         let (address, why) = node_address::choose(&settings).await?;
         if let Some(why) = why {
             tracing::info!("instances of this node listen at {address}, because {why}; --address IP sets another");
@@ -101,20 +103,37 @@ impl ListeningAgent {
             features: regrow_model::feature::Feature::known(),
             since: now(),
             away: false,
-            tags: settings.gossip.as_ref().map(gossip::GossipSettings::tags).unwrap_or_default(),
+            tags: settings.tags(),
             http,
-            hosts_store: switch.is_hosted(),
+            hosts_store: direct.as_ref().is_some_and(|it| it.switch.is_hosted()),
             etcd,
             host_keys: regrow_node::host_keys::host_keys(),
             capacity: regrow_node::doctor::capacity(),
+            worker: direct.is_none(),
         };
+        let data_slots = world.data_slots().unwrap_or_else(|error| {
+            tracing::warn!("cannot read which instances have their data on this node: {error}");
+            Default::default()
+        });
+        settings.data = data.clone();
+        let (route, store): (_, Arc<dyn Store>) = match &direct {
+            Some(DirectStore { switch, .. }) => (WriteRoute::Direct(switch.clone()), Arc::new(switch.clone())),
+            None => {
+                let uplink = uplink(&settings, &folder, record.clone(), &worker_key);
+                uplink.set_data(data_slots.keys().cloned().collect());
+                (WriteRoute::Uplink(uplink.clone()), Arc::new(uplink))
+            }
+        };
+        let store = Arc::new(TimedStore::new(store));
         let gossip = prepared.map(|prepared| prepared.start(settings.node.as_str(), &data)).transpose()?;
 
         // These tasks start before the node joins, because joining may depend on them.
         let publisher = Publisher::default();
         let mut tasks = Tasks::new(publisher.subscribe());
-        tasks.start(store_members::recovery_task(store_member.clone(), data.clone()));
-        tasks.start(store_members::space_task(store_member.clone(), settings.access.clone()));
+        if let Some(DirectStore { member, .. }) = &direct {
+            tasks.start(store_members::recovery_task(member.clone(), data.clone()));
+            tasks.start(store_members::space_task(member.clone(), settings.access.clone()));
+        }
         let certificate_problem = renewal::Problem::default();
         if let (Some(reloader), Some(folder)) = (tls_reloader, settings.keys.clone()) {
             let state = (Arc::new(Mutex::new(reloader)), gossip.clone());
@@ -122,18 +141,19 @@ impl ListeningAgent {
                 it.lock().await.run(gossip, ticker).await
             }));
             tasks.start(renewal::task(data.clone(), folder.clone(), certificate_problem.clone()));
-            tasks.start(revocation::task(folder, store.clone()));
+            if direct.is_some() {
+                tasks.start(revocation::task(folder, store.clone()));
+            }
         }
-        settings.data = data;
         Ok(ListeningAgent {
             listeners,
             settings,
             folder,
             keychain,
-            switch,
-            hosted,
+            direct,
+            route,
             store,
-            store_member,
+            data_slots,
             world,
             fence,
             seen,
@@ -151,7 +171,8 @@ impl ListeningAgent {
             listeners,
             settings,
             keychain,
-            switch,
+            direct,
+            data_slots,
             world,
             record,
             gossip,
@@ -161,37 +182,31 @@ impl ListeningAgent {
         } = self;
         let (node, lease, store): (_, _, Arc<dyn Store>) =
             (settings.node.clone(), Lease::default(), self.store.clone());
-        let mut leadership = Leadership::new(
-            store.clone(),
-            node.clone(),
-            &self.folder,
-            record.clone(),
-            lease.clone(),
-            self.fence.clone(),
-        );
-        let lead = take_place(&mut leadership, &listeners).await?;
+        let records = RecordStore::new(store.clone(), lease.clone(), &node, self.route.clone());
+        let ((inbox, mut messages), store_contact, fence) =
+            (mpsc::channel(INBOX), StoreContact::new(), self.fence.clone());
+        let Joined { records: changes, revision, lead, feeders } = match self.route {
+            WriteRoute::Direct(switch) => {
+                let leadership =
+                    Leadership::new(store.clone(), node.clone(), &self.folder, record.clone(), lease.clone(), fence);
+                joining::as_control_node(&node, leadership, (&records, switch), &listeners).await?
+            }
+            WriteRoute::Uplink(uplink) => {
+                let (inbox, contact, keys) = (inbox.clone(), store_contact.clone(), settings.keys.clone());
+                let recipient = LoopRecipient { inbox, fence, contact, keys, failure: Default::default() };
+                joining::as_worker(uplink, recipient, &mut messages, &listeners).await?
+            }
+        };
+        store_contact.record(None);
         if let Some(gossip) = &gossip {
             // Before it meets the members. After a failure, the task `gossip-key` tries again.
             let _ = crate::expulsion::catch_up(&*store, gossip).await;
         }
-        let data_slots = world.data_slots().unwrap_or_else(|error| {
-            tracing::warn!("cannot read which instances have their data on this node: {error}");
-            Default::default()
-        });
         let environment = std::env::vars_os()
             .filter(|(name, _)| name != NOTIFY_SOCKET)
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
             .collect();
         let mut reconciler = Reconciler::new(node.clone(), record.clone(), environment).with_data(data_slots.clone());
-        let records = RecordStore::new(store.clone(), lease.clone(), &node, switch.clone());
-        let moved = switch.changes();
-        records.recover().await.map_err(unavailable)?;
-        // Before the loop reads them: an agent that starts runs its instances again.
-        records.end_halt().await.map_err(unavailable)?;
-        records.end_leave(&node).await.map_err(unavailable)?;
-        let (changes, revision, watch) = records.load().await.map_err(unavailable)?;
-        let mut overlay = StagedCommits::default();
-        let changes = overlay.read(changes);
         let known = changes.iter().map(|change| change.key.clone()).collect();
         reconciler.input(Input::Changed { changes, revision }, now());
         reconciler.input(Input::Led(lead), now());
@@ -203,8 +218,7 @@ impl ListeningAgent {
         reconciler.input(Input::Adopted { found, loaded, written }, now());
 
         publisher.publish(&reconciler);
-        let (published, (inbox, messages)) = (publisher.subscribe(), mpsc::channel(INBOX));
-        let (secrets, store_contact) = (Secrets::of_agent(store.clone(), keychain), StoreContact::new());
+        let (published, secrets) = (publisher.subscribe(), Secrets::of_agent(store.clone(), keychain));
         let channel = (inbox.clone(), messages);
         let driver = Driver::new(
             reconciler,
@@ -215,8 +229,10 @@ impl ListeningAgent {
             known,
             publisher,
         );
-        driver.follow(overlay, watch, self.seen, moved);
-        spawn_essential(&inbox, leadership.keep(inbox.clone(), switch.clone(), store_contact.clone()));
+        driver.follow_machine(self.seen);
+        if let Some(feeders) = feeders {
+            feeders.start(&driver, &inbox, store_contact.clone());
+        }
         if let Some(gossip) = &gossip {
             tasks.start(crate::peers::follow_task(gossip.clone(), settings.member_prefix.clone(), inbox.clone()));
         }
@@ -230,7 +246,10 @@ impl ListeningAgent {
         let journal = Journal::new(&settings.data);
         tasks.start(Task::new("audit-log", journal.clone(), Journal::run));
         let guard = access::open(&settings, store.clone(), &journal, &mut tasks).await?;
-        let queue = queue::open(&settings.jobs.place, store.clone(), switch.changes()).await;
+        let queue = match &direct {
+            Some(direct) => queue::open(&settings.jobs.place, store.clone(), direct.switch.changes()).await.map(Some),
+            None => Ok(None),
+        };
         let queue = queue.map_err(|error| Failure::failed(format!("cannot open the queue of runs: {error}")))?;
         let agent = Agent::new(Shared {
             node,
@@ -264,44 +283,21 @@ impl ListeningAgent {
             journal,
             lease,
             record,
-            store_member: self.store_member,
+            store_member: direct.as_ref().map(|it| it.member.clone()),
             is_alone,
         };
-        Ok(Setup { agent, settings, listeners, guard, switch, hosted: self.hosted, joined })
+        Ok(Setup { agent, settings, listeners, guard, direct, joined })
     }
 }
 
-/// Takes the node's name as soon as the store answers. A lease of an earlier agent on that name, as in a store that was restored,
-/// ends soon.
-async fn take_place(
-    leadership: &mut Leadership,
-    listeners: &Listeners,
-) -> Result<Option<regrow_model::Revision>, Failure> {
-    let mut told = false;
-    let mut claims = CLAIM_TRIES;
-    loop {
-        match leadership.begin().await {
-            Ok(lead) => return Ok(lead),
-            Err(LeadershipError::Store(
-                error @ (regrow_store::Error::Unavailable { .. } | regrow_store::Error::QuotaExceeded),
-            )) => {
-                if !told {
-                    tracing::warn!("waiting for the store: {error}");
-                    service_manager::notify(State::WaitingForStore { error: &error.to_string() });
-                }
-                told = true;
-                let why = format!("the agent is starting, and waits for the store: {error}");
-                listeners.refuse_for(STORE_PAUSE, why).await;
-            }
-            Err(LeadershipError::Store(error)) => return Err(unavailable(error)),
-            Err(LeadershipError::NameTaken(name)) if claims > 0 => {
-                if claims == CLAIM_TRIES {
-                    tracing::warn!("waiting until an earlier agent's lease on the name `{name}` expires");
-                }
-                claims -= 1;
-                tokio::time::sleep(STORE_PAUSE).await;
-            }
-            Err(error @ LeadershipError::NameTaken(_)) => return Err(Failure::new(Code::Refused, error)),
-        }
-    }
+fn uplink(settings: &Settings, folder: &folder::Folder, record: Node, key: &Key) -> Uplink {
+    let control_nodes = ControlNodes {
+        urls: settings.worker.iter().flat_map(|it| it.control.0.clone()).collect(),
+        // Without certificates, the agent at an old address could be of another cluster.
+        file: settings.keys.as_ref().map(|_| settings.data.join(renewal::AGENTS)),
+        access: settings.access.clone(),
+    };
+    let (node, agent, lock, key) =
+        (settings.node.clone(), folder.id().to_owned(), folder.lock_id(), key.to_text().expose().to_owned());
+    Uplink::new(control_nodes, Hello { node, record, agent, lock, is_first: true, key, interests: Default::default() })
 }

@@ -30,7 +30,7 @@ async fn sample(agent: Agent, mut ticker: Ticker) {
     let count = |view: &View| (view.assignments.keys().filter(|id| view.is_healthy(id)).count(), !view.jobs.is_empty());
     while let Ok((healthy, has_jobs)) = agent.inspect(move |it| count(it.view())).await {
         let runs = match has_jobs {
-            true => tokio::time::timeout(QUEUE_WAIT_MAX, agent.queue.length()).await.ok().and_then(Result::ok),
+            true => tokio::time::timeout(QUEUE_WAIT_MAX, agent.queue().length()).await.ok().and_then(Result::ok),
             false => Some(0),
         };
         agent.samples.add(Sample { at: now(), healthy, runs, load: regrow_node::load().unwrap_or_default() });
@@ -45,7 +45,7 @@ pub(super) async fn gather(agent: &Agent, query: UsageQuery) -> Result<Usage, Ag
         let (view, own) = (reconciler.view(), reconciler.node());
         let with_instances = view.active_assignments().map(|(_, assignment)| &assignment.node);
         let all: BTreeSet<&Name> = view.nodes.keys().chain(with_instances).collect();
-        let others = all.into_iter().filter(|node| *node != own);
+        let others = all.into_iter().filter(|node| *node != own && !view.is_worker(own));
         let urls = others.map(|node| (node.clone(), other_agents::url(view, node)));
         (own.clone(), urls.collect::<BTreeMap<_, _>>())
     });

@@ -15,4 +15,4 @@ pub mod signature;
 pub mod wire;
 
 pub use answer::{AgentError, BoxFuture, Lines, OutputOf};
-pub use listener::{DnsListener, Listener};
+pub use listener::{DnsListener, Incoming, Listener};

@@ -62,7 +62,13 @@ pub struct ClusterInfo {
     pub has_authority_key: bool,
     /// Whether it passes keys on to other nodes.
     pub shares_keys: bool,
-    /// A few agents, those that are likely to stay.
+    /// Whether it is a worker.
+    #[serde(default)]
+    pub worker: bool,
+    /// Whether all nodes have a release with workers.
+    #[serde(default)]
+    pub takes_workers: bool,
+    /// A few control nodes, those that are likely to stay.
     pub agents: BTreeMap<Name, AgentUrls>,
 }
 

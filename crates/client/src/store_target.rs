@@ -75,7 +75,7 @@ fn told(data: &Path) -> Result<Endpoints, Failure> {
 }
 
 /// The address of a listener as seen from this machine: loopback for one on all addresses.
-fn near(door: &str) -> String {
+pub(crate) fn near(door: &str) -> String {
     match door.parse::<SocketAddr>() {
         Ok(SocketAddr::V4(at)) if at.ip().is_unspecified() => format!("127.0.0.1:{}", at.port()),
         Ok(SocketAddr::V6(at)) if at.ip().is_unspecified() => format!("[::1]:{}", at.port()),

@@ -4,7 +4,8 @@ use crate::connection::Client;
 use crate::context::{Context, LOCAL};
 use crate::credentials::{Access, SYSTEM_DATA, data_folder};
 use crate::exit::Failure;
-use crate::keys::{CA, Folder};
+use crate::keys::{CA, Folder, NODE};
+use crate::store_target::near;
 use clap::Args;
 use regrow_model::Name;
 use std::path::{Path, PathBuf};
@@ -33,13 +34,25 @@ impl Target {
         if let Some(context) = self.context()? {
             return Client::of_context(context, &self.access);
         }
-        let mut client = Client::find(self.agent.as_deref(), &data_folder(self.data.as_deref(), false), &self.access)?;
-        if let Client::Tcp { address, tls: Some(_), token: token @ None } = &mut client
+        let data = data_folder(self.data.as_deref(), false);
+        let url = self.agent.clone().or_else(|| self.url_on_worker(&data));
+        let mut client = Client::find(url.as_deref(), &data, &self.access)?;
+        if let Client::Tcp { address, tls: Some(_), token: token @ None, .. } = &mut client
             && self.access.tls_cert.is_none()
         {
             *token = crate::saved_login::token(address);
         }
         Ok(client)
+    }
+
+    /// The socket of a worker gives no rights in the cluster. So a user with a token talks to its HTTPS listener.
+    fn url_on_worker(&self, data: &Path) -> Option<String> {
+        let listeners: serde_json::Value =
+            serde_json::from_slice(&std::fs::read(data.join("doors.json")).ok()?).ok()?;
+        let address =
+            near(listeners["http"].as_str().filter(|_| listeners["worker"] == true && listeners["tls"] == true)?);
+        let has_token = self.access.token_file.is_some() || crate::saved_login::token(&address).is_some();
+        has_token.then(|| format!("https://{address}"))
     }
 
     /// The context that the command uses; `None`: it talks to one agent.
@@ -54,8 +67,10 @@ impl Target {
             None if names_agent || data_folder(None, false) != Path::new(SYSTEM_DATA) => Ok(None),
             None => {
                 let current = Context::current()?.filter(|name| name.as_str() != LOCAL);
-                // A node of that cluster asks its own agent.
-                let own = Folder::of(Path::new(SYSTEM_DATA)).read_if_there(CA).ok().flatten().unwrap_or_default();
+                // A control node of that cluster asks its own agent.
+                let keys = Folder::of(Path::new(SYSTEM_DATA));
+                let is_worker = keys.certificate(NODE).is_ok_and(|(_, own)| own.is_of_worker());
+                let own = keys.read_if_there(CA).ok().flatten().filter(|_| !is_worker).unwrap_or_default();
                 Ok(current.as_ref().map(Context::open).transpose()?.filter(|context| !context.trusts(&own)))
             }
         }

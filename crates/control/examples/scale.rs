@@ -100,6 +100,7 @@ impl Cluster {
             address: format!("{address}:7946"),
             tags: BTreeMap::new(),
             agent: true,
+            worker: false,
             listing: None,
             by: name("n0"),
             why: String::new(),
@@ -202,6 +203,7 @@ impl Cluster {
             port,
             state,
             checks: BTreeMap::new(),
+            canary: None,
             since,
             cause: cause.clone(),
         };

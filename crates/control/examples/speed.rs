@@ -100,6 +100,7 @@ fn render() -> ((f64, f64), usize) {
         for slot in 0..10 {
             let instance = InstanceId { group: group.clone(), slot };
             let endpoint = Endpoint {
+                canary: None,
                 node: name("n1"),
                 instance: instance.clone(),
                 incarnation: 1,

@@ -19,6 +19,7 @@ pub mod governor;
 pub mod metrics;
 pub mod reconcile;
 pub mod status;
+pub mod workers;
 
 #[cfg(any(test, feature = "suite"))]
 #[doc(hidden)]

@@ -134,6 +134,7 @@ impl World {
             address: "127.0.0.1:7946".into(),
             tags: BTreeMap::new(),
             agent: true,
+            worker: false,
             listing: None,
             by: name("n1"),
             why: "lost".into(),

@@ -320,6 +320,9 @@ pub struct JoinToken {
     pub expires: Time,
     /// How many machines can join with it.
     pub uses: usize,
+    /// It admits workers, and no control nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub worker: bool,
     /// The only name that it admits; `None`: any.
     pub only_for: Option<Name>,
     /// The nodes that it has admitted, with the digests of their public keys.

@@ -230,6 +230,11 @@ impl EventId {
         &self.0
     }
 
+    /// The counter in it.
+    pub fn counter(&self) -> u32 {
+        self.0.split('-').nth(1).and_then(|hex| u32::from_str_radix(hex, 16).ok()).unwrap_or_default()
+    }
+
     /// The time in it. It is later than the event's own where the clock was set back, so that ids stay in order.
     pub fn at(&self) -> Time {
         Time(self.0.split('-').next().and_then(|millis| millis.parse().ok()).unwrap_or_default())

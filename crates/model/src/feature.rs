@@ -52,10 +52,12 @@ pub enum Feature {
     ImageFolders,
     /// `build`, `tag` and `previews` of a deploy.
     Previews,
+    /// Nodes that are workers.
+    Workers,
 }
 
 impl Feature {
-    const ALL: [Feature; 21] = [
+    const ALL: [Feature; 22] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -77,6 +79,7 @@ impl Feature {
         Feature::Copies,
         Feature::ImageFolders,
         Feature::Previews,
+        Feature::Workers,
     ];
 
     /// Its name in records and messages.
@@ -94,6 +97,7 @@ impl Feature {
             Feature::JoinByToken => "join without store",
             Feature::Routes => "routes",
             Feature::Once => "once",
+            Feature::Workers => "workers",
             Feature::InlineSecrets => "${secret.NAME}",
             Feature::Uploads => "deploy from a folder",
             Feature::Canary => "update.canary",
@@ -127,6 +131,7 @@ impl Feature {
             | Feature::Copies
             | Feature::ImageFolders
             | Feature::Previews
+            | Feature::Workers
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),

@@ -49,6 +49,7 @@ pub mod spec;
 pub mod time;
 mod timed;
 pub mod view;
+pub mod worker;
 pub mod workload;
 
 pub use action::Action;

@@ -1,6 +1,8 @@
 //! The half of the store that outcomes write.
 
 use crate::process::Exit;
+use crate::spec::Share;
+use crate::worker::FollowedServices;
 use crate::{CauseId, Digest, Handle, InstanceId, Name, Resources, Revision, Standing, Time, desired};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +41,9 @@ pub struct Node {
     /// Its memory and processors; `None`: unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity: Option<Resources>,
+    /// It is a worker, and no control node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub worker: bool,
 }
 
 /// What the cluster takes a member of gossip for: `/regrow/observed/member/<name>`.
@@ -57,6 +62,9 @@ pub struct Member {
     pub tags: BTreeMap<String, String>,
     /// It runs an agent of ours: an end of its node's lease can say something.
     pub agent: bool,
+    /// It is a worker. Control nodes judge it without gossip, and `address` is that of its HTTP listener.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub worker: bool,
     /// The key that lists it while it is alive.
     pub listing: Option<String>,
     /// The node that has recorded this.
@@ -227,6 +235,9 @@ pub struct Endpoint {
     pub address: String,
     /// Where it serves.
     pub port: u16,
+    /// Of a canary, its share and version: workers do not get the assignments of other nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub canary: Option<(Share, Digest)>,
     /// Whether it may be sent traffic.
     pub state: EndpointState,
     /// Last change of each check, by its label.
@@ -377,6 +388,9 @@ pub struct Template {
     /// This node's place in a wave, while it has a change to load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub turn: Option<Turn>,
+    /// On a worker, the services that arrive together with this record.
+    #[serde(default, skip_serializing_if = "FollowedServices::is_empty")]
+    pub follows: FollowedServices,
 }
 
 /// A node's place in the wave of a template.

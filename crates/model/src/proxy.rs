@@ -142,3 +142,8 @@ pub struct LocalAuthority {
     /// Its private key as PEM.
     pub key: SealedValue,
 }
+
+/// The label with which the private key of a domain's certificate is sealed.
+pub fn key_label(domain: &crate::Domain) -> String {
+    format!("proxy/certificate/{domain}")
+}

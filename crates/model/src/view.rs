@@ -147,6 +147,16 @@ impl View {
         member.or_else(|| self.nodes.get(node).map(|node| &node.value.tags))
     }
 
+    /// Whether a node is a worker, also one that has failed.
+    pub fn is_worker(&self, node: &Name) -> bool {
+        self.nodes.get(node).map(|it| it.worker).or_else(|| self.members.get(node).map(|it| it.worker)) == Some(true)
+    }
+
+    /// The nodes that use the store themselves, and may lead.
+    pub fn control_nodes(&self) -> impl Iterator<Item = (&Name, &Entry<observed::Node>)> {
+        self.nodes.iter().filter(|(_, node)| !node.worker)
+    }
+
     /// Whether gossip's verdict on a node is that it is gone.
     pub fn is_unreachable(&self, node: &Name) -> bool {
         self.members.get(node).is_some_and(|member| member.standing == Standing::Failed)

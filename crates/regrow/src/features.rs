@@ -98,23 +98,29 @@ pub(crate) async fn start_agent(settings: Settings) -> Result<Runtime, Failure> 
 
 pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
     let agent = &setup.agent.clone();
-    let (access, logins) = regrow_access::start(setup);
     let (logs, archive) = regrow_logs::tasks::start(agent)?;
     let (routes, proxy) = regrow_proxy::start(agent);
-    Ok(vec![
-        access,
-        logs,
-        routes,
-        regrow_etcd_api::start(setup).await?,
-        regrow_jobs::start(setup, archive.clone()).await?,
+    let mut features = vec![logs, routes];
+    // A worker passes the requests for these on to a control node.
+    if let Some(store) = setup.direct.clone() {
+        let (access, logins) = regrow_access::start(setup);
+        features.extend([
+            access,
+            setup.accept_workers(),
+            regrow_etcd_api::start(setup, store).await?,
+            regrow_jobs::start(setup, archive.clone()).await?,
+            regrow_serf::start(setup),
+            regrow_notify::start(setup),
+            regrow_ec2::start(agent),
+            regrow_delivery::start(agent),
+            regrow_page::start(agent, logins, archive, proxy),
+        ]);
+    }
+    features.extend([
         regrow_consul::start(setup).await,
         regrow_cluster::start(setup),
-        regrow_serf::start(setup),
-        regrow_notify::start(setup),
         regrow_deploy::start(agent),
         regrow_shell::start(agent),
-        regrow_ec2::start(agent),
-        regrow_delivery::start(agent),
-        regrow_page::start(agent, logins, archive, proxy),
-    ])
+    ]);
+    Ok(features)
 }

@@ -2,7 +2,7 @@
 
 use crate::client::agents;
 use crate::decide::token::{Token, fingerprint};
-use crate::wire::{CreatedToken, TokenLine, unavailable};
+use crate::wire::{CreatedToken, TokenLine, TokenRequest, unavailable};
 use regrow_agent::Agent;
 use regrow_agent::json_key::{JsonKey, read_all};
 use regrow_agent::other_agents::refused;
@@ -11,6 +11,7 @@ use regrow_api::access::Caller;
 use regrow_client::keys::{CA, Folder, certificates};
 use regrow_model::Name;
 use regrow_model::access::{JOIN_TOKENS, JoinToken};
+use regrow_model::feature::Feature;
 use regrow_node::clock::now;
 use regrow_sys::random::random_bytes;
 use regrow_text::Secret;
@@ -26,17 +27,22 @@ const AGENTS_NAMED: usize = 3;
 pub(crate) async fn create(
     agent: &Agent,
     caller: &Caller,
-    lifetime: Duration,
-    uses: usize,
+    TokenRequest { seconds, uses, worker }: TokenRequest,
 ) -> Result<CreatedToken, AgentError> {
+    let lifetime = Duration::from_secs(seconds);
     if !(1..=USES_MAX).contains(&uses) || !(Duration::from_secs(1)..=LIFETIME_MAX).contains(&lifetime) {
         return Err(AgentError::Usage(format!(
             "a join token is for 1 to {USES_MAX} machines, and lasts from a second to a year"
         )));
     }
+    if worker {
+        // An earlier release would admit a control node with it.
+        agent.require(Feature::Workers).await?;
+    }
     let id = Name::new(&hex::encode(random_bytes::<6>())).expect("hex digits");
     let (text, record) = generate(agent, &id, lifetime).await?;
-    let record = JoinToken { uses, created_by: caller.name().to_owned(), node: agent.node_of(caller), ..record };
+    let record =
+        JoinToken { uses, worker, created_by: caller.name().to_owned(), node: agent.node_of(caller), ..record };
     write(read(agent, &id).await?.0, &record).await?;
     Ok(CreatedToken { token: text.expose().to_owned(), line: line(id, record) })
 }
@@ -99,6 +105,7 @@ async fn generate(agent: &Agent, id: &Name, lifetime: Duration) -> Result<(Secre
         node: None,
         expires: now().after(lifetime),
         uses: 1,
+        worker: false,
         only_for: None,
         admitted: Default::default(),
         text: None,
@@ -114,7 +121,7 @@ async fn all(agent: &Agent) -> Result<Vec<TokenLine>, AgentError> {
 
 fn line(id: Name, record: JoinToken) -> TokenLine {
     let uses_left = record.uses.saturating_sub(record.admitted.len());
-    TokenLine { id, expires: record.expires, uses_left, created_by: record.created_by }
+    TokenLine { id, expires: record.expires, uses_left, created_by: record.created_by, worker: record.worker }
 }
 
 fn unchanged(swapped: Result<bool, regrow_store::Error>) -> Result<(), AgentError> {

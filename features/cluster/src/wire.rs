@@ -33,6 +33,8 @@ pub(crate) struct AuthorityKeys {
 pub(crate) struct TokenRequest {
     pub(crate) seconds: u64,
     pub(crate) uses: usize,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) worker: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -48,6 +50,8 @@ pub(crate) struct TokenLine {
     pub(crate) expires: Time,
     pub(crate) uses_left: usize,
     pub(crate) created_by: String,
+    #[serde(default)]
+    pub(crate) worker: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -56,10 +60,13 @@ pub(crate) struct JoinRequest {
     pub(crate) node: Name,
     pub(crate) address: IpAddr,
     pub(crate) signing_request: String,
+    /// Its release can be a worker.
+    #[serde(default)]
+    pub(crate) can_be_worker: bool,
 }
 
 /// All that a new node needs beside its private key.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Admission {
     pub(crate) certificate: String,
     pub(crate) gossip_key: Option<String>,
@@ -67,6 +74,9 @@ pub(crate) struct Admission {
     pub(crate) master_keys: Vec<String>,
     pub(crate) shares_keys: bool,
     pub(crate) store: Vec<String>,
+    /// The control nodes of a worker, which gets nothing else beside its certificate.
+    #[serde(default)]
+    pub(crate) control: Vec<String>,
 }
 
 /// The node that is retired or expelled.
@@ -81,6 +91,9 @@ pub(crate) struct Expelled {
     pub(crate) certificates: usize,
     /// The tokens that have ended with it.
     pub(crate) tokens: Vec<String>,
+    /// It was a worker, and had none of the cluster's keys.
+    #[serde(default)]
+    pub(crate) worker: bool,
 }
 
 /// The query of a request that an agent passes on to a node with the authority's key. It is not passed on again.

@@ -46,8 +46,9 @@ pub async fn start(setup: &mut Setup) -> Feature {
     let consul = Consul::new(backend, registry.clone(), agent.clone(), membership);
     let lacks_dns = settings.dns_address.is_none() && setup.listeners.dns.is_none();
     let (config, catalogs, node) = (settings.dns.clone(), registry.catalogs(), registry.node());
+    let worker = agent.is_worker().then(|| agent.clone());
     let dns = setup.listeners.dns.take().map(async move |listener| {
-        if let Err(error) = dns::serve(&listener, config, catalogs, node).await {
+        if let Err(error) = dns::serve(&listener, config, catalogs, node, worker).await {
             tracing::error!("DNS has ended: {error}");
         }
     });
@@ -68,7 +69,7 @@ pub fn serve_dns_early(bound: &ListeningAgent) -> impl Future<Output = Infallibl
     async move {
         tokio::time::sleep(QUICK_START).await;
         if let Some(listener) = listener {
-            let _ = dns::serve(&listener, config, watch::channel(Arc::default()).1, node).await;
+            let _ = dns::serve(&listener, config, watch::channel(Arc::default()).1, node, None).await;
         }
         std::future::pending().await
     }

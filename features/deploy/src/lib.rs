@@ -42,7 +42,8 @@ pub fn start(agent: &Agent) -> Feature {
     let context = Arc::new(Context::new(agent.clone(), agent.store.clone(), agent.data.join("git")));
     let backend = api::http::Backend { deploys: context.clone(), agent: agent.clone() };
     context.all_blobs().for_each(|blobs| blobs.remove_incoming());
-    let apis = vec![api::apps::api(backend.clone()), api::http::api(backend.clone()), api::webhook::api(backend)];
+    let apis = [api::apps::api, api::apps::api_for_workers, api::http::api, api::webhook::api];
+    let apis = apis.iter().filter(|_| !agent.is_worker()).map(|api| api(backend.clone())).collect();
     Feature {
         tasks: vec![
             regrow_agent::Task::new("uploads", context.clone(), tasks::uploads::run).every(tasks::uploads::PERIOD),

@@ -46,10 +46,10 @@ impl Context {
         }
     }
 
-    /// The other nodes with their URLs, in an order that differs from node to node.
+    /// The other control nodes with their URLs, in an order that differs from node to node.
     async fn peers(&self) -> Result<Vec<(Name, Result<String, String>)>, String> {
         let peers = self.agent.inspect(|it| {
-            let others = it.view().nodes.keys().filter(|node| *node != it.node());
+            let others = it.view().control_nodes().map(|(node, _)| node).filter(|node| *node != it.node());
             others.map(|node| (node.clone(), other_agents::url(it.view(), node))).collect::<Vec<_>>()
         });
         let mut peers = peers.await.map_err(|error| error.to_string())?;
@@ -59,7 +59,9 @@ impl Context {
 
     async fn download(&self, url: Result<String, String>, app: &Name, wanted: &BTreeSet<Digest>) -> io::Result<usize> {
         let client = self.agent.others.client(&url.map_err(io::Error::other)?).map_err(io::Error::other)?;
-        let (path, blobs) = (format!("/api/apps/{app}/files"), self.blobs(app));
+        let path =
+            if self.agent.is_worker() { format!("/api/uplink/files/{app}") } else { format!("/api/apps/{app}/files") };
+        let blobs = self.blobs(app);
         let response = tokio::time::timeout(ANSWER_MAX, client.download(&path, serde_json::json!(wanted))).await?;
         let archive = pipe::reader(response.map_err(|failure| io::Error::other(other_agents::refused(failure)))?);
         blocking(move || blobs.receive(archive)).await

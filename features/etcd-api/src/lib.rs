@@ -8,7 +8,7 @@ use api::{EtcdApi, Identity, Member, serve};
 use cluster_id::cluster_id;
 use futures_util::FutureExt;
 use regrow_agent::store_location::{HostedStore, opening};
-use regrow_agent::{Agent, Feature, Setup, Task, Ticker};
+use regrow_agent::{Agent, DirectStore, Feature, Setup, Task, Ticker};
 use regrow_api::access::{Audit, Guard};
 use regrow_client::exit::Failure;
 use regrow_model::View;
@@ -18,15 +18,15 @@ use tokio::net::UnixListener;
 use tokio::sync::watch;
 
 /// Serves the etcd API on its listeners, and the store in the data folder on its socket.
-pub async fn start(setup: &mut Setup) -> Result<Feature, Failure> {
+pub async fn start(setup: &mut Setup, store: DirectStore) -> Result<Feature, Failure> {
     let Setup { agent, settings, listeners, .. } = setup;
     let own = Identity::new(agent.node.as_str(), listeners.etcd_urls.clone());
     let cluster = cluster_id(&*agent.store, settings.store.as_ref(), &settings.access, own.cluster()).await?;
     let (members, known) = watch::channel(agent.inspect(|it| members_of(it.view())).await.unwrap_or_default());
-    let api = EtcdApi::new(Arc::new(setup.switch.clone()), own.among(cluster, known), setup.guard.clone());
+    let api = EtcdApi::new(Arc::new(store.switch), own.among(cluster, known), setup.guard.clone());
     let mut servers: Vec<_> = listeners.etcd.drain(..).map(|listener| serve(listener, api.clone()).boxed()).collect();
     let hosted = listeners.hosted_store.take();
-    servers.extend(hosted.map(|listener| serve_hosted(listener, setup.hosted.clone(), agent.clone()).boxed()));
+    servers.extend(hosted.map(|listener| serve_hosted(listener, store.hosted, agent.clone()).boxed()));
     let task = Task::new("etcd-members", (agent.clone(), members), follow_members);
     let tasks = vec![task.every(Duration::from_secs(60)).on_change(Duration::from_millis(200))];
     Ok(Feature { tasks, servers, ..Feature::default() })

@@ -29,7 +29,7 @@ pub struct JobsApi {
 impl JobsApi {
     /// The jobs of this agent.
     pub fn new(agent: Agent) -> JobsApi {
-        JobsApi { queue: agent.queue.clone(), agent }
+        JobsApi { queue: agent.queue().clone(), agent }
     }
 
     async fn inspect<T: Send + 'static>(

@@ -28,6 +28,7 @@ use futures_util::FutureExt;
 use regrow_agent::config::jobs::JobSettings;
 use regrow_agent::{Feature, OWN_PROGRAM, Setup, Task};
 use regrow_client::exit::Failure;
+use regrow_control::features::instance;
 use regrow_logs::tasks::LogArchive;
 use regrow_queue::worker;
 use runner::JobRunner;
@@ -44,15 +45,20 @@ pub async fn start(setup: &Setup, logs: LogArchive) -> Result<Feature, Failure> 
     let hold = hold::Hold::default();
     let drained = (room > 0).then(|| {
         let settings = worker::Settings { node: agent.node.clone(), labels, room, drain };
-        let (queue, runner) = (agent.queue.clone(), Arc::new(JobRunner::new(runs, agent.secrets.clone(), Some(logs))));
+        let (queue, runner) =
+            (agent.queue().clone(), Arc::new(JobRunner::new(runs, agent.secrets.clone(), Some(logs))));
         let start = move || Worker::start(&queue, settings.clone(), runner.clone());
         regrow_agent::task::spawn(hold.clone().work(start, agent.phases())).map(drop).boxed()
     });
+    let hooks = |name, find: tasks::hooks::Finder| {
+        Task::new(name, (agent.clone(), find), tasks::hooks::follow)
+            .every(Duration::from_secs(10))
+            .on_change(tasks::hooks::POLL)
+    };
     let tasks = vec![
         Task::new("job-queue", agent.clone(), tasks::cluster::tend),
-        Task::new("hooks", agent.clone(), tasks::hooks::follow)
-            .every(Duration::from_secs(10))
-            .on_change(tasks::hooks::POLL),
+        hooks("hooks", instance::wanted),
+        hooks("worker-hooks", |view, _| instance::wanted_on_workers(view)).on_leader(),
     ];
     let mut apis = api::apis(Arc::new(JobsApi::new(agent.clone())), Some(agent.clone()));
     apis.push(hold.api());

@@ -51,7 +51,7 @@ impl Notifier {
         let (mut tasks, readings) = (TaskSet::new(), watch::Sender::new(Readings::default()));
         let is_wanted = |topic| cluster.notify.values().any(|target| target.wants(topic));
         if is_wanted(Topic::JobFailed) {
-            tasks.spawn(tasks::readings::poll_runs(self.agent.queue.clone(), readings.clone()));
+            tasks.spawn(tasks::readings::poll_runs(self.agent.queue().clone(), readings.clone()));
         }
         if is_wanted(Topic::DiskFull) {
             tasks.spawn(tasks::readings::poll_own_disk(self.clone(), readings.clone()));

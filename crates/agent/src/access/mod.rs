@@ -32,6 +32,10 @@ pub(super) async fn open(
         return Ok(Guard::by_user(owner, settings.local_users, settings.insecure, audit).with_rates(settings.rates));
     }
     let guard = Guard::by_credentials(owner, audit).with_rates(settings.rates);
+    if settings.worker.is_some() {
+        // It asks for each token that it is shown.
+        return Ok(guard);
+    }
     let unavailable = |error: Error| Failure::failed(format!("cannot read the tokens in the store: {error}"));
     record_first_token(settings, &*store).await.map_err(unavailable)?;
     let follower = follow::Follower::begin(store, guard.clone()).await.map_err(unavailable)?;

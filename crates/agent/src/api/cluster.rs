@@ -13,6 +13,7 @@
 //! | `POST /api/instances/{id}/restart`, `…/move` of a [`Move`] | [`Applied`] |
 //! | `GET /api/nodes/{name}/drain` | what draining it does to each instance there: a list of [`Drained`] |
 //! | `POST /api/nodes/{name}/drain` of a [`NodeOrder`], `…/leave`, `…/stop`, `…/ready` | [`Applied`] |
+//! | `POST /api/nodes/{name}/tags` of names and values for a worker; `null` removes a tag | [`Applied`] |
 //! | `POST /api/store/members` of a [`Replicate`] | [`Applied`] |
 //! | `POST /api/store/members/plan` of a [`Replicate`] | the members that it would order: a list of [`StoreMember`] |
 //! | `POST /api/store/members/{node}/replace` | [`Applied`] |
@@ -29,12 +30,13 @@
 use crate::Agent;
 use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
+use axum::http::HeaderMap;
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regrow_api::access::{Caller, RequestContext, Target};
 use regrow_api::answer::OutputOf;
-use regrow_api::mount::{Api, Permission, RequestLine, lines, name, read, usage};
+use regrow_api::mount::{Api, Permission, RequestLine, lines, name, read, usage, via_worker};
 use regrow_api::wire::{
     Applied, Bundle, EventsQuery, LogsQuery, Move, NodeOrder, Pause, Refusal, Replace, Replicate, Scale, UsageQuery,
 };
@@ -121,6 +123,7 @@ pub fn api(agent: Agent) -> Api {
         .route("/api/nodes/{name}/leave", post(leave))
         .route("/api/nodes/{name}/stop", post(stop))
         .route("/api/nodes/{name}/ready", post(ready))
+        .route("/api/nodes/{name}/tags", post(tag))
         .route("/api/store/members", post(replicate))
         .route("/api/store/members/plan", post(plan_members))
         .route("/api/store/members/{node}/replace", post(replace_member))
@@ -133,8 +136,14 @@ pub fn api(agent: Agent) -> Api {
         .with_state(agent)
 }
 
-async fn status(State(agent): State<Agent>, context: Extension<RequestContext>) -> Answered<Status> {
-    Ok(Json(as_seen_by(agent.status().await?, context.caller())))
+async fn status(
+    State(agent): State<Agent>,
+    context: Extension<RequestContext>,
+    headers: HeaderMap,
+) -> Answered<Status> {
+    let status = as_seen_by(agent.status().await?, context.caller());
+    // Commands such as `down` take this for the node on which they run.
+    Ok(Json(Status { node: via_worker(&headers).or(status.node), ..status }))
 }
 
 async fn services(State(agent): State<Agent>, context: Extension<RequestContext>) -> Answered<Vec<ServiceStatus>> {
@@ -236,6 +245,10 @@ async fn stop(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
 
 async fn ready(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
     node_goal(state, node, None, body).await
+}
+
+async fn tag(State(agent): State<Agent>, Path(node): Path<String>, body: Bytes) -> Changed {
+    command(&agent, Command::Tag(name(&node)?, read(body)?)).await
 }
 
 async fn node_goal(

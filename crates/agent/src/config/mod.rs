@@ -6,6 +6,7 @@ pub mod jobs;
 pub(crate) mod listen;
 pub mod registry;
 mod value;
+mod worker;
 
 use crate::gossip::{self, GossipFlags, GossipSettings};
 use crate::quota::Quota;
@@ -25,10 +26,12 @@ use regrow_model::Name;
 use regrow_model::access::LocalUsers;
 use regrow_text::Secret;
 use serde::Deserialize;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use value::{comma_list, masked, one_or_many, secret};
+use worker::WorkerSettings;
 
 /// Default of `--http`.
 const HTTP_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8500);
@@ -60,7 +63,7 @@ pub struct Flags {
     /// Address of the HTTP API and web page as IP:PORT, or `off`. Port 0 picks a free port. Default: 127.0.0.1:8500
     #[arg(long, env = "REGROW_HTTP", value_name = "IP:PORT")]
     pub http: Option<ListenAddress>,
-    /// Address of the etcd API as IP:PORT, or `off`. Port 0 picks a free port. Default: 127.0.0.1:2379, or `off` with --store
+    /// Address of the etcd API as IP:PORT, or `off`. Port 0 picks a free port. Default: 127.0.0.1:2379, or `off` with --store or --control
     #[arg(long, env = "REGROW_ETCD", value_name = "IP:PORT")]
     pub etcd: Option<ListenAddress>,
     /// Second address of the etcd API, for etcd 2 clients that expect 127.0.0.1:4001. Default: off
@@ -69,6 +72,9 @@ pub struct Flags {
     /// Use an external store: URLs of an etcd cluster, or of another agent's etcd API, as http://IP:PORT[,…]. Default: host the store in this agent
     #[arg(long, env = "REGROW_STORE", value_name = "URL[,URL]")]
     pub store: Option<Endpoints>,
+    /// Be a worker of these control nodes: the URLs of their HTTP APIs, as https://IP:8500[,…]. Default: be a control node
+    #[arg(long, env = "REGROW_CONTROL", value_name = "URL[,URL]")]
+    pub control: Option<Endpoints>,
     /// The credentials for a store elsewhere.
     #[command(flatten)]
     #[serde(flatten)]
@@ -163,7 +169,9 @@ pub struct Settings {
     pub(crate) http: Option<SocketAddr>,
     pub(crate) etcd: Option<SocketAddr>,
     pub(crate) etcd_legacy: Option<SocketAddr>,
-    /// `None`: this agent hosts the store.
+    /// `None`: this is a control node.
+    pub worker: Option<WorkerSettings>,
+    /// `None`: this agent hosts the store, or is a worker.
     pub store: Option<Endpoints>,
     /// Size limit of the store that this agent hosts, or could host.
     pub quota: Quota,
@@ -190,15 +198,29 @@ pub struct Settings {
     pub keys: Option<Folder>,
 }
 
+impl Settings {
+    /// The tags that this node starts with.
+    pub(crate) fn tags(&self) -> BTreeMap<String, String> {
+        let of_worker = self.worker.as_ref().map(|worker| worker.tags.clone());
+        of_worker.or_else(|| self.gossip.as_ref().map(GossipSettings::tags)).unwrap_or_default()
+    }
+}
+
 impl Flags {
+    /// Whether they name other nodes that have the store.
+    pub fn has_upstream(&self) -> bool {
+        self.store.is_some() || self.control.is_some()
+    }
+
     /// Resolves the settings: flags and variables, then the file, then defaults.
-    pub fn settle(self, data: PathBuf) -> Result<Settings, Failure> {
+    pub fn settle(mut self, data: PathBuf) -> Result<Settings, Failure> {
         let file = match &self.config {
             Some(path) => read(path)?,
             None => Flags::default(),
         };
-        let node = node_name(self.node.or(file.node).as_deref())?;
         let keys = Folder::found(&data);
+        let worker = WorkerSettings::take(&mut self, &file, keys.as_ref())?;
+        let node = node_name(self.node.or(file.node).as_deref())?;
         let insecure = self.insecure || file.insecure;
         let guard = &ListenPolicy { data: data.clone(), node: node.clone(), keyed: keys.is_some(), insecure };
         let http = self.http.or(file.http).unwrap_or(ListenAddress::At(HTTP_DEFAULT)).open("HTTP", "--http", guard)?;
@@ -210,7 +232,8 @@ impl Flags {
         let hosted = self.server || file.server && self.store.is_none();
         let store = self.store.or(file.store).filter(|_| !hosted);
         // Clients of an external store connect to it directly.
-        let etcd = if store.is_some() { ListenAddress::Off } else { ListenAddress::At(ETCD_DEFAULT) };
+        let etcd =
+            if store.is_some() || worker.is_some() { ListenAddress::Off } else { ListenAddress::At(ETCD_DEFAULT) };
         let etcd = self.etcd.or(file.etcd).unwrap_or(etcd).open("etcd", "--etcd", guard)?;
         let access = self.access.or(file.access).or_of(&data);
         let gossip = match self.gossip.or(file.gossip).unwrap_or(ListenAddress::At(gossip::DEFAULT)) {
@@ -253,6 +276,7 @@ impl Flags {
             http,
             etcd,
             etcd_legacy,
+            worker,
             store,
             access,
             gossip,
@@ -305,7 +329,6 @@ pub fn read(path: &Path) -> Result<Flags, Failure> {
 mod tests {
     use super::*;
     use clap::CommandFactory;
-    use std::collections::BTreeMap;
 
     #[derive(clap::Parser)]
     struct Line {

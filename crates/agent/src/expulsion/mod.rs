@@ -140,7 +140,9 @@ async fn expel(
     }
     // A node of that name may have joined again while this one was off.
     crate::issued::fetch(&*agent.store, folder).await?;
-    let issued: Vec<CertificateInfo> = folder.issued_to_nodes().into_iter().map(|(_, info)| info).collect();
+    // Workers never had the key.
+    let issued =
+        Vec::from_iter(folder.issued_to_nodes().into_iter().map(|(_, info)| info).filter(|it| !it.is_of_worker()));
     let mut revoked = revoked_nodes(&issued, &serials);
     // A revoked node must not choose the salt.
     let has_work = !revoked.is_empty() && !revoked.contains_key(agent.node.as_str());

@@ -105,14 +105,7 @@ impl GossipFlags {
                 guard.fix(bind.ip())
             )));
         }
-        let mut tags = Tags::new();
-        for tag in &self.tags {
-            let (name, value) = tag
-                .split_once('=')
-                .filter(|(name, _)| !name.is_empty())
-                .ok_or_else(|| Failure::usage(format!("the tag `{tag}` is not NAME=VALUE")))?;
-            tags.insert(name.to_owned(), value.to_owned());
-        }
+        let tags = parse_tags(&self.tags)?;
         let handlers = self.handlers.iter().map(|text| {
             Handler::parse(text).map_err(|error| Failure::usage(format!("the event handler `{text}`: {error}")))
         });
@@ -122,4 +115,13 @@ impl GossipFlags {
         let join = join.map(str::to_owned).collect();
         Ok(GossipSettings { bind, advertise, join, tags, keys, handlers, limits: self.limits })
     }
+}
+
+/// Reads tags that are written as `NAME=VALUE`.
+pub fn parse_tags(texts: &[String]) -> Result<Tags, Failure> {
+    let parse = |tag: &String| match tag.split_once('=').filter(|(name, _)| !name.is_empty()) {
+        Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
+        None => Err(Failure::usage(format!("the tag `{tag}` is not NAME=VALUE"))),
+    };
+    texts.iter().map(parse).collect()
 }

@@ -53,13 +53,13 @@ impl Agent {
         }
         let mut metric =
             page.metric("regrow_job_runs_total", Counter, "Runs of jobs that this agent ended, by result.");
-        let ended = self.queue.ended();
+        let ended = self.queue.as_ref().map(|queue| queue.ended()).unwrap_or_default();
         for state in ENDS {
             metric.add(&[("result", state.as_str())], ended.get(&state).copied().unwrap_or(0) as f64);
         }
         if leads {
             let (status, length) =
-                tokio::join!(timeout(ASK_MAX, self.store.status()), timeout(ASK_MAX, self.queue.length()));
+                tokio::join!(timeout(ASK_MAX, self.store.status()), timeout(ASK_MAX, self.queue().length()));
             if let Ok(Ok(status)) = status {
                 write_store(&mut page, &status);
             }

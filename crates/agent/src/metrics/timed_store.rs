@@ -1,13 +1,13 @@
 //! A store that measures how long this agent waits for it.
 
 use regrow_control::metrics::{MetricKind, Page};
-use regrow_store::relocate::Switch;
 use regrow_store::{
     BoxFuture, CompactRequest, CompactResponse, DeleteRangeRequest, DeleteRangeResponse, Error, HashRequest,
     HashResponse, LeaseGrantRequest, LeaseGrantResponse, LeaseId, LeaseKeepAliveResponse, LeaseRevokeResponse,
     LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, LeasesResponse, PutRequest, PutResponse, RangeRequest,
     RangeResponse, Result, Snapshot, Status, Store, TxnRequest, TxnResponse, Watch, WatchRequest,
 };
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -53,9 +53,8 @@ impl Times {
 }
 
 /// A store with the times of its requests.
-#[derive(Debug)]
 pub(crate) struct TimedStore {
-    store: Switch,
+    store: Arc<dyn Store>,
     times: [Times; Sort::ALL.len()],
 }
 
@@ -69,7 +68,7 @@ impl Drop for Timer<'_> {
 }
 
 impl TimedStore {
-    pub(crate) fn new(store: Switch) -> TimedStore {
+    pub(crate) fn new(store: Arc<dyn Store>) -> TimedStore {
         TimedStore { store, times: Default::default() }
     }
 

@@ -4,6 +4,7 @@ use regrow_control::features::secret::{SecretError, encrypts_store};
 use regrow_encryption::{Key, MasterKeySource, MasterKeys, WrappedKey};
 use regrow_model::key::SECRETS;
 use regrow_model::secret::{Keyring, SealedValue, StoredSecret};
+use regrow_model::view::TableVersion;
 use regrow_model::{Entry, Name, Revision, View};
 use regrow_node::SecretReader;
 use regrow_store::{RangeRequest, Store};
@@ -18,6 +19,8 @@ use tokio::sync::watch;
 pub struct Keychain {
     pub(crate) masters: Arc<MasterKeys>,
     pub(crate) records: watch::Sender<Arc<Records>>,
+    /// On a worker, the key for which its control node seals all values.
+    worker_key: Option<Key>,
 }
 
 /// The part of the view that is about secrets.
@@ -26,27 +29,37 @@ pub(crate) struct Records {
     pub(super) keyring: Option<Entry<Keyring>>,
     pub(super) encrypts_store: bool,
     secrets: BTreeMap<Name, Entry<StoredSecret>>,
+    /// That of `secrets`. A worker has no keyring that would change with them.
+    version: TableVersion,
 }
 
 impl Keychain {
     /// A keychain that reads its master keys from `source`.
     pub fn new(source: MasterKeySource) -> Keychain {
-        Keychain { masters: Arc::new(MasterKeys::new(source)), records: watch::Sender::default() }
+        Keychain { masters: Arc::new(MasterKeys::new(source)), records: watch::Sender::default(), worker_key: None }
+    }
+
+    /// The keychain of a worker node, which never reads a master key.
+    pub(crate) fn of_worker(key: Key) -> Keychain {
+        Keychain { worker_key: Some(key), ..Keychain::new(MasterKeySource::default()) }
     }
 
     /// Copies the records, if they have changed.
     pub fn follow(&self, view: &View) {
         let (known, encrypts_store) = (self.records.borrow().clone(), encrypts_store(view));
-        if (&known.keyring, known.encrypts_store) != (&view.keyring, encrypts_store) {
+        if (&known.keyring, known.encrypts_store, known.version)
+            != (&view.keyring, encrypts_store, view.versions.secrets)
+        {
             self.records.send_replace(Arc::new(Records {
                 keyring: view.keyring.clone(),
                 encrypts_store,
                 secrets: view.secrets.clone(),
+                version: view.versions.secrets,
             }));
         }
     }
 
-    /// The same for a worker, which has no view.
+    /// The same for `regrow worker`, which has no view.
     pub async fn load(&self, store: &dyn Store) -> Result<(), String> {
         let mut view = View::default();
         for found in store
@@ -104,21 +117,33 @@ impl Keychain {
     }
 
     pub(super) fn unseal(&self, keyring: &Keyring, label: &str, value: &SealedValue) -> io::Result<Secret> {
-        let bytes = self.data_key(keyring, value.data_key)?.open(label, &value.sealed);
-        bytes
-            .and_then(|bytes| String::from_utf8(bytes).ok())
-            .map(Secret::new)
+        open_with(&self.data_key(keyring, value.data_key)?, label, value)
             .ok_or_else(|| io::Error::other("it is damaged"))
+    }
+
+    /// Opens a value from this node's view.
+    pub(super) fn unseal_known(&self, label: &str, value: &SealedValue) -> io::Result<Secret> {
+        let records = self.records.borrow().clone();
+        match (&self.worker_key, &records.keyring) {
+            (Some(key), _) => open_with(key, label, value).ok_or_else(|| {
+                io::Error::other("the control node of this worker cannot open it; see `regrow status` there")
+            }),
+            (None, Some(keyring)) => self.unseal(keyring, label, value),
+            (None, None) => Err(io::Error::other("the store has no data keys")),
+        }
     }
 
     fn open(&self, name: &Name, version: Option<u64>) -> io::Result<Secret> {
         let records = self.records.borrow().clone();
-        let found = records.keyring.as_ref().zip(records.secrets.get(name));
-        let (keyring, secret) = found.ok_or_else(|| io::Error::other(SecretError::NotFound(name.clone())))?;
+        let secret = records.secrets.get(name).ok_or_else(|| io::Error::other(SecretError::NotFound(name.clone())))?;
         let version = version.unwrap_or(secret.newest());
         let value =
             secret.versions.get(&version).ok_or_else(|| io::Error::other(format!("version {version} is not kept")));
-        let opened = value.and_then(|value| self.unseal(keyring, name.as_str(), value));
+        let opened = value.and_then(|value| self.unseal_known(name.as_str(), value));
         opened.map_err(|why| io::Error::other(format!("cannot open the secret `{name}`: {why}")))
     }
+}
+
+fn open_with(key: &Key, label: &str, value: &SealedValue) -> Option<Secret> {
+    String::from_utf8(key.open(label, &value.sealed)?).ok().map(Secret::new)
 }

@@ -27,9 +27,10 @@ impl Agent {
 
     /// Opens a value of [`Agent::seal`]. It works while the store is down.
     pub async fn unseal(&self, label: &str, value: &SealedValue) -> Result<Secret, String> {
-        let keyring = stored(self).await.map_err(|error| error.to_string())?;
+        // The keychain follows the view when the loop publishes.
+        self.until_published().await.map_err(|error| error.to_string())?;
         let (label, value) = (label.to_owned(), value.clone());
-        self.keychain().blocking(move |keychain| keychain.unseal(&keyring, &label, &value)).await
+        self.keychain().blocking(move |keychain| keychain.unseal_known(&label, &value)).await
     }
 
     /// A single node that has never sealed anything makes its own key. Other nodes would not get it.

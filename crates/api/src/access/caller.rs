@@ -83,6 +83,7 @@ impl Caller {
             Identity::LocalUser { uid: Some(uid), .. } => format!("user/{uid}"),
             Identity::LocalUser { uid: None, .. } => "user/unknown".to_owned(),
             Identity::Node { name } => format!("node/{name}"),
+            Identity::Worker { name } => format!("worker/{name}"),
             Identity::Client { name, .. } => format!("certificate/{name}"),
             Identity::Token { id, .. } => format!("token/{id}"),
             Identity::Person { name, .. } => format!("person/{name}"),
@@ -112,6 +113,7 @@ impl Caller {
         let name = certificate.subject.clone();
         Caller::of(match &certificate.kind {
             CertificateKind::Node => Identity::Node { name },
+            CertificateKind::Worker { .. } => Identity::Worker { name },
             CertificateKind::Client { role } => Identity::Client { name, role: role.parse::<Role>().ok() },
         })
     }

@@ -31,7 +31,7 @@ pub use credentials::StoredCredentials;
 pub use guard::Guard;
 pub(crate) use keys::TlsSession;
 pub use keys::{HANDSHAKES_MAX, Keys, Material};
-pub use peer::{Certificate, CertificateKind, NODE, Origin, Peer};
+pub use peer::{Certificate, CertificateKind, NODE, Origin, Peer, WORKER};
 pub use peer_user::peer_user;
 pub use rate::Rates;
 pub use request_context::RequestContext;

@@ -1,9 +1,14 @@
 //! The other end of a connection.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use x509_parser::prelude::{GeneralName, X509Certificate};
 
-/// The organizational unit of a node's certificate; that of a client's is its role.
+/// The organizational unit of a control node's certificate; that of a client's is its role.
 pub const NODE: &str = "node";
+
+/// The same for a worker. Earlier releases take it for a client without a role, and allow it nothing.
+pub const WORKER: &str = "worker";
 
 /// The other end of a connection, before any token is read. It is among the extensions of every request over HTTP.
 /// Cheap to clone.
@@ -55,8 +60,13 @@ pub struct Certificate {
 /// The purpose of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CertificateKind {
-    /// An agent.
+    /// The agent of a control node.
     Node,
+    /// The agent of a worker.
+    Worker {
+        /// The addresses that it is valid for.
+        addresses: Vec<IpAddr>,
+    },
     /// A person or a program.
     Client {
         /// `admin`, `operator` or `reader`. Any other word is no role.
@@ -78,9 +88,19 @@ impl Certificate {
         let unit = subject.iter_organizational_unit().next().and_then(|unit| unit.as_str().ok()).unwrap_or_default();
         let kind = match unit {
             NODE => CertificateKind::Node,
+            WORKER => CertificateKind::Worker { addresses: addresses(&read) },
             role => CertificateKind::Client { role: role.to_owned() },
         };
         let serial = hex::encode(read.raw_serial());
         Ok(Certificate { subject: name.to_owned(), kind, serial })
     }
+}
+
+fn addresses(certificate: &X509Certificate<'_>) -> Vec<IpAddr> {
+    let names = certificate.subject_alternative_name().ok().flatten();
+    let address = |name: &GeneralName<'_>| {
+        let GeneralName::IPAddress(bytes) = *name else { return None };
+        <[u8; 4]>::try_from(bytes).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+    };
+    names.iter().flat_map(|names| &names.value.general_names).filter_map(address).collect()
 }

@@ -70,8 +70,9 @@ impl ConnectionApi for Router {
     }
 }
 
-/// Marks the requests of registered checks. The agent sends them for another user, so they do not have its rights.
-const CHECK_HEADER: &str = "x-regrow-check";
+/// Marks the requests of registered checks, and those that a worker passes on. An agent sends them for another user, so they do
+/// not have its rights.
+pub const UNPRIVILEGED: &str = "x-regrow-check";
 
 /// The pause after an error of `accept`, as when there are too many open files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -127,7 +128,7 @@ async fn serve_connection(incoming: Incoming, make_api: MakeApi) {
     }
     let service = hyper::service::service_fn(move |mut request: Request<hyper::body::Incoming>| {
         request.extensions_mut().extend(extensions.clone());
-        if request.headers().contains_key(CHECK_HEADER)
+        if request.headers().contains_key(UNPRIVILEGED)
             && let Some(Peer { origin: Origin::Tcp { user, .. }, .. }) = request.extensions_mut().get_mut()
         {
             *user = None;

@@ -17,11 +17,14 @@ use std::convert::Infallible;
 /// Largest body of a form, which anybody may send.
 pub const FORM_BYTES_MAX: usize = 16 << 10;
 
-/// Whether the body is an image, the files of an app, the input of a shell or a result of a build. These have limits of their own.
+/// Whether the body is an image, the files of an app, the input of a shell, the messages of a worker or a result of a build.
+/// These have limits of their own.
 pub(super) fn is_archive(request: &Request) -> bool {
     let path = request.uri().path();
     request.method() == Method::PUT
-        && ["/api/docker/", "/api/apps/", "/api/shells/", "/cache/cas/"].iter().any(|start| path.starts_with(start))
+        && ["/api/docker/", "/api/apps/", "/api/shells/", "/api/uplink", "/cache/cas/"]
+            .iter()
+            .any(|start| path.starts_with(start))
 }
 
 /// Ends a body that has not arrived within [`BODY_TIMEOUT`].

@@ -5,7 +5,7 @@
 //! still going on ends with the caller's credentials.
 
 use super::permissions::is_below;
-use super::{Dialect, Permissions, RefusalPage, RequestLine};
+use super::{Api, Dialect, Permissions, RefusalPage, RequestLine};
 use crate::access::{Caller, Credentials, Guard, Outcome, Peer, Refused, RequestContext, Source, Target, cookie};
 use crate::wire::{Refusal, RefusalKind};
 use axum::body::Body;
@@ -34,6 +34,14 @@ pub(super) type Browsers = Arc<[(&'static str, RefusalPage)]>;
 /// The APIs of other products, by their prefixes.
 pub(super) type Dialects = Arc<[(&'static str, Dialect)]>;
 
+pub(super) fn dialects(apis: &[Api]) -> Dialects {
+    apis.iter().filter_map(|api| Some((api.prefix(), api.dialect()?))).collect()
+}
+
+pub(super) fn dialect_of(dialects: &Dialects, uri: &Uri) -> Option<Dialect> {
+    dialects.iter().find(|(prefix, _)| is_below(prefix, uri.path())).map(|(_, dialect)| *dialect)
+}
+
 pub(super) async fn check(
     State((guard, permissions, browsers, dialects)): State<(Guard, Permissions, Browsers, Dialects)>,
     mut request: Request,
@@ -46,7 +54,7 @@ pub(super) async fn check(
         Some(peer) => (guard.caller(peer, Credentials::of(request.headers())), Source::of("http", peer)),
         None => (guard.without_peer(), Source { api: "http", remote: None }),
     };
-    let dialect = dialects.iter().find(|(prefix, _)| is_below(prefix, uri.path())).map(|(_, dialect)| *dialect);
+    let dialect = dialect_of(&dialects, uri);
     let token = dialect.filter(|_| guard.asks_for_credentials()).and_then(|it| (it.token)(uri, request.headers()));
     let caller = token.map_or(caller, |token| guard.token_holder(&token));
     let page = browsers.iter().find(|(prefix, _)| is_below(prefix, uri.path())).map(|(_, page)| *page);
@@ -137,6 +145,6 @@ fn is_change(asked: &Asked<'_>) -> bool {
         Asked::Keys(access, _) | Asked::SomeObjects(access, _) | Asked::Object(access, ..) => *access == Access::Write,
         Asked::Members(_) | Asked::Maintenance(_) | Asked::Secret(_) | Asked::Shell(_) | Asked::Signed => true,
         Asked::Health | Asked::Public | Asked::Script(_) | Asked::Store | Asked::Logs => false,
-        Asked::Overview(_) | Asked::SomeOverview(_) => false,
+        Asked::Overview(_) | Asked::SomeOverview(_) | Asked::Uplink => false,
     }
 }

@@ -10,6 +10,7 @@
 
 mod api;
 mod body;
+mod forwarded;
 mod guard;
 mod permissions;
 mod same_origin;
@@ -23,9 +24,10 @@ pub use body::name;
 pub use body::not_found;
 pub use body::read;
 pub use body::usage;
+pub use forwarded::{TokenFinder, VIA_WORKER, via_worker};
 pub use guard::FailureReason;
 pub use guard::refuse;
-pub use permissions::{Permission, Permissions, RequestLine};
+pub use permissions::{Permission, Permissions, RequestLine, is_covered};
 pub use same_origin::host;
 pub use share::Share;
 
@@ -42,7 +44,7 @@ use same_origin::Origins;
 pub fn mount(apis: Vec<Api>, guard: Guard) -> Router {
     let (permissions, origins) = (Permissions::of(&apis), Origins::of(&apis));
     let browsers: guard::Browsers = apis.iter().filter_map(|api| Some((api.prefix(), api.refusal_page()?))).collect();
-    let dialects: guard::Dialects = apis.iter().filter_map(|api| Some((api.prefix(), api.dialect()?))).collect();
+    let dialects = guard::dialects(&apis);
     let routes = apis.into_iter().fold(Router::new(), |routes, api| routes.merge(api.into_routes()));
     routes
         .fallback(async |request: Request| not_found(format!("there is no {}", request.uri().path())))

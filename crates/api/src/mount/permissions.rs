@@ -41,12 +41,13 @@ impl Permissions {
 
     /// The permission that a request needs; `None`: no entry covers it.
     pub fn asked(&self, request: RequestLine<'_>) -> Option<Asked<'static>> {
-        let covering = self.0.iter().filter(|(path, _)| covers(path, request.path));
+        let covering = self.0.iter().filter(|(path, _)| is_covered(path, request.path));
         covering.max_by_key(|(path, _)| path.len()).map(|(_, asked)| asked(request))
     }
 }
 
-fn covers(entry: &str, path: &str) -> bool {
+/// Whether the path of a [`Permission`] covers that of a request.
+pub fn is_covered(entry: &str, path: &str) -> bool {
     match entry.strip_suffix("/*") {
         Some(above) => is_below(above, path),
         None => path.trim_end_matches('/') == entry.trim_end_matches('/'),
@@ -77,7 +78,7 @@ mod tests {
             ("/", "/", true),
             ("/", "/api", false),
         ] {
-            assert_eq!(covers(entry, path), expect, "{entry} {path}");
+            assert_eq!(is_covered(entry, path), expect, "{entry} {path}");
         }
     }
 }

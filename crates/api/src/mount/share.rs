@@ -81,7 +81,7 @@ fn lane(RequestLine { method, path, .. }: RequestLine<'_>, asked: Asked<'_>) -> 
         Asked::Overview(_) | Asked::SomeOverview(_) => CostClass::Report,
         Asked::Objects(Access::Write, _) | Asked::SomeObjects(Access::Write, _) | Asked::Object(..) => CostClass::Small,
         Asked::Health | Asked::Public | Asked::Script(_) | Asked::Signed | Asked::Secret(_) => CostClass::Small,
-        Asked::Store | Asked::Keys(..) | Asked::Leases(_) | Asked::Shell(_) => CostClass::Small,
+        Asked::Store | Asked::Keys(..) | Asked::Leases(_) | Asked::Shell(_) | Asked::Uplink => CostClass::Small,
         Asked::Maintenance(_) | Asked::Members(_) | Asked::Credentials(_) => CostClass::Small,
     }
 }

@@ -41,7 +41,10 @@ impl Failover {
         let mut agents = direct.map(|client| Ok((Duration::ZERO, client?))).collect::<Result<Vec<_>, Failure>>()?;
         // A login has all rights, so it must not stand in for credentials with fewer.
         if !given.has_credentials() {
-            let logins = context.routes.logins.values().take(LOGINS_MAX).cloned();
+            // Those of control nodes first.
+            let mut logins = Vec::from_iter(&context.routes.logins);
+            logins.sort_by_key(|(node, _)| !context.routes.agents.contains_key(*node));
+            let logins = logins.into_iter().take(LOGINS_MAX).map(|(_, ssh)| ssh.clone());
             let logins = logins.map(|ssh| Client::over_ssh(ssh.with_option("BatchMode=yes")));
             agents.extend((1..).map(|place| HEAD_START * place).zip(logins));
         }
@@ -95,6 +98,9 @@ impl Failover {
         let info: ClusterInfo = client.json(response).await?;
         if !self.context.trusts(&info.authority) {
             return Err(Failure::failed(format!("{} belongs to another cluster", client.place())));
+        }
+        if info.worker {
+            return Err(Failure::failed(format!("{} is a worker", client.place())));
         }
         Ok(if is_cut_off { Probe::CutOff } else { Probe::Current(Some(info)) })
     }

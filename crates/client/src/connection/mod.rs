@@ -36,6 +36,8 @@ use tokio::net::{TcpStream, UnixStream};
 
 /// The header by which an agent says that it cannot reach the store.
 pub const STORE_OUTAGE: &str = "regrow-store-outage";
+/// The header by which an agent asks another for its own part. A worker never passes such a request on.
+pub const AGENT_TO_AGENT: &str = "regrow-agent";
 /// Time limit for connecting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for the headers of a response.
@@ -100,6 +102,8 @@ pub enum Client {
         tls: Option<Tls>,
         /// API token, only for https.
         token: Option<Secret>,
+        /// The caller is an agent.
+        of_agent: bool,
     },
     /// Its Unix socket on another machine.
     Ssh(Arc<Tunnel>),
@@ -154,7 +158,27 @@ impl Client {
             // Now, so that wrong files are reported before the first request.
             tls.config(&[]).map_err(Failure::usage)?;
         }
-        Ok(Client::Tcp { address: address.to_owned(), tls, token })
+        Ok(Client::Tcp { address: address.to_owned(), tls, token, of_agent: false })
+    }
+
+    /// The same for an agent that asks another.
+    pub fn of_agent(mut self) -> Client {
+        if let Client::Tcp { of_agent, .. } = &mut self {
+            *of_agent = true;
+        }
+        self
+    }
+
+    /// Sends another client's request as it is, and returns the response whatever its status.
+    pub async fn pass_on<B>(&self, request: Request<B>) -> Result<Response<Incoming>, Failure>
+    where
+        B: hyper::body::Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
+    {
+        let (mut parts, body) = request.into_parts();
+        parts.version = hyper::Version::HTTP_11;
+        parts.uri = parts.uri.path_and_query().cloned().map(Into::into).unwrap_or_default();
+        let request = Request::from_parts(parts, body.map_err(std::io::Error::other).boxed_unsync());
+        self.connect().await?.sender.send_request(request).await.map_err(|error| self.broken(&error))
     }
 
     /// Sends a GET request and returns the JSON response.
@@ -302,7 +326,9 @@ impl Client {
             Client::Unix(socket) => Connection::open(UnixStream::connect(socket).await.map_err(unreachable)?).await,
             Client::Tcp { address, tls: None, .. } => {
                 let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address));
-                Connection::open(connecting.await.map_err(slow)?.map_err(unreachable)?).await
+                let stream = connecting.await.map_err(slow)?.map_err(unreachable)?;
+                stream.set_nodelay(true).map_err(unreachable)?;
+                Connection::open(stream).await
             }
             Client::Tcp { address, tls: Some(tls), .. } => {
                 let (host, port) = host_and_port(address)?;
@@ -354,6 +380,9 @@ impl Client {
                 .map_err(|_| Failure::usage("--token-file: the token has characters that are not allowed"))?;
             value.set_sensitive(true);
             request = request.header("authorization", value);
+        }
+        if let Client::Tcp { of_agent: true, .. } = self {
+            request = request.header(AGENT_TO_AGENT, "1");
         }
         let request = request
             .body(body.content)

@@ -11,7 +11,7 @@ use rcgen::{
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose, PublicKeyData, RevocationReason,
     RevokedCertParams, SerialNumber, date_time_ymd,
 };
-use regrow_api::access::NODE;
+use regrow_api::access::{NODE, WORKER};
 use regrow_text::pem;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use std::net::IpAddr;
@@ -46,6 +46,17 @@ impl Role {
     }
 }
 
+/// The kind of a certificate's holder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// The agent of a control node.
+    Node,
+    /// The agent of a worker.
+    Worker,
+    /// A person or a program.
+    Client(Role),
+}
+
 /// IP addresses and DNS names of a node.
 pub(crate) type Names = Vec<String>;
 
@@ -54,8 +65,8 @@ pub(crate) type Names = Vec<String>;
 pub struct CertificateRequest {
     /// The name of the node or person.
     pub subject: String,
-    /// `None`: a certificate of a node.
-    pub role: Option<Role>,
+    /// The kind of its holder.
+    pub purpose: Purpose,
     /// The host names and addresses that it is valid for.
     pub names: Names,
     /// How long it is valid.
@@ -149,7 +160,8 @@ impl Authority {
     /// Issues a node's next certificate: for the same key and names, and valid for as long.
     pub fn renew(&self, old: &CertificateInfo) -> Result<CertificateDer<'static>, Failure> {
         let (subject, names) = (old.subject.clone(), old.names.clone());
-        self.issue(&CertificateRequest { subject, role: None, names, lifetime: old.lifetime() }, &old.public_key)
+        let purpose = if old.is_of_worker() { Purpose::Worker } else { Purpose::Node };
+        self.issue(&CertificateRequest { subject, purpose, names, lifetime: old.lifetime() }, &old.public_key)
     }
 
     /// Issues a certificate for a key that was made elsewhere, by the authority in `folder`, and keeps a copy. Returns PEM.
@@ -166,10 +178,15 @@ impl Authority {
     fn certify(&self, wanted: &CertificateRequest, key: &impl PublicKeyData) -> Result<rcgen::Certificate, Failure> {
         let mut params = CertificateParams::new(wanted.names.clone())
             .map_err(|error| Failure::usage(format!("--address: {error}")))?;
-        params.distinguished_name = name(&wanted.subject, wanted.role.map_or(NODE, Role::as_str));
+        let unit = match wanted.purpose {
+            Purpose::Node => NODE,
+            Purpose::Worker => WORKER,
+            Purpose::Client(role) => role.as_str(),
+        };
+        params.distinguished_name = name(&wanted.subject, unit);
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        if wanted.role.is_none() {
+        if !matches!(wanted.purpose, Purpose::Client(_)) {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         }
         params.use_authority_key_identifier_extension = true;
@@ -243,6 +260,15 @@ pub fn names(node: &str, given: &[String]) -> Result<Names, Failure> {
         }
     }
     Ok(names)
+}
+
+/// The names of a worker: only IP addresses. The members of the store let in every certificate with the name `localhost`.
+pub fn worker_names(given: &[String]) -> Result<Names, Failure> {
+    let is_address = |name: &String| name.parse::<IpAddr>().is_ok();
+    match given.iter().find(|name| !is_address(name)) {
+        Some(name) => Err(Failure::usage(format!("--address: `{name}` is no IP address, which a worker needs"))),
+        None => Ok(names("localhost", given)?.into_iter().filter(is_address).collect()),
+    }
 }
 
 fn name(common: &str, unit: &str) -> DistinguishedName {

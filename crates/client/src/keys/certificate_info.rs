@@ -59,6 +59,16 @@ impl State {
 }
 
 impl CertificateInfo {
+    /// Whether it is that of an agent, on a control node or a worker.
+    pub fn is_of_node(&self) -> bool {
+        self.unit == regrow_api::access::NODE || self.is_of_worker()
+    }
+
+    /// Whether it is that of a worker.
+    pub fn is_of_worker(&self) -> bool {
+        self.unit == regrow_api::access::WORKER
+    }
+
     /// The time from its issue to its end.
     pub fn lifetime(&self) -> Duration {
         Duration::from_secs(self.until.abs_diff(self.from)).saturating_sub(EARLIER)
@@ -95,6 +105,7 @@ pub fn certificate_info(der: &CertificateDer<'_>) -> Result<CertificateInfo, Fai
     let (_, read) = x509_parser::parse_x509_certificate(der).map_err(Failure::failed)?;
     let unit = match certificate.kind {
         CertificateKind::Node => regrow_api::access::NODE.to_owned(),
+        CertificateKind::Worker { .. } => regrow_api::access::WORKER.to_owned(),
         CertificateKind::Client { role } => role,
     };
     let names = read.subject_alternative_name().map_err(Failure::failed)?;

@@ -139,7 +139,7 @@ impl Folder {
     pub fn issued_to_nodes(&self) -> Vec<(CertificateDer<'static>, CertificateInfo)> {
         let all = self.issued().into_iter().filter_map(|file| certificates(&file).ok()).flatten();
         let all = all.filter_map(|der| certificate_info(&der).ok().map(|info| (der, info)));
-        let mut nodes: Vec<_> = all.filter(|(_, info)| info.unit == regrow_api::access::NODE).collect();
+        let mut nodes: Vec<_> = all.filter(|(_, info)| info.is_of_node()).collect();
         nodes.sort_by_key(|(_, info)| info.from);
         nodes
     }

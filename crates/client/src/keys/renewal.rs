@@ -24,7 +24,7 @@ pub fn issue(folder: &Folder, certificate: &str, now: i64) -> Result<String, Fai
     let authority = authority.ok_or_else(|| Failure::new(Code::NotFound, "it does not have the authority's key"))?;
     let old = certificate_info(&der)?;
     let refuse = |why: &str| Err(Failure::new(Code::Refused, format!("the certificate of {} {why}", old.subject)));
-    if old.unit != regrow_api::access::NODE {
+    if !old.is_of_node() {
         return refuse("is not that of a node");
     }
     if now < certificate_info(authority.certificate())?.from {
@@ -80,7 +80,7 @@ fn parse(certificate: &str) -> Result<CertificateDer<'static>, Failure> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{CertificateRequest, IssuedCertificate, Role, now};
+    use super::super::{CertificateRequest, IssuedCertificate, Purpose, Role, now};
     use super::*;
     use std::time::Duration;
 
@@ -96,7 +96,12 @@ mod tests {
 
     fn sign(folder: &Folder, authority: &Authority, role: Option<Role>) -> IssuedCertificate {
         let (names, lifetime) = (vec!["10.0.0.2".to_owned()], Duration::from_secs(LIFETIME as u64));
-        let signed = authority.sign(&CertificateRequest { subject: "n2".to_owned(), role, names, lifetime });
+        let signed = authority.sign(&CertificateRequest {
+            subject: "n2".to_owned(),
+            purpose: role.map_or(Purpose::Node, Purpose::Client),
+            names,
+            lifetime,
+        });
         signed.inspect(|it| folder.keep(&it.info.serial, &it.certificate).expect("kept")).expect("signed")
     }
 
@@ -119,7 +124,7 @@ mod tests {
         let (_other_place, _, other) = authority();
         let short = CertificateRequest {
             subject: "n2".to_owned(),
-            role: None,
+            purpose: Purpose::Node,
             names: vec![],
             lifetime: Duration::from_secs(60),
         };

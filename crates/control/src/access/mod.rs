@@ -4,7 +4,7 @@
 //! [`decide`] returns a [`Visibility`].
 //!
 //! **Guarantees.** Everything that no rule allows is refused. Credentials (`/regrow/access/`) are only for
-//! administrators whose token is not narrowed, for nodes, and for the owner of the agent, over any API. A range with
+//! administrators whose token is not narrowed, for control nodes, and for the owner of the agent, over any API. A range with
 //! other keys is returned without them, or refused.
 //!
 //! Why so: `docs/design/0051-access.md`.
@@ -35,6 +35,8 @@ pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refu
         | (Identity::Open | Identity::Owner | Identity::Node { .. }, _) => {
             return Ok(Visibility::Whole);
         }
+        (Identity::Worker { .. }, Asked::Uplink) => return Ok(Visibility::Whole),
+        (Identity::Worker { .. }, _) => return Err(Refusal::denied(identity, asked, None)),
         (Identity::Anonymous, _) => return Err(Refusal::unauthenticated(asked)),
         (Identity::LocalUser { may: LocalUsers::As(role), .. }, _) => {
             narrowed = Grant::whole(*role);

@@ -28,6 +28,13 @@ impl Refusal {
     pub(super) fn denied(identity: &Identity, asked: &Asked<'_>, needed: Option<Role>) -> Refusal {
         let mut text = format!("{identity} may not {}", words(asked));
         let needs = match (identity, asked, needed) {
+            (Identity::Worker { .. }, ..) => {
+                "a worker's certificate is only for its own work; use a token (--token-file), or a control node"
+                    .to_owned()
+            }
+            (_, Asked::Uplink, _) => {
+                "this requires the certificate of a worker, or without keys the agent's user".to_owned()
+            }
             (Identity::Client { role: None, .. }, ..) => {
                 "its certificate has no role: have one made by `regrow key client`".to_owned()
             }
@@ -101,6 +108,7 @@ fn words(asked: &Asked<'_>) -> String {
         Asked::Leases(access) => format!("{} leases", verb(*access)),
         Asked::Store => "read the status of the store".to_owned(),
         Asked::Maintenance(what) | Asked::Members(what) => (*what).to_owned(),
+        Asked::Uplink => "connect as a worker".to_owned(),
         Asked::Logs => "search logs".to_owned(),
         Asked::Overview(kind) | Asked::SomeOverview(kind) => format!("list objects of the kind {}", kind.as_str()),
         Asked::Objects(access, kind) | Asked::SomeObjects(access, kind) => {
@@ -122,6 +130,7 @@ impl std::fmt::Display for Identity {
             }
             Identity::Owner => f.write_str("the owner of the agent"),
             Identity::Node { name } => write!(f, "node/{name}"),
+            Identity::Worker { name } => write!(f, "worker/{name}"),
             Identity::Client { name, role: Some(role) } => write!(f, "certificate/{name} ({role})"),
             Identity::Client { name, role: None } => write!(f, "certificate/{name}"),
             Identity::Token { id, grant } => write!(f, "token/{id} ({grant})"),

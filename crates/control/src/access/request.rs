@@ -25,6 +25,11 @@ pub enum Identity {
         /// The node.
         name: String,
     },
+    /// The agent of a worker, with its certificate.
+    Worker {
+        /// The node.
+        name: String,
+    },
     /// A person or a program, with a certificate.
     Client {
         /// The certificate's subject.
@@ -59,7 +64,7 @@ impl Identity {
             Identity::LocalUser { may, .. } => *may == LocalUsers::As(Role::Admin),
             Identity::Token { grant, .. } => grant.role == Role::Admin && !grant.is_narrowed(),
             Identity::Person { role, .. } => *role == Role::Admin,
-            Identity::Anonymous | Identity::RpcKey => false,
+            Identity::Anonymous | Identity::Worker { .. } | Identity::RpcKey => false,
         }
     }
 }
@@ -123,6 +128,8 @@ pub enum Asked<'a> {
     Shell(Option<&'a str>),
     /// Tokens and the audit log.
     Credentials(Access),
+    /// The connection of a worker to a control node. [`crate::workers`] decides what passes through it.
+    Uplink,
 }
 
 /// The permission for any change of the service registry.

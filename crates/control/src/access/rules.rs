@@ -63,6 +63,7 @@ pub(super) fn by_grant(grant: &Grant, asked: &Asked<'_>) -> Result<Visibility, O
                 group.map_or(!grant.shells.is_empty(), |it| regrow_model::secret::is_covered(&grant.shells, it));
             (Role::Operator, is_admin || is_named)
         }
+        Asked::Uplink => return Err(None),
         Asked::Store => (Role::Reader, true),
         Asked::Logs => {
             (Role::Reader, [Kind::Group, Kind::Instance, Kind::Job].into_iter().any(|kind| reaches_some(grant, kind)))
@@ -95,6 +96,7 @@ pub(super) fn with_own_keys(asked: &Asked<'_>) -> Option<Visibility> {
         | Asked::Shell(_)
         | Asked::Keys(..)
         | Asked::Logs
+        | Asked::Uplink
         | Asked::Maintenance(_)
         | Asked::Objects(..)
         | Asked::SomeObjects(..)

@@ -62,6 +62,12 @@ pub enum OrderError {
         /// The existing nodes.
         nodes: Vec<String>,
     },
+    /// The tags of a worker cannot be set; the caller's fault.
+    #[error("the tags of node {0} were not changed: {1}")]
+    Tags(Name, String),
+    /// The node cannot stop: the workers need it.
+    #[error("node {0} is the last control node, and the workers need one\n  add another first, or remove the workers")]
+    LastControlNode(Name),
     /// The node cannot stop: the others need it.
     #[error(
         "node {node} hosts the store that {others} other node{} use{}\n  move the store first (`regrow store move --help`), \

@@ -19,7 +19,9 @@ pub fn node_goal(
     if let Some(member) = view.members.get(node).filter(|_| !view.nodes.contains_key(node))
         && goal == Some(NodeGoal::Stop)
     {
-        return Ok(removed(node, member, cause, now));
+        let mut recorded = removed(node, member, cause, now);
+        recorded.changes.extend(view.workers.get(node).map(|_| Change::Delete(Key::DesiredWorker(node.clone()))));
+        return Ok(recorded);
     }
     // A drained node can be away, as during a reboot.
     if !view.nodes.contains_key(node) && !view.node_goals.contains_key(node) {
@@ -35,6 +37,9 @@ pub fn node_goal(
     }
     if goal == Some(NodeGoal::Stop) && others > 0 && store::depends_on(view, node) {
         return Err(OrderError::KeepsStore { node: node.clone() });
+    }
+    if goal == Some(NodeGoal::Stop) && others > 0 && view.control_nodes().map(|(name, _)| name).eq([node]) {
+        return Err(OrderError::LastControlNode(node.clone()));
     }
     let before = view.node_goals.get(node);
     let forgotten = condition::forget_failures(view, node, None).filter(|_| goal.is_none());

@@ -86,7 +86,9 @@ pub fn members(view: &View, wanted: &Replication) -> Result<Vec<StoreMember>, Or
         false => nodes.clone(),
     };
     if let Some(unfit) = chosen.iter().find(|node| !free.contains(node)) {
-        return refuse(format!("node {unfit} is not there, or is drained: `regrow node ls` lists the nodes"));
+        return refuse(format!(
+            "node {unfit} is not there, is a worker, or is drained: `regrow node ls` lists the nodes"
+        ));
     }
     if chosen.len() < *size {
         return refuse(format!(

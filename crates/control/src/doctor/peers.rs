@@ -51,6 +51,7 @@ impl Service {
 pub fn all(view: &View, own: &str, members: Vec<(String, SocketAddr)>) -> Vec<Peer> {
     let store: Vec<_> = view.store_members.iter().flat_map(|store| &store.members).collect();
     let replicates = store.iter().any(|member| member.node.as_str() == own);
+    let gossips = !own.parse().is_ok_and(|own| view.is_worker(&own));
     let mut peers = BTreeMap::new();
     for (name, node) in &view.nodes {
         let member = store.iter().find(|member| member.node == *name);
@@ -60,7 +61,11 @@ pub fn all(view: &View, own: &str, members: Vec<(String, SocketAddr)>) -> Vec<Pe
         urls.extend(member.map(|member| (&member.client, Service::Store)));
         urls.extend(member.filter(|_| replicates).map(|member| (&member.peer, Service::Replication)));
         // The store also knows members that this node could never reach.
-        let recorded = view.members.get(name).and_then(|member| member.address.parse::<SocketAddr>().ok());
+        let recorded = view
+            .members
+            .get(name)
+            .filter(|it| gossips && !it.worker)
+            .and_then(|member| member.address.parse::<SocketAddr>().ok());
         let peer = Peer {
             name: name.to_string(),
             address: node.address.parse().ok(),

@@ -5,6 +5,7 @@ use crate::features::{deploy, machines, pool, registry, route, secret};
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// What a user, an API client or a script asks for.
@@ -34,6 +35,8 @@ pub enum Command {
         /// Why, for people.
         why: Option<String>,
     },
+    /// Set tags of a worker; `None` removes one.
+    Tag(Name, BTreeMap<String, Option<String>>),
     /// Run an instance with data on another node, without its data.
     Move {
         /// The instance.
@@ -150,6 +153,7 @@ impl Command {
             Command::NodeGoal { node, goal, why } => {
                 plain(apply::node_goal(view, node, *goal, why.as_deref(), cause, now)?)
             }
+            Command::Tag(node, tags) => plain(crate::workers::set_tags(view, node, tags, cause)?),
             Command::Move { instance, node } => plain(apply::move_instance(view, instance, node, cause, now)?),
             Command::Replicate(Some(_)) if secret::encrypts_store(view) => Err(secret::SecretError::NotEmbedded.into()),
             Command::Replicate(Some(wanted)) => plain(apply::replicate(view, wanted, cause)?),

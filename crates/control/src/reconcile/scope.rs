@@ -88,6 +88,8 @@ impl Scope {
             | Key::Certificate(_)
             | Key::ProxyKeys
             | Key::Keyring
+            | Key::DesiredWorker(_)
+            | Key::Session(_)
             | Key::NodeKeys(_) => Scope::NoGroup,
             Key::Cluster
             | Key::Pause

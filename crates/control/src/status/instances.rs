@@ -159,6 +159,8 @@ mod tests {
             goal: None,
             leaving: Vec::new(),
             hosts_store: false,
+            worker: false,
+            control: None,
             problems: Vec::new(),
         }
     }
@@ -174,6 +176,7 @@ mod tests {
             at: Time(15_120_000),
             node: None,
             store_outage: None,
+            partial: false,
             health: Overall::Healthy,
             paused: None,
             halting: false,

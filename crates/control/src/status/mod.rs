@@ -13,6 +13,7 @@ mod store_members;
 mod terminal;
 mod text;
 pub mod usage;
+mod worker;
 
 pub use crate::features::instance::status::InstanceStatus;
 pub(crate) use crate::features::instance::status::instance_state;
@@ -27,3 +28,4 @@ pub use services::{EndpointStatus, RegisteredStatus, ServiceStatus};
 pub(crate) use services::{registered, services};
 pub use store_members::StoreMemberStatus;
 pub use text::{render, render_wide};
+pub use worker::of_worker;

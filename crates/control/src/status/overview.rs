@@ -29,6 +29,9 @@ pub struct Status {
     /// The node that made this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<Name>,
+    /// It is from a worker, and has only the instances and templates there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
     /// The agent cannot reach the store: the rest is as it last saw it. `None`: the store answers.
     #[serde(default)]
     pub store_outage: Option<StoreOutage>,
@@ -137,6 +140,12 @@ pub struct NodeStatus {
     /// It alone has the store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hosts_store: bool,
+    /// It is a worker, and no control node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub worker: bool,
+    /// The control node that a worker is connected to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub control: Option<Name>,
     /// Its problems, for people: a full disk, failing starts, a certificate that ends soon.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<String>,
@@ -260,6 +269,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         revision: view.revision,
         at: now,
         node: None,
+        partial: false,
         store_outage: None,
         health,
         paused: view.pause.as_ref().map(|pause| pause.why.clone()),
@@ -347,6 +357,8 @@ fn nodes(view: &View, now: Time) -> Vec<NodeStatus> {
             goal: view.node_goals.get(name).map(|wanted| wanted.goal),
             leaving: view.node_goals.get(name).map(|wanted| leaving(view, name, wanted.goal)).unwrap_or_default(),
             hosts_store: node.hosts_store,
+            worker: node.worker,
+            control: view.sessions.get(name).map(|session| session.control.clone()),
             problems: condition::problems(view, name, now),
         })
         .collect()

@@ -23,6 +23,12 @@ fn text(status: &Status, usage: Option<&Usage>, colour: bool) -> String {
     let paint = Paint { on: colour };
     let mut out = String::new();
     store_outage(&mut out, status, &paint);
+    if let Some(node) = status.node.as_ref().filter(|_| status.partial) {
+        let text = format!(
+            "This is only the part of worker {node}. For the cluster, ask a control node, or add --token-file."
+        );
+        let _ = writeln!(out, "{}", paint.paint("33", &text));
+    }
     header(&mut out, status, &paint);
     unknown_records(&mut out, status, &paint);
     members(&mut out, status, &paint);
@@ -134,7 +140,7 @@ fn unknown_records(out: &mut String, status: &Status, paint: &Paint) {
 }
 
 fn header(out: &mut String, status: &Status, paint: &Paint) {
-    let unnamed = (!status.deploys.is_empty()).then_some("(unnamed)");
+    let unnamed = (status.partial || !status.deploys.is_empty()).then_some("(unnamed)");
     let Some(cluster) = status.cluster.as_ref().map(|name| name.as_str()).or(unnamed) else {
         let _ = writeln!(out, "No spec was applied yet: `regrow apply regrow.yaml` does it.");
         return;

@@ -37,6 +37,7 @@ pub struct Endpoints {
     by_service: BTreeMap<Name, OfService>,
     /// For each group the services that have endpoints of it; more than one while a roll-out changes its service.
     services: BTreeMap<Name, BTreeSet<Name>>,
+    by_node: BTreeMap<Name, Arc<BTreeSet<(Name, InstanceId)>>>,
     unhealthy: usize,
 }
 
@@ -163,6 +164,15 @@ impl Endpoints {
         services.filter_map(move |service| Some((service, self.by_service.get(service)?.get(id)?)))
     }
 
+    /// The endpoints on a node, in the order of their services.
+    pub fn on<'a>(
+        &'a self,
+        node: &Name,
+    ) -> impl Iterator<Item = (&'a Name, &'a InstanceId, &'a observed::Endpoint)> + use<'a> {
+        let keys = self.by_node.get(node).into_iter().flat_map(|keys| keys.iter());
+        keys.map(|(service, id)| (service, id, &*self.by_service[service][id]))
+    }
+
     /// How many are starting or failing.
     pub fn unhealthy(&self) -> usize {
         self.unhealthy
@@ -184,9 +194,21 @@ impl Endpoints {
         })
     }
 
-    /// For changes that add and remove none, and keep their states.
+    /// For changes that add and remove none, and keep their states and nodes.
     pub(crate) fn records_mut(&mut self) -> &mut BTreeMap<Name, OfService> {
         &mut self.by_service
+    }
+
+    fn unlist(&mut self, key @ (service, id): &(Name, InstanceId)) {
+        let Some(endpoint) = self.by_service.get(service).and_then(|all| all.get(id)) else { return };
+        if self
+            .by_node
+            .get_mut(&endpoint.node)
+            .map(Arc::make_mut)
+            .is_some_and(|keys| keys.remove(key) && keys.is_empty())
+        {
+            self.by_node.remove(&endpoint.node);
+        }
     }
 
     fn is_unhealthy(&self, (service, id): &(Name, InstanceId)) -> bool {
@@ -210,12 +232,15 @@ impl Keep<(Name, InstanceId)> for Endpoints {
         self.services.entry(id.group.clone()).or_default().insert(service.clone());
         let key = (service, id);
         self.unhealthy -= usize::from(self.is_unhealthy(&key));
+        self.unlist(&key);
+        Arc::make_mut(self.by_node.entry(entry.node.clone()).or_default()).insert(key.clone());
         self.by_service.put(key.clone(), entry);
         self.unhealthy += usize::from(self.is_unhealthy(&key));
     }
 
     fn remove(&mut self, key @ (service, id): &(Name, InstanceId)) {
         self.unhealthy -= usize::from(self.is_unhealthy(key));
+        self.unlist(key);
         Keep::remove(&mut self.by_service, key);
         let first = InstanceId { group: id.group.clone(), slot: 0 };
         let next = self.by_service.get(service).and_then(|all| all.range(first..).next());

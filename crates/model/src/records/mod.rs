@@ -27,6 +27,7 @@ use crate::proxy::{Certificate, ProxyKeys, ProxyState};
 use crate::registry::{Id, PreparedQuery, RegisteredNode, Registration, Registrations};
 use crate::secret::{Keyring, NodeKeys, StoredSecret};
 use crate::view::{Entry, Local, TableVersion, UserKey};
+use crate::worker::{Session, WorkerSettings};
 use crate::{Digest, Domain, Event, EventId, InstanceId, Name, Revision, desired, observed};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -97,6 +98,8 @@ records! {
     /// What a node is asked for.
     DesiredNode(name: Name) = "desired/node", desired::Node,
         node_goals: BTreeMap<Name, Entry<desired::Node>>;
+    /// The settings of a worker.
+    DesiredWorker(name: Name) = "desired/worker", WorkerSettings, workers: BTreeMap<Name, Entry<WorkerSettings>>;
     /// The members of the store that Regrow runs.
     StoreMembers = "desired/store-members", desired::StoreMembers, store_members: Option<Entry<desired::StoreMembers>>;
     /// An instance as a planner has assigned it.
@@ -105,6 +108,8 @@ records! {
     /// A node.
     Node(name: Name) = "observed/node", observed::Node,
         nodes: BTreeMap<Name, Entry<observed::Node>>;
+    /// The connection of a worker.
+    Session(node: Name) = "observed/session", Session, sessions: BTreeMap<Name, Entry<Session>>;
     /// The problems of a node.
     Condition(node: Name) = "observed/condition", Condition, conditions: BTreeMap<Name, Entry<Condition>>;
     /// The member of the store on a node.

@@ -9,7 +9,7 @@ use axum::{
 use futures_util::FutureExt;
 use http::{Method, Request};
 use regrow_api::{
-    access::{Origin, Peer},
+    access::{Certificate, CertificateKind, Origin, Peer},
     mount::{Api, Permission, Permissions, RequestLine, mount},
 };
 use regrow_control::access::{
@@ -150,6 +150,36 @@ async fn rights_are_checked_before_the_body() {
         }
     }
     assert!(refused > 500, "{refused}");
+}
+
+/// A worker's certificate opens only the routes of the uplink.
+#[tokio::test]
+async fn a_worker_gets_no_further_than_a_stranger() {
+    let (server, agent) = (Server::start().await, StoppedAgent::new().await);
+    let paths: Vec<String> = agent.apis.iter().flat_map(Api::paths).cloned().collect();
+    let mut routes = mount(agent.apis, server.guard.clone());
+    let origin = Origin::Tcp { remote: SocketAddr::from(([10, 0, 0, 9], 4242)), tls: true, user: None };
+    let kind = CertificateKind::Worker { addresses: Vec::new() };
+    let worker = Arc::new(Certificate { subject: "n1".to_owned(), kind, serial: "1".to_owned() });
+    let mut status = async |method: &str, path: &str, certificate, token: Option<&str>| {
+        let request = Request::builder().method(method).uri(path).header("content-type", "application/json");
+        let request = token.into_iter().fold(request, |request, token| request.header("token", secret(token)));
+        let request = request.extension(Peer { origin, certificate }).body(Body::from("{}")).expect("a request");
+        routes.call(request).await.expect("infallible").status().as_u16()
+    };
+    let mut opened = std::collections::BTreeSet::new();
+    for route in &paths {
+        let path = Vec::from_iter(route.split('/').map(|part| if part.starts_with('{') { "a" } else { part })).join("/");
+        for method in ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"] {
+            let answer = status(method, &path, Some(worker.clone()), None).await;
+            if answer != 403 && answer != status(method, &path, None, None).await {
+                opened.insert(route.as_str());
+            }
+        }
+    }
+    assert!(paths.len() > 150, "{}", paths.len());
+    assert_eq!(Vec::from_iter(opened), ["/api/uplink", "/api/uplink/files/{app}"]);
+    assert_eq!(status("PUT", "/api/uplink", None, Some("operator")).await, 403);
 }
 
 /// A reader's requests wait for each other, and for nobody else's.

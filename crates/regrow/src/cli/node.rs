@@ -1,4 +1,5 @@
 use clap::{Args, Subcommand};
+use regrow_agent::gossip::parse_tags;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 pub(crate) use regrow_client::node::order;
@@ -10,6 +11,7 @@ use regrow_cluster::cli::removal::{Expulsion, say_if_only_holder};
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};
 use regrow_model::Name;
 use regrow_model::registry::Health;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Add, list, upgrade, drain and remove nodes
@@ -61,6 +63,25 @@ enum Verb {
     Ready {
         /// The node
         name: Name,
+    },
+    /// Set or remove tags of a worker
+    ///
+    /// A worker brings its first tags when it joins, and cannot change them itself.
+    /// Instances whose `placement` no longer fits move to other nodes.
+    ///
+    /// Examples:
+    ///   regrow node tag w1 disk=ssd zone=b
+    ///   regrow node tag w1 --remove disk
+    #[command(verbatim_doc_comment)]
+    Tag {
+        /// The worker
+        name: Name,
+        /// The tags to set
+        #[arg(value_name = "NAME=VALUE", required_unless_present = "remove")]
+        tags: Vec<String>,
+        /// A tag to remove; can be repeated
+        #[arg(long, value_name = "NAME")]
+        remove: Vec<String>,
     },
     /// Remove a node from the cluster
     ///
@@ -134,6 +155,13 @@ impl Node {
                 say(format!("Node {name} can run instances again."));
                 Ok(())
             }
+            Verb::Tag { name, tags, remove } => {
+                let set = parse_tags(&tags)?.into_iter().map(|(tag, value)| (tag, Some(value)));
+                let tags: BTreeMap<_, _> = remove.into_iter().map(|tag| (tag, None)).chain(set).collect();
+                client.post::<serde_json::Value>(&format!("/api/nodes/{name}/tags"), &tags).await?;
+                say(format!("The tags of node {name} are set."));
+                Ok(())
+            }
             Verb::Remove { name, yes, keep_keys, wait } => {
                 let drained = check_data(&client, &name, yes).await;
                 if let Err(failure) = &drained
@@ -200,11 +228,11 @@ async fn remove(client: &Client, name: &Name, drained: &[Drained], wait: Duratio
 fn say_if_store_member(status: &Status, name: &Name) {
     let is_member = |node: &Name| status.store_members.iter().any(|member| member.node == *node);
     if is_member(name) {
-        say(match status.nodes.iter().any(|node| !is_member(&node.name) && node.goal.is_none()) {
+        say(match status.nodes.iter().any(|node| !is_member(&node.name) && !node.worker && node.goal.is_none()) {
             true => {
                 "Another node takes over its member of the store. Wait for that before you stop the next: `regrow store status`."
             }
-            false => "Warning: the store lacks a member until you add a node.",
+            false => "Warning: the store lacks a member until you add a control node.",
         });
     }
 }
@@ -213,8 +241,8 @@ fn say_if_store_member(status: &Status, name: &Name) {
 async fn remove_failed(client: &Client, name: &Name, wait: Duration) -> Result<(), Failure> {
     let wanted = regrow_agent::api::membership::wire::ForceLeave { name: name.to_string(), prune: false };
     match client.post::<serde_json::Value>("/api/gossip/force-leave", &wanted).await {
-        // After a restart, gossip does not know nodes that failed before. The store does.
-        Err(failure) if failure.code == Code::NotFound => {
+        // Gossip does not know workers, nor after a restart the nodes that failed before. The store does.
+        Err(failure) if matches!(failure.code, Code::NotFound | Code::Refused) => {
             order(client, name, "stop", None).await.map_err(|_| failure)?;
         }
         left => drop(left?),
@@ -282,33 +310,33 @@ async fn say_registered(client: &Client, node: &Name) {
 fn list(status: &Status) -> String {
     let failed = status.members.iter().filter(|member| !matches!(member.state.as_str(), "alive" | "left"));
     let failed = failed.filter(|member| !status.nodes.iter().any(|node| node.name == member.name));
-    let mut rows = vec![["NODE", "STATE", "ADDRESS", "INSTANCES", "VERSION", "TAGS"].map(str::to_owned)];
+    let mut rows =
+        vec![["NODE", "STATE", "ADDRESS", "INSTANCES", "VERSION", "ROLE", "TAGS"].map(str::to_owned).to_vec()];
     for node in &status.nodes {
         let member = status.members.iter().find(|member| member.name == node.name && member.state != "alive");
         let tags: Vec<String> = node.tags.iter().map(|(tag, value)| format!("{tag}={value}")).collect();
-        rows.push([
+        rows.push(vec![
             node.name.to_string(),
             member.map_or_else(|| state(node).to_owned(), |member| member.state.clone()),
             node.address.clone(),
             node.instances.to_string(),
             node.version.clone(),
+            if node.worker { "worker" } else { "control" }.to_owned(),
             tags.join(","),
         ]);
     }
     for member in failed {
         let state = if member.state == "dead" { "failed" } else { member.state.as_str() };
         let address = member.address.rsplit_once(':').map_or(member.address.as_str(), |(ip, _)| ip);
-        rows.push([member.name.to_string(), state.to_owned(), address.to_owned(), "-".into(), "-".into(), "".into()]);
+        rows.push([member.name.as_str(), state, address, "-", "-", "-", ""].map(str::to_owned).to_vec());
     }
-    let widths: Vec<usize> = (0..6).map(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0)).collect();
-    let line = |row: &[String; 6]| {
-        let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
-        format!("{}\n", cells.join("  ").trim_end())
-    };
+    if !status.nodes.iter().any(|node| node.worker) {
+        rows.iter_mut().for_each(|row| drop(row.remove(row.len() - 2)));
+    }
     let problems = status.nodes.iter().flat_map(|node| {
         node.problems.iter().map(|problem| format!("\n{}: {}\n", node.name, regrow_client::exit::plain(problem)))
     });
-    rows.iter().map(line).chain(problems).collect()
+    [regrow_text::columns(&rows)].into_iter().chain(problems).collect()
 }
 
 fn state(node: &NodeStatus) -> &'static str {

@@ -49,6 +49,9 @@ impl Up {
         }
         let mut bundle = bundle::read(&self.file)?;
         let settings = self.flags.settle(data_folder(target.data.as_deref(), true))?;
+        if settings.worker.is_some() {
+            return Err(Failure::usage("a worker cannot apply a spec: start it with `regrow agent`"));
+        }
         let runtime = crate::features::start_agent(settings).await?;
         let agent = runtime.agent();
         bundle.replace_cluster = match self.replace_cluster.name {

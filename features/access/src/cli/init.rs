@@ -40,8 +40,12 @@ impl Init {
         refuse_what_is_there(&folder)?;
         folder.create()?;
         folder.write(keys::ADMIN_TOKEN, &format!("{}\n", keys::token()?))?;
-        let wanted =
-            CertificateRequest { subject: node.to_string(), role: None, names, lifetime: self.validity.lifetime() };
+        let wanted = CertificateRequest {
+            subject: node.to_string(),
+            purpose: keys::Purpose::Node,
+            names,
+            lifetime: self.validity.lifetime(),
+        };
         let (authority, signed) = keys::found(&folder, &wanted)?;
         let reached = signed.names.join(", ");
         print(&format!(

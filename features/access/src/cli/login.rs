@@ -87,9 +87,10 @@ impl Logout {
 /// A client that sends the saved login, and its agent's address.
 fn with_saved_login(target: &Target) -> Result<(Client, String), Failure> {
     match target.client()? {
-        Client::Tcp { address, tls: tls @ Some(_), .. } => {
-            Ok((Client::Tcp { token: saved_login::token(&address), address: address.clone(), tls }, address))
-        }
+        Client::Tcp { address, tls: tls @ Some(_), .. } => Ok((
+            Client::Tcp { token: saved_login::token(&address), address: address.clone(), tls, of_agent: false },
+            address,
+        )),
         _ => Err(Failure::usage("logins are for agents with TLS: name one with --agent https://HOST:8500")),
     }
 }

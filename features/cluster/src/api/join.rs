@@ -15,7 +15,9 @@ use regrow_agent::{expulsion, issued, store_addresses};
 use regrow_api::AgentError;
 use regrow_api::mount::{read, usage};
 use regrow_client::exit::Failure;
-use regrow_client::keys::{self, Authority, CA_KEY, CRL, CertificateInfo, CertificateRequest, NODE, signing_request};
+use regrow_client::keys::{
+    self, Authority, CA_KEY, CRL, CertificateInfo, CertificateRequest, NODE, Purpose, signing_request,
+};
 use regrow_model::Digest;
 use regrow_model::access::JoinToken;
 use regrow_node::clock::now;
@@ -48,11 +50,14 @@ impl ClusterApi {
     async fn admit(&self, token: &Token, request: JoinRequest) -> Result<Admission, AgentError> {
         let (agent, node) = (&self.agent, &request.node);
         let public_key = signing_request::public_key(&request.signing_request).map_err(refused)?;
-        let names = keys::names(node.as_str(), &[request.address.to_string()]).map_err(refused)?;
-        let store = self.store_urls().await?;
-
         let _one_at_a_time = self.admitting.lock().await;
         let (key, record) = self.record_of(token).await?;
+        let address = [request.address.to_string()];
+        let (purpose, names, urls) = match record.worker {
+            true => (Purpose::Worker, keys::worker_names(&address), self.control_urls(&request).await?),
+            false => (Purpose::Node, keys::names(node.as_str(), &address), self.store_urls().await?),
+        };
+        let names = names.map_err(refused)?;
         issued::fetch(&*agent.store, &self.folder).await.map_err(unavailable)?;
         let mut issued = self.folder.issued_to_nodes();
         issued.retain(|(_, info)| info.subject == node.as_str() || info.public_key == public_key);
@@ -64,7 +69,7 @@ impl ClusterApi {
         let is_running = agent.inspect(move |it| it.view().nodes.contains_key(&name)).await?;
         let record = admit(record, (node, Digest::of([&*public_key])), &earlier, is_running, now())
             .map_err(AgentError::Refused)?;
-        if let Some((_, last)) = issued.last().filter(|(_, last)| is_revoked(last)) {
+        if let Some((_, last)) = issued.last().filter(|(_, last)| is_revoked(last) && !last.is_of_worker()) {
             self.check_expelled(last).await?;
         }
         tokens::write(key, &record).await?;
@@ -73,30 +78,36 @@ impl ClusterApi {
             issued.iter().find(|(_, it)| it.public_key == public_key && it.names == names && !it.is_due(keys::now()));
         let certificate = match known {
             Some((der, _)) => keys::pem("CERTIFICATE", der),
-            None => self.issue(node.to_string(), names, &public_key).map_err(refused)?,
+            None => self.issue(node.to_string(), purpose, names, &public_key).map_err(refused)?,
         };
         if agent.shares_keys {
             issued::exchange(&*agent.store, &self.folder).await.map_err(unavailable)?;
         }
         tracing::info!("admitted the node {node} at {} with the join token {}", request.address, token.id);
+        if record.worker {
+            return Ok(Admission { certificate, control: urls, ..Admission::default() });
+        }
         let gossip_key = agent.gossip.as_ref().map(|it| it.primary_key()).transpose().map_err(unavailable)?.flatten();
         Ok(Admission {
             certificate,
             gossip_key: gossip_key.map(|key| key.to_base64()),
             master_keys: super::keys::shared_master_keys(agent),
             shares_keys: agent.shares_keys,
-            store,
+            store: urls,
+            control: Vec::new(),
         })
     }
 
     /// The certificate lasts as long as this node's own.
-    fn issue(&self, subject: String, names: Vec<String>, public_key: &[u8]) -> Result<String, Failure> {
+    fn issue(
+        &self,
+        subject: String,
+        purpose: Purpose,
+        names: Vec<String>,
+        public_key: &[u8],
+    ) -> Result<String, Failure> {
         let lifetime = self.folder.certificate(NODE)?.1.lifetime();
-        Authority::issue_and_keep(
-            &self.folder,
-            &CertificateRequest { subject, role: None, names, lifetime },
-            public_key,
-        )
+        Authority::issue_and_keep(&self.folder, &CertificateRequest { subject, purpose, names, lifetime }, public_key)
     }
 
     /// A new certificate for the name would call off the expulsion of the machine that had it.
@@ -109,8 +120,26 @@ impl ClusterApi {
         Ok(())
     }
 
+    /// The control nodes for a machine that may become a worker.
+    async fn control_urls(&self, request: &JoinRequest) -> Result<Vec<String>, AgentError> {
+        if !request.can_be_worker {
+            return Err(AgentError::Refused(
+                "the join token is for workers: install a newer release of Regrow first".to_owned(),
+            ));
+        }
+        // With a certificate for that address, it could pose as the control node.
+        let address = request.address.to_string();
+        let is_taken = self.agent.inspect(move |it| it.view().control_nodes().any(|(_, node)| node.address == address));
+        if is_taken.await? && !request.address.is_loopback() {
+            return Err(AgentError::Refused(format!("a control node has the address {}", request.address)));
+        }
+        let urls = Vec::from_iter(agents::lasting(&self.agent).await?.into_iter().map(|(_, urls)| urls.http));
+        if urls.is_empty() { Err(unavailable("no control node has an HTTP API that others reach")) } else { Ok(urls) }
+    }
+
     async fn store_urls(&self) -> Result<Vec<String>, AgentError> {
-        let members = store_addresses(&self.switch).await.map_err(unavailable)?;
+        let switch = self.switch.as_ref().ok_or_else(|| unavailable("a worker admits no nodes"))?;
+        let members = store_addresses(switch).await.map_err(unavailable)?;
         let host = self.agent.inspect(|it| {
             let hosts = it.view().nodes.values().filter(|node| node.hosts_store);
             hosts.max_by_key(|node| node.since).map(|node| node.etcd.clone())

@@ -6,7 +6,7 @@
 //! | `GET /authority` | anybody | [`PublicAuthority`] |
 //! | `GET /authority/holders` | readers | the running nodes with the authority's key |
 //! | `GET /reach/{node}` | readers | nothing, if another agent reaches that node's |
-//! | `GET /join-tokens`, `POST` of a [`TokenRequest`], `POST /join-tokens/{id}/revoke` | admins | [`TokenLine`]s, [`CreatedToken`] |
+//! | `GET /join-tokens`, `POST` of a [`wire::TokenRequest`], `POST /join-tokens/{id}/revoke` | admins | [`TokenLine`]s, [`CreatedToken`] |
 //! | `POST /join` of a [`wire::JoinRequest`] | holders of a join token | [`wire::Admission`] |
 //! | `POST /keys/master`, `/keys/authority` | nodes | the keys |
 //! | `POST /retire`, `/expel` of a [`wire::Removal`] | admins | whether the node has erased the authority's key, [`wire::Expelled`] |
@@ -20,7 +20,7 @@ pub(crate) use keys::findings;
 use crate::client::agents;
 use crate::tasks::Retired;
 use crate::tokens;
-use crate::wire::{self, CreatedToken, PublicAuthority, TokenLine, TokenRequest};
+use crate::wire::{self, CreatedToken, PublicAuthority, TokenLine};
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::routing::{get, post};
@@ -34,10 +34,10 @@ use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::credentials::Endpoints;
 use regrow_client::keys::{CA, CA_KEY, CRL, Folder};
 use regrow_control::access::{Access, Asked};
+use regrow_model::feature::Feature;
 use regrow_model::{Kind, Name};
 use regrow_store::relocate::Switch;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::Mutex;
 
 const PERMISSIONS: &[Permission] = &[
@@ -55,7 +55,8 @@ const PERMISSIONS: &[Permission] = &[
 struct ClusterApi {
     agent: Agent,
     folder: Folder,
-    switch: Switch,
+    /// `None` on a worker.
+    switch: Option<Switch>,
     /// The store in this agent's settings.
     configured_store: Option<Endpoints>,
     retired: Retired,
@@ -82,7 +83,7 @@ pub(crate) fn api(setup: &Setup, retired: Retired) -> Api {
         .with_state(Arc::new(ClusterApi {
             agent: setup.agent.clone(),
             folder: Folder::of(&setup.agent.data),
-            switch: setup.switch.clone(),
+            switch: setup.direct.as_ref().map(|store| store.switch.clone()),
             configured_store: setup.settings.store.clone(),
             retired,
             admitting: Mutex::default(),
@@ -95,6 +96,8 @@ async fn info(State(api): Shared) -> Answered<ClusterInfo> {
         authority: public_certificates(&api.folder),
         has_authority_key: api.retired.try_lock().is_ok() && api.folder.path(CA_KEY).exists(),
         shares_keys: api.agent.shares_keys,
+        worker: api.agent.is_worker(),
+        takes_workers: api.agent.require(Feature::Workers).await.is_ok(),
         agents: agents::lasting(&api.agent).await?.into_iter().collect(),
     }))
 }
@@ -118,8 +121,7 @@ async fn list_tokens(State(api): Shared) -> Answered<Vec<TokenLine>> {
 }
 
 async fn create_token(State(api): Shared, context: Extension<RequestContext>, body: Bytes) -> Answered<CreatedToken> {
-    let TokenRequest { seconds, uses } = read(body)?;
-    Ok(Json(tokens::create(&api.agent, context.caller(), Duration::from_secs(seconds), uses).await?))
+    Ok(Json(tokens::create(&api.agent, context.caller(), read(body)?).await?))
 }
 
 async fn revoke_token(State(api): Shared, Path(id): Path<String>) -> Answered<()> {

@@ -58,7 +58,8 @@ pub(super) async fn expel(State(api): Shared, Query(hop): Query<Hop>, body: Byte
     let node = &removal.node;
     issued::fetch(&*agent.store, &api.folder).await.map_err(unavailable)?;
     let tokens = expulsion::revoke_tokens(&agent.store, node).await.map_err(unavailable)?;
-    if api.folder.issued_to_nodes().iter().any(|(_, info)| info.subject == node.as_str()) {
+    let last = api.folder.issued_to_nodes().into_iter().rfind(|(_, info)| info.subject == node.as_str());
+    if last.is_some() {
         let request = Request { node: node.into(), operation: Operation::DeregisterNode };
         match agent.command(Command::Registry(Box::new(request))).await {
             Ok(_) | Err(AgentError::NotFound(_)) => {}
@@ -67,5 +68,5 @@ pub(super) async fn expel(State(api): Shared, Query(hop): Query<Hop>, body: Byte
     }
     let certificates = revocation::revoke_node(&api.folder, node.as_str()).map_err(refused)?;
     regrow_agent::publish_revocations(&api.folder, &*agent.store).await.map_err(unavailable)?;
-    Ok(Json(Expelled { certificates, tokens }))
+    Ok(Json(Expelled { certificates, tokens, worker: last.is_some_and(|(_, info)| info.is_of_worker()) }))
 }

@@ -4,7 +4,7 @@ use super::machines::parse_tag;
 use super::waiting::retry;
 use crate::client::handshake;
 use crate::client::local::LocalMachine;
-use crate::decide::settings::NodeSettings;
+use crate::decide::settings::{NodeSettings, Upstream};
 use crate::decide::token::{MARK, Token, fingerprint};
 use crate::wire::{Admission, JOIN, JoinRequest};
 use clap::Args;
@@ -99,10 +99,11 @@ impl Init {
         let settings = self.node.settings(&machine, None)?;
         let (subject, names) =
             (settings.node.to_string(), keys::names(settings.node.as_str(), &[settings.address.to_string()])?);
-        let wanted = CertificateRequest { subject, role: None, names, lifetime: CERTIFICATE_LIFETIME };
+        let wanted =
+            CertificateRequest { subject, purpose: keys::Purpose::Node, names, lifetime: CERTIFICATE_LIFETIME };
         match existing {
             // A node of a running cluster that has lost its certificate must not become a second cluster.
-            Some(folder) if machine.data.join("store.json").exists() || machine.flags.store.is_some() => {
+            Some(folder) if machine.data.join("store.json").exists() || machine.flags.has_upstream() => {
                 let why = format!("this machine is a node, and {} is missing", folder.path(NODE).display());
                 return Err(Failure::new(
                     Code::Refused,
@@ -154,8 +155,11 @@ impl Join {
         machine.staging.write(NODE, &admission.certificate)?;
         admission.gossip_key.iter().try_for_each(|key| machine.staging.write(GOSSIP, &format!("{key}\n")))?;
         let master_keys: Vec<Key> = admission.master_keys.iter().filter_map(|text| Key::parse(text)).collect();
-        let settings =
-            NodeSettings { store: Some(admission.store.join(",")), shares_keys: admission.shares_keys, ..settings };
+        let upstream = match admission.control.is_empty() {
+            true => Upstream::Store(admission.store.join(",")),
+            false => Upstream::Control(admission.control.join(",")),
+        };
+        let settings = NodeSettings { upstream, shares_keys: admission.shares_keys, ..settings };
         machine.commit(&settings, &master_keys).await?;
         finish(&machine, true).await
     }
@@ -221,6 +225,7 @@ impl Join {
             node: settings.node.clone(),
             address: settings.address,
             signing_request: signing_request::create(&machine.staging, NODE_KEY)?,
+            can_be_worker: true,
         };
         Ok(Some((settings, client.post(JOIN, &request).await?)))
     }
@@ -266,7 +271,7 @@ impl NodeFlags {
             Failure::usage(format!("{address} is no address of this machine: give one with --address IP"))
         })?;
         let node = node_name(self.node.as_deref().or(machine.flags.node.as_deref()))?;
-        Ok(NodeSettings { node, address, store: None, shares_keys: true, tags: self.tag.clone() })
+        Ok(NodeSettings { node, address, upstream: Upstream::None, shares_keys: true, tags: self.tag.clone() })
     }
 }
 

@@ -4,8 +4,9 @@ use crate::client::remote::{AT_ONCE, RemoteMachine};
 use clap::Args;
 use futures_util::StreamExt;
 use regrow_client::confirm::{can_ask, confirm};
-use regrow_client::exit::{Failure, say};
+use regrow_client::exit::{Code, Failure, old, say};
 use regrow_client::ssh::Ssh;
+use regrow_control::status::Status;
 use regrow_text::counted;
 use rustix::termios;
 use std::path::PathBuf;
@@ -99,4 +100,15 @@ pub(super) fn combined(summary: &str, failures: &[Failure]) -> Result<(), Failur
 
 pub(super) fn parse_tag(text: &str) -> Result<String, &'static str> {
     text.split_once('=').filter(|(name, _)| !name.is_empty()).map(|_| text.to_owned()).ok_or("write it as NAME=VALUE")
+}
+
+/// Refuses a status that may lack nodes.
+pub(super) fn whole_and_current(status: Status) -> Result<Status, Failure> {
+    match &status.store_outage {
+        Some(outage) => Err(old(&outage.reason)),
+        None if status.partial => {
+            Err(Failure::new(Code::Refused, "this is a worker: add --token-file, or use a control node"))
+        }
+        None => Ok(status),
+    }
 }

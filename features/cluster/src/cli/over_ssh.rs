@@ -4,7 +4,7 @@ use clap::Args;
 use regrow_client::connection::PROXY_READY;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, print, print_bytes};
-use regrow_client::keys::{Authority, CA_LIFETIME, CertificateRequest, Folder, Role, signing_request};
+use regrow_client::keys::{Authority, CA_LIFETIME, CertificateRequest, Folder, Purpose, Role, signing_request};
 use regrow_client::target::Target;
 use std::io::Read;
 use std::net::Shutdown;
@@ -47,7 +47,7 @@ impl Certify {
         let key = signing_request::public_key(&request.map_err(Failure::usage)?.join("\n"))?;
         let wanted = CertificateRequest {
             subject: self.name,
-            role: Some(Role::Admin),
+            purpose: Purpose::Client(Role::Admin),
             names: Vec::new(),
             lifetime: CA_LIFETIME,
         };

@@ -69,11 +69,16 @@ impl Expulsion {
         if expelled.certificates == 0 {
             return Ok(false);
         }
-        say(format!("The certificate of {node} is revoked, and the other nodes change the gossip key."));
+        let gossip = if expelled.worker { "" } else { ", and the other nodes change the gossip key" };
+        say(format!("The certificate of {node} is revoked{gossip}."));
         if !expelled.tokens.is_empty() {
             say(format!("Its tokens are revoked: {}", expelled.tokens.join(", ")));
         }
-        let keys = if self.may_have_authority_key { "secrets and the authority's key" } else { "secrets" };
+        let keys = match (expelled.worker, self.may_have_authority_key) {
+            (true, _) => "the secrets of its instances, templates and routes",
+            (false, true) => "secrets and the authority's key",
+            (false, false) => "secrets",
+        };
         say(format!("Its disk may still have {keys}: erase it, or replace those."));
         if let Some(mut context) = target.context()? {
             context.routes.agents.remove(node);

@@ -9,12 +9,13 @@ use std::time::Duration;
 
 /// Create a token with which a machine joins the cluster
 ///
-/// The token names some nodes and pins the cluster's certificate authority. A node has
-/// all rights in its cluster, so keep the token secret.
+/// The token names some nodes and pins the cluster's certificate authority. A control
+/// node has all rights in its cluster, and a worker gets the secrets of its instances,
+/// so keep the token secret.
 ///
 /// Examples:
 ///   regrow node token >join.token
-///   regrow node token --uses 20 --expires 1d
+///   regrow node token --worker --uses 20 --expires 1d
 ///   regrow node token --list
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
@@ -25,6 +26,9 @@ pub struct Token {
     /// How many machines can join with it
     #[arg(long, value_name = "N", default_value_t = 1)]
     uses: usize,
+    /// Admit workers instead of control nodes
+    #[arg(long, conflicts_with_all = ["list", "revoke"])]
+    worker: bool,
     /// List the tokens that can still be used
     #[arg(long, conflicts_with_all = ["expires", "uses"])]
     list: bool,
@@ -51,13 +55,18 @@ impl Token {
             let lines: Vec<TokenLine> = client.get(TOKENS).await?;
             return if self.json { print_json(&lines) } else { print(&table(&lines)) };
         }
-        let created: CreatedToken =
-            client.post(TOKENS, &TokenRequest { seconds: self.expires.as_secs(), uses: self.uses }).await?;
+        let created: CreatedToken = client
+            .post(TOKENS, &TokenRequest { seconds: self.expires.as_secs(), uses: self.uses, worker: self.worker })
+            .await?;
         if self.json {
             return print_json(&created);
         }
         print(&format!("{}\n", created.token))?;
-        let (id, machines, end) = (created.line.id, counted(self.uses, "machine"), at(created.line.expires));
+        let (id, machines, end) = (
+            created.line.id,
+            counted(self.uses, if self.worker { "worker" } else { "machine" }),
+            at(created.line.expires),
+        );
         say(format!("The join token {id} admits {machines} until {end}. Run there: regrow node join FILE"));
         Ok(())
     }

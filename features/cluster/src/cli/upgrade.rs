@@ -1,4 +1,4 @@
-use super::machines::{MachineFlags, combined, named};
+use super::machines::{MachineFlags, combined, named, whole_and_current};
 use super::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::RemoteMachine;
@@ -6,7 +6,7 @@ use crate::client::scripts::SERVICE;
 use crate::decide::machine::AgentState;
 use clap::Args;
 use regrow_client::connection::Client;
-use regrow_client::exit::{Code, Failure, old, print, say};
+use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::ssh::{Ssh, SshHost};
 use regrow_client::target::Target;
 use regrow_control::status::{NodeStatus, Status};
@@ -61,7 +61,8 @@ impl Upgrade {
         }
         combined("nothing was changed; to upgrade only the other nodes, name them", &failures)?;
         // A version that does not start costs least on a node without the store.
-        nodes.sort_by_key(|(node, _)| (node.hosts_store, &node.name));
+        // Workers come last, so that their control nodes understand all that they report.
+        nodes.sort_by_key(|(node, _)| (node.worker, node.hosts_store, &node.name));
         nodes.dedup_by_key(|(node, _)| &node.name);
 
         let is_done = |it: &RemoteMachine| {
@@ -133,7 +134,7 @@ impl Upgrade {
         let (name, agent) = (&node.name, remote.client());
         // Earlier releases cannot hold their worker.
         let is_recent = remote.machine.can_join && remote.machine.agent == AgentState::Current;
-        let can_hold = is_recent || agent.post::<bool>(HOLD, &()).await.is_ok();
+        let can_hold = !node.worker && (is_recent || agent.post::<bool>(HOLD, &()).await.is_ok());
         let idle = async || {
             let is_idle = if can_hold { agent.post(HOLD, &()).await? } else { !runs_jobs(cluster, name).await? };
             is_idle
@@ -194,8 +195,7 @@ fn check<'a>(
 }
 
 async fn current(cluster: &Client) -> Result<Status, Failure> {
-    let status: Status = cluster.get("/api/status").await?;
-    status.store_outage.clone().map_or(Ok(status), |outage| Err(old(&outage.reason)))
+    whole_and_current(cluster.get("/api/status").await?)
 }
 
 /// The id of a worker is its node, a dash and a random part.

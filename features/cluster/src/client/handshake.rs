@@ -25,7 +25,7 @@ pub(crate) async fn connect(token: &Token, address: &str, folder: &Folder) -> Re
     }
     folder.write(CA, &authorities.iter().map(|der| pem("CERTIFICATE", der)).collect::<String>())?;
     let tls = regrow_store::tls::Tls { ca: Some(folder.path(CA)), cert: None, key: None };
-    let client = Client::Tcp { address: address.to_owned(), tls: Some(tls), token: None };
+    let client = Client::Tcp { address: address.to_owned(), tls: Some(tls), token: None, of_agent: false };
     let verified: PublicAuthority = client.get(AUTHORITY).await?;
     verified.revocations.iter().try_for_each(|list| folder.write(CRL, list))?;
     Ok(client)

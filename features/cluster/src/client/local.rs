@@ -17,7 +17,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 /// The files of an earlier agent that would mislead the new one.
-const SET_ASIDE: [&str; 3] = ["store", "store.json", "keys"];
+const SET_ASIDE: [&str; 4] = ["store", "store.json", "agents", "keys"];
 
 pub(crate) struct LocalMachine {
     pub(crate) data: PathBuf,
@@ -48,7 +48,7 @@ impl LocalMachine {
     pub(crate) async fn check_unused(&self) -> Result<(), Failure> {
         let (store, is_running) = (self.data.join("store"), is_in_use(&self.data));
         let has_entries = |folder: &Path| folder.read_dir().is_ok_and(|mut entries| entries.next().is_some());
-        let is_used = if has_entries(&self.data.join("instances")) || is_running && self.flags.store.is_some() {
+        let is_used = if has_entries(&self.data.join("instances")) || is_running && self.flags.has_upstream() {
             Ok(true)
         } else if is_running {
             let socket = std::path::absolute(self.data.join(STORE_SOCKET)).map_err(cannot("open", &self.data))?;

@@ -6,6 +6,7 @@ use crate::decide::machine::Machine;
 use crate::decide::plan::Format;
 use regrow_client::confirm::{ask_hidden, can_ask};
 use regrow_client::connection::Client;
+use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::credentials::SYSTEM_DATA;
 use regrow_client::exit::{Code, Failure};
 use regrow_client::keys::{certificate_info, now, parse_certificates};
@@ -37,6 +38,11 @@ pub(crate) struct RemoteMachine {
 }
 
 impl RemoteMachine {
+    /// Whether its running agent is a worker.
+    pub(crate) async fn is_worker(&self) -> Result<bool, Failure> {
+        Ok(self.client().get::<ClusterInfo>(CLUSTER_INFO).await?.worker)
+    }
+
     /// Logs in and inspects the machine. On a terminal, `ssh` and `sudo` may ask.
     pub(crate) async fn open(login: Ssh, accepts_new_key: bool) -> Result<RemoteMachine, Failure> {
         // The path of a socket must be short.

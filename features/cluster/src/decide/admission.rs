@@ -50,7 +50,17 @@ mod tests {
 
     fn token(uses: usize) -> JoinToken {
         let (seal, created_by, admitted) = (Seal::of(""), String::new(), Default::default());
-        JoinToken { seal, created_by, node: None, expires: Time(10), uses, only_for: None, admitted, text: None }
+        JoinToken {
+            seal,
+            created_by,
+            node: None,
+            expires: Time(10),
+            uses,
+            worker: false,
+            only_for: None,
+            admitted,
+            text: None,
+        }
     }
 
     fn ask(token: &JoinToken, node: &str, key: u8, earlier: &[(u8, bool)]) -> Result<JoinToken, String> {

@@ -7,10 +7,10 @@ use regrow_model::{Name, View};
 /// So many nodes hold the key while one node has the store.
 const HOLDERS: usize = 3;
 
-/// The nodes that stay in the cluster: first those with the store, last the machines of groups, which come and go.
+/// The control nodes that stay in the cluster: first those with the store, last the machines of groups, which come and go.
 pub(crate) fn by_permanence(view: &View) -> Vec<&Name> {
     let stays = |node: &&Name| view.node_goals.get(*node).is_none_or(|it| it.goal == NodeGoal::Drain);
-    let mut nodes: Vec<&Name> = view.nodes.keys().filter(stays).collect();
+    let mut nodes: Vec<&Name> = view.control_nodes().map(|(name, _)| name).filter(stays).collect();
     nodes.sort_by_cached_key(|node| (!has_store(view, node), is_of_group(view, node)));
     nodes
 }

@@ -8,31 +8,53 @@ use std::net::IpAddr;
 pub(crate) struct NodeSettings {
     pub(crate) node: Name,
     pub(crate) address: IpAddr,
-    /// `None`: this node hosts the store.
-    pub(crate) store: Option<String>,
+    pub(crate) upstream: Upstream,
     pub(crate) shares_keys: bool,
     pub(crate) tags: Vec<String>,
 }
+
+/// Where a node gets its records.
+pub(crate) enum Upstream {
+    /// It hosts the store.
+    None,
+    /// The URLs of the store, for a control node.
+    Store(String),
+    /// The URLs of the control nodes, for a worker.
+    Control(String),
+}
+
+/// The settings that joining writes for one role, and that do not fit the other.
+const OF_ROLE: [&str; 4] = ["etcd", "gossip", "share-keys", "jobs"];
 
 impl NodeSettings {
     /// The file's new text. Its other settings stay, also listeners that it names, and its comments if it has a key on each line.
     pub(crate) fn merged_into(&self, old: &str) -> Result<String, String> {
         let before = parse(old)?;
         let mut wanted = before.clone();
-        wanted.retain(|key, _| key != "server" && key != "store");
+        let is_worker = matches!(self.upstream, Upstream::Control(_));
+        let changes_role = is_worker != before.get("control").is_some_and(|urls| !urls.is_null());
+        wanted.retain(|key, _| !["server", "store", "control"].contains(&key.as_str()));
+        wanted.retain(|key, _| !changes_role || !OF_ROLE.contains(&key.as_str()));
         let own = [("node", json!(self.node)), ("address", json!(self.address))].into_iter();
-        let own = own.chain(self.store.iter().map(|urls| ("store", json!(urls))));
+        let own = own.chain(match &self.upstream {
+            Upstream::None => None,
+            Upstream::Store(urls) => Some(("store", json!(urls))),
+            Upstream::Control(urls) => Some(("control", json!(urls))),
+        });
         let own = own.chain((!self.tags.is_empty()).then(|| ("tag", json!(self.tags_with(before.get("tag"))))));
         wanted.extend(own.map(|(key, value)| (key.to_owned(), value)));
         let any = |port: u16| json!(format!("{}:{port}", if self.address.is_ipv6() { "[::]" } else { "0.0.0.0" }));
-        let defaults = [
-            ("http", any(8500)),
-            ("etcd", any(2379)),
-            ("gossip", any(7946)),
-            ("share-keys", json!(self.shares_keys)),
-            // Otherwise only the first node would run jobs.
-            ("jobs", json!(8)),
-        ];
+        let defaults = match is_worker {
+            true => vec![("http", any(8500)), ("etcd", json!("127.0.0.1:2379"))],
+            false => vec![
+                ("http", any(8500)),
+                ("etcd", any(2379)),
+                ("gossip", any(7946)),
+                ("share-keys", json!(self.shares_keys)),
+                // Otherwise only the first node would run jobs.
+                ("jobs", json!(8)),
+            ],
+        };
         for (key, value) in defaults {
             if wanted.get(key).is_none_or(Value::is_null) {
                 wanted.insert(key.to_owned(), value);
@@ -69,7 +91,7 @@ mod tests {
         let settings = NodeSettings {
             node,
             address: [10, 0, 0, 2].into(),
-            store,
+            upstream: store.map_or(Upstream::None, Upstream::Store),
             shares_keys: true,
             tags: vec!["a=b".to_owned()],
         };

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use regrow_agent::gossip::GossipHandle;
 
 use regrow_api::access::RequestContext;
-use regrow_api::mount::Share;
+use regrow_api::mount::{Share, via_worker};
 use regrow_control::access::{Access, Asked};
 use regrow_control::features::registry::{Catalog, Endpoint, Node, SERVERS};
 use regrow_model::Kind;
@@ -31,6 +31,8 @@ pub(super) struct Call {
     /// The variable end of the path, decoded: a key, a name or an id.
     pub(super) subject: String,
     pub(super) parameters: Vec<(String, String)>,
+    /// The node to which the client has sent the request.
+    pub(super) node: Id,
 }
 
 impl FromRequestParts<Arc<Consul>> for Call {
@@ -44,6 +46,7 @@ impl FromRequestParts<Arc<Consul>> for Call {
             share: parts.extensions.remove(),
             shows_output: context.caller().may(&Asked::SomeObjects(Access::Read, Kind::Service)).is_ok(),
             context,
+            node: via_worker(&parts.headers).map_or_else(|| consul.registry.node(), |worker| Id::from(&worker)),
             subject: path.iter().next().map(|(_, value)| value.to_owned()).unwrap_or_default(),
             parameters: form_urlencoded::parse(parts.uri.query().unwrap_or("").as_bytes()).into_owned().collect(),
         };

@@ -3,11 +3,15 @@
 
 use super::cache::Cache;
 use super::forward::{self, read_frame, write_frame};
-use super::responder::{QUERY_BYTES_MAX, Reply, Responder, Transport};
+use super::responder::{QUERY_BYTES_MAX, Reply, Responder, Transport, Worker};
 use super::udp::Udp;
 use crate::registrations::Catalogs;
+use hickory_proto::op::ResponseCode;
+use regrow_agent::Agent;
 use regrow_agent::config::dns::DnsConfig;
+use regrow_api::BoxFuture;
 use regrow_api::listener::DnsListener;
+use regrow_control::workers::Lookup;
 use regrow_model::registry::Id;
 use std::collections::VecDeque;
 use std::io;
@@ -22,16 +26,27 @@ use tokio::task::JoinHandle;
 const CONNECTIONS_MAX: usize = 512;
 /// Time for a client to send a query over TCP and to take its answer.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Most queries over UDP that wait for a forwarder. Further ones are dropped, which also ends a loop of forwarders.
+/// Most queries over UDP that wait for a forwarder or a control node. Further ones are dropped, which also ends a loop of
+/// forwarders.
 const FORWARDS_MAX: usize = 256;
 /// Most queries over UDP that are answered together. The first answer waits for the last.
 const BATCH_MAX: usize = 32;
+/// Names that one query can need: its own, and that of an alias.
+const LOOKUPS_MAX: usize = 2;
 /// The pause after an error of a socket, as when there are too many open files.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
 
 /// Answers queries until the future is dropped. `own`: this node. Errors: the thread cannot be set up.
-pub(crate) async fn serve(listener: &DnsListener, config: DnsConfig, catalogs: Catalogs, own: Id) -> io::Result<()> {
-    let responder = Arc::new(Responder::new(config, catalogs, own));
+pub(crate) async fn serve(
+    listener: &DnsListener,
+    config: DnsConfig,
+    catalogs: Catalogs,
+    own: Id,
+    worker: Option<Agent>,
+) -> io::Result<()> {
+    let mut responder = Responder::new(config, catalogs, own);
+    responder.worker = worker.map(|agent| Box::new(agent) as _);
+    let responder = Arc::new(responder);
     let (udp, tcp) = (listener.udp.try_clone()?, listener.tcp.try_clone()?);
     let (mut result, ended) = oneshot::channel();
     std::thread::Builder::new().name("dns".to_owned()).spawn(move || {
@@ -47,6 +62,16 @@ pub(crate) async fn serve(listener: &DnsListener, config: DnsConfig, catalogs: C
         let _ = result.send(served);
     })?;
     ended.await.map_err(io::Error::other)?
+}
+
+impl Worker for Agent {
+    fn follows(&self, name: &Lookup) -> bool {
+        Agent::follows(self, name)
+    }
+
+    fn follow(&self, name: Lookup) -> BoxFuture<'_, bool> {
+        Box::pin(async { Agent::follow(self, name).await.is_ok() })
+    }
 }
 
 async fn serve_udp(udp: Arc<Udp>, responder: Arc<Responder>) {
@@ -71,14 +96,19 @@ async fn serve_udp(udp: Arc<Udp>, responder: Arc<Responder>) {
             }
             match responder.reply(query, client, Transport::Udp) {
                 None => {}
-                Some(Reply::Ready(response)) => answers.extend(cache.encode(query, response).map(|it| (it, route))),
-                Some(Reply::Forward(response, request)) => {
+                Some(Reply::Ready(response)) if response.missing.is_none() => {
+                    // A worker that stops following an unknown name gets no new catalog, so the cache would keep that answer.
+                    let is_brief =
+                        responder.worker.is_some() && response.message.response_code == ResponseCode::NXDomain;
+                    let answer = if is_brief { response.encode() } else { cache.encode(query, response) };
+                    answers.extend(answer.map(|it| (it, route)));
+                }
+                Some(_) => {
                     let Ok(permit) = forwards.clone().try_acquire_owned() else { continue };
-                    let (udp, responder) = (udp.clone(), responder.clone());
+                    let (udp, responder, query) = (udp.clone(), responder.clone(), query.to_vec());
                     tokio::spawn(async move {
-                        let forwarders = &responder.config.forwarders;
-                        let response = forward::complete(response, *request, forwarders, Transport::Udp).await;
-                        udp.send(response.encode().map(|it| (it, route)).as_slice());
+                        let answer = resolve(&responder, &query, client, Transport::Udp).await;
+                        udp.send(answer.map(|it| (it, route)).as_slice());
                         drop(permit);
                     });
                 }
@@ -112,11 +142,24 @@ async fn serve_tcp(listener: TcpListener, responder: Arc<Responder>) {
 /// Answers one query. `None`: the connection is to be closed.
 async fn exchange(stream: &mut TcpStream, client: IpAddr, responder: &Responder) -> Option<()> {
     let query = read_frame(stream, QUERY_BYTES_MAX).await.ok()?;
-    let response = match responder.reply(&query, client, Transport::Tcp)? {
-        Reply::Ready(response) => response,
-        Reply::Forward(response, request) => {
-            forward::complete(response, *request, &responder.config.forwarders, Transport::Tcp).await
+    write_frame(stream, &resolve(responder, &query, client, Transport::Tcp).await?).await.ok()
+}
+
+/// The answer to a query that may need a control node or a forwarder.
+async fn resolve(responder: &Responder, query: &[u8], client: IpAddr, transport: Transport) -> Option<Vec<u8>> {
+    let mut reply = responder.reply(query, client, transport)?;
+    for _ in 0..LOOKUPS_MAX {
+        let (Reply::Ready(response) | Reply::Forward(response, _)) = &mut reply;
+        let Some((worker, name)) = responder.worker.as_ref().zip(response.missing.take()) else { break };
+        if !worker.follow(name).await {
+            break;
         }
-    };
-    write_frame(stream, &response.encode()?).await.ok()
+        reply = responder.reply(query, client, transport)?;
+    }
+    match reply {
+        Reply::Ready(response) => response.encode(),
+        Reply::Forward(response, request) => {
+            forward::complete(response, *request, &responder.config.forwarders, transport).await.encode()
+        }
+    }
 }

@@ -7,10 +7,12 @@ use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
 use hickory_proto::serialize::binary::BinDecodable;
 use regrow_agent::config::dns::{AMPLIFICATION_MAX, DnsConfig, ZONES};
 use regrow_control::features::registry::Catalog;
+use regrow_control::workers::Lookup;
 use regrow_model::Revision;
 use regrow_model::registry::Id;
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Largest query. Real ones have less than 500 bytes.
@@ -42,12 +44,24 @@ pub(super) struct Response {
     /// Additional records, each with the position of the first answer that needs it.
     glue: Vec<(usize, Record)>,
     bytes_max: usize,
+    /// A name that this worker does not follow yet. The response has only what it happens to know.
+    pub(super) missing: Option<Lookup>,
+}
+
+/// An agent whose catalog has only the names that it follows.
+pub(super) trait Worker: Send + Sync {
+    fn follows(&self, name: &Lookup) -> bool;
+
+    /// Gives whether the catalog has the name now.
+    fn follow(&self, name: Lookup) -> Pin<Box<dyn Future<Output = bool> + Send + '_>>;
 }
 
 /// Answers queries from the newest catalog.
 pub(super) struct Responder {
     pub(super) config: DnsConfig,
     pub(super) catalogs: Catalogs,
+    /// `None`: the catalog has all names.
+    pub(super) worker: Option<Box<dyn Worker>>,
     own: Id,
     /// The PTR records of the catalog that was last asked for one.
     reverse: Mutex<(Arc<Catalog>, HashMap<IpAddr, RData>)>,
@@ -55,7 +69,7 @@ pub(super) struct Responder {
 
 impl Responder {
     pub(super) fn new(config: DnsConfig, catalogs: Catalogs, own: Id) -> Responder {
-        Responder { config, catalogs, own, reverse: Mutex::default() }
+        Responder { config, catalogs, worker: None, own, reverse: Mutex::default() }
     }
 
     /// Whether nobody can have forged this source address.
@@ -72,7 +86,7 @@ impl Responder {
         let mut message = Message::response(header.id, header.op_code);
         message.metadata = Metadata::response_from_request(&header);
         message.metadata.recursion_available = may_forward;
-        let mut response = Response { message, glue: Vec::new(), bytes_max: packet.len() };
+        let mut response = Response { message, glue: Vec::new(), bytes_max: packet.len(), missing: None };
         let is_plain = header.counts.queries == 1 && packet.len() <= usize::from(QUERY_BYTES_MAX);
         let Some(mut request) = is_plain.then(|| Message::from_vec(packet).ok()).flatten() else {
             return Some(response.ending(ResponseCode::FormErr));
@@ -121,12 +135,20 @@ impl Responder {
             }
             Some((origin, labels)) if ZONES.contains(origin) => {
                 let zone = Zone { origin, catalog: &catalog, config: &self.config, own: &self.own };
-                let found = zone.find(labels, *kind, response.bytes_max / RECORD_BYTES_MIN);
+                let missing = self.worker.as_ref().and_then(|it| zone.lookup(labels).filter(|name| !it.follows(name)));
+                // The records of a name that is followed only since this moment are in the next catalog.
+                let catalog = self.catalogs.borrow().clone();
+                let found =
+                    Zone { catalog: &catalog, ..zone }.find(labels, *kind, response.bytes_max / RECORD_BYTES_MIN);
+                response.missing = response.missing.take().or(missing);
                 if found.as_ref().is_none_or(Vec::is_empty) {
                     response.message.add_authority(Record::from_rdata(name.trim_to(1), ttl, zone.soa()));
                 }
                 match found {
                     Some(found) => response.add(name, ttl, found),
+                    None if response.missing.is_some() => {
+                        response.message.metadata.response_code = ResponseCode::ServFail
+                    }
                     None => response.message.metadata.response_code = ResponseCode::NXDomain,
                 }
             }
@@ -187,7 +209,7 @@ impl Response {
     /// Its bytes. If they are too many, answers are left out together with their additional records, and TC is set: a
     /// client that cannot use TCP still gets endpoints that it can reach.
     pub(super) fn encode(self) -> Option<Vec<u8>> {
-        let Response { mut message, glue, bytes_max } = self;
+        let Response { mut message, glue, bytes_max, .. } = self;
         let positions: Vec<usize>;
         (positions, message.additionals) = glue.into_iter().unzip();
         loop {

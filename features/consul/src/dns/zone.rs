@@ -4,6 +4,7 @@ use hickory_proto::rr::rdata::{CNAME, NS, PTR, SOA, SRV, TXT};
 use hickory_proto::rr::{Name, RData, RecordType};
 use regrow_agent::config::dns::{DnsConfig, ZONES};
 use regrow_control::features::registry::{Catalog, Endpoint, Node};
+use regrow_control::workers::Lookup;
 use regrow_model::registry::{Health, Id};
 use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -61,6 +62,21 @@ impl Zone<'_> {
                 self.service(&name[1..], if tag == ["tcp"] { &[] } else { &tag }, kind, most)
             }
             [tag @ .., name, "service"] => self.service(name, tag, kind, most),
+            _ => None,
+        }
+    }
+
+    /// The service or node whose records [`Zone::find`] reads for a name.
+    pub(super) fn lookup(&self, labels: &[&str]) -> Option<Lookup> {
+        let service = |name: &str| Id::new(&name.to_ascii_lowercase()).ok().map(Lookup::Service);
+        match labels.strip_suffix(&[self.config.datacenter.as_str()]).unwrap_or(labels) {
+            [name @ .., "node"] => Id::new(&name.join(".")).ok().map(Lookup::Node),
+            [name @ .., "query"] => service(&self.catalog.query(&name.join("."))?.1.service),
+            [protocol, "service"] if protocol.starts_with('_') => None,
+            [name, tag] | [name, tag, "service"] if name.starts_with('_') && tag.starts_with('_') => {
+                service(&name[1..])
+            }
+            [.., name, "service"] => service(name),
             _ => None,
         }
     }

@@ -16,8 +16,8 @@ use regrow_agent::api::cluster::{by, command, may_use};
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, name, read, usage};
-use regrow_api::wire::Refusal;
-use regrow_control::access::{Access, Asked};
+use regrow_api::wire::{BODY_BYTES_MAX, Refusal};
+use regrow_control::access::{Access, Asked, Identity};
 use regrow_control::features::deploy::{Deploy, DeployError, Request, Upload, owner};
 use regrow_control::features::route;
 use regrow_control::reconcile::Command;
@@ -44,6 +44,13 @@ pub(crate) fn api(backend: Backend) -> Api {
         .route("/api/apps/{name}/plan", post(plan))
         .route("/api/apps/{name}/releases", post(release))
         .route("/api/apps/{name}/remove", post(remove))
+        .with_state(backend)
+}
+
+/// The files of apps for the workers that run them.
+pub(crate) fn api_for_workers(backend: Backend) -> Api {
+    Api::new("/api/uplink/files", &[("/api/uplink/files/*", |_| Asked::Uplink)])
+        .route("/api/uplink/files/{name}", post(send_to_worker))
         .with_state(backend)
 }
 
@@ -76,6 +83,26 @@ async fn send(backend: State<Backend>, Path(app): Path<String>, body: Bytes) -> 
         return Err(usage(format!("ask for at most {BATCH_MAX} files at a time")));
     }
     Ok(Body::from_stream(pipe::stream(move |archive| blobs.send(&wanted, archive))))
+}
+
+async fn send_to_worker(
+    backend: State<Backend>,
+    path: Path<String>,
+    caller: Extension<RequestContext>,
+    body: Body,
+) -> Result<Body, Refusal> {
+    if let Some(Identity::Worker { name: worker }) = caller.caller().identity() {
+        let (app, worker) = (name(&path)?, name(worker)?);
+        if !backend
+            .agent
+            .inspect(move |it| Deploy::of(it.view(), &app).is_ok_and(|it| it.is_needed_on(&worker)))
+            .await?
+        {
+            caller.may_object(Access::Read, Kind::Deploy, &path)?;
+        }
+    }
+    send(backend, path, axum::body::to_bytes(body, BODY_BYTES_MAX).await.map_err(|error| usage(error.to_string()))?)
+        .await
 }
 
 async fn plan(

@@ -35,10 +35,11 @@ async fn round(context: &Context) -> Result<(), String> {
     removed.await.map_err(|error| format!("cannot remove the folder of a preview: {error}"))
 }
 
-/// `None`: a record that this agent cannot read may need any folder.
+/// `None`: a record that this agent cannot read may need any folder, and so may one that a worker does not get.
 fn used_paths(view: &View, node: &Name) -> Option<Vec<PathBuf>> {
     let here = view.assignments.on(node).map(|(_, assignment)| assignment);
     let running = here.flat_map(|assignment| assignment.value.workload.node_paths());
     let all = view.deploys.values().map(|deploy| &deploy.folder).chain(running);
-    view.unknown.is_empty().then(|| all.map(PathBuf::from).collect())
+    (view.unknown.is_empty() && view.nodes.get(node).is_some_and(|it| !it.worker))
+        .then(|| all.map(PathBuf::from).collect())
 }

@@ -32,7 +32,8 @@ async fn round(context: &Arc<Context>) -> Result<(), String> {
         shared.all_blobs().filter(|_| knows_all).try_for_each(|blobs| blobs.prune(UNUSED_KEPT))
     });
     let mut result = pruned.await.map_err(|error| format!("cannot clean up {}: {error}", context.uploads.display()));
-    for (app, id) in trees {
+    // A worker fetches a release when it needs it.
+    for (app, id) in trees.into_iter().filter(|_| !context.agent.is_worker()) {
         let fetched = context.fetch_tree(&app, id).await;
         result = result.and(fetched.map(drop).map_err(|why| format!("a release of deploy/{app}: {why}")));
     }

@@ -41,7 +41,7 @@ pub(crate) fn dead(view: &View) -> BTreeSet<String> {
 pub(crate) async fn tend(agent: Agent, ticker: Ticker) {
     let (_until_cancelled, end) = watch::channel(false);
     regrow_queue::tend::tend(
-        agent.queue.clone(),
+        agent.queue().clone(),
         Arc::new(AgentCluster { agent, ticker }),
         regrow_agent::queue::clock(),
         end,

@@ -1,4 +1,4 @@
-//! Runs that accompany the lives of this node's instances: submitted when they are wanted, and their ends told to the loop.
+//! Runs that accompany the lives of instances: submitted when they are wanted, and their ends told to the loop.
 //!
 //! A run is submitted under a word of the life's own, so that an agent which starts anew finds the one that is there.
 
@@ -6,10 +6,10 @@ use super::cluster;
 use regrow_sys::error::with_causes;
 
 use regrow_agent::{Agent, Ticker};
-use regrow_control::features::instance::{Wanted, wanted};
+use regrow_control::features::instance::Wanted;
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
 use regrow_model::run::{Order, State};
-use regrow_model::{Observation, RunId, Time, View};
+use regrow_model::{Name, Observation, RunId, Time, View};
 use regrow_node::clock::now;
 use regrow_queue::{Error, Queue, Submission, tend};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,15 +18,14 @@ use std::time::Duration;
 /// Interval between two checks of a hook's run: a boot waits for it.
 pub(crate) const POLL: Duration = Duration::from_millis(250);
 
+/// Finds the runs that a node must submit.
+pub(crate) type Finder = fn(&View, &Name) -> Vec<Wanted>;
+
 /// Submits the runs that instances wait for, and reports their results.
-pub(crate) async fn follow(agent: Agent, mut ticker: Ticker) {
-    let (queue, mut submitted) = (&agent.queue, BTreeMap::<String, RunId>::new());
+pub(crate) async fn follow((agent, find): (Agent, Finder), mut ticker: Ticker) {
+    let (queue, mut submitted) = (agent.queue(), BTreeMap::<String, RunId>::new());
     loop {
-        let wanted = agent.inspect(|reconciler| {
-            let view = reconciler.view();
-            if has_hooks(view) { wanted(view, reconciler.node()) } else { Vec::new() }
-        });
-        let Ok(wanted) = wanted.await else { return };
+        let Ok(wanted) = agent.inspect(move |it| find(it.view(), it.node())).await else { return };
         let words: BTreeSet<String> = wanted.iter().map(Wanted::key).collect();
         let (kept, unwanted) = submitted.into_iter().partition(|(word, _)| words.contains(word));
         submitted = kept;
@@ -67,13 +66,6 @@ async fn give_up(queue: &dyn Queue, unwanted: BTreeMap<String, RunId>) {
             tracing::debug!(error = with_causes(&error), "cannot cancel a hook's run that is no longer needed");
         }
     }
-}
-
-/// Most clusters have none, and are looked at all the same.
-fn has_hooks(view: &View) -> bool {
-    let of = |hooks: &regrow_model::spec::Hooks| hooks.on_boot.is_some() || hooks.before_stop.is_some();
-    let good = view.group_status.values().filter_map(|status| status.good.as_ref());
-    view.groups.values().any(|group| of(&group.spec.hooks)) || good.into_iter().any(|good| of(&good.group.spec.hooks))
 }
 
 /// Accepts the run that is wanted. `Err` inside: a sentence, why it never will be.

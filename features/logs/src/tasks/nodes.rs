@@ -24,7 +24,8 @@ impl LogArchive {
     async fn urls(&self, only: Option<&Name>) -> Result<BTreeMap<Name, Result<String, String>>, AgentError> {
         let look = self.agent.inspect(|reconciler| {
             let view = reconciler.view();
-            let mut nodes: BTreeSet<_> = view.nodes.keys().chain([reconciler.node()]).collect();
+            let mut nodes: BTreeSet<_> =
+                view.nodes.keys().filter(|_| !view.is_worker(reconciler.node())).chain([reconciler.node()]).collect();
             nodes.extend(view.assignments.values().map(|assignment| &assignment.node));
             let failed = view.members.iter().filter(|(_, it)| it.agent && it.standing == Standing::Failed);
             nodes.extend(failed.map(|(name, _)| name));

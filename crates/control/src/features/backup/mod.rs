@@ -38,7 +38,7 @@ const PAUSE: Duration = Duration::from_secs(10);
 /// The nodes that write backups: those that host the store first, then by name. Nodes that have failed do not count, and
 /// drained nodes only if there are no others.
 pub fn writers(view: &View) -> Vec<&Name> {
-    let present = view.nodes.iter().filter(|(name, _)| !view.is_unreachable(name));
+    let present = view.control_nodes().filter(|(name, _)| !view.is_unreachable(name));
     let (drained, mut nodes): (Vec<_>, Vec<_>) = present.partition(|(name, _)| view.node_goals.contains_key(*name));
     if nodes.is_empty() {
         nodes = drained;

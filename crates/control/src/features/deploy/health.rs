@@ -52,12 +52,12 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
         Phase::Applied { .. } | Phase::RollingBack => deploy.touched(release),
     };
     let names = |kind| touched.iter().filter(move |object| object.kind == kind).map(|object| &object.name);
-    let (roster, since) = (Roster::of(view), rollout.since.unwrap_or(now));
+    let since = rollout.since.unwrap_or(now);
     // A group may have gone back by itself, from the same version with a secret that fails.
-    let is_back =
-        |name: &Name| rollout.phase == Phase::RollingBack && group::standing(view, &roster, name, now).settled;
-    let groups =
-        worst(names(Kind::Group).filter(|name| !is_back(name)).map(|name| of_group(view, &roster, name, since, now)));
+    let is_back = |name: &Name| {
+        rollout.phase == Phase::RollingBack && group::standing(view, &Roster::of_group(view, name), name, now).settled
+    };
+    let groups = worst(names(Kind::Group).filter(|name| !is_back(name)).map(|name| of_group(view, name, since, now)));
     // The other groups wait for it.
     let mut canaries = names(Kind::Group).filter_map(|name| CanaryStatus::of(view, name, now));
     let open = canaries.find(|it| it.verdict.is_none() && it.until.is_some());
@@ -140,10 +140,11 @@ fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>) -> Health {
             None => Health::Waiting(format!("node/{node} does not have the files yet")),
         },
     };
-    worst(active_nodes(deploy.view).flat_map(|node| trees.iter().map(|tree| of_tree(node, tree))))
+    let needs_files = |node: &&Name| !deploy.view.is_worker(node) || deploy.is_needed_on(node);
+    worst(active_nodes(deploy.view).filter(needs_files).flat_map(|node| trees.iter().map(|tree| of_tree(node, tree))))
 }
 
-fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Time) -> Health {
+fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Health {
     if let Some(status) = MachineGroupStatus::of(view, name, now).filter(|_| view.machine_groups.contains_key(name)) {
         return match (status.refused.is_some(), status.settled) {
             (true, _) => Health::Failed(format!("group/{name}: {}", status.summary())),
@@ -159,7 +160,7 @@ fn of_group(view: &View, roster: &Roster<'_>, name: &Name, since: Time, now: Tim
         let (secret, lines) = (new_secret(view, name).unwrap_or_default(), last_lines(view, name, version));
         return Health::Failed(format!("{object}: {}{secret}{lines}", bad.reason));
     }
-    if group::standing(view, roster, name, now).settled {
+    if group::standing(view, &Roster::of_group(view, name), name, now).settled {
         return Health::Healthy;
     }
     if wanted.spec.once {

@@ -97,6 +97,23 @@ impl<'a> Deploy<'a> {
         trees.chain(self.needed_trees()).collect()
     }
 
+    /// Whether a worker needs its files: for an instance or its checks, or for a template, which all nodes render.
+    pub fn is_needed_on(self, worker: &Name) -> bool {
+        let owns = |kind, name| self.owns(&Ref::new(kind, name));
+        let is_used_by = |id: &'a InstanceId| {
+            let service = self.view.groups.get(&id.group).and_then(|group| group.spec.service.as_ref());
+            owns(Kind::Group, &id.group) || service.is_some_and(|service| owns(Kind::Service, service))
+        };
+        self.view.templates.keys().any(|name| owns(Kind::Template, name))
+            || self.view.assignments.ids_on(worker).any(is_used_by)
+    }
+
+    /// The objects of its current release, and of the one that it rolls out.
+    pub(crate) fn objects(self) -> impl Iterator<Item = &'a Ref> {
+        let coming = self.state.rollout.as_ref().and_then(|rollout| self.release(rollout.release));
+        coming.into_iter().chain([self.current()]).flat_map(|release| release.all().map(|(object, _)| object))
+    }
+
     /// The state of the deploy's trees on a node.
     pub fn checkout(self, node: &Name) -> Option<&'a Checkout> {
         self.view.checkouts.get(self.name)?.get(node).map(|checkout| &**checkout)

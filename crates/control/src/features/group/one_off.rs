@@ -130,7 +130,8 @@ fn anywhere(view: &View, group: &Name, wanted: &desired::Group, own: &Name) -> O
     };
     let free: Vec<&Name> = match wanted.spec.has_data() {
         true => Vec::from_iter(view.data.get(&first).map(|data| &data.value.node)),
-        false => view.nodes.keys().filter(can_start).collect(),
+        // A worker has only the groups of its instances.
+        false => view.control_nodes().map(|(node, _)| node).filter(can_start).collect(),
     };
     let of_instances = runs(target.version).map(|(id, it)| (id.clone(), &it.value.node, it.port));
     let others = free.into_iter().map(|node| (first.clone(), node, target.group.spec.node_ports().first));

@@ -15,7 +15,7 @@ use regrow_model::spec::command::expand;
 use regrow_model::spec::{Hook, Hooks};
 use regrow_model::{CauseId, InstanceId, Name, Planned, Recorded, Ref, Time, View};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A run that an instance's life wants now.
 #[derive(Clone, Debug, PartialEq)]
@@ -59,9 +59,30 @@ pub struct Hooked<'a> {
 
 /// The runs that instances of a node want now.
 pub fn wanted(view: &View, node: &Name) -> Vec<Wanted> {
+    if groups_with_hooks(view).next().is_none() {
+        return Vec::new();
+    }
     let roster = Roster::around(view, node);
     let members = roster.groups().flat_map(|(_, members)| members.iter());
     members.filter(|member| member.assignment.node == *node).filter_map(|member| of_member(view, member)).collect()
+}
+
+/// The runs that instances on workers want now. The leader submits them, because workers have no access to the queue.
+pub fn wanted_on_workers(view: &View) -> Vec<Wanted> {
+    let may_wait = |id: &InstanceId, assignment: &desired::Assignment| {
+        assignment.goal == Goal::Stop || view.instances.get(id).is_some_and(|it| it.is_booting())
+    };
+    let assignments = groups_with_hooks(view).flat_map(|group| view.assignments_of(group));
+    let nodes: BTreeSet<&Name> =
+        assignments.filter(|(id, it)| may_wait(id, it)).map(|(_, it)| &it.value.node).collect();
+    nodes.into_iter().filter(|node| view.is_worker(node)).flat_map(|node| wanted(view, node)).collect()
+}
+
+/// The groups whose newest or last good version has a hook. A name can come twice.
+fn groups_with_hooks(view: &View) -> impl Iterator<Item = &Name> {
+    let good = view.group_status.iter().filter_map(|(name, status)| Some((name, &status.good.as_ref()?.group)));
+    let versions = view.groups.iter().map(|(name, group)| (name, &**group)).chain(good);
+    versions.filter(|(_, it)| it.spec.hooks.on_boot.is_some() || it.spec.hooks.before_stop.is_some()).map(|it| it.0)
 }
 
 fn of_member(view: &View, member: &Member<'_>) -> Option<Wanted> {
@@ -149,6 +170,7 @@ fn earlier_version<'a>(view: &'a View, member: &Member<'_>, moment: Moment) -> O
 /// What the end of a run changes that an instance's life had wanted. Nothing when it is about another life, or is known.
 pub fn hooked(view: &View, node: &Name, id: &InstanceId, incarnation: u64, hooked: Hooked<'_>, now: Time) -> Recorded {
     let mut changed = Recorded::default();
+    let node = view.instances.get(id).map(|seen| &seen.node).filter(|node| view.is_worker(node)).unwrap_or(node);
     let Some(seen) = recorded(view, node, id, incarnation).filter(|seen| seen.phase == Phase::Running) else {
         return changed;
     };

@@ -20,9 +20,9 @@ pub(crate) mod status;
 mod stop;
 
 pub(crate) use data::remember as remember_data;
-pub use hooks::{Hooked, Wanted, hooked, wanted};
+pub use hooks::{Hooked, Wanted, hooked, wanted, wanted_on_workers};
 pub use outcome::{ending, exited, found_restarted, outcome};
-pub(crate) use start::restart_alone;
+pub(crate) use start::{endpoint_address, of_version, restart_alone};
 pub(crate) use stop::superseded;
 
 use super::service::checks::has_checks;

@@ -16,9 +16,7 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
     let group = of_version(view, &id.group, assignment)?;
     let cause = &assignment.cause;
     let data_is_new = data_is_new(view, member);
-    // A container that is published at one address is reached only there.
-    let address = group.spec.host_address.filter(|address| !address.is_unspecified());
-    let address = address.map_or_else(|| assignment.address.clone(), |address| address.to_string());
+    let address = endpoint_address(group, assignment);
     let mut intent = Vec::new();
     if member.life().is_none() {
         let record = Instance {
@@ -47,6 +45,7 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
                 incarnation: assignment.incarnation,
                 address: address.clone(),
                 port: assignment.port,
+                canary: assignment.canary.map(|share| (share, assignment.version)),
                 state: EndpointState::Starting,
                 checks: BTreeMap::new(),
                 since: now,
@@ -99,6 +98,12 @@ pub(crate) fn restart_alone(view: &View, node: &Name, id: &InstanceId, why: Stri
     Some(Planned { why, ..assigned(view, member, now)? })
 }
 
+/// A container that is published at one address is reached only there.
+pub(crate) fn endpoint_address(group: &desired::Group, assignment: &desired::Assignment) -> String {
+    let address = group.spec.host_address.filter(|address| !address.is_unspecified());
+    address.map_or_else(|| assignment.address.clone(), |address| address.to_string())
+}
+
 fn must_not_double(view: &View, id: &InstanceId) -> bool {
     at_most_one::is_set(view, &id.group) || once::is_set(view, &id.group)
 }
@@ -118,7 +123,11 @@ fn data_is_new(view: &View, member: &Member<'_>) -> bool {
 }
 
 /// The group as its instance's version wants it: the newest, or the last good one during a change.
-fn of_version<'a>(view: &'a View, group: &Name, assignment: &desired::Assignment) -> Option<&'a desired::Group> {
+pub(crate) fn of_version<'a>(
+    view: &'a View,
+    group: &Name,
+    assignment: &desired::Assignment,
+) -> Option<&'a desired::Group> {
     let good = view.group_status.get(group).and_then(|status| status.good.as_ref());
     let good = good.filter(|good| good.version == assignment.version).map(|good| &good.group);
     good.or_else(|| view.groups.get(group).map(|group| &*group.value))

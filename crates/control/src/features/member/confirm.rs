@@ -25,7 +25,7 @@ pub fn confirm(view: &View, now: Time) -> Plan {
 }
 
 fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, now: Time, plan: &mut Plan) {
-    let peer = view.local.peers.by_name.get(name);
+    let peer = view.local.peers.by_name.get(name).filter(|_| !member.worker);
     let seen = peer.is_some_and(|peer| peer.standing == Standing::Alive);
     let leased = view.nodes.contains_key(name);
     let failed = member.standing == Standing::Failed;
@@ -53,15 +53,16 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
         }
         return;
     }
-    let forgotten = peer.is_none() && instances == 0 && !leased && !view.local.peers.by_name.is_empty();
+    let forgotten =
+        peer.is_none() && instances == 0 && !leased && (member.worker || !view.local.peers.by_name.is_empty());
     let due = member.since.after(FRESH);
     if forgotten && (member.confirmed.is_some() || !member.agent) {
         if due > now {
             return plan.recheck(due);
         }
         let mut changes = vec![Change::Delete(Key::Member(name.clone()))];
-        // A node that was drained is still drained if it ever returns.
-        let is_goal = |key: &Key| matches!(key, Key::DesiredNode(_));
+        // A node that was drained is still drained if it ever returns, and a worker has its tags.
+        let is_goal = |key: &Key| matches!(key, Key::DesiredNode(_) | Key::DesiredWorker(_));
         changes.extend(leftovers(view, name).into_iter().filter(|key| !is_goal(key)).map(Change::Delete));
         let why = format!("{name} left long ago, and gossip no longer knows it");
         plan.actions.push(record(object(name), changes, why, &member.cause));
@@ -69,8 +70,8 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
     }
     if leased || seen || !member.agent {
         if failed && leased && instances > 0 {
-            let why = "gossip reports it as failed, but its lease in the store is still valid; both are needed";
-            hold(replace(), Rule::SecondSource, why.to_owned());
+            let why = format!("{}, but its lease in the store is still valid; both are needed", first_source(member));
+            hold(replace(), Rule::SecondSource, why);
         }
         return;
     }
@@ -86,9 +87,8 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
         }
         let next = Member { confirmed: Some(now), ..Member::clone(member) };
         let changes = vec![Change::Put(Record::Member(name.clone(), Box::new(next)))];
-        let gossip = if failed { "gossip reports it as failed" } else { "it has left gossip" };
         let follows = if moving > 0 { format!("; replacing {}", counted(moving, "instance")) } else { String::new() };
-        let message = format!("failed: {gossip}, and its lease in the store has expired{follows}");
+        let message = format!("failed: {}, and its lease in the store has expired{follows}", first_source(member));
         let mut planned = record(object(name), changes, format!("{name} is {message}"), &member.cause);
         // A node that has left with nothing to replace is no failure: retired machines do that all the time.
         if failed || moving > 0 {
@@ -97,5 +97,14 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
         // It may be back in this moment.
         planned.given.push(Key::Node(name.clone()));
         plan.actions.push(planned);
+    }
+}
+
+fn first_source(member: &Member) -> &'static str {
+    match (member.worker, member.standing == Standing::Failed) {
+        (false, true) => "gossip reports it as failed",
+        (false, false) => "it has left gossip",
+        (true, true) => "it does not answer",
+        (true, false) => "it has left",
     }
 }

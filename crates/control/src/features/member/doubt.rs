@@ -2,6 +2,11 @@
 
 use super::withdrawal::FRESH;
 use regrow_model::{Name, Standing, Time, View, observed};
+use std::time::Duration;
+
+/// After a partition all workers are back within this time. The first ones count as failed for so long, or else the last ones
+/// would be replaced.
+const RETURN_SPREAD: Duration = Duration::from_secs(10);
 
 /// How many of the cluster's nodes look dead from here.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,13 +49,25 @@ impl FailedShare {
         })
     }
 
+    fn count_until(&mut self, end: Time) {
+        self.until = Some(self.until.map_or(end, |sooner| sooner.min(end)));
+    }
+
     /// `None`: it is not counted.
     fn looks_dead(&mut self, view: &View, name: &Name, record: &observed::Member, now: Time) -> Option<bool> {
-        let peer = view.local.peers.by_name.get(name);
+        let peer = view.local.peers.by_name.get(name).filter(|_| !record.worker);
         let standing = peer.map(|peer| peer.standing);
         match record.standing {
             Standing::Left => None,
             _ if standing == Some(Standing::Left) => None,
+            Standing::Alive if record.worker => {
+                let settled_at = record.since.after(RETURN_SPREAD);
+                let has_just_returned = record.incarnation > 1 && now < settled_at;
+                if has_just_returned {
+                    self.count_until(settled_at);
+                }
+                Some(has_just_returned || !view.nodes.contains_key(name))
+            }
             Standing::Alive => Some(match peer {
                 Some(peer) => peer.suspect || peer.standing == Standing::Failed,
                 // Gossip is off here, or has forgotten it.
@@ -66,7 +83,7 @@ impl FailedShare {
                     if fresh_until <= now {
                         return None;
                     }
-                    self.until = Some(self.until.map_or(fresh_until, |sooner| sooner.min(fresh_until)));
+                    self.count_until(fresh_until);
                 }
                 Some(!returned)
             }

@@ -30,7 +30,7 @@ pub(crate) use doubt::FailedShare;
 pub(crate) use other_store::OTHER_STORE;
 pub use other_store::on_other_store;
 pub use verdict::plan;
-pub(crate) use withdrawal::leftovers;
+pub(crate) use withdrawal::{leftovers, unlist, withdraw};
 
 use std::time::Duration;
 pub use withdrawal::{ENDPOINTS_AT_ONCE, FRESH};

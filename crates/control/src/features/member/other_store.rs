@@ -15,6 +15,9 @@ pub(crate) const OTHER_STORE: &str =
 /// with the old one: there are two clusters then, and each sees the members of the other.
 pub fn on_other_store(view: &View, now: Time) -> impl Iterator<Item = &Name> {
     let is_there = move |name: &Name| {
+        if view.is_worker(name) {
+            return now.since(*view.local.lease_ends.get(name).unwrap_or(&view.local.started)) >= WITHOUT_LEASE_MAX;
+        }
         let peer = view.local.peers.by_name.get(name);
         peer.is_some_and(|peer| peer.standing == Standing::Alive && now.since(peer.since) >= WITHOUT_LEASE_MAX)
     };

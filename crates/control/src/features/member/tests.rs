@@ -29,6 +29,7 @@ fn cluster(count: u32) -> World {
             address: format!("10.0.0.{number}:7946"),
             tags: BTreeMap::new(),
             agent: true,
+            worker: false,
             listing: Some(format!("/members/{node}")),
             by: name(if number == 1 { "n2" } else { "n1" }),
             why: String::new(),
@@ -78,7 +79,7 @@ fn runs(world: &mut World, id: &InstanceId, state: EndpointState) {
         Instance { node: node.clone(), incarnation, phase, version, handle, exit, error, hooks, since, cause: cause_ };
     world.put(Record::Instance(id.clone(), Box::new(seen)));
     let (address, port, instance, checks) = (wanted.address.clone(), wanted.port, id.clone(), BTreeMap::new());
-    let endpoint = Endpoint { node, instance, incarnation, address, port, state, checks, since, cause };
+    let endpoint = Endpoint { node, instance, incarnation, address, port, state, checks, since, cause, canary: None };
     world.put(Record::Endpoint(name("web"), id.clone(), Box::new(endpoint)));
 }
 

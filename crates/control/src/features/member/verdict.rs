@@ -19,20 +19,21 @@ const HEARD_BY: Duration = Duration::from_secs(60);
 
 /// What this node should record of the members. Its gossip is `view.local.peers`.
 pub fn plan(view: &View, node: &Name, leads: bool, now: Time) -> Plan {
-    let mut round = Round { view, node, leads, now, doubt: FailedShare::of(view, now), plan: Plan::default() };
     let peers = &view.local.peers.by_name;
     // Off, or not begun.
-    let Some(me) = peers.get(node) else { return round.plan };
+    let Some(me) = peers.get(node) else { return Plan::default() };
+    let mut round = Round { view, node, leads, now, doubt: FailedShare::of(view, now), plan: Plan::default() };
     round.own(me);
     let counted = view.members.get(node).is_some_and(|record| record.standing == Standing::Alive);
     if !counted {
         return round.plan;
     }
-    for (name, peer) in peers.iter().filter(|(name, _)| *name != node) {
+    for (name, peer) in peers.iter().filter(|(name, _)| *name != node && !view.is_worker(name)) {
         round.other(name, peer);
     }
     if leads {
-        for (name, member) in view.members.iter().filter(|(name, _)| !peers.contains_key(*name)) {
+        for (name, member) in view.members.iter().filter(|(name, member)| !member.worker && !peers.contains_key(*name))
+        {
             round.unheard(name, member);
         }
     }
@@ -66,7 +67,7 @@ impl Round<'_> {
                 // Nobody hears one who hears nobody: it is not for it to say that it is back, unless nobody else is there.
                 // Nor while its lease is gone: whom it takes for alive it has not heard of since.
                 let leased = self.view.nodes.contains_key(self.node);
-                let alone = !self.view.nodes.keys().any(|other| other != self.node);
+                let alone = !self.view.control_nodes().any(|(other, _)| other != self.node);
                 if leased && (alone || self.view.local.peers.sees_others_than(self.node)) {
                     self.returned(self.node, me, before);
                 }
@@ -197,6 +198,7 @@ impl Round<'_> {
             address: peer.address.clone(),
             tags: peer.tags.clone(),
             agent: name == self.node || self.view.nodes.contains_key(name),
+            worker: false,
             listing: self.listing(name),
             by: self.node.clone(),
             why: why.clone(),
@@ -215,6 +217,7 @@ impl Round<'_> {
             address: peer.address.clone(),
             tags: peer.tags.clone(),
             agent: before.agent || name == self.node,
+            worker: false,
             listing: self.listing(name),
             overruled: before.overruled && peer.incarnation <= before.incarnation,
             ..before.clone()
@@ -235,6 +238,7 @@ impl Round<'_> {
             address: peer.address.clone(),
             tags: peer.tags.clone(),
             agent: before.agent || name == self.node,
+            worker: false,
             listing: self.listing(name),
             by: self.node.clone(),
             why: message.clone(),

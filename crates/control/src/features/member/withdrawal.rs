@@ -36,15 +36,14 @@ pub(crate) fn serving<'a>(
     view: &'a View,
     node: &'a Name,
 ) -> impl Iterator<Item = (&'a Name, &'a regrow_model::InstanceId, &'a Endpoint)> {
-    let all =
-        view.endpoints.iter().flat_map(|(service, all)| all.iter().map(move |(id, one)| (service, id, &*one.value)));
-    all.filter(move |(_, _, one)| one.node == *node && one.state != EndpointState::Down)
+    view.endpoints.on(node).filter(|(_, _, endpoint)| endpoint.state != EndpointState::Down)
 }
 
 /// The records of a node that nobody needs once it has left the cluster.
 pub(crate) fn leftovers(view: &View, node: &Name) -> Vec<Key> {
-    let own = [Key::DesiredNode, Key::Notice, Key::NodeKeys, Key::Images, Key::Backup, Key::Condition]
-        .map(|key| key(node.clone()));
+    let own =
+        [Key::DesiredNode, Key::DesiredWorker, Key::Notice, Key::NodeKeys, Key::Images, Key::Backup, Key::Condition]
+            .map(|key| key(node.clone()));
     let templates = view.template_status.keys().filter(|(_, at)| at == node);
     let templates = templates.map(|(template, _)| Key::Template(template.clone(), node.clone()));
     let checkouts = view.checkouts.keys().map(|deploy| Key::Checkout(deploy.clone(), node.clone()));

@@ -6,7 +6,7 @@ use regrow_model::{Entry, Key, Name, Revision, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The service of the agents that hold the store, or of all agents if the store is elsewhere. Consul's clients expect it.
+/// The service of the agents that hold the store, or of all control nodes if the store is elsewhere. Consul's clients expect it.
 pub const SERVERS: &str = "consul";
 
 /// All nodes and services. Cloning shares them.
@@ -154,8 +154,8 @@ impl Catalog {
 
     fn servers(&self, view: &View) -> impl Iterator<Item = Endpoint> {
         let holds_store = |name: &Name| view.nodes[name].hosts_store || view.store_member_status.contains_key(name);
-        let is_elsewhere = !view.nodes.keys().any(holds_store);
-        view.nodes.iter().filter(move |(name, _)| is_elsewhere || holds_store(name)).filter_map(|(name, agent)| {
+        let is_elsewhere = !view.control_nodes().any(|(name, _)| holds_store(name));
+        view.control_nodes().filter(move |(name, _)| is_elsewhere || holds_store(name)).filter_map(|(name, agent)| {
             let port = agent.http.as_ref().and_then(|url| url.rsplit(':').next()?.parse().ok()).unwrap_or(0);
             let (id, node) = (Id::derived(SERVERS), self.nodes.get(name.as_str())?.clone());
             let value = Arc::new(Registration { port, ..Registration::new(id.clone()) });
@@ -182,8 +182,8 @@ fn services_on(view: &View, nodes: &BTreeSet<Id>) -> Vec<String> {
         return Vec::new();
     }
     let registered = nodes.iter().flat_map(|node| view.registrations.on(node)).map(|(_, it)| it.service.as_str());
-    let of_groups = view.endpoints.iter().filter(|(_, all)| all.values().any(|it| nodes.contains(it.node.as_str())));
-    registered.chain(of_groups.map(|(name, _)| name.as_str())).chain([SERVERS]).map(str::to_ascii_lowercase).collect()
+    let of_groups = nodes.iter().flat_map(|node| Name::new(node.as_str())).flat_map(|node| view.endpoints.on(&node));
+    registered.chain(of_groups.map(|(name, ..)| name.as_str())).chain([SERVERS]).map(str::to_ascii_lowercase).collect()
 }
 
 fn set<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {

@@ -25,12 +25,12 @@ pub fn target_inputs(View { versions, .. }: &View) -> [TableVersion; 4] {
 /// The checks that `own` runs: those on itself, and those on its share of the external nodes.
 pub fn targets(view: &View, own: &Name) -> BTreeMap<CheckRef, Definition> {
     let is_working = |name: &&Name| !view.nodes[*name].away && !view.is_unreachable(name);
-    let agents: Vec<&Name> = view.nodes.keys().filter(is_working).collect();
+    let agents: Vec<&Name> = view.control_nodes().map(|(name, _)| name).filter(is_working).collect();
     // Rendezvous hashing: when an agent fails, only its own share moves.
     let is_ours = |node: &Id| {
         let score = |agent: &Name| Digest::of([node.as_str().as_bytes(), agent.as_str().as_bytes()]).number();
-        let own = score(own);
-        agents.iter().all(|agent| score(agent) <= own)
+        let own_score = score(own);
+        !view.is_worker(own) && agents.iter().all(|agent| score(agent) <= own_score)
     };
     let external = view.registered_nodes.iter().filter(|(_, node)| node.external.is_some()).map(|(name, _)| name);
     let mut targets = BTreeMap::new();

@@ -60,7 +60,8 @@ impl Endpoint {
             ..Registration::new(service.into())
         };
         let record = Entry { revision: endpoint.revision, value: Arc::new(registration) };
-        let canary = view.assignments.get(&endpoint.instance).and_then(|it| Some((it.canary?, it.version)));
+        let canary =
+            view.assignments.get(&endpoint.instance).map_or(endpoint.canary, |it| Some((it.canary?, it.version)));
         Endpoint { node, id: Id::derived(&endpoint.instance), record, origin: Origin::Group, canary }
     }
 

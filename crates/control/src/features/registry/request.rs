@@ -97,6 +97,12 @@ pub struct Definitions {
 impl Request {
     /// Its transaction; empty if everything is so already.
     pub fn work_out(&self, view: &View, cause: &CauseId) -> Result<Recorded, RegistryError> {
+        if let Operation::Register { definitions, .. } | Operation::Files { definitions, .. } = &self.operation
+            && let Some(worker) = self.node.as_str().parse().ok().filter(|node| view.is_worker(node))
+        {
+            let check = |(id, endpoint)| crate::workers::may_register(view, &worker, id, endpoint);
+            definitions.endpoints.iter().try_for_each(check).map_err(RegistryError::Refused)?;
+        }
         let mut edit = Edit::new(view, &self.node);
         match &self.operation {
             Operation::Register { definitions, host, replace_checks } => {

@@ -24,9 +24,13 @@ pub fn settings(view: &View) -> Proxy {
 
 /// Whether a node should run the proxy.
 pub fn runs_proxy(view: &View, node: &Name) -> bool {
+    !view.routes.is_empty() && may_run_proxy(view, node)
+}
+
+/// Whether a node runs the proxy as soon as there is a route.
+pub(crate) fn may_run_proxy(view: &View, node: &Name) -> bool {
     let nodes = view.cluster.as_ref().map(|cluster| cluster.proxy.nodes.clone()).unwrap_or_default();
-    !view.routes.is_empty()
-        && Placement { nodes, ..Placement::default() }.allows(node, view.tags(node).unwrap_or(&BTreeMap::new()))
+    Placement { nodes, ..Placement::default() }.allows(node, view.tags(node).unwrap_or(&BTreeMap::new()))
 }
 
 /// The nodes that should run the proxy, and have not failed.

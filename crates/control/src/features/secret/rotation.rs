@@ -34,8 +34,8 @@ pub fn not_finished(view: &View) -> Option<String> {
 }
 
 fn running(view: &View) -> impl Iterator<Item = (&Name, Option<&NodeKeys>)> {
-    view.nodes
-        .keys()
+    view.control_nodes()
+        .map(|(node, _)| node)
         .filter(|node| is_running(view, node))
         .map(|node| (node, view.node_keys.get(node).map(|keys| &**keys)))
 }

@@ -224,7 +224,7 @@ pub fn candidates(view: &View) -> Vec<Name> {
     let is_ready = |node: &&Name| {
         !view.node_goals.contains_key(*node) && !view.is_unreachable(node) && !condition::has_full_disk(view, node)
     };
-    let present = view.nodes.iter().filter(|(_, record)| !record.away).map(|(name, _)| name);
+    let present = view.control_nodes().filter(|(_, record)| !record.away).map(|(name, _)| name);
     let mut nodes: Vec<Name> = present.filter(is_ready).cloned().collect();
     nodes.sort_by_cached_key(|node| is_of_group(view, node));
     nodes

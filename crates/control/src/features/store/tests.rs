@@ -61,6 +61,7 @@ impl Bench {
             address: String::new(),
             tags: BTreeMap::new(),
             agent: true,
+            worker: false,
             listing: None,
             by: name("n1"),
             why: String::new(),

@@ -155,11 +155,14 @@ impl Reconciler {
 
     /// Whether everything of this node has stopped after a halt.
     pub fn is_halted(&self) -> bool {
-        let ours = |node: &Name| *node == self.node;
-        // The others need the store to record their ends. One that cannot end any more loses its lease.
+        // The others need the store to record their ends, and workers a control node. One that cannot end any more loses its lease.
         let hosts_store = self.view.nodes.get(&self.node).is_some_and(|node| node.hosts_store);
-        let others = self.view.nodes.keys().any(|node| !ours(node));
-        self.view.halt.is_some() && !(hosts_store && others) && self.may_end() && !self.has_processes()
+        let is_control = !self.view.is_worker(&self.node);
+        let mut others = self.view.nodes.iter().filter(|(name, _)| **name != self.node);
+        self.view.halt.is_some()
+            && !others.any(|(_, other)| hosts_store || is_control && other.worker)
+            && self.may_end()
+            && !self.has_processes()
     }
 
     /// Whether this node was told to stop, and nothing runs or is to run here any more.

@@ -85,7 +85,7 @@ fn lines(folder: &Folder) -> Result<Vec<Line>, Failure> {
     found.sort_by_key(|(current, info)| {
         let rank = match info.unit.as_str() {
             keys::AUTHORITY => 0,
-            regrow_api::access::NODE => 1,
+            regrow_api::access::NODE | regrow_api::access::WORKER => 1,
             _ => 2,
         };
         (rank, info.subject.clone(), !current, info.until)
@@ -95,6 +95,7 @@ fn lines(folder: &Folder) -> Result<Vec<Line>, Failure> {
         let (kind, role) = match info.unit.as_str() {
             keys::AUTHORITY => ("authority", None),
             regrow_api::access::NODE => ("node", None),
+            regrow_api::access::WORKER => ("worker", None),
             role => ("client", Some(role.to_owned())),
         };
         let (from, until) = (day(info.from), day(info.until));

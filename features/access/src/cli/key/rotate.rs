@@ -63,7 +63,7 @@ fn node(folder: &Folder, more: &[String], validity: Validity) -> Result<(), Fail
     let names = keys::names(&old.subject, &given)?;
     let signed = authority.sign(&CertificateRequest {
         subject: old.subject.clone(),
-        role: None,
+        purpose: keys::Purpose::Node,
         names,
         lifetime: validity.lifetime(),
     })?;

@@ -25,6 +25,9 @@ pub(super) struct Node {
     /// IP address or DNS name at which others reach the node; can be repeated
     #[arg(long, value_name = "IP|DNS", required = true)]
     address: Vec<String>,
+    /// For a worker: it has rights only for its own work, and gets no gossip key
+    #[arg(long)]
+    worker: bool,
     /// Folder to create. Default: NAME-keys
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -59,29 +62,37 @@ pub(super) struct Client {
 impl Node {
     pub(super) fn run(self, target: &Target) -> Result<(), Failure> {
         let name = Name::new(&self.name).map_err(|error| Failure::usage(format!("`{}`: {error}", self.name)))?;
-        let names = keys::names(name.as_str(), &self.address)?;
+        let (purpose, names, shared) = match self.worker {
+            true => (keys::Purpose::Worker, keys::worker_names(&self.address)?, None),
+            false => (keys::Purpose::Node, keys::names(name.as_str(), &self.address)?, Some(keys::GOSSIP)),
+        };
         let out = out(self.out, &self.name)?;
         let folder = super::folder(target)?;
         let wanted =
-            CertificateRequest { subject: self.name.clone(), role: None, names, lifetime: self.validity.lifetime() };
+            CertificateRequest { subject: self.name.clone(), purpose, names, lifetime: self.validity.lifetime() };
         let signed = Authority::open(&folder)?.sign(&wanted)?;
-        hand_out(&folder, &out, &signed, (keys::NODE, keys::NODE_KEY), &[keys::GOSSIP])?;
+        hand_out(&folder, &out, &signed, (keys::NODE, keys::NODE_KEY), shared.as_slice())?;
         let CertificateRequest { subject, names, .. } = wanted;
         print(&format!(
             "{}\n  ca.pem, ca.crl      certificate authority and revocation list\n  node.pem, node.key  certificate of {subject}, \
-                         serial {}, valid until {}, for {}\n  gossip.key          encrypts gossip\n",
+                         serial {}, valid until {}, for {}\n{}",
             out.as_path().display(),
             signed.info.serial,
             day(signed.info.until),
             names.join(", "),
+            shared.map_or("", |_| "  gossip.key          encrypts gossip\n"),
         ))?;
         let to = &self.address[0];
         let ip = self.address.iter().find(|address| address.parse::<IpAddr>().is_ok());
         let address = ip.map(|ip| format!(" --address {ip}")).unwrap_or_default();
+        let flags = match self.worker {
+            true => "--control https://THIS-NODE:8500 --http 0.0.0.0:8500",
+            false => "--store https://THIS-NODE:2379 --http 0.0.0.0:8500 --gossip 0.0.0.0:7946",
+        };
         say(format!(
             "Next:\n  ssh root@{to} mkdir -p -m 700 /var/lib/regrow/keys\n  \
              scp {0}/* root@{to}:/var/lib/regrow/keys/ && rm -r {0}\n  on {1}, if it is new: regrow agent --data /var/lib/regrow \
-             --node {1}{address} --store https://THIS-NODE:2379 --http 0.0.0.0:8500 --gossip 0.0.0.0:7946",
+             --node {1}{address} {flags}",
             out.as_path().display(),
             self.name
         ));
@@ -99,7 +110,7 @@ impl Client {
         let folder = super::folder(target)?;
         let wanted = CertificateRequest {
             subject: self.name,
-            role: Some(self.role),
+            purpose: keys::Purpose::Client(self.role),
             names: Vec::new(),
             lifetime: self.validity.lifetime(),
         };

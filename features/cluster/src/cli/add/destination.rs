@@ -1,14 +1,16 @@
 //! The cluster that machines are added to, and its context.
 
 use super::Candidate;
+use super::redundancy::MEMBERS;
 use crate::cli::context::say_if_overridden;
+use crate::cli::machines::whole_and_current;
 use crate::client::remote::RemoteMachine;
 use crate::decide::machine::Machine;
 use crate::wire::{AUTHORITY, PublicAuthority};
 use regrow_client::connection::Client;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo, Context, LOCAL};
 use regrow_client::credentials::data_folder;
-use regrow_client::exit::{Code, Failure, old, say};
+use regrow_client::exit::{Code, Failure, say};
 use regrow_client::keys::{self, CA, CLIENT, CLIENT_KEY, Folder, RevocationLists, parse_certificates, signing_request};
 use regrow_client::target::Target;
 use regrow_control::status::{NodeStatus, Status};
@@ -28,6 +30,8 @@ pub(super) struct Destination {
     /// `None`: no agent answers yet.
     pub(super) client: Option<Client>,
     pub(super) nodes: Vec<NodeStatus>,
+    /// So many control nodes it should have, before further nodes are workers.
+    pub(super) control_nodes_wanted: usize,
 }
 
 impl Destination {
@@ -48,7 +52,7 @@ impl Destination {
             }
             None => {
                 let client = target.client()?;
-                nodes(&client).await?;
+                status(&client).await?;
                 let hint = "if the cluster has an earlier release, run `regrow node upgrade` first";
                 let info = client
                     .get::<ClusterInfo>(CLUSTER_INFO)
@@ -57,12 +61,21 @@ impl Destination {
                 (Some(info.authority), Some(client))
             }
         };
-        let mut destination = Destination { context, authority, client: None, nodes: Vec::new() };
+        let mut destination =
+            Destination { context, authority, client: None, nodes: Vec::new(), control_nodes_wanted: MEMBERS };
         let members = remotes.iter().filter(|it| destination.is_cluster_of(&it.machine));
         let members: Vec<Client> = members.map(|it| it.client()).collect();
         for client in own.iter().chain(&members) {
-            match nodes(client).await {
-                Ok(nodes) => {
+            match status(client).await {
+                Ok(Status { nodes, store_members, .. }) => {
+                    let takes_workers = match client.get::<ClusterInfo>(CLUSTER_INFO).await {
+                        Err(failure) if matches!(failure.code, Code::Unreachable | Code::TimedOut) => {
+                            return Err(failure);
+                        }
+                        info => info.is_ok_and(|info| info.takes_workers),
+                    };
+                    destination.control_nodes_wanted =
+                        if takes_workers { MEMBERS.max(store_members.len()) } else { usize::MAX };
                     (destination.client, destination.nodes) = (Some(client.clone()), nodes);
                     break;
                 }
@@ -185,10 +198,10 @@ fn choose_context(target: &Target, name: Option<&Name>) -> Result<Option<Context
     Context::find(&name)?.map_or_else(|| Context::new(name), Ok).map(Some)
 }
 
-async fn nodes(client: &Client) -> Result<Vec<NodeStatus>, Failure> {
+async fn status(client: &Client) -> Result<Status, Failure> {
     let status = tokio::time::timeout(ANSWER_MAX, client.get::<Status>("/api/status")).await;
     let status = status.map_err(|_| Failure::new(Code::TimedOut, "the cluster does not answer"))??;
-    status.store_outage.map_or(Ok(status.nodes), |outage| Err(old(&outage.reason)))
+    whole_and_current(status)
 }
 
 /// `USER@HOST`, for the audit log.

@@ -21,8 +21,9 @@ use regrow_text::{columns, counted};
 /// Make machines nodes of a cluster, over ssh
 ///
 /// Checks each machine, shows the plan, installs Regrow, etcd and HAProxy, and joins the
-/// nodes. Without a cluster, the first machine founds one. From three nodes on, the store
-/// is replicated. Afterwards, commands on this machine talk to that cluster.
+/// nodes. Without a cluster, the first machine founds one. The first three are control
+/// nodes, which replicate the store; further ones are workers. Afterwards, commands on
+/// this machine talk to that cluster.
 ///
 /// It uses your own ssh, and sudo where you are not root. After an interruption or a
 /// failure, run the same command again.
@@ -46,14 +47,27 @@ pub struct Add {
     /// Tag of the new nodes, for placement; can be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_tag)]
     tag: Vec<String>,
+    /// The role of the new nodes. Default: control nodes until three run, then workers
+    #[arg(long, value_enum)]
+    role: Option<Role>,
     #[command(flatten)]
     flags: MachineFlags,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Role {
+    /// Has the store and the cluster's keys, and can lead
+    Control,
+    /// Has only what its own instances need
+    Worker,
 }
 
 /// A machine that has passed its checks.
 struct Candidate {
     remote: RemoteMachine,
     plan: Plan,
+    /// Its role, unless it has a valid certificate already.
+    role: Role,
 }
 
 impl Add {
@@ -70,6 +84,9 @@ impl Add {
         let remotes = self.flags.open(&logins).await;
         let reached: Vec<&RemoteMachine> = remotes.iter().flatten().collect();
         let destination = Destination::find(target, self.cluster.as_ref(), &reached).await?;
+        if destination.is_new() && self.role == Some(Role::Worker) {
+            return Err(Failure::usage("a worker needs a cluster: first add a machine without `--role worker`"));
+        }
         let (candidates, mut failures) = self.plan(&machines, remotes, &destination, &package);
         if !candidates.is_empty() {
             show(&candidates, &destination)?;
@@ -93,8 +110,8 @@ impl Add {
                 Err(failure) => failures.push(named(&candidate.remote.login.host, failure)),
             }
         }
-        if let Some(first) = nodes.first() {
-            let secured = redundancy::ensure(&first.remote).await;
+        if !nodes.is_empty() {
+            let secured = redundancy::ensure(&nodes, &destination).await;
             failures.extend(destination.save(&nodes, target).await.err());
             failures.extend(secured.map(say).err());
         }
@@ -114,11 +131,16 @@ impl Add {
         let mut planner =
             Planner { build: &package.build, network: self.network, nodes, host_names, planned: Vec::new() };
         let (mut candidates, mut failures) = (Vec::new(), Vec::new());
+        let mut control_nodes = destination.nodes.iter().filter(|node| !node.worker).count();
         for ((name, host), remote) in machines.iter().zip(remotes) {
             let candidate = remote.and_then(|remote| {
                 let plan =
                     destination.accepts(&remote.machine).and_then(|()| planner.plan(&remote.machine, name.as_ref()));
-                Ok(Candidate { remote, plan: plan.map_err(|why| Failure::new(Code::Refused, why))? })
+                let plan = plan.map_err(|why| Failure::new(Code::Refused, why))?;
+                let lacks_control = control_nodes < destination.control_nodes_wanted;
+                let role = self.role.unwrap_or(if lacks_control { Role::Control } else { Role::Worker });
+                control_nodes += usize::from(role == Role::Control && plan.entry != Entry::Member);
+                Ok(Candidate { remote, plan, role })
             });
             match candidate {
                 Ok(candidate) => candidates.push(candidate),
@@ -132,10 +154,11 @@ impl Add {
 fn show(candidates: &[Candidate], destination: &Destination) -> Result<(), Failure> {
     destination.announce();
     let mut rows = vec![["MACHINE", "NODE", "ADDRESS", "INSTALLS", "PLAN"].map(str::to_owned).to_vec()];
-    for (place, Candidate { remote, plan }) in candidates.iter().enumerate() {
+    for (place, Candidate { remote, plan, role }) in candidates.iter().enumerate() {
         let installs = Vec::from_iter(plan.installs.then_some("regrow").into_iter().chain(remote.machine.missing()));
         let entry = match plan.entry {
             Entry::New if place == 0 && destination.is_new() => "founds the cluster",
+            Entry::New if *role == Role::Worker => "joins as a worker",
             Entry::New => "joins",
             Entry::Returning => "returns",
             Entry::Member => "is a node already",
@@ -152,8 +175,9 @@ fn show(candidates: &[Candidate], destination: &Destination) -> Result<(), Failu
     print(&columns(&rows))?;
     let added = candidates.iter().filter(|it| !destination.nodes.iter().any(|node| node.name == it.plan.node));
     let is_hosted = destination.is_new() || destination.nodes.iter().any(|node| node.hosts_store);
-    if destination.nodes.len() + added.count() < redundancy::MEMBERS {
-        print("With fewer than three nodes, the store depends on a single machine.\n")?;
+    let control_nodes = destination.nodes.iter().filter(|node| !node.worker).count();
+    if control_nodes + added.filter(|it| it.role == Role::Control).count() < redundancy::MEMBERS {
+        print("With fewer than three control nodes, the store depends on a single machine.\n")?;
     } else if is_hosted {
         print("Then the store is replicated on three nodes.\n")?;
     }

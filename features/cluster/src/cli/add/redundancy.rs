@@ -1,11 +1,13 @@
 //! Makes sure that the store and the authority's key are on several nodes.
 
+use super::Candidate;
+use super::destination::Destination;
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::remote::RemoteMachine;
 use crate::wire::HOLDERS;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::exit::{Failure, say};
-use regrow_control::status::Status;
+use regrow_control::status::{NodeStatus, Status};
 use regrow_model::Name;
 use regrow_text::counted;
 use serde_json::Value;
@@ -16,13 +18,31 @@ pub(super) const MEMBERS: usize = 3;
 /// Longer than the lease of a move that was killed.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// Works through one node. Returns the closing words for the user.
-pub(super) async fn ensure(node: &RemoteMachine) -> Result<String, Failure> {
+/// Works through one of the `added` nodes. Returns the closing words for the user.
+pub(super) async fn ensure(added: &[&Candidate], destination: &Destination) -> Result<String, Failure> {
+    for node in added {
+        if !node.remote.is_worker().await? {
+            return ensure_through(&node.remote).await;
+        }
+    }
+    let cluster = destination.client.as_ref().ok_or_else(|| not_yet("no control node answers"))?;
+    Ok(format!("The cluster has {}.", size(&cluster.get::<Status>("/api/status").await?.nodes)))
+}
+
+fn size(nodes: &[NodeStatus]) -> String {
+    match nodes.iter().filter(|node| node.worker).count() {
+        0 => counted(nodes.len(), "node"),
+        workers => format!("{} and {}", counted(nodes.len() - workers, "control node"), counted(workers, "worker")),
+    }
+}
+
+async fn ensure_through(node: &RemoteMachine) -> Result<String, Failure> {
     let client = node.client();
-    let nodes = client.get::<Status>("/api/status").await?.nodes;
-    let count = counted(nodes.len(), "node");
+    let mut nodes = client.get::<Status>("/api/status").await?.nodes;
+    let count = size(&nodes);
+    nodes.retain(|node| !node.worker);
     let safety = if nodes.len() < MEMBERS {
-        format!("The cluster has {count}. With three, it survives the loss of any one.")
+        format!("The cluster has {count}. With three control nodes, it survives the loss of any one.")
     } else {
         if nodes.iter().any(|node| node.hosts_store) {
             say("Replicating the store");

@@ -1,7 +1,7 @@
 //! Sets up the machines side by side. Each waits only for the first node of the cluster.
 
-use super::Candidate;
 use super::destination::Destination;
+use super::{Candidate, Role};
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::AT_ONCE;
@@ -61,10 +61,12 @@ impl Setup<'_> {
             if candidate.plan.installs {
                 candidate.remote.install(self.package).await?;
             }
-            candidate.remote.script(SERVICE, "start").await
+            candidate.remote.script(SERVICE, "start").await?;
+            candidate.remote.is_worker().await
         };
         match started.await {
-            Ok(_) => _ = self.cluster.set(candidate.remote.client()),
+            Ok(true) => {}
+            Ok(false) => _ = self.cluster.set(candidate.remote.client()),
             Err(failure) => progress(candidate, &failure.message),
         }
     }
@@ -81,7 +83,13 @@ impl Setup<'_> {
         }
         self.destination.remember(candidate).await?;
         drop(turn);
-        until_connected(&candidate.remote.client(), &candidate.plan.node).await
+        let node = &candidate.plan.node;
+        match self.cluster.get() {
+            Some(cluster) if candidate.remote.is_worker().await? => {
+                retry(CLUSTER_MAX, async || reach(cluster, node).await).await
+            }
+            _ => until_connected(&candidate.remote.client(), node).await,
+        }
     }
 
     async fn install(&self, candidate: &Candidate) -> Result<(), Failure> {
@@ -111,7 +119,7 @@ impl Setup<'_> {
 
     async fn join(&self, candidate: &Candidate, cluster: &Client) -> Result<(), Failure> {
         progress(candidate, "joining");
-        let request = TokenRequest { seconds: TOKEN_SECONDS, uses: 1 };
+        let request = TokenRequest { seconds: TOKEN_SECONDS, uses: 1, worker: candidate.role == Role::Worker };
         let created: CreatedToken = retry(CLUSTER_MAX, async || cluster.post(TOKENS, &request).await).await?;
         let result =
             candidate.remote.regrow(&format!("node join --wait 1m {}", self.flags(candidate)), &created.token).await;
@@ -131,13 +139,16 @@ async fn until_connected(client: &Client, node: &Name) -> Result<(), Failure> {
     let is_connected = async || {
         // The others answer for their own connections to the oldest node.
         let status: Status = client.get("/api/status").await?;
-        if status.nodes.iter().min_by_key(|it| it.since).is_some_and(|first| first.name == *node) {
+        if status
+            .nodes
+            .iter()
+            .filter(|it| !it.worker)
+            .min_by_key(|it| it.since)
+            .is_some_and(|first| first.name == *node)
+        {
             return Ok(());
         }
-        client.get::<()>(&format!("{REACH}/{node}")).await.map_err(|why| {
-            let hint = format!("open its ports, or run `regrow node remove {node}` and add it with another --network");
-            not_yet(format!("no other node reaches {node}: {why}\n  {hint}"))
-        })?;
+        reach(client, node).await?;
         // An agent without gossip refuses.
         match client.get::<Vec<serde_json::Value>>("/api/members?status=alive").await {
             Ok(alive) if alive.len() < 2 => {
@@ -147,6 +158,13 @@ async fn until_connected(client: &Client, node: &Name) -> Result<(), Failure> {
         }
     };
     retry(CLUSTER_MAX, is_connected).await
+}
+
+async fn reach(client: &Client, node: &Name) -> Result<(), Failure> {
+    client.get::<()>(&format!("{REACH}/{node}")).await.map_err(|why| {
+        let hint = format!("open its ports, or run `regrow node remove {node}` and add it with another --network");
+        not_yet(format!("no other node reaches {node}: {why}\n  {hint}"))
+    })
 }
 
 fn progress(candidate: &Candidate, text: &str) {

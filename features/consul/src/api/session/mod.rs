@@ -77,7 +77,7 @@ fn read(call: &Call, mut fields: Fields) -> Result<Session> {
     Ok(Session {
         id: wire::random_id(),
         name: fields.text("Name")?.unwrap_or_default(),
-        node: fields.id("Node")?.unwrap_or_else(|| call.consul.registry.node()),
+        node: fields.id("Node")?.unwrap_or_else(|| call.node.clone()),
         checks,
         ttl: fields.text("TTL")?.unwrap_or_default(),
         release: Release { deletes, delay_ms: millis(delay.min(DELAY_MAX)) },

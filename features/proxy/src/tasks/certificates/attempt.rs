@@ -1,6 +1,5 @@
 //! One step for the certificate of one domain.
 
-use super::key_label;
 use super::keys::Keys;
 use crate::client::acme::{self, DnsCommand};
 use crate::client::local_authority;
@@ -12,6 +11,7 @@ use instant_acme::Account;
 use regrow_agent::Agent;
 use regrow_control::features::route::{self, Request};
 use regrow_model::desired::Cluster;
+use regrow_model::proxy::key_label;
 use regrow_model::proxy::{Certificate, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::secret::SealedValue;
 use regrow_model::{Domain, Name};

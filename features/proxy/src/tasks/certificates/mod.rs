@@ -57,11 +57,6 @@ pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
     }
 }
 
-/// The label under which the private keys of a domain are sealed.
-pub(super) fn key_label(domain: &Domain) -> String {
-    format!("proxy/certificate/{domain}")
-}
-
 async fn work(agent: &Agent, keys: &Keys, Job { domain, record, step }: Job, ticker: &Ticker) -> Domain {
     let result = match agent.inspect(|it| settings(it.view())).await.ok().flatten() {
         Some(cluster) => Attempt { agent, keys, cluster: &cluster, domain: &domain, record }.run(step).await,

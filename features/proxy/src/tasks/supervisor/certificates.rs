@@ -2,9 +2,9 @@
 
 use crate::client::haproxy::{CheckError, Folder, Sockets};
 use crate::decide::config::{ACCOUNT_MAP, CERTIFICATE_LIST, Config, Files};
-use crate::tasks::certificates::key_label;
 use regrow_agent::Agent;
 use regrow_control::features::route;
+use regrow_model::proxy::key_label;
 use regrow_model::proxy::{IssuedCertificate, Issuer, ProxyState};
 use regrow_model::{Digest, Domain, View};
 use regrow_text::Secret;

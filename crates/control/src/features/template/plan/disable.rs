@@ -24,7 +24,9 @@ impl Step<'_> {
         if self.running_haproxy().is_none() || !inputs.healthy.iter().any(is_less) || !self.enough(inputs, &mut later) {
             return false;
         }
-        let Ok(set) = self.rendered() else { return false };
+        let Some(set) = self.rendered().ok().filter(|set| self.more_to_follow(&set.inputs).is_none()) else {
+            return false;
+        };
         !self.awaits_lookups(&set.inputs, &mut later)
             && self.may_be_loaded(&set, &mut later)
             && !self.known_bad(&set, &mut later)

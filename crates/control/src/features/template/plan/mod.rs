@@ -1,6 +1,7 @@
 //! One template on one node: which step is next.
 
 mod disable;
+mod follow;
 mod guard;
 mod notify;
 mod refuse;
@@ -200,6 +201,8 @@ impl Step<'_> {
     /// Renders, and does what the result asks for.
     fn render(&self, plan: &mut Plan) {
         match self.rendered() {
+            Err(failure) if self.awaits_services(&failure.inputs, plan) => {}
+            Ok(set) if self.awaits_services(&set.inputs, plan) => {}
             Err(failure) if self.awaits_lookups(&failure.inputs, plan) => {}
             Ok(set) if self.awaits_lookups(&set.inputs, plan) => {}
             Err(failure) => self.refuse(Stage::Render, &failure.error.to_string(), failure.inputs, None, plan),

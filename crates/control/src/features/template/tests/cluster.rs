@@ -126,6 +126,7 @@ impl Cluster {
         for endpoint in endpoints {
             let (instance, port) = endpoint.split_once(':').unwrap();
             let endpoint = Endpoint {
+                canary: None,
                 node: name("n1"),
                 instance: id(instance),
                 incarnation: 1,

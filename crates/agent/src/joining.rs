@@ -1,0 +1,146 @@
+//! How an agent takes its place in the cluster and gets its first records: a control node from the store, and a worker from a
+//! control node.
+
+use crate::claim::NameTaken;
+use crate::driver::Driver;
+use crate::inbox::{Message, spawn_essential};
+use crate::leadership::{Leadership, LeadershipError};
+use crate::listeners::Listeners;
+use crate::record_store::{RecordStore, unavailable};
+use crate::service_manager::{self, State};
+use crate::staged_commits::StagedCommits;
+use crate::store_contact::StoreContact;
+use crate::store_location::HostedStore;
+use crate::store_members::MemberProcess;
+use crate::uplink::{CallError, LoopRecipient, Uplink};
+use regrow_client::exit::{Code, Failure};
+use regrow_control::reconcile::StoreChange;
+use regrow_model::{Name, Revision};
+use regrow_store::Watch;
+use regrow_store::relocate::Switch;
+use std::time::Duration;
+use tokio::sync::{mpsc, watch};
+
+/// How often an agent that starts asks for a store that is not there.
+const STORE_PAUSE: Duration = Duration::from_secs(1);
+
+/// How often an agent asks for a name that is taken: for longer than the claim of one that has failed lasts.
+const CLAIM_TRIES: u32 = 15;
+
+/// The store as only a control node has it.
+#[derive(Clone)]
+pub struct DirectStore {
+    /// The store, wherever it is moved to.
+    pub switch: Switch,
+    /// The store in this node's data folder.
+    pub hosted: HostedStore,
+    pub(crate) member: MemberProcess,
+}
+
+/// The first inputs of the reconciler.
+pub(crate) struct Joined {
+    pub(crate) records: Vec<StoreChange>,
+    pub(crate) revision: Revision,
+    /// Where the leader's record was created, if this agent leads.
+    pub(crate) lead: Option<Revision>,
+    /// `None`: the uplink of a worker feeds the inbox already.
+    pub(crate) feeders: Option<StoreFeeders>,
+}
+
+/// The tasks that bring a control node's loop the changes of the store and of the leadership.
+pub(crate) struct StoreFeeders {
+    leadership: Leadership,
+    switch: Switch,
+    overlay: StagedCommits,
+    watch: Watch,
+    moved: watch::Receiver<u64>,
+}
+
+impl StoreFeeders {
+    pub(crate) fn start(self, driver: &Driver, inbox: &mpsc::Sender<Message>, contact: StoreContact) {
+        driver.follow_store(self.overlay, self.watch, self.moved);
+        spawn_essential(inbox, self.leadership.keep(inbox.clone(), self.switch, contact));
+    }
+}
+
+/// Waits for the store, and reads all records.
+pub(crate) async fn as_control_node(
+    node: &Name,
+    mut leadership: Leadership,
+    (records, switch): (&RecordStore, Switch),
+    listeners: &Listeners,
+) -> Result<Joined, Failure> {
+    let lead = take_place(&mut leadership, listeners).await?;
+    let moved = switch.changes();
+    records.recover().await.map_err(unavailable)?;
+    // Before the loop reads them: an agent that starts runs its instances again.
+    records.end_halt().await.map_err(unavailable)?;
+    records.end_leave(node).await.map_err(unavailable)?;
+    let (changes, revision, watch) = records.load().await.map_err(unavailable)?;
+    let mut overlay = StagedCommits::default();
+    let records = overlay.read(changes);
+    Ok(Joined { records, revision, lead, feeders: Some(StoreFeeders { leadership, switch, overlay, watch, moved }) })
+}
+
+/// Waits for the first snapshot of a control node.
+pub(crate) async fn as_worker(
+    uplink: Uplink,
+    recipient: LoopRecipient,
+    messages: &mut mpsc::Receiver<Message>,
+    listeners: &Listeners,
+) -> Result<Joined, Failure> {
+    let (mut failure, mut claims) = (recipient.failure.subscribe(), CLAIM_TRIES);
+    spawn_essential(&recipient.inbox.clone(), uplink.run(recipient));
+    loop {
+        let wait = async {
+            let Some(error) = failure.wait_for(Option::is_some).await.ok().and_then(|it| it.clone()) else {
+                return Ok(());
+            };
+            if matches!(error, CallError::Denied(_)) {
+                claims = claims.checked_sub(1).ok_or_else(|| Failure::new(Code::Refused, &error))?;
+            }
+            service_manager::notify(State::WaitingForStore { error: &error.to_string() });
+            listeners.refuse_for(STORE_PAUSE, format!("the agent is starting: {error}")).await;
+            Ok::<_, Failure>(())
+        };
+        tokio::select! {
+            first = messages.recv() => return match first {
+                Some(Message::Reloaded(records, revision)) => Ok(Joined { records, revision, lead: None, feeders: None }),
+                _ => Err(Failure::failed("the connection to the control nodes has ended")),
+            },
+            result = wait => result?,
+        }
+    }
+}
+
+/// Takes the node's name as soon as the store answers. A lease of an earlier agent on that name, as in a store that was restored,
+/// ends soon.
+async fn take_place(leadership: &mut Leadership, listeners: &Listeners) -> Result<Option<Revision>, Failure> {
+    let mut told = false;
+    let mut claims = CLAIM_TRIES;
+    loop {
+        match leadership.begin().await {
+            Ok(lead) => return Ok(lead),
+            Err(LeadershipError::Store(
+                error @ (regrow_store::Error::Unavailable { .. } | regrow_store::Error::QuotaExceeded),
+            )) => {
+                if !told {
+                    tracing::warn!("waiting for the store: {error}");
+                    service_manager::notify(State::WaitingForStore { error: &error.to_string() });
+                }
+                told = true;
+                let why = format!("the agent is starting, and waits for the store: {error}");
+                listeners.refuse_for(STORE_PAUSE, why).await;
+            }
+            Err(LeadershipError::Store(error)) => return Err(unavailable(error)),
+            Err(LeadershipError::NameTaken(NameTaken(name))) if claims > 0 => {
+                if claims == CLAIM_TRIES {
+                    tracing::warn!("waiting until an earlier agent's lease on the name `{name}` expires");
+                }
+                claims -= 1;
+                tokio::time::sleep(STORE_PAUSE).await;
+            }
+            Err(error @ LeadershipError::NameTaken(_)) => return Err(Failure::new(Code::Refused, error)),
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! One session of a worker with one control node.
+
+use super::wire::{
+    CALLS_MAX, Call, CallError, HEARTBEAT, KeyChange, LineReader, SILENCE_MAX, ToControl, ToWorker, UPLINK, line,
+};
+use super::{OpenSession, Recipient, ReplySender, Shared, UplinkEvent};
+use crate::claim::RENEWAL;
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure};
+use regrow_model::Revision;
+use regrow_sys::lock;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::time::{Instant, sleep, timeout};
+
+/// A snapshot is one line.
+const LINE_BYTES_MAX: usize = 512 << 20;
+/// A control node that has not renewed the lease for so long is left: an election of etcd is over sooner, and the rest of
+/// the lease is enough to find another.
+const UNRENEWED_MAX: Duration = Duration::from_millis(6_500);
+
+struct Session<'a> {
+    shared: &'a Shared,
+    lines: mpsc::Sender<Bytes>,
+    waiting: Mutex<BTreeMap<u64, WaitingCall>>,
+    lease: Mutex<LeaseTimes>,
+}
+
+struct WaitingCall {
+    reply: ReplySender,
+    is_last: bool,
+    _place: OwnedSemaphorePermit,
+}
+
+struct LeaseTimes {
+    /// When the last renewal that succeeded was sent.
+    renewed: Instant,
+    /// When the renewal was sent that has no answer yet. The hello counts as one.
+    asked: Option<Instant>,
+    error: Option<String>,
+}
+
+/// Returns `Ok` when the worker has departed.
+pub(super) async fn run(shared: &Shared, url: &str, recipient: &mut impl Recipient) -> Result<(), CallError> {
+    let (begun, hello) = (Instant::now(), line(&*lock(&shared.hello)));
+    let client = Client::find(Some(url), Path::new(""), &shared.control_nodes.access).map_err(refusal)?;
+    let (lines, mut unsent) = mpsc::channel(2 * CALLS_MAX);
+    let body = stream::iter([hello]).chain(stream::poll_fn(move |context| unsent.poll_recv(context)));
+    let late = |_| CallError::unavailable(format!("no answer in {} s", SILENCE_MAX.as_secs()));
+    let response = timeout(SILENCE_MAX, client.converse(UPLINK, body.map(Ok))).await.map_err(late)?.map_err(refusal)?;
+    let lease = Mutex::new(LeaseTimes { renewed: begun, asked: Some(begun), error: None });
+    let (session, (calls, called)) = (Session { shared, lines, waiting: Mutex::default(), lease }, mpsc::channel(1));
+    tokio::select! {
+        // An agent that was held up reads the answers that wait before it judges the control node.
+        biased;
+        end = session.receive(LineReader::new(response, LINE_BYTES_MAX), url, calls, recipient) => end,
+        error = session.send_heartbeats() => Err(error),
+        never = session.send_calls(called) => match never {},
+    }
+}
+
+impl Session<'_> {
+    async fn receive(
+        &self,
+        mut reader: LineReader,
+        url: &str,
+        calls: mpsc::Sender<(Call, ReplySender)>,
+        recipient: &mut impl Recipient,
+    ) -> Result<(), CallError> {
+        let (mut delivered, mut etcd) = (Revision::ZERO, None);
+        loop {
+            match reader.next(SILENCE_MAX).await? {
+                ToWorker::Pong => {}
+                ToWorker::Welcome { control, etcd: url } => {
+                    (etcd, lock(&self.shared.hello).is_first) = (url, false);
+                    recipient.take(UplinkEvent::Connected(control)).await;
+                    recipient.take(self.renewed()).await;
+                }
+                ToWorker::Snapshot(records, revision) => {
+                    delivered = revision;
+                    recipient.take(UplinkEvent::Snapshot(KeyChange::decode_all(records)?, revision)).await;
+                    let open = OpenSession { http: url.to_owned(), etcd: etcd.clone(), calls: calls.clone() };
+                    self.shared.session.send_replace(Some(Arc::new(open)));
+                }
+                ToWorker::Changes(changes, revision) => {
+                    delivered = revision;
+                    recipient.take(UplinkEvent::Changes(KeyChange::decode_all(changes)?, revision)).await;
+                }
+                ToWorker::Renewed(Ok(())) => recipient.take(self.renewed()).await,
+                ToWorker::Renewed(Err(why)) => {
+                    let mut lease = lock(&self.lease);
+                    (lease.asked, lease.error) = (None, Some(why));
+                }
+                ToWorker::Revocations(list) => recipient.take(UplinkEvent::Revocations(list)).await,
+                ToWorker::Reply(id, result, revision) => {
+                    if revision > delivered {
+                        delivered = revision;
+                        recipient.take(UplinkEvent::Changes(Vec::new(), revision)).await;
+                    }
+                    let Some(call) = lock(&self.waiting).remove(&id) else { continue };
+                    let _ = call.reply.send(result);
+                    if call.is_last {
+                        return Ok(());
+                    }
+                }
+                ToWorker::Closed(error) => return Err(error),
+            }
+        }
+    }
+
+    fn renewed(&self) -> UplinkEvent {
+        let mut lease = lock(&self.lease);
+        *lease = LeaseTimes { renewed: lease.asked.unwrap_or(lease.renewed), asked: None, error: None };
+        UplinkEvent::Renewed(lease.renewed)
+    }
+
+    async fn send_heartbeats(&self) -> CallError {
+        loop {
+            sleep(HEARTBEAT).await;
+            let mut lease = lock(&self.lease);
+            let age = lease.renewed.elapsed();
+            if age > UNRENEWED_MAX {
+                let why = lease.error.as_deref().unwrap_or("the store does not answer");
+                return CallError::unavailable(format!("it cannot renew this worker's lease: {why}"));
+            }
+            let is_due = lease.asked.is_none() && age + HEARTBEAT > RENEWAL;
+            // A full queue means that the connection is stuck, which the reader notices.
+            if self.lines.try_send(line(if is_due { &ToControl::Renew } else { &ToControl::Ping })).is_ok() && is_due {
+                lease.asked = Some(Instant::now());
+            }
+        }
+    }
+
+    async fn send_calls(&self, mut called: mpsc::Receiver<(Call, ReplySender)>) -> Infallible {
+        let (places, mut id) = (Arc::new(Semaphore::new(CALLS_MAX)), 0);
+        while let (Ok(_place), Some((call, reply))) = (places.clone().acquire_owned().await, called.recv().await) {
+            if let Call::Follow(lookup) = &call {
+                // In the order in which the control node adds them, so that both drop the same old ones.
+                let dropped = lock(&self.shared.hello).interests.follow(lookup.clone());
+                dropped.inspect(|old| _ = lock(&self.shared.followed).remove(old));
+            }
+            id += 1;
+            lock(&self.waiting).insert(id, WaitingCall { reply, is_last: matches!(call, Call::Depart(_)), _place });
+            let _ = self.lines.send(line(&ToControl::Call(id, call))).await;
+        }
+        std::future::pending().await
+    }
+}
+
+fn refusal(failure: Failure) -> CallError {
+    let why = failure.message.lines().next().unwrap_or_default().to_owned();
+    match failure.code {
+        Code::NotFound => CallError::unavailable("it is a worker, or a release without workers"),
+        Code::Refused | Code::Usage => CallError::Denied(why),
+        Code::Unreachable | Code::TimedOut | Code::Failed | Code::StaysDown => CallError::Unavailable(why),
+    }
+}

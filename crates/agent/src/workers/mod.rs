@@ -1,0 +1,65 @@
+//! A control node's side of its workers. `regrow_control::workers` decides, and [`crate::uplink`] is the other side.
+//!
+//! **Flow.** A `session` begins with the worker's `registration`. The loop then sends its records through the `outboxes`, with
+//! their secrets `resealed`, and its `calls` go to the store. `liveness` probes the workers that fall silent.
+//!
+//! **Guarantees.** A slow worker holds up nobody: its session ends when its outbox is full.
+
+mod calls;
+mod liveness;
+mod outboxes;
+mod registration;
+mod resealed;
+mod session;
+
+pub(crate) use outboxes::{FeedRequest, Outboxes};
+
+use crate::uplink::wire::UPLINK;
+use crate::{Agent, Feature, Task};
+use regrow_api::access::Guard;
+use regrow_api::mount::{Api, Permission};
+use regrow_control::access::Asked;
+use regrow_model::{Name, Revision};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
+
+const PERMISSIONS: &[Permission] = &[(UPLINK, |_| Asked::Uplink)];
+
+/// Calls of all workers that are at the store at a time. More would only make the store late with renewals.
+const STORE_CALLS_MAX: usize = 96;
+/// The same for workers that connect. They do not wait behind the others, because their leases are running out.
+const REGISTRATIONS_MAX: usize = 32;
+
+/// The state that the sessions of a control node share.
+struct Workers {
+    agent: Agent,
+    guard: Guard,
+    /// The URL of this node's etcd API.
+    etcd: Option<String>,
+    /// The latest session of each worker, and when it counts as silent. It stays after the connection has ended.
+    deadlines: Mutex<BTreeMap<Name, (Revision, Instant)>>,
+    /// This node's `ca.crl`.
+    revocations: watch::Sender<Option<String>>,
+    store_calls: Semaphore,
+    registrations: Semaphore,
+}
+
+/// Starts to take workers.
+pub(crate) fn start(agent: &Agent, guard: &Guard, etcd: Option<String>) -> Feature {
+    let workers = Arc::new(Workers {
+        agent: agent.clone(),
+        guard: guard.clone(),
+        etcd,
+        deadlines: Mutex::default(),
+        revocations: watch::Sender::default(),
+        store_calls: Semaphore::new(STORE_CALLS_MAX),
+        registrations: Semaphore::new(REGISTRATIONS_MAX),
+    });
+    Feature {
+        tasks: vec![Task::new("workers", workers.clone(), liveness::run).every(liveness::IDLE_PERIOD)],
+        apis: vec![Api::new(UPLINK, PERMISSIONS).route(UPLINK, axum::routing::put(session::open)).with_state(workers)],
+        ..Feature::default()
+    }
+}

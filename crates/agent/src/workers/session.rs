@@ -1,0 +1,194 @@
+//! The session of one worker: `PUT /api/uplink`.
+
+use super::Workers;
+use super::outboxes::{FeedRequest, Outbox, Outgoing};
+use super::resealed::reseal;
+use crate::inbox::Message;
+use crate::task::{TaskSet, spawn};
+use crate::uplink::wire::{
+    CALLS_MAX, Call, CallError, Hello, KeyChange, LineReader, SILENCE_MAX, ToControl, ToWorker, line,
+};
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::State;
+use futures_util::{TryStreamExt, stream};
+use regrow_api::access::{Outcome, Peer, RequestContext, Target};
+use regrow_api::mount::usage;
+use regrow_api::wire::Refusal;
+use regrow_control::reconcile::StoreChange;
+use regrow_encryption::Key;
+use regrow_model::{Name, Revision};
+use regrow_store::LeaseId;
+use regrow_sys::lock;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
+
+/// Longest message of a worker.
+const LINE_BYTES_MAX: usize = 2 << 20;
+/// Messages that wait for one worker.
+const OUTBOX: usize = 4_096;
+/// The connection of a silent worker is closed after this time.
+const IDLE_MAX: Duration = Duration::from_secs(15);
+/// A worker whose connection has closed is probed after this time, unless it has a new one.
+const RECONNECT_MAX: Duration = Duration::from_millis(750);
+/// A worker for which a secret could not be opened is sent to another control node after this time.
+const WITHOUT_SECRET_MAX: Duration = Duration::from_secs(15);
+
+/// A worker that is recorded.
+pub(super) struct Session {
+    pub(super) workers: Arc<Workers>,
+    pub(super) worker: Name,
+    pub(super) lease: LeaseId,
+    /// That of its record, which identifies it.
+    pub(super) revision: Revision,
+    pub(super) context: RequestContext,
+    outbox: mpsc::Sender<Outgoing>,
+}
+
+/// Makes the lines of the response.
+struct Encoder {
+    workers: Arc<Workers>,
+    outbox: mpsc::Receiver<Outgoing>,
+    key: Key,
+    unopened: Option<(Instant, String)>,
+}
+
+pub(super) async fn open(
+    State(workers): State<Arc<Workers>>,
+    Extension(context): Extension<RequestContext>,
+    Extension(peer): Extension<Peer>,
+    body: Body,
+) -> Result<Body, Refusal> {
+    let mut reader = LineReader::new(body.into_data_stream().map_err(std::io::Error::other), LINE_BYTES_MAX);
+    let hello: Hello = reader.next(IDLE_MAX).await.map_err(|error| usage(error.to_string()))?;
+    let key = Key::parse(&hello.key).ok_or_else(|| usage("the worker's key cannot be read".to_owned()))?;
+    let (sender, outbox) = mpsc::channel(OUTBOX);
+    let encoder = Encoder { workers: workers.clone(), outbox, key, unopened: None };
+    spawn(async move {
+        let worker = Target::Named(format!("node/{}", hello.node));
+        let Err(error) = serve(workers, (&context, peer), hello, reader, &sender).await else { return };
+        if let CallError::Denied(why) = &error {
+            context.record("connect", worker, Outcome::Refused(why.clone()));
+        }
+        let _ = sender.try_send(Outgoing::Message(ToWorker::Closed(error)));
+    });
+    Ok(Body::from_stream(stream::unfold(encoder, async |mut it| {
+        Some((Ok::<_, Infallible>(line(&it.next().await?)), it))
+    })))
+}
+
+async fn serve(
+    workers: Arc<Workers>,
+    (context, peer): (&RequestContext, Peer),
+    hello: Hello,
+    mut reader: LineReader,
+    outbox: &mpsc::Sender<Outgoing>,
+) -> Result<(), CallError> {
+    let (lease, revision) = tokio::select! {
+        registered = workers.register(&hello, peer.certificate.as_deref()) => registered?,
+        Err(error) = answer_pings(&mut reader, outbox) => return Err(error),
+    };
+    send(outbox, ToWorker::Welcome { control: workers.agent.node.clone(), etcd: workers.etcd.clone() })?;
+    let (context, (end, ended)) = (context.clone(), oneshot::channel());
+    let session = Arc::new(Session { workers, worker: hello.node, lease, revision, context, outbox: outbox.clone() });
+    session
+        .ask_loop(FeedRequest::Open(Outbox { session: revision, messages: outbox.clone(), end }, hello.interests))
+        .await;
+    let result = session.clone().converse(reader, ended).await;
+    session.ask_loop(FeedRequest::Close(revision)).await;
+    result
+}
+
+async fn answer_pings(reader: &mut LineReader, outbox: &mpsc::Sender<Outgoing>) -> Result<Infallible, CallError> {
+    while let ToControl::Ping = reader.next(IDLE_MAX).await? {
+        send(outbox, ToWorker::Pong)?;
+    }
+    Err(CallError::Denied("a worker must wait for its welcome".to_owned()))
+}
+
+impl Session {
+    async fn converse(
+        self: Arc<Self>,
+        mut reader: LineReader,
+        mut ended: oneshot::Receiver<&'static str>,
+    ) -> Result<(), CallError> {
+        let (mut calls, mut revocations) = (TaskSet::<ToWorker>::new(), self.workers.revocations.subscribe());
+        revocations.mark_changed();
+        lock(&self.workers.deadlines).insert(self.worker.clone(), (self.revision, Instant::now() + SILENCE_MAX));
+        loop {
+            let message = tokio::select! {
+                // After the end of the feed, no reply may say that the worker has a newer revision.
+                biased;
+                why = &mut ended => return Err(CallError::unavailable(why.unwrap_or("its agent is ending"))),
+                Some(answer) = calls.join_next() => {
+                    send(&self.outbox, answer.map_err(CallError::unavailable)?)?;
+                    continue;
+                }
+                Ok(()) = revocations.changed() => {
+                    let list = revocations.borrow_and_update().clone();
+                    list.map_or(Ok(()), |list| send(&self.outbox, ToWorker::Revocations(list)))?;
+                    continue;
+                }
+                message = reader.next(IDLE_MAX) => message,
+            };
+            if let Some((_, at)) =
+                lock(&self.workers.deadlines).get_mut(&self.worker).filter(|it| it.0 == self.revision)
+            {
+                *at = Instant::now() + if message.is_ok() { SILENCE_MAX } else { RECONNECT_MAX };
+            }
+            match message? {
+                ToControl::Ping => send(&self.outbox, ToWorker::Pong)?,
+                _ if calls.len() > CALLS_MAX => return Err(CallError::Denied("it has too many open calls".to_owned())),
+                ToControl::Renew => drop(calls.spawn(self.clone().renew())),
+                // This ends the feed, and still gets its reply.
+                ToControl::Call(id, call @ Call::Depart(_)) => {
+                    return send(&self.outbox, self.clone().reply(id, call).await);
+                }
+                ToControl::Call(id, call) => {
+                    if let Call::Follow(lookup) = &call {
+                        self.ask_loop(FeedRequest::Follow(lookup.clone())).await;
+                    }
+                    calls.spawn(self.clone().reply(id, call));
+                }
+            }
+        }
+    }
+
+    async fn renew(self: Arc<Self>) -> ToWorker {
+        let renewed = self.workers.agent.store.lease_keep_alive(self.lease).await;
+        ToWorker::Renewed(renewed.map(drop).map_err(|error| error.to_string()))
+    }
+
+    async fn ask_loop(&self, request: FeedRequest) {
+        // A loop that has ended drops the request, and with it the outbox.
+        let _ = self.workers.agent.inbox.send(Message::Feed(self.worker.clone(), Box::new(request))).await;
+    }
+}
+
+impl Encoder {
+    async fn next(&mut self) -> Option<ToWorker> {
+        if let Some((_, why)) = self.unopened.take_if(|(since, _)| since.elapsed() > WITHOUT_SECRET_MAX) {
+            self.outbox.close();
+            return Some(ToWorker::Closed(CallError::Unavailable(why)));
+        }
+        Some(match self.outbox.recv().await? {
+            Outgoing::Snapshot(records, revision) => ToWorker::Snapshot(self.encode(records).await, revision),
+            Outgoing::Changes(changes, revision) => ToWorker::Changes(self.encode(changes).await, revision),
+            Outgoing::Message(message) => message,
+        })
+    }
+
+    async fn encode(&mut self, mut changes: Vec<StoreChange>) -> Vec<KeyChange> {
+        if let Some(why) = reseal(&self.workers.agent, &self.key, &mut changes).await {
+            self.unopened.get_or_insert((Instant::now(), why));
+        }
+        changes.into_iter().map(KeyChange::of_feed).collect()
+    }
+}
+
+fn send(outbox: &mpsc::Sender<Outgoing>, message: ToWorker) -> Result<(), CallError> {
+    outbox.try_send(Outgoing::Message(message)).map_err(|_| CallError::unavailable("the worker does not read"))
+}

@@ -1,0 +1,218 @@
+//! Records that a worker has connected, has left or has failed.
+//!
+//! Workers are no members of gossip, but have the same records. So `member::confirm` replaces their instances by the same rules.
+
+use super::{tags, writes};
+use crate::apply;
+use crate::features::member::{FailedShare, unlist, withdraw};
+use crate::features::span;
+use crate::reconcile::Transaction;
+use regrow_model::desired::NodeGoal;
+use regrow_model::event::EventKind;
+use regrow_model::feature::Feature;
+use regrow_model::key::{Change, Record};
+use regrow_model::observed::{Listing, Member, Node};
+use regrow_model::worker::{Session, WorkerSettings};
+use regrow_model::{CauseId, Digest, Event, Key, Kind, Name, Ref, Revision, Standing, Time, View};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+/// The wait after the end of a lease. The leases of workers that were cut off together end within it, so all count for the freeze.
+const LEASE_ENDS_SPREAD: Duration = Duration::from_secs(4);
+/// Time that workers have to find a control node that has just started.
+const RECONNECT_MAX: Duration = Duration::from_secs(15);
+/// So many silent workers are no sign of a partition, whatever their share.
+const FEW: usize = 2;
+
+/// Why the agent of a worker ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Departure {
+    /// Its instances keep running, and it will be back.
+    Restart,
+    /// Nothing runs there any more.
+    Final,
+}
+
+/// The records of a worker that connects to `control`. `listener`: its HTTP API. `is_first`: its agent has just started.
+///
+/// A worker that only changes its control node gets one small write, which no other worker receives.
+pub fn admit(
+    view: &View,
+    control: &Name,
+    (worker, mut node): (&Name, Node),
+    listener: SocketAddr,
+    is_first: bool,
+    now: Time,
+) -> Result<Transaction, String> {
+    let before = view.members.get(worker);
+    let is_there = view.nodes.contains_key(worker) || before.is_some_and(|it| it.standing != Standing::Left);
+    if is_there && !view.is_worker(worker) {
+        return Err(format!(
+            "{worker} is the name of a control node: choose another, or run `regrow node remove {worker}`"
+        ));
+    }
+    if before.is_none() {
+        apply::require(view, Feature::Workers).map_err(|error| error.to_string())?;
+    }
+    let mut changes = vec![Change::Put(Record::Session(worker.clone(), Session { control: control.clone() }))];
+    match view.workers.get(worker) {
+        Some(settings) => node.tags = settings.tags.clone(),
+        None => {
+            tags::check(&node.tags)?;
+            changes
+                .push(Change::Put(Record::DesiredWorker(worker.clone(), WorkerSettings { tags: node.tags.clone() })));
+        }
+    }
+    if is_first && view.node_goals.get(worker).is_some_and(|it| it.goal != NodeGoal::Drain) {
+        changes.push(Change::Delete(Key::DesiredNode(worker.clone())));
+    }
+    let address = listener.to_string();
+    let member = match before {
+        Some(it) if it.standing == Standing::Alive => Member { address, tags: node.tags.clone(), ..Member::clone(it) },
+        _ => {
+            let member = alive(view, control, worker, address, node.tags.clone(), now);
+            let kind = if before.is_some() { EventKind::MemberReturned } else { EventKind::MemberJoined };
+            changes.push(event(view, worker, &member, kind, member.why.clone()));
+            member
+        }
+    };
+    if before.is_none_or(|before| **before != member) {
+        changes.extend(put_alive(worker, member));
+    }
+    if is_first || view.nodes.get(worker).is_none_or(|it| it.away) {
+        let node = Node { worker: true, away: false, hosts_store: false, etcd: Vec::new(), ..node };
+        changes.push(Change::Put(Record::Node(worker.clone(), node)));
+    }
+    Ok(writes::transaction(view, changes, [Key::Node(worker.clone()), Key::Member(worker.clone())]))
+}
+
+/// The records of a worker whose agent ends in order. `None`: its session has ended already.
+pub fn depart(view: &View, worker: &Name, session: Revision, departure: Departure, now: Time) -> Option<Transaction> {
+    let node = view.nodes.get(worker).filter(|_| is_connected(view, worker, session))?;
+    let changes = match departure {
+        Departure::Restart => vec![Change::Put(Record::Node(worker.clone(), Node { away: true, ..Node::clone(node) }))],
+        Departure::Final => {
+            gone(view, &view.sessions.get(worker)?.control, worker, Standing::Left, "its agent has ended", now)?
+        }
+    };
+    Some(writes::transaction(view, changes, [Key::Session(worker.clone())]))
+}
+
+/// The workers that `control` must probe, each with the revision of its session.
+///
+/// These are its own that are `silent`. If most are, the cause is more likely here, and they get the time of their leases to
+/// find another control node. The leader also probes the workers without a lease.
+pub fn suspects(
+    view: &View,
+    control: &Name,
+    leads: bool,
+    silent: &[(Name, Revision)],
+    now: Time,
+) -> Vec<(Name, Revision)> {
+    let is_suspect =
+        |(worker, session): &&(Name, Revision)| is_connected(view, worker, *session) && !view.is_restarting(worker);
+    let mut suspects: Vec<_> = silent.iter().filter(is_suspect).cloned().collect();
+    if suspects.len() > FEW && suspects.len() * 2 > view.sessions.values().filter(|it| it.control == *control).count() {
+        suspects.clear();
+    }
+    if leads && now >= view.local.started.after(RECONNECT_MAX) {
+        let is_due =
+            |worker: &Name| view.local.lease_ends.get(worker).is_none_or(|end| now >= end.after(LEASE_ENDS_SPREAD));
+        let alive = view.members.iter().filter(|(_, it)| it.worker && it.standing == Standing::Alive).map(|it| it.0);
+        let lost = alive.filter(|worker| !view.nodes.contains_key(*worker) && is_due(worker));
+        suspects.extend(lost.map(|worker| (worker.clone(), view.revision_of(&Key::Session(worker.clone())))));
+    }
+    suspects
+}
+
+/// The verdict on a suspect that has not answered its probe. `None`: it has connected again meanwhile.
+pub fn fail(
+    view: &View,
+    control: &Name,
+    worker: &Name,
+    session: Revision,
+    why: &str,
+    now: Time,
+) -> Option<Transaction> {
+    let key = Key::Session(worker.clone());
+    let changes =
+        gone(view, control, worker, Standing::Failed, why, now).filter(|_| view.revision_of(&key) == session)?;
+    Some(writes::transaction(view, changes, [key]))
+}
+
+/// Whether all that [`admit`] has written at the revision `session` still holds.
+pub(super) fn is_connected(view: &View, worker: &Name, session: Revision) -> bool {
+    view.sessions.get(worker).is_some_and(|it| it.revision == session)
+        && view.nodes.contains_key(worker)
+        && view.members.get(worker).is_some_and(|it| it.standing == Standing::Alive)
+}
+
+/// Writes a member's record, and the key that lists it while it is alive.
+pub(super) fn put_alive(worker: &Name, member: Member) -> impl Iterator<Item = Change> + use<> {
+    let listing = member.listing.clone().zip(Listing::of(worker.as_str(), &member.address, &member.tags));
+    let listing = listing.map(|(key, listing)| Record::Listing(key, listing));
+    listing.into_iter().chain([Record::Member(worker.clone(), Box::new(member))]).map(Change::Put)
+}
+
+fn alive(
+    view: &View,
+    control: &Name,
+    worker: &Name,
+    address: String,
+    tags: BTreeMap<String, String>,
+    now: Time,
+) -> Member {
+    let before = view.members.get(worker);
+    Member {
+        standing: Standing::Alive,
+        incarnation: before
+            .filter(|it| it.standing == Standing::Failed)
+            .map_or(1, |it| it.incarnation.saturating_add(1)),
+        why: before
+            .map_or_else(|| format!("a worker at {address}"), |it| format!("back after {}", span(now.since(it.since)))),
+        address,
+        tags,
+        agent: true,
+        worker: true,
+        listing: view.local.peers.listed_under.as_ref().map(|prefix| format!("{prefix}{worker}")),
+        by: control.clone(),
+        since: now,
+        confirmed: None,
+        overruled: false,
+        cause: before.map_or_else(|| CauseId::new(now, salt(worker)), |it| it.cause.clone()),
+    }
+}
+
+fn gone(view: &View, control: &Name, worker: &Name, standing: Standing, why: &str, now: Time) -> Option<Vec<Change>> {
+    let before = view.members.get(worker).filter(|it| it.standing == Standing::Alive)?;
+    let (by, cause, mut changes) = (control.clone(), CauseId::new(now, salt(worker)), Vec::from_iter(unlist(before)));
+    let member =
+        Member { standing, by, why: why.to_owned(), since: now, cause, listing: None, ..Member::clone(before) };
+    let (kind, message) = match (standing, FailedShare::of(view, now).why()) {
+        (Standing::Failed, Some(doubt)) => {
+            (EventKind::MemberFailed, format!("{why}; its endpoints stay in rotation: {doubt}"))
+        }
+        (Standing::Failed, None) => match withdraw(view, worker, &member.cause, now, &mut changes) {
+            0 => (EventKind::MemberFailed, why.to_owned()),
+            count => (EventKind::MemberFailed, format!("{why}; {count} of its endpoints are out of rotation")),
+        },
+        (Standing::Left | Standing::Alive, _) => (EventKind::MemberLeft, why.to_owned()),
+    };
+    changes.push(event(view, worker, &member, kind, message));
+    changes.push(Change::Put(Record::Member(worker.clone(), Box::new(member))));
+    Some(changes)
+}
+
+fn event(view: &View, worker: &Name, member: &Member, kind: EventKind, message: String) -> Change {
+    let (at, node, object, cause) =
+        (member.since, member.by.clone(), Ref::new(Kind::Node, worker), member.cause.clone());
+    writes::event(view, Event { at, node, kind, object, message, detail: None, cause }, salt(worker) as u32, at)
+}
+
+/// Keeps the ids of events and causes apart that are about different workers in the same millisecond.
+fn salt(worker: &Name) -> u64 {
+    Digest::of([worker.as_str().as_bytes()]).number()
+}

@@ -1,0 +1,85 @@
+//! A record as a worker gets it: without the parts that only other nodes need.
+
+use regrow_model::registry::Checks;
+use regrow_model::{Entry, Key, View, desired, observed};
+use serde::Serialize;
+use std::sync::Arc;
+
+/// The JSON of a record that has a topic. `with_checks`: see [`super::topic::Topic::with_checks`].
+pub(super) fn json(view: &View, key: &Key, with_checks: bool) -> Option<Arc<[u8]>> {
+    let hides = !with_checks;
+    match key {
+        Key::Cluster => edited(view.cluster.as_ref(), true, for_workers),
+        Key::Halt => whole(view.halt.as_ref()),
+        Key::DesiredTemplate(name) => whole(view.templates.get(name)),
+        Key::Query(id) => whole(view.queries.get(id)),
+        Key::Node(node) => whole(view.nodes.get(node)),
+        Key::Member(node) => whole(view.members.get(node)),
+        Key::DesiredNode(node) => whole(view.node_goals.get(node)),
+        Key::Session(node) => whole(view.sessions.get(node)),
+        Key::Condition(node) => whole(view.conditions.get(node)),
+        Key::Images(node) => whole(view.images.get(node)),
+        Key::Proxy(node) => whole(view.proxies.get(node)),
+        Key::Checkout(deploy, node) => whole(view.checkouts.get(deploy)?.get(node)),
+        Key::Template(name, node) => whole(view.template_status.get(&(name.clone(), node.clone()))),
+        Key::Assignment(id) => whole(view.assignments.get(id)),
+        Key::Instance(id) => whole(view.instances.get(id)),
+        Key::Data(id) => whole(view.data.get(id)),
+        Key::DesiredGroup(name) => whole(view.groups.get(name)),
+        Key::Group(name) => edited(view.group_status.get(name), true, without_jobs),
+        Key::DesiredService(name) => edited(view.services.get(name), hides, |it| it.spec.checks.clear()),
+        Key::Service(name) => whole(view.service_index.get(name)),
+        Key::Endpoint(service, id) => edited(view.endpoints.get(service)?.get(id), hides, |it| it.checks.clear()),
+        Key::Registration(node, id) => {
+            edited(view.registrations.get(node, id), hides, |it| only_status(&mut it.checks))
+        }
+        Key::RegisteredNode(node) => edited(view.registered_nodes.get(node), hides, |it| only_status(&mut it.checks)),
+        Key::DesiredRoute(name) => whole(view.routes.get(name)),
+        Key::Certificate(domain) => whole(view.certificates.get(domain)),
+        Key::ProxyKeys => whole(view.proxy_keys.as_ref()),
+        Key::DesiredDeploy(name) => whole(view.deploys.get(name)),
+        Key::Deploy(name) => whole(view.deploy_states.get(name)),
+        Key::Release(deploy, id) => whole(view.releases.get(deploy)?.get(id)),
+        Key::Secret(name) => whole(view.secrets.get(name)),
+        _ => None,
+    }
+}
+
+fn for_workers(cluster: &mut desired::Cluster) {
+    let desired::Cluster {
+        store,
+        pools,
+        access,
+        scripts,
+        notify,
+        chat,
+        name: _,
+        root: _,
+        governor: _,
+        logs: _,
+        proxy: _,
+        cause: _,
+        at: _,
+    } = cluster;
+    (*store, *pools, *access, *scripts, *notify, *chat) = Default::default();
+}
+
+fn without_jobs(group: &mut observed::Group) {
+    group.good.iter_mut().chain(&mut group.previous).for_each(|version| version.jobs.clear());
+}
+
+fn only_status(checks: &mut Checks) {
+    checks.values_mut().for_each(|check| (check.definition, check.output) = Default::default());
+}
+
+fn whole<T: Serialize + Clone>(entry: Option<&Entry<T>>) -> Option<Arc<[u8]>> {
+    edited(entry, false, |_| {})
+}
+
+fn edited<T: Serialize + Clone>(entry: Option<&Entry<T>>, applies: bool, edit: fn(&mut T)) -> Option<Arc<[u8]>> {
+    let mut record = entry?.value.clone();
+    if applies {
+        edit(Arc::make_mut(&mut record));
+    }
+    Some(serde_json::to_vec(&*record).expect("model types always serialise").into())
+}

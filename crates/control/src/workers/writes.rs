@@ -1,0 +1,22 @@
+//! A transaction that a control node makes for a worker, outside its reconciler.
+
+use crate::reconcile::Transaction;
+use regrow_model::key::{Change, Record};
+use regrow_model::{Event, EventId, Key, Time, View};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The `changes`, on condition that their keys and the `given` ones are still as in the view.
+pub(super) fn transaction(view: &View, changes: Vec<Change>, given: impl IntoIterator<Item = Key>) -> Transaction {
+    let is_compared = |key: &Key| !matches!(key, Key::Service(_) | Key::Event(_) | Key::Listing(_));
+    let keys: BTreeSet<Key> = changes.iter().map(Change::key).filter(is_compared).chain(given).collect();
+    let expect = keys.into_iter().map(|key| (view.revision_of(&key), key)).map(|(revision, key)| (key, revision));
+    Transaction { base: view.revision, fence: None, expect: expect.collect(), changes }
+}
+
+/// The write of an event, behind all that the view has. The clock of a worker does not decide the order.
+pub(super) fn event(view: &View, event: Event, counter: u32, now: Time) -> Change {
+    let ahead = view.events.ids().next_back().map(EventId::at).filter(|newest| *newest > now);
+    let order = ahead.map_or(now, |newest| newest.after(Duration::from_millis(1)));
+    Change::Put(Record::Event(EventId::new(order, counter, &event.node), Box::new(event)))
+}

@@ -1,0 +1,23 @@
+//! Workers. Each test is a script in this folder, which says at its top what it shows.
+
+use crate::support::needs::SCRIPT;
+use crate::support::script::run;
+use regrow_testing::needs;
+
+#[test]
+fn an_app_on_workers_survives_failures() {
+    needs!(SCRIPT, "etcd", "etcdctl", "haproxy", "wrk");
+    run("workers/failures.sh", 5, &[], &[]);
+}
+
+#[test]
+fn a_worker_gets_only_what_it_uses() {
+    needs!(SCRIPT, "dig");
+    run("workers/needs.sh", 3, &[], &[]);
+}
+
+#[test]
+fn a_stolen_certificate_is_good_for_its_own_work() {
+    needs!(SCRIPT, "etcdctl");
+    run("workers/stolen.sh", 3, &[], &[]);
+}
