@@ -3,7 +3,7 @@
 use crate::support::etcd::Etcd;
 use crate::support::http::ask;
 use crate::support::{Cluster, healthy, until};
-use regrow_store::{DeleteRangeRequest, Store};
+use regrow_store::{DeleteRangeRequest, Error, LeaseGrantRequest, LeaseId, Store};
 use regrow_testing::needs;
 use serde_json::Value;
 use std::time::{Duration, Instant};
@@ -46,6 +46,28 @@ fn idle_nodes_add_nothing_to_the_log_of_etcd_but_restore_their_records() {
         assert_eq!(answer.expect("etcd answers").deleted, count as i64, "{prefix}");
     }
     until("all are back", || counts.iter().all(|(prefix, count)| etcd.keys(prefix).len() == *count).then_some(()));
+}
+
+#[test]
+fn concurrent_renewals_share_a_stream_and_get_their_own_answers() {
+    needs!("etcd");
+    let etcd = Etcd::start(1);
+    etcd.with(async |store| {
+        for id in (2..=40).step_by(2) {
+            store.lease_grant(LeaseGrantRequest { id: LeaseId(id), ttl: 600 + id }).await.expect("granted");
+        }
+        let answers = futures_util::future::join_all((1..=40).map(|id| store.lease_keep_alive(LeaseId(id)))).await;
+        for (id, answer) in (1..).zip(answers) {
+            match id % 2 {
+                0 => assert_eq!(answer.expect("it is alive").ttl, 600 + id),
+                _ => assert!(matches!(answer, Err(Error::LeaseNotFound(lease)) if lease.0 == id), "{answer:?}"),
+            }
+        }
+    });
+    let metrics = ask(&etcd.urls().replace("http://", ""), "GET", "/metrics", "").body;
+    let streams =
+        metrics.lines().find(|line| line.starts_with("grpc_server_started_total{grpc_method=\"LeaseKeepAlive"));
+    assert!(streams.is_some_and(|line| line.ends_with(" 2")), "{streams:?}");
 }
 
 #[test]

@@ -21,6 +21,7 @@ use tonic::{
 
 use super::{
     RemoteOptions,
+    keep_alive::KeepAlives,
     socket::Socket,
     tls::{Connector, Tls},
 };
@@ -107,6 +108,7 @@ pub(super) struct Endpoints {
     is_told: AtomicBool,
     cluster: OnceLock<u64>,
     options: RemoteOptions,
+    pub(super) keep_alives: KeepAlives,
 }
 
 impl Endpoints {
@@ -122,6 +124,7 @@ impl Endpoints {
             is_told: AtomicBool::new(false),
             cluster: OnceLock::new(),
             options: options.clone(),
+            keep_alives: KeepAlives::default(),
         })
     }
 
@@ -157,6 +160,11 @@ impl Endpoints {
         if is_changed && !self.is_told.swap(true, Ordering::Relaxed) {
             tracing::info!(from = self.all[at].0, to = self.all[next].0, why, "the store is asked at another endpoint");
         }
+    }
+
+    /// Uses this endpoint from now on.
+    pub(super) fn prefer(&self, at: usize) {
+        self.at.store(at, Ordering::Relaxed);
     }
 
     /// Waits until requests have left this endpoint, and another one answers them.

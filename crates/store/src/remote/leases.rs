@@ -1,18 +1,12 @@
 //! Leases of a store elsewhere.
 
-use futures_util::stream;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::time::Duration;
-use tokio::time::timeout;
-use tonic::{Response, Status};
-
 use super::{
     endpoints::{Endpoints, Kind, Way},
     revision,
 };
 use crate::{
-    Error, LeaseGrantRequest, LeaseGrantResponse, LeaseId, LeaseKeepAliveResponse, LeaseRevokeResponse,
-    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, LeasesResponse, Result,
+    Error, LeaseGrantRequest, LeaseGrantResponse, LeaseId, LeaseRevokeResponse, LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse, LeasesResponse, Result,
     proto::{
         RequestInfo,
         etcdserverpb::{self as pb, lease_client::LeaseClient},
@@ -40,31 +34,6 @@ pub(super) async fn revoke(endpoints: &Endpoints, id: LeaseId) -> Result<LeaseRe
     let call = |channel| async move { client(channel).lease_revoke(request).await };
     let revoked = endpoints.call(Kind::Write, about(id), call).await?;
     Ok(LeaseRevokeResponse { revision: revision(revoked.header) })
-}
-
-/// How long each of several endpoints has for a keep-alive at first: about the time of an election.
-const FIRST_TRY_MAX: Duration = Duration::from_millis(1_500);
-
-/// A stream of one request. It may be sent again: keeping a lease alive twice is keeping it alive.
-pub(super) async fn keep_alive(endpoints: &Endpoints, id: LeaseId) -> Result<LeaseKeepAliveResponse> {
-    let call = |channel| async move {
-        let requests = stream::iter([pb::LeaseKeepAliveRequest { id: id.0 }]);
-        let mut answers = client(channel).lease_keep_alive(requests).await?.into_inner();
-        let answer = answers.message().await?;
-        answer.map(Response::new).ok_or_else(|| Status::unavailable("no answer to a keep-alive"))
-    };
-    // A member that has lost its power says nothing, and a lease is over before the connection fails.
-    let hurried = AtomicUsize::new(if endpoints.len() > 1 { endpoints.len() } else { 0 });
-    let call = |channel| {
-        let is_hurried = hurried.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
-        let answer = timeout(if is_hurried { FIRST_TRY_MAX } else { Duration::MAX }, call(channel));
-        async { answer.await.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer to a keep-alive"))) }
-    };
-    let alive = endpoints.call(Kind::Read, about(id), call).await?;
-    if alive.ttl <= 0 {
-        return Err(Error::LeaseNotFound(id));
-    }
-    Ok(LeaseKeepAliveResponse { revision: revision(alive.header), id, ttl: alive.ttl })
 }
 
 pub(super) async fn time_to_live(

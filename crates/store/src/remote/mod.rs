@@ -16,6 +16,7 @@
 //! **Errors.** A write that fails with `Unavailable` may or may not have happened.
 
 mod endpoints;
+mod keep_alive;
 mod leases;
 mod membership;
 mod snapshot;
@@ -247,7 +248,7 @@ impl Store for Remote {
     }
 
     fn lease_keep_alive(&self, id: LeaseId) -> BoxFuture<'_, Result<LeaseKeepAliveResponse>> {
-        Box::pin(leases::keep_alive(&self.0, id))
+        Box::pin(keep_alive::keep_alive(&self.0, id))
     }
 
     fn lease_time_to_live(&self, request: LeaseTimeToLiveRequest) -> BoxFuture<'_, Result<LeaseTimeToLiveResponse>> {

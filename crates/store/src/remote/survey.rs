@@ -105,6 +105,11 @@ impl Remote {
     }
 }
 
+/// The number of the endpoint that leads.
+pub(super) async fn leader(endpoints: &Endpoints) -> Option<usize> {
+    ask(endpoints.each().collect()).await.iter().position(|(_, answer)| answer.as_ref().is_ok_and(|it| it.leads))
+}
+
 async fn list_of(way: Way) -> std::result::Result<Vec<pb::Member>, tonic::Status> {
     let answer = ClusterClient::new(way).member_list(pb::MemberListRequest { linearizable: false }).await?;
     Ok(answer.into_inner().members)
