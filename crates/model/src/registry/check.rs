@@ -17,7 +17,7 @@ pub struct Check {
     /// A remark, for people.
     pub notes: String,
     /// How it runs; `None`: it does not, and keeps the status that it was registered with.
-    pub definition: Option<Definition>,
+    pub definition: Option<Box<Definition>>,
     /// Its status.
     pub status: Health,
     /// What it said, at most [`crate::limits::OUTPUT_BYTES_MAX`] bytes.

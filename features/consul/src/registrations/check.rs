@@ -58,11 +58,11 @@ fn read(name: String, mut fields: Fields, scope: CheckScope<'_>) -> Result<Check
         notes: fields.text("notes")?.unwrap_or_default(),
         status: fields.text("status")?.map_or(Ok(Health::Critical), |status| status.parse())?,
         output: fields.text("output")?.unwrap_or_default(),
-        definition: definition(&mut fields)?,
+        definition: definition(&mut fields)?.map(Box::new),
         file: None,
     };
     fields.finish(&[IGNORED, &["output_max_size", "node", "type", "service_name", "service_tags"]].concat())?;
-    match (&check.definition, scope) {
+    match (check.definition.as_deref(), scope) {
         (None, CheckScope::Service { .. } | CheckScope::Alone) => {
             Err("add one of `http`, `tcp`, `grpc`, `args` and `ttl`".into())
         }

@@ -139,10 +139,11 @@ impl Catalog {
         let mut in_dns = true;
         if let Ok(name) = Name::new(name) {
             in_dns = view.services.get(&name).and_then(|service| service.spec.dns).unwrap_or(true);
+            let (_, known) = self.service(name.as_str());
             for endpoint in view.endpoints.get(&name).into_iter().flat_map(BTreeMap::values) {
                 let node = self.nodes.get(endpoint.node.as_str()).cloned();
                 let node = node.unwrap_or_else(|| Arc::new(Node::left(&Id::from(&endpoint.node))));
-                endpoints.push(Endpoint::of_instance(view, &name, endpoint, node));
+                endpoints.push(Endpoint::of_instance(view, &name, endpoint, node, known));
             }
         }
         if name == SERVERS {

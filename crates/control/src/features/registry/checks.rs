@@ -39,7 +39,7 @@ pub fn targets(view: &View, own: &Name) -> BTreeMap<CheckRef, Definition> {
         for (endpoint, checks) in view.registrations.on(node).map(|(id, it)| (Some(id), &it.checks)).chain(of_node) {
             targets.extend(checks.iter().filter_map(|(id, check)| {
                 let name = CheckRef { node: node.clone(), endpoint: endpoint.cloned(), id: id.clone() };
-                Some((name, check.definition.clone()?))
+                Some((name, *check.definition.clone()?))
             }));
         }
     }

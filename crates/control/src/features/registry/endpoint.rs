@@ -35,12 +35,26 @@ pub enum Origin {
 
 impl Endpoint {
     /// The endpoint of an instance. One check stands for its state.
+    ///
+    /// `known`: the service's endpoints in the last catalog. One that has not changed keeps its record.
     pub(super) fn of_instance(
         view: &View,
         service: &Name,
         endpoint: &Entry<observed::Endpoint>,
         node: Arc<Node>,
+        known: &[Endpoint],
     ) -> Endpoint {
+        let id = Id::derived(&endpoint.instance);
+        let tags = view.services.get(service).map_or(&[][..], |service| &service.spec.tags);
+        let canary =
+            view.assignments.get(&endpoint.instance).map_or(endpoint.canary, |it| Some((it.canary?, it.version)));
+        let known = known.binary_search_by_key(&(&node.name, &id), |it| (&it.node.name, &it.id)).map(|at| &known[at]);
+        if let Ok(Endpoint { record, origin: Origin::Group, .. }) = known
+            && record.revision == endpoint.revision
+            && record.tags == tags
+        {
+            return Endpoint { node, id, record: record.clone(), origin: Origin::Group, canary };
+        }
         let (status, state) = match endpoint.state {
             EndpointState::Passing => (Health::Passing, "passing"),
             EndpointState::Starting => (Health::Critical, "starting"),
@@ -54,15 +68,13 @@ impl Endpoint {
         let registration = Registration {
             address: Some(endpoint.address.clone()),
             port: endpoint.port,
-            tags: view.services.get(service).map(|service| service.spec.tags.clone()).unwrap_or_default(),
+            tags: tags.to_vec(),
             meta: [("group".to_owned(), endpoint.instance.group.to_string())].into(),
             checks: [(Id::derived(format_args!("service:{}", endpoint.instance)), check)].into(),
             ..Registration::new(service.into())
         };
         let record = Entry { revision: endpoint.revision, value: Arc::new(registration) };
-        let canary =
-            view.assignments.get(&endpoint.instance).map_or(endpoint.canary, |it| Some((it.canary?, it.version)));
-        Endpoint { node, id: Id::derived(&endpoint.instance), record, origin: Origin::Group, canary }
+        Endpoint { node, id, record, origin: Origin::Group, canary }
     }
 
     /// Where it serves: an IP address or a host name.

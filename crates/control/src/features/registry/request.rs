@@ -134,7 +134,7 @@ impl Request {
             }
             Operation::Checked { check, definition, streak, output } => {
                 let check = edit.checks(check.endpoint.as_ref()).ok().and_then(|checks| checks.get_mut(&check.id));
-                if let Some(check) = check.filter(|check| check.definition.as_ref() == Some(definition)) {
+                if let Some(check) = check.filter(|check| check.definition.as_deref() == Some(definition)) {
                     checked(check, definition, *streak, output);
                 }
             }

@@ -15,7 +15,7 @@ fn definition() -> Definition {
 /// An endpoint with a check of the same id.
 fn endpoint(service: &str, id: &str, status: Health, file: Option<&str>) -> Definitions {
     let (id, file) = (Id::derived(id), file.map(str::to_owned));
-    let check = Check { definition: Some(definition()), file: file.clone(), ..Check::fixed("", status, "") };
+    let check = Check { definition: Some(definition().into()), file: file.clone(), ..Check::fixed("", status, "") };
     let endpoints = [(id.clone(), Registration { file, ..Registration::new(Id::derived(service)) })].into();
     Definitions { endpoints, checks: [(id.clone(), (Some(id), check))].into() }
 }
@@ -63,7 +63,7 @@ fn an_edit_keeps_the_status() {
     for (probe, port, expected) in [(Probe::Clock(Span::secs(1)), 0, 1), (Probe::Ttl, 1, 0)] {
         let mut definitions = endpoint("db", "a", Critical, None);
         definitions.endpoints.get_mut("a").unwrap().port = port;
-        definitions.checks.get_mut("a").unwrap().1.definition = Some(Definition { probe, ..definition() });
+        definitions.checks.get_mut("a").unwrap().1.definition = Some(Definition { probe, ..definition() }.into());
         change(&mut world, "n1", Operation::Register { definitions, host: None, replace_checks: false }).unwrap();
         assert_eq!(in_rotation(&world.view, &name("db")), expected);
     }
