@@ -14,6 +14,8 @@ pub const RETRY_MAX: Duration = Duration::from_secs(10);
 pub const OBSERVATIONS_WAITING_MAX: usize = 32;
 /// Events removed in one transaction when there are too many: below etcd's 128 operations.
 pub const EVENTS_PRUNED_AT_ONCE: usize = 100;
+/// Such transactions at a time, while events come faster than one removes them.
+pub const PRUNES_IN_FLIGHT_MAX: usize = 8;
 /// New slots that the leader assigns at once. The next batch is planned when the view has this one.
 pub const NEW_SLOTS_AT_ONCE: usize = 256;
 /// Decisions for the cluster that are in flight at once: a batch of new slots, and as many others.

@@ -280,6 +280,13 @@ impl Reconciler {
     /// committed since. The whole content comes next, as [`Input::Changed`].
     pub fn revert(&mut self, revision: Revision) {
         self.commanded = self.commanded.min(revision);
+        // The store answers again, so nothing has to wait for the end of its backoff.
+        self.cooling = Cooling::default();
+        for busy in self.busy.values_mut() {
+            if let Stage::Waiting { revision: awaited, .. } = &mut busy.stage {
+                *awaited = revision;
+            }
+        }
         if revision >= self.view.revision {
             return;
         }
@@ -547,6 +554,7 @@ impl Reconciler {
         match self.tickets.remove(&ticket) {
             Some(Waiter::Object(object)) => self.object_committed(&object, ticket, result, now),
             Some(Waiter::PendingCommand(asked, differences)) => self.asked_committed(asked, differences, result, now),
+            Some(Waiter::Prune) if self.tickets.values().any(|other| matches!(other, Waiter::Prune)) => {}
             Some(Waiter::Prune) => self.pruning = result.ok(),
             None => {}
         }
@@ -628,7 +636,8 @@ impl Reconciler {
                 }
             }
         }
-        self.pruning = self.pruning.filter(|at| *at > revision);
+        // There may be more to prune.
+        self.dirty |= self.pruning.take_if(|at| *at <= revision).is_some();
         for asked in std::mem::take(&mut self.asked) {
             if asked.base.is_none_or(|base| base < revision) {
                 self.work_out(asked, now);
@@ -721,15 +730,18 @@ impl Reconciler {
     /// Removes old events when there are too many, a bounded number at a time. The leader's business.
     fn prune(&mut self) {
         let Some(lead) = self.lead.filter(|_| self.pruning.is_none()) else { return };
-        let surplus = self.view.events.surplus(limits::EVENTS_PRUNED_AT_ONCE);
-        if surplus.is_empty() {
-            return;
-        }
-        let changes = surplus.into_iter().map(|id| Change::Delete(Key::Event(id.clone()))).collect();
+        let most = limits::EVENTS_PRUNED_AT_ONCE;
+        let mut sizes =
+            [limits::PRUNES_IN_FLIGHT_MAX * most, most].into_iter().map(|count| self.view.events.surplus(count));
+        let Some(surplus) = sizes.find(|surplus| !surplus.is_empty()) else { return };
+        let all: Vec<Change> = surplus.into_iter().map(|id| Change::Delete(Key::Event(id.clone()))).collect();
         self.pruning = Some(Revision(i64::MAX));
-        let ticket = self.ticket(Waiter::Prune);
-        let (base, fence) = (self.view.revision, Some(lead));
-        self.out.push(Output::Commit { ticket, transaction: Transaction { base, fence, expect: Vec::new(), changes } });
+        for changes in all.chunks(most).map(<[Change]>::to_vec) {
+            let ticket = self.ticket(Waiter::Prune);
+            let (base, fence) = (self.view.revision, Some(lead));
+            self.out
+                .push(Output::Commit { ticket, transaction: Transaction { base, fence, expect: Vec::new(), changes } });
+        }
     }
 
     fn ticket(&mut self, whose: Waiter) -> Ticket {

@@ -122,7 +122,7 @@ fn assignment(planned: &Planned) -> Option<(&InstanceId, &Assignment)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reconcile::{Input, Output};
+    use crate::reconcile::{Input, Output, StoreChange};
     use crate::world::{Fate, World, id, name};
     use regrow_model::{Key, Revision};
     use serde_json::json;
@@ -150,6 +150,33 @@ mod tests {
         (leader.view, leader.dirty) = (world.view.clone(), true);
         let [cached, full] = leader.plan_both_ways(world.now).unwrap();
         assert_eq!((cached.actions.len(), full.actions.len()), (0, 1));
+    }
+
+    /// Also when nothing else happens.
+    #[test]
+    fn a_backlog_of_events_is_pruned() {
+        use regrow_model::limits::{EVENTS_KEPT, OLDER_EVENTS_KEPT};
+        let mut world = World::web(json!({}));
+        world.settle();
+        let (event, kept) = (Box::new(world.events[0].1.clone()), EVENTS_KEPT + OLDER_EVENTS_KEPT);
+        for at in 0..kept + 1_000 {
+            world.put(Record::Event(regrow_model::EventId::new(Time(at as u64), 0, &event.node), event.clone()));
+        }
+        let mut leader = leader(&world);
+        for expected in [limits::PRUNES_IN_FLIGHT_MAX, 1, 1, 0] {
+            let outputs = leader.poll(world.now);
+            assert_eq!(outputs.len(), expected);
+            for output in outputs {
+                let Output::Commit { ticket, transaction } = output else { panic!("{output:?}") };
+                let revision = Revision(leader.view.revision.0 + 1);
+                let removal = |it: &Change| StoreChange { key: it.key().to_string(), value: None, revision };
+                leader.input(Input::Committed { ticket, result: Ok(revision) }, world.now);
+                leader.input(
+                    Input::Changed { changes: transaction.changes.iter().map(removal).collect(), revision },
+                    world.now,
+                );
+            }
+        }
     }
 
     #[test]
