@@ -63,6 +63,7 @@ has 'n2 .* joins.*has 3 nodes, and survives' "${add[@]}"
 echo "--- a worker"
 boot 5
 has 'n5 .* joins as a worker.*has 3 control nodes and 1 worker' regrow node add root@10.77.0.5
+has 'n5 has the other role' exits 3 regrow node add root@10.77.0.5 --role control
 sed -i 's/size: 2/placement: {per_node: 1}/' app/regrow.yaml
 regrow apply app
 soon is hunter2 cat m5/srv/seen

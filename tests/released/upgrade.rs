@@ -154,7 +154,8 @@ fn a_cluster_is_upgraded_under_load() {
         let is_there = |group| instances(status, group).iter().any(|it| it["node"] == "n4" && it["healthy"] == true);
         status["health"] == "healthy" && is_there("web") && is_there("proxy")
     });
-    let through_worker = fleet.hosts.command(WORKER, "curl").args(["-fsS", "--noproxy", "*", "http://127.0.0.1:8080/"]).output();
+    let through_worker =
+        fleet.hosts.command(WORKER, "curl").args(["-fsS", "--noproxy", "*", "http://127.0.0.1:8080/"]).output();
     assert!(through_worker.as_ref().is_ok_and(|it| it.status.success()), "{through_worker:?}");
 
     std::fs::write(&stop, "").expect("written");

@@ -1,4 +1,4 @@
-//! Workers. Each test is a script in this folder, which says at its top what it shows.
+//! Workers. Each test is a script, which says at its top what it shows.
 
 use crate::support::needs::SCRIPT;
 use crate::support::script::run;
@@ -20,4 +20,10 @@ fn a_worker_gets_only_what_it_uses() {
 fn a_stolen_certificate_is_good_for_its_own_work() {
     needs!(SCRIPT, "etcdctl");
     run("workers/stolen.sh", 3, &[], &[]);
+}
+
+#[test]
+fn data_stays_on_its_worker_after_a_restore() {
+    needs!(SCRIPT);
+    run("data/restore.sh", 2, &[], &[("WORKER", "yes".as_ref())]);
 }

@@ -59,6 +59,11 @@ soon at 3 service register legacy.json
 soon is 10.77.0.3 ask +short legacy.service.consul
 
 echo "--- commands"
+has 'n2 is a worker' exits 3 regrow key node n2 --address 10.77.0.2
+cp master.key none.key
+has 'connections get from n2.*clock agrees.*has a master key' exits 1 at 2 doctor --json
+rm none.key
+has 'another node' curl -sS --cacert n1/keys/ca.pem 'https://10.77.0.2:8500/api/health?node=n3'
 has begun regrow logs web
 has begun at 2 logs web
 has 'n2 is a worker' exits 3 at 2 group scale db 1
@@ -76,6 +81,7 @@ kill -KILL "$crashed"
 is_restarted() { [ "$(count 2 sleep)" = 1 ] && [ "$(pids 2 sleep)" != "$crashed" ]; }
 soon is_restarted
 is 10.77.0.3 ask +short legacy.service.consul
+has 'cannot check the token' exits 5 at 3 --token-file reader.token status
 has SERVFAIL ask unheard.service.consul
 own_node 1
 soon is "[$(pids 2 sleep)]" group_pids web

@@ -110,12 +110,9 @@ impl Setup {
         if let Some((gossip, folder)) = agent.gossip.as_ref().zip(self.settings.keys.as_ref()) {
             tasks.extend(crate::expulsion::tasks(agent, gossip, folder, &self.settings.access));
         }
+        tasks.extend((agent.gossip.is_some() || agent.is_worker()).then(|| doctor::clock_task(agent)));
         if let Some(gossip) = &agent.gossip {
-            tasks.extend([
-                peers::meet_task(gossip, agent),
-                split_store::task(agent),
-                doctor::clock_task(gossip, agent),
-            ]);
+            tasks.extend([peers::meet_task(gossip, agent), split_store::task(agent)]);
             tasks.extend(self.settings.member_prefix.clone().map(|prefix| member_keys::task(gossip, agent, prefix)));
         }
         tasks

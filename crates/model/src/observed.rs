@@ -156,6 +156,9 @@ pub struct Data {
     pub since: Time,
     /// The change that chose the node.
     pub cause: CauseId,
+    /// There is only the word of a worker for it, as after a restore of the store.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub claimed: bool,
 }
 
 /// How the store's member on a node is: `/regrow/observed/store-member/<node>`, under the lease of the node's agent.

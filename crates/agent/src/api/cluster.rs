@@ -23,7 +23,7 @@
 //! | `GET /api/events?last=&follow=&object=&cause=` | a JSON object a line |
 //! | `GET /api/instances/{id}/logs?tail=&follow=&since=&grep=&node=` | a JSON object a line |
 //! | `GET /api/groups/{name}/logs?…` | the same for all instances of a group |
-//! | `GET /api/health` | `ok` |
+//! | `GET /api/health?node=` | `ok`, unless this is another node |
 //!
 //! A refusal is a [`Refusal`] with the HTTP status of its kind.
 
@@ -50,6 +50,7 @@ use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::{Drained, ServiceStatus, Status};
 use regrow_model::desired::{NodeGoal, StoreMember};
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
@@ -103,7 +104,7 @@ fn kind(word: &str) -> Option<Kind> {
 /// The API of an agent.
 pub fn api(agent: Agent) -> Api {
     Api::new("/api", PERMISSIONS)
-        .route("/api/health", get(async || "ok\n"))
+        .route("/api/health", get(health))
         .route("/api/status", get(status))
         .route("/api/services", get(services))
         .route("/api/hosts", get(hosts))
@@ -134,6 +135,16 @@ pub fn api(agent: Agent) -> Api {
         .route("/api/templates/{name}", get(template))
         .route("/api/events", get(events))
         .with_state(agent)
+}
+
+async fn health(
+    State(agent): State<Agent>,
+    Query(query): Query<BTreeMap<String, String>>,
+) -> Result<&'static str, Refusal> {
+    match query.get("node") {
+        Some(node) if node != agent.node.as_str() => Err(usage("this is another node".to_owned())),
+        _ => Ok("ok\n"),
+    }
 }
 
 async fn status(

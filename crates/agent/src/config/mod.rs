@@ -74,6 +74,7 @@ pub struct Flags {
     pub store: Option<Endpoints>,
     /// Be a worker of these control nodes: the URLs of their HTTP APIs, as https://IP:8500[,…]. Default: be a control node
     #[arg(long, env = "REGROW_CONTROL", value_name = "URL[,URL]")]
+    #[serde(deserialize_with = "value::urls")]
     pub control: Option<Endpoints>,
     /// The credentials for a store elsewhere.
     #[command(flatten)]

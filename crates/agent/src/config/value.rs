@@ -1,5 +1,6 @@
 //! Parses the values of flags, and of keys in the settings file.
 
+use regrow_client::credentials::Endpoints;
 use regrow_model::duration::Span;
 use regrow_text::Secret;
 use serde::{Deserialize, Deserializer};
@@ -34,6 +35,12 @@ pub(crate) fn one_or_many<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<Stri
 pub(crate) fn comma_list<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
     let all = one_or_many(file)?;
     Ok(all.iter().flat_map(|text| text.split(',')).map(|text| text.trim().to_owned()).collect())
+}
+
+/// The same for URLs.
+pub(crate) fn urls<'de, D: Deserializer<'de>>(file: D) -> Result<Option<Endpoints>, D::Error> {
+    let all = one_or_many(file)?;
+    (!all.is_empty()).then(|| all.join(",").parse().map_err(serde::de::Error::custom)).transpose()
 }
 
 /// A duration with its unit.

@@ -38,7 +38,8 @@ impl WorkerSettings {
             (Some(control), _) => control,
         };
         let (scheme, keyed) = if keys.is_some() { ("https://", "with") } else { ("http://", "without") };
-        if let Some(url) = control.0.iter().find(|url| !url.starts_with(scheme)) {
+        let port = |url: &str| url.strip_prefix(scheme)?.trim_end_matches('/').rsplit_once(':')?.1.parse::<u16>().ok();
+        if let Some(url) = control.0.iter().find(|url| port(url).is_none()) {
             return Err(Failure::usage(format!("--control: a worker {keyed} keys needs {scheme}IP:PORT, not `{url}`")));
         }
         let is_on = |address: Option<ListenAddress>| matches!(address, Some(ListenAddress::At(_)));

@@ -23,6 +23,7 @@ use regrow_api::AgentError;
 
 use regrow_control::doctor::clock::{self, Offset};
 use regrow_control::doctor::{Finding, Severity, docker, links, peers};
+use regrow_encryption::MasterKeySource;
 use regrow_model::Name;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_node::clock::now;
@@ -40,6 +41,8 @@ pub(crate) struct DoctorApi {
     agent: Agent,
     node: Name,
     data: PathBuf,
+    /// On a worker, where it would have the master key.
+    needless_key: Option<PathBuf>,
     names: Names,
     features: Vec<Source<Vec<Finding>>>,
     prober: Prober,
@@ -51,6 +54,10 @@ impl DoctorApi {
         DoctorApi {
             node: settings.node.clone(),
             data: settings.data.clone(),
+            needless_key: match &settings.master_key {
+                MasterKeySource::File(path) if agent.is_worker() => Some(path.clone()),
+                _ => None,
+            },
             features,
             names: Names::of(settings),
             prober: Prober { agent: agent.clone(), gossip: agent.gossip.clone() },
@@ -74,6 +81,12 @@ impl DoctorApi {
         findings.extend(names);
         findings.extend((!all.is_empty()).then(|| clock::skew(Offset::median(&ahead_ms))));
         findings.extend(host);
+        findings.extend(self.needless_key.iter().filter(|path| path.exists()).map(|path| {
+            Finding::problem("this worker has a master key, which opens all secrets").with_fix(format!(
+                "delete {}; if it was a control node, erase the machine and add it again",
+                path.display()
+            ))
+        }));
         findings.extend(self.agent.report(|it| regrow_control::doctor::node::judge(&it.view, &it.node, now())).await?);
         findings.extend(join_all(self.features.iter().map(|findings| findings())).await.into_iter().flatten());
         findings.extend(self.check_tasks());

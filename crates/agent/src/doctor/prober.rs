@@ -48,7 +48,8 @@ impl Prober {
             .map(|(&address, &service)| async move { (address, service, connect(TcpStream::connect(address)).await) });
         let (gossip, listeners) = tokio::join!(gossip, join_all(listeners));
         let (udp, tcp) = gossip.unzip();
-        Link { peer: peer.name.clone(), udp, tcp: tcp.into_iter().chain(listeners).collect() }
+        let has_worker = peer.is_worker || self.agent.is_worker();
+        Link { peer: peer.name.clone(), udp, has_worker, tcp: tcp.into_iter().chain(listeners).collect() }
     }
 
     /// How many milliseconds this node's clock is ahead of a peer's.
@@ -60,8 +61,11 @@ impl Prober {
         }
     }
 
-    /// The same for each peer that reports its time.
+    /// The same for each peer that reports its time. A worker has only that of its control node.
     pub(super) async fn clocks(&self, peers: &[&Peer]) -> Vec<i64> {
+        if let Some(uplink) = self.agent.records.uplink() {
+            return Vec::from_iter(uplink.clock_ahead_ms().await);
+        }
         join_all(peers.iter().map(|peer| self.clock(peer))).await.into_iter().flatten().collect()
     }
 

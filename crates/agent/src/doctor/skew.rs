@@ -16,12 +16,12 @@ const SKEWED_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the monitor looks for a reason to measure early.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(crate) fn task(gossip: &GossipHandle, agent: &Agent) -> Task {
-    Task::new("clock", (gossip.clone(), agent.clone()), run).every(POLL_INTERVAL)
+pub(crate) fn task(agent: &Agent) -> Task {
+    Task::new("clock", agent.clone(), run).every(POLL_INTERVAL)
 }
 
-async fn run((gossip, agent): (GossipHandle, Agent), mut ticker: Ticker) {
-    let (gossip, prober) = (&gossip, Prober { agent: agent.clone(), gossip: agent.gossip.clone() });
+async fn run(agent: Agent, mut ticker: Ticker) {
+    let (gossip, prober) = (agent.gossip.as_ref(), Prober { agent: agent.clone(), gossip: agent.gossip.clone() });
     let (mut steps, mut is_skewed) = (ClockSteps::default(), false);
     loop {
         let members = member_count(gossip).await;
@@ -47,6 +47,6 @@ async fn run((gossip, agent): (GossipHandle, Agent), mut ticker: Ticker) {
 }
 
 /// Capped, so that a join does not make every node of a large cluster measure.
-async fn member_count(gossip: &GossipHandle) -> Option<usize> {
-    gossip.living().await.ok().map(|living| living.min(SAMPLE_SIZE))
+async fn member_count(gossip: Option<&GossipHandle>) -> Option<usize> {
+    gossip?.living().await.ok().map(|living| living.min(SAMPLE_SIZE))
 }

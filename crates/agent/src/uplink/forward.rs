@@ -41,8 +41,15 @@ const OWN: &[&str] = &[
 /// The exceptions among them.
 const NOT_OWN: &[&str] = &["/v1/agent/members", "/v1/agent/force-leave/*"];
 /// The routes for which a worker can give its own part, beside the logs of groups and instances.
-const OWN_PART: &[&str] =
-    &["/api/status", "/api/usage", "/api/logs/search", "/api/logs/status", "/api/doctor/*", "/api/shells/*"];
+const OWN_PART: &[&str] = &[
+    "/api/status",
+    "/api/docker/nodes",
+    "/api/usage",
+    "/api/logs/search",
+    "/api/logs/status",
+    "/api/doctor/*",
+    "/api/shells/*",
+];
 
 struct Forwarder {
     node: Name,
@@ -76,7 +83,7 @@ async fn route(State(it): State<Arc<Forwarder>>, request: Request, next: Next) -
     let has_own_part = is_in(OWN_PART) || is_in(&["/api/groups/*", "/api/instances/*"]) && path.ends_with("/logs");
     if is_own || has_own_part && (is_known_only_here || it.uplink.session().await.is_err()) {
         if let Some(token) = token {
-            it.tokens.refresh(&token, &it.guard, &it.uplink).await;
+            it.tokens.refresh(&token, &it.guard, &it.uplink).await?;
         }
         return Ok(next.run(request).await);
     }

@@ -25,6 +25,7 @@ use regrow_client::credentials::Access;
 use regrow_control::reconcile::{CommitError, StoreChange, Transaction};
 use regrow_control::workers::{Departure, Lookup};
 use regrow_model::{InstanceId, Name, Revision};
+use regrow_node::clock::now;
 use regrow_sys::lock;
 use regrow_sys::random::random_bytes;
 use std::collections::BTreeSet;
@@ -169,6 +170,13 @@ impl Uplink {
         let _ = timeout(SESSION_WAIT, self.call(Call::Depart(departure))).await;
     }
 
+    /// How many milliseconds this clock is at least ahead of the control node's, or behind it.
+    pub(crate) async fn clock_ahead_ms(&self) -> Option<i64> {
+        let asked = now();
+        let Ok(Reply::Time(theirs)) = self.call(Call::Time).await else { return None };
+        theirs.max(asked).min(now()).0.checked_signed_diff(theirs.0)
+    }
+
     /// Sets the instances whose data is here, for the next session.
     pub(crate) fn set_data(&self, instances: BTreeSet<InstanceId>) {
         lock(&self.0.hello).interests.data = instances;
@@ -177,7 +185,7 @@ impl Uplink {
     async fn call_for_revision(&self, call: Call) -> Result<Revision, CallError> {
         match self.call(call).await? {
             Reply::Done(revision) => Ok(revision),
-            Reply::Keys(..) | Reply::Token(_) => Err(wrong_reply()),
+            Reply::Time(_) | Reply::Keys(..) | Reply::Token(_) => Err(wrong_reply()),
         }
     }
 

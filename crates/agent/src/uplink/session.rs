@@ -10,6 +10,7 @@ use futures_util::{StreamExt, stream};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};
 use regrow_model::Revision;
+use regrow_node::clock::now;
 use regrow_sys::lock;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -122,14 +123,15 @@ impl Session<'_> {
 
     async fn send_heartbeats(&self) -> CallError {
         loop {
-            sleep(HEARTBEAT).await;
+            // All workers beat at the same moment: a burst costs a control node and etcd far less than single wake-ups.
+            sleep(HEARTBEAT - Duration::from_millis(now().0 % HEARTBEAT.as_millis() as u64)).await;
             let mut lease = lock(&self.lease);
             let age = lease.renewed.elapsed();
             if age > UNRENEWED_MAX {
                 let why = lease.error.as_deref().unwrap_or("the store does not answer");
                 return CallError::unavailable(format!("it cannot renew this worker's lease: {why}"));
             }
-            let is_due = lease.asked.is_none() && age + HEARTBEAT > RENEWAL;
+            let is_due = lease.asked.is_none() && age + HEARTBEAT / 2 > RENEWAL;
             // A full queue means that the connection is stuck, which the reader notices.
             if self.lines.try_send(line(if is_due { &ToControl::Renew } else { &ToControl::Ping })).is_ok() && is_due {
                 lease.asked = Some(Instant::now());

@@ -19,7 +19,7 @@ impl Uplink {
             match self.call(if key == LEADER { Call::CatchUp } else { Call::Read { key, is_prefix } }).await? {
                 Reply::Done(revision) => (Vec::new(), revision),
                 Reply::Keys(found, revision) => (KeyChange::decode_all(found)?, revision),
-                Reply::Token(_) => return Err(wrong_reply()),
+                Reply::Time(_) | Reply::Token(_) => return Err(wrong_reply()),
             };
         let kvs = Vec::from_iter(found.into_iter().map(|it| KeyValue {
             key: it.key.into(),

@@ -2,6 +2,7 @@
 
 use super::Uplink;
 use super::wire::{Call, Reply};
+use regrow_api::AgentError;
 use regrow_api::access::Guard;
 use regrow_model::access::{Seal, Token, is_token};
 use regrow_sys::lock;
@@ -12,6 +13,8 @@ use tokio::sync::Semaphore;
 
 /// A revoked token works for at most so long.
 const TRUSTED_FOR: Duration = Duration::from_secs(2);
+
+const UNCHECKED: &str = "this worker reaches no control node, so it cannot check the token";
 
 /// Anybody can show a token, so most calls of the uplink stay free for the worker itself.
 static ASKING: Semaphore = Semaphore::const_new(4);
@@ -28,15 +31,19 @@ struct Known {
 }
 
 impl KnownTokens {
-    /// Brings the guard up to date on a token. Without a control node, it keeps what it knows.
-    pub(super) async fn refresh(&self, secret: &str, guard: &Guard, uplink: &Uplink) {
+    /// Brings the guard up to date on a token. Without a control node, it keeps what it knows, and cannot judge others.
+    pub(super) async fn refresh(&self, secret: &str, guard: &Guard, uplink: &Uplink) -> Result<(), AgentError> {
         let seal = Seal::of(secret);
-        let is_fresh = lock(&self.0).tokens.get(&seal).is_some_and(|(at, _)| at.elapsed() < TRUSTED_FOR);
-        if is_fresh || !is_token(secret) || uplink.0.session.borrow().is_none() {
-            return;
+        let age = lock(&self.0).tokens.get(&seal).map(|(at, _)| at.elapsed());
+        if age.is_some_and(|age| age < TRUSTED_FOR) || !is_token(secret) {
+            return Ok(());
+        }
+        let cut_off = || age.map(drop).ok_or_else(|| AgentError::Unavailable(UNCHECKED.to_owned()));
+        if uplink.0.session.borrow().is_none() {
+            return cut_off();
         }
         let _place = ASKING.acquire().await;
-        let Ok(Reply::Token(new)) = uplink.call(Call::Token(secret.to_owned())).await else { return };
+        let Ok(Reply::Token(new)) = uplink.call(Call::Token(secret.to_owned())).await else { return cut_off() };
         let mut known = lock(&self.0);
         let old = known.tokens.remove(&seal).map(|(_, old)| old);
         if let Some((id, _)) = new.as_ref().or(old.as_ref()).filter(|_| old != new) {
@@ -44,5 +51,6 @@ impl KnownTokens {
             guard.set_token(id, new.clone().map(|(_, token)| *token), known.changes);
         }
         known.tokens.extend(new.map(|new| (seal, (Instant::now(), new))));
+        Ok(())
     }
 }

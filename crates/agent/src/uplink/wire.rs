@@ -11,7 +11,7 @@ use regrow_control::workers::{Departure, Interests, Lookup};
 use regrow_model::access::Token;
 use regrow_model::key::{Change, ROOT};
 use regrow_model::observed::Node;
-use regrow_model::{Name, Revision};
+use regrow_model::{Name, Revision, Time};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -75,6 +75,8 @@ pub(crate) enum Call {
     Follow(Lookup),
     /// Looks up a token that a client has shown to the worker.
     Token(String),
+    /// Reads the control node's clock.
+    Time,
     Depart(Departure),
 }
 
@@ -103,6 +105,7 @@ pub(crate) enum ToWorker {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Reply {
     Done(Revision),
+    Time(Time),
     Keys(Vec<KeyChange>, Revision),
     /// Its id and record, if it is valid.
     Token(Option<(String, Box<Token>)>),

@@ -36,6 +36,7 @@ impl Session {
             Call::Token(secret) => {
                 Ok(Reply::Token(self.workers.guard.valid_token(&secret).map(|(id, it)| (id, it.into()))))
             }
+            Call::Time => Ok(Reply::Time(now())),
             Call::Depart(departure) => self.depart(departure).await.map(Reply::Done),
         };
         ToWorker::Reply(id, result, reached())

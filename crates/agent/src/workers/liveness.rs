@@ -63,7 +63,12 @@ impl Workers {
     }
 
     async fn judge(&self, Suspect { worker, session, listener }: Suspect) {
-        let Err(probe) = self.probe(listener).await else { return };
+        let listener = listener.filter(|it| it.port() != 0);
+        // Without a probe, only the end of its lease tells a dead worker from one that looks for another control node.
+        if listener.is_none() && session != Revision::ZERO {
+            return;
+        }
+        let Err(probe) = self.probe(&worker, listener).await else { return };
         if lock(&self.deadlines).get(&worker).is_some_and(|(_, at)| *at > Instant::now()) {
             return;
         }
@@ -78,11 +83,11 @@ impl Workers {
         }
     }
 
-    async fn probe(&self, listener: Option<SocketAddr>) -> Result<(), String> {
-        let listener = listener.filter(|it| it.port() != 0).ok_or("it has no HTTP API to probe")?;
+    async fn probe(&self, worker: &Name, listener: Option<SocketAddr>) -> Result<(), String> {
+        let listener = listener.ok_or("it has no HTTP API to probe")?;
         let url = format!("{}://{listener}", if self.guard.asks_for_credentials() { "https" } else { "http" });
         let client = self.agent.others.client(&url).map_err(|error| error.to_string())?;
-        match timeout(PROBE_MAX, client.bytes("/api/health", |_| Ok(()))).await {
+        match timeout(PROBE_MAX, client.bytes(&format!("/api/health?node={worker}"), |_| Ok(()))).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) | Err(_) => Err(format!("its agent does not answer at {listener}")),
         }

@@ -27,8 +27,9 @@ use tokio::time::Instant;
 
 const PERMISSIONS: &[Permission] = &[(UPLINK, |_| Asked::Uplink)];
 
-/// Calls of all workers that are at the store at a time. More would only make the store late with renewals.
-const STORE_CALLS_MAX: usize = 96;
+/// Calls of all workers that are at the store at a time. Together they are more than the leader's new slots, so a slow store
+/// delays new instances rather than the reports about those that have started.
+const STORE_CALLS_MAX: usize = 512;
 /// The same for workers that connect. They do not wait behind the others, because their leases are running out.
 const REGISTRATIONS_MAX: usize = 32;
 

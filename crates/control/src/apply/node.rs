@@ -106,11 +106,14 @@ pub fn move_instance(
         return Err(OrderError::NoNode { name: node.clone(), nodes: view.nodes.keys().map(Name::to_string).collect() });
     }
     let before = view.data.get(id).map(|data| &data.node).or(assignment.map(|assignment| &assignment.node));
-    if before == Some(node) {
+    if before == Some(node) && view.data.get(id).is_none_or(|data| !data.claimed) {
         return Ok(Recorded::default());
     }
-    let from = before.map(|before| format!(" from {before}, where its data stays")).unwrap_or_default();
-    let data = observed::Data { node: node.clone(), since: now, cause: cause.clone() };
+    let from = before
+        .filter(|before| *before != node)
+        .map(|before| format!(" from {before}, where its data stays"))
+        .unwrap_or_default();
+    let data = observed::Data { node: node.clone(), since: now, cause: cause.clone(), claimed: false };
     Ok(Recorded {
         changes: vec![Change::Put(Record::Data(id.clone(), data))],
         events: vec![Draft::new(EventKind::MoveAsked, Ref::instance(id), format!("moves to {node}{from}"), cause)],

@@ -13,6 +13,8 @@ pub struct Link {
     pub peer: String,
     /// Its gossip port. `None`: the two share no gossip.
     pub udp: Option<(SocketAddr, Udp)>,
+    /// One of the two is a worker, so they need none.
+    pub has_worker: bool,
     /// Its TCP ports.
     pub tcp: Vec<(SocketAddr, Service, Tcp)>,
 }
@@ -61,7 +63,8 @@ pub enum Tcp {
 pub fn judge(from: &str, links: &[Link]) -> Vec<Finding> {
     let faults: Vec<Vec<Finding>> = links.iter().map(|link| faults(from, link)).collect();
     let sound = faults.iter().filter(|faults| faults.is_empty()).count();
-    let summary = format!("UDP, TCP and full-size packets get from {from} to {}", counted(sound, "peer"));
+    let what = if links.iter().any(|link| link.has_worker) { "connections" } else { "UDP, TCP and full-size packets" };
+    let summary = format!("{what} get from {from} to {}", counted(sound, "peer"));
     (sound > 0).then(|| Finding::ok(summary)).into_iter().chain(faults.into_iter().flatten()).collect()
 }
 
@@ -73,6 +76,7 @@ pub fn faults(from: &str, link: &Link) -> Vec<Finding> {
             return vec![silent(from, link, address)];
         }
         Some((address, result)) => udp(from, to, address, result),
+        None if link.has_worker => None,
         None => Some(
             Finding::note(format!("cannot check UDP and MTU from {from} to {to}: they do not gossip with each other"))
                 .with_fix("start both agents with --gossip IP:7946, and open that port for UDP and TCP"),

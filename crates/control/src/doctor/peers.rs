@@ -21,6 +21,8 @@ pub struct Peer {
     pub listeners: BTreeMap<SocketAddr, Service>,
     /// It runs the store, or a member of it.
     pub has_store: bool,
+    /// It is a worker.
+    pub is_worker: bool,
 }
 
 /// What is served at a port.
@@ -72,6 +74,7 @@ pub fn all(view: &View, own: &str, members: Vec<(String, SocketAddr)>) -> Vec<Pe
             gossip: recorded.filter(|address| !address.ip().is_loopback()),
             listeners: urls.into_iter().filter_map(|(url, service)| Some((socket_address(url)?, service))).collect(),
             has_store: node.hosts_store || member.is_some(),
+            is_worker: node.worker,
         };
         peers.insert(name.to_string(), peer);
     }

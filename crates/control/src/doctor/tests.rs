@@ -53,7 +53,7 @@ fn links_name_direction_protocol_and_port() {
         (Some(black_hole), Tcp::Connected, Problem, "1500 bytes from a to b are lost; 1400 bytes arrive"),
     ] {
         let (udp, tcp) = (udp.map(|udp| (address, udp)), vec![(address, Service::Gossip, tcp)]);
-        check(&links::judge("a", &[Link { peer: "b".into(), udp, tcp }]), severity, text);
+        check(&links::judge("a", &[Link { peer: "b".into(), udp, has_worker: false, tcp }]), severity, text);
     }
 }
 

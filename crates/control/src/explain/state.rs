@@ -406,7 +406,9 @@ fn member(view: &View, name: &Name, now: Time) -> Option<State> {
     let member = view.members.get(name)?;
     let (state, since) = (member.standing.as_str(), ago(member.since, now));
     let mut summary = format!("{state} for {since}: {}", member.why);
-    let mut lines = vec![format!("gossip at {}: {state} for {since}, recorded by {}", member.address, member.by)];
+    let kind = if member.worker { "worker" } else { "gossip" };
+    let mut lines = vec![format!("{kind} at {}: {state} for {since}, recorded by {}", member.address, member.by)];
+    lines.extend(view.sessions.get(name).map(|session| format!("its control node is {}", session.control)));
     if let Some(confirmed) = member.confirmed {
         summary = format!("failed for {since}: {}", member.why);
         lines.push(format!("its lease in the store expired {} ago", ago(confirmed, now)));

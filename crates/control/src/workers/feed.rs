@@ -176,7 +176,7 @@ impl Feeds {
             .retain(|topic| !matches!(topic, Topic::Secret(name) if changed.contains(&Key::Secret(name.clone()))));
         feed.shared.extend(scope::shared(view, worker));
         let has_data_here = |id: &&InstanceId| view.data.get(*id).is_some_and(|data| data.node == *worker);
-        feed.interests.data.extend(view.instances.ids_on(worker).filter(has_data_here).cloned());
+        feed.interests.data.extend(view.assignments.ids_on(worker).filter(has_data_here).cloned());
         let topics = scope::topics(view, worker, &feed.interests, &feed.shared);
         let mut keys = BTreeSet::new();
         for topic in topics.symmetric_difference(&feed.topics) {

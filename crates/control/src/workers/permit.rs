@@ -5,12 +5,14 @@ use crate::features::instance::{endpoint_address, of_version};
 use crate::reconcile::Transaction;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::{Endpoint, EndpointState};
+use regrow_model::observed::{Data, Endpoint, EndpointState};
 use regrow_model::registry::{ENTRIES_MAX, Id, Registration};
 use regrow_model::secret::is_covered;
 use regrow_model::worker::REGISTERS;
 use regrow_model::{Event, InstanceId, Key, Kind, Name, Revision, Time, View, desired};
-use std::collections::BTreeMap;
+
+/// Slots whose data one worker may report without their assignments.
+const CLAIMS_MAX: usize = 1_024;
 
 /// Why a worker's transaction does not go to the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +32,11 @@ pub fn permit(
     mut changes: Vec<Change>,
     now: Time,
 ) -> Result<Transaction, Rejection> {
+    // A report about an instance that has just moved away is late, and no offence.
+    let is_of_slot = |key: &Key| matches!(key, Key::Assignment(_) | Key::Instance(_) | Key::Endpoint(..));
+    if expect.iter().any(|(key, revision)| is_of_slot(key) && view.revision_of(key) != *revision) {
+        return Err(Rejection::Conflict);
+    }
     // Its session has written the node's record.
     changes.retain(|change| !matches!(change, Change::Put(Record::Node(node, _)) if node == worker));
     let mut rights = Rights { view, worker, written: changes.iter().map(Change::key).collect(), given: Vec::new() };
@@ -49,6 +56,10 @@ pub fn permit(
     }
     let changes = changes.into_iter().map(|change| match change {
         Change::Put(Record::Event(id, event)) => writes::event(view, *event, id.counter(), now),
+        Change::Put(Record::Data(id, data)) => {
+            let claimed = view.assignments.get(&id).is_none_or(|it| it.node != *worker);
+            Change::Put(Record::Data(id, Data { claimed, ..data }))
+        }
         other => other,
     });
     Ok(writes::transaction(view, changes.collect(), rights.given))
@@ -150,14 +161,14 @@ impl<'a> Rights<'a> {
         })
     }
 
-    /// Data draws its instance to the node. So a worker claims none that is recorded elsewhere, or whose group may not run there.
+    /// Data draws its instance to the node. So a worker claims none that is recorded or in use elsewhere.
     fn allows_data(&mut self, id: &InstanceId) -> bool {
-        let (view, worker, no_tags) = (self.view, self.worker, BTreeMap::new());
-        let tags = view.tags(worker).unwrap_or(&no_tags);
-        let may_run = |group: &desired::Group| group.spec.has_data() && group.spec.placement.allows(worker, tags);
-        match view.data.get(id) {
-            Some(data) => data.node == *worker,
-            None => self.assignment(id).is_some() || view.groups.get(&id.group).is_some_and(|it| may_run(it)),
+        let (view, worker) = (self.view, self.worker);
+        let claims = || view.data.values().filter(|data| data.claimed && data.node == *worker).count();
+        match (self.assignment(id), view.data.get(id)) {
+            (_, Some(data)) => data.node == *worker,
+            (Some(_), None) => true,
+            (None, None) => view.instances.get(id).is_none_or(|it| it.node == *worker) && claims() < CLAIMS_MAX,
         }
     }
 

@@ -62,8 +62,15 @@ pub(super) fn reshaped_by(view: &View, key: &Key) -> Vec<Topic> {
     let on = |node: Option<&Name>| node.cloned().map(Topic::Reports).into_iter().collect();
     match key {
         Key::Assignment(id) => on(view.assignments.get(id).map(|it| &it.node)),
-        Key::Instance(id) => on(view.instances.get(id).map(|it| &it.node)),
-        Key::Endpoint(_, id) => vec![Topic::Instance(id.clone())],
+        // Most reports add nothing to the topics of their assignment.
+        Key::Instance(id) => {
+            let assigned = view.assignments.get(id).map(|it| &it.node);
+            on(view.instances.get(id).map(|it| &it.node).filter(|node| assigned != Some(node)))
+        }
+        Key::Endpoint(service, id) if versions(view, &id.group).all(|it| it.spec.service.as_ref() != Some(service)) => {
+            vec![Topic::Instance(id.clone())]
+        }
+        Key::Data(id) => on(view.data.get(id).map(|it| &it.node)),
         Key::Node(node) | Key::Member(node) | Key::Template(_, node) => on(Some(node)),
         // A lookup may be waiting for a service that is hidden from DNS.
         Key::DesiredService(name) if !is_in_dns(view, &name.into()) => vec![Topic::Cluster],

@@ -49,6 +49,10 @@ pub(super) fn check(tags: &BTreeMap<String, String>) -> Result<(), String> {
     if tags.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > BYTES_MAX {
         return Err(format!("the tags of a worker have at most {BYTES_MAX} bytes together"));
     }
+    let is_several = |value: &str| value.split_once(',').is_some_and(|(_, rest)| rest.contains('='));
+    if let Some((name, _)) = tags.iter().find(|(_, value)| is_several(value)) {
+        return Err(format!("the value of the tag {name:?} looks like several tags: give each by itself"));
+    }
     let is_wrong = |(name, value): (&String, &String)| {
         name.is_empty() || name.contains('=') || name.chars().chain(value.chars()).any(char::is_control)
     };

@@ -4,7 +4,7 @@ use crate::world::{Fate, World, id, name};
 use regrow_model::desired::NodeGoal;
 use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::{Endpoint, EndpointState, Instance, Node};
+use regrow_model::observed::{Data, Endpoint, EndpointState, Instance, Node};
 use regrow_model::registry::Id;
 use regrow_model::{Key, Name, Recorded, Revision, Standing, View};
 use serde_json::json;
@@ -88,10 +88,20 @@ impl Subscriber {
 
 /// All keys that these tests change.
 fn keys(view: &View) -> BTreeSet<Key> {
-    let named = [Key::Node, Key::Member, Key::Session, Key::DesiredNode, Key::DesiredGroup, Key::Group, Key::DesiredService, Key::Service];
+    let named = [
+        Key::Node,
+        Key::Member,
+        Key::Session,
+        Key::DesiredNode,
+        Key::DesiredGroup,
+        Key::Group,
+        Key::DesiredService,
+        Key::Service,
+    ];
     let names = view.members.keys().cloned().chain(["web", "db"].map(name));
     let ids = view.assignments.keys().chain(view.instances.keys());
-    let endpoints = view.endpoints.iter().flat_map(|(of, all)| all.keys().map(|id| Key::Endpoint(of.clone(), id.clone())));
+    let endpoints =
+        view.endpoints.iter().flat_map(|(of, all)| all.keys().map(|id| Key::Endpoint(of.clone(), id.clone())));
     let of_slots = ids.flat_map(|id| [Key::Assignment, Key::Instance].map(|key| key(id.clone())));
     names.flat_map(|name| named.map(|key| key(name.clone()))).chain(of_slots).chain(endpoints).collect()
 }
@@ -117,9 +127,13 @@ fn changes_add_up_to_a_snapshot() {
             steps[step * stride % steps.len()](&mut world);
             for _ in 0..20 {
                 worker.follow(&world.view);
-                assert_eq!(worker.records, Subscriber::new(&world.view, services).records, "{services:?} {stride} {step}");
+                assert_eq!(
+                    worker.records,
+                    Subscriber::new(&world.view, services).records,
+                    "{services:?} {stride} {step}"
+                );
                 let mut part = View::default();
-                worker.records.iter().for_each(|(key, (value, at))| _ = part.apply(key, Some(value), *at).unwrap());
+                worker.records.iter().for_each(|(key, (value, at))| part.apply(key, Some(value), *at).unwrap());
                 let plan = |view| crate::features::instance::plan(view, &name("n2"), world.now).actions;
                 assert_eq!(plan(&part), plan(&world.view));
                 world.live();
@@ -218,5 +232,27 @@ fn a_control_node_that_hears_few_workers_suspects_none() {
     for (count, expected) in [(1, 1), (3, 3), (4, 0)] {
         let silent: Vec<_> = (2..count + 2).map(|number| session(&world.view, &format!("n{number}"))).collect();
         assert_eq!(suspects(&world.view, &name("n1"), true, &silent, world.now).len(), expected);
+    }
+}
+
+/// After a restore, a worker reports data of a group that the store does not have yet.
+#[test]
+fn claimed_data_keeps_its_slot_but_overrides_no_placement() {
+    for (nodes, expected) in [(["n2", "n3"], "n3"), (["n1", "n2"], "")] {
+        let mut world = cluster(2);
+        let (n3, cause) = (name("n3"), world.cause());
+        let claim = |world: &World, slot| {
+            let data = Data { node: n3.clone(), since: world.now, cause: cause.clone(), claimed: false };
+            permit(&world.view, &n3, Vec::new(), vec![Change::Put(Record::Data(id(slot), data))], world.now)
+        };
+        let elsewhere = world.view.instances.ids_on(&name("n2")).next().unwrap().to_string();
+        assert!(claim(&world, elsewhere.as_str()).is_err());
+        commit(claim(&world, "vault-0").unwrap(), &mut world);
+        world.group("vault", json!({"size": 1, "service": null, "data": ["vault"], "placement": {"nodes": nodes}}));
+        world.settle();
+        assert_eq!(world.places("vault"), expected);
+        world.commit(crate::apply::move_instance(&world.view, &id("vault-0"), &n3, &cause, world.now).unwrap());
+        world.settle();
+        assert_eq!(world.places("vault"), "n3");
     }
 }

@@ -169,7 +169,8 @@ async fn a_worker_gets_no_further_than_a_stranger() {
     };
     let mut opened = std::collections::BTreeSet::new();
     for route in &paths {
-        let path = Vec::from_iter(route.split('/').map(|part| if part.starts_with('{') { "a" } else { part })).join("/");
+        let path =
+            Vec::from_iter(route.split('/').map(|part| if part.starts_with('{') { "a" } else { part })).join("/");
         for method in ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"] {
             let answer = status(method, &path, Some(worker.clone()), None).await;
             if answer != 403 && answer != status(method, &path, None, None).await {
@@ -178,7 +179,7 @@ async fn a_worker_gets_no_further_than_a_stranger() {
         }
     }
     assert!(paths.len() > 150, "{}", paths.len());
-    assert_eq!(Vec::from_iter(opened), ["/api/uplink", "/api/uplink/files/{app}"]);
+    assert_eq!(Vec::from_iter(opened), ["/api/uplink", "/api/uplink/files/{name}"]);
     assert_eq!(status("PUT", "/api/uplink", None, Some("operator")).await, 403);
 }
 

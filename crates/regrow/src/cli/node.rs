@@ -67,7 +67,8 @@ enum Verb {
     /// Set or remove tags of a worker
     ///
     /// A worker brings its first tags when it joins, and cannot change them itself.
-    /// Instances whose `placement` no longer fits move to other nodes.
+    /// Instances whose `placement` no longer fits move to other nodes, unless they
+    /// have `data`.
     ///
     /// Examples:
     ///   regrow node tag w1 disk=ssd zone=b
@@ -123,6 +124,9 @@ impl Node {
             Verb::Ls { json } => {
                 let status: Status = client.get("/api/status").await?;
                 if json { print_json(&status.nodes) } else { print(&list(&status)) }?;
+                if status.partial {
+                    say("A worker lists only itself. For the cluster, ask a control node, or add --token-file.");
+                }
                 match status.store_outage {
                     Some(_) => Err(Failure::new(Code::Unreachable, CUT_OFF)),
                     None => Ok(()),

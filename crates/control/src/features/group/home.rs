@@ -29,16 +29,26 @@ pub(super) fn why_not(view: &View, id: &InstanceId, node: &Name) -> Option<Strin
         None if !view.nodes.contains_key(node) => {
             format!("is not there; `regrow group move {id} --to NODE` starts it elsewhere, without this data")
         }
+        None if is_doubtful(view, id) => format!(
+            "is a worker outside the group's `placement`; `regrow group move {id} --to NODE` confirms that node, or chooses another"
+        ),
         None => return None,
     };
     Some(format!("its data is on {node}, which {state}"))
+}
+
+/// Whether a worker claims the data of a slot that may not run there. A stolen one would get the group's secrets that way.
+pub(super) fn is_doubtful(view: &View, id: &InstanceId) -> bool {
+    let Some(node) = view.data.get(id).filter(|data| data.claimed).map(|data| &data.node) else { return false };
+    let group = view.groups.get(&id.group).zip(view.tags(node));
+    !group.is_some_and(|(group, tags)| group.spec.placement.allows(node, tags))
 }
 
 /// Records where the data of an instance is that started before its group had `data`.
 pub(super) fn remember(view: &View, group: &spec::Group, member: &Member<'_>, now: Time) -> Option<Planned> {
     let seen = member.instance.filter(|_| group.has_data() && !view.data.contains_key(member.id))?;
     let cause = member.assignment.cause.clone();
-    let data = observed::Data { node: seen.node.clone(), since: now, cause: cause.clone() };
+    let data = observed::Data { node: seen.node.clone(), since: now, cause: cause.clone(), claimed: false };
     let changes = vec![Change::Put(Record::Data(member.id.clone(), data))];
     Some(record(Ref::instance(member.id), changes, format!("the data of {} is on {}", member.id, seen.node), &cause))
 }

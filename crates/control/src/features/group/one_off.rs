@@ -129,7 +129,9 @@ fn anywhere(view: &View, group: &Name, wanted: &desired::Group, own: &Name) -> O
             && awaited(view, &Ref::new(Kind::Group, group), node).is_none()
     };
     let free: Vec<&Name> = match wanted.spec.has_data() {
-        true => Vec::from_iter(view.data.get(&first).map(|data| &data.value.node)),
+        true => Vec::from_iter(
+            view.data.get(&first).filter(|_| !super::home::is_doubtful(view, &first)).map(|data| &data.value.node),
+        ),
         // A worker has only the groups of its instances.
         false => view.control_nodes().map(|(node, _)| node).filter(can_start).collect(),
     };

@@ -35,7 +35,7 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
         // From here on there may be data.
         let has_data = view.groups.get(&id.group).is_some_and(|group| group.spec.has_data());
         if has_data && data_is_new {
-            let data = Data { node: assignment.node.clone(), since: now, cause: cause.clone() };
+            let data = Data { node: assignment.node.clone(), since: now, cause: cause.clone(), claimed: false };
             intent.push(Change::Put(Record::Data(id.clone(), data)));
         }
         if let Some(service) = &group.spec.service {

@@ -68,6 +68,10 @@ impl Node {
         };
         let out = out(self.out, &self.name)?;
         let folder = super::folder(target)?;
+        if !self.worker && is_worker(&folder, &self.name)? {
+            let hint = format!("add --worker; to make it a control node, first run `regrow node remove {name}`");
+            return Err(Failure::new(Code::Refused, format!("{name} is a worker\n  {hint}")));
+        }
         let wanted =
             CertificateRequest { subject: self.name.clone(), purpose, names, lifetime: self.validity.lifetime() };
         let signed = Authority::open(&folder)?.sign(&wanted)?;
@@ -132,6 +136,13 @@ impl Client {
         ));
         Ok(())
     }
+}
+
+/// Whether the newest certificate of a node is that of a worker, and is not revoked.
+fn is_worker(folder: &Folder, node: &str) -> Result<bool, Failure> {
+    let (revoked, _) = keys::revoked_serials(&folder.path(keys::CRL))?;
+    let newest = folder.issued_to_nodes().into_iter().rfind(|(_, info)| info.subject == node);
+    Ok(newest.is_some_and(|(_, info)| info.is_of_worker() && !revoked.contains(&info.raw_serial)))
 }
 
 /// The folder to create. Refuses one that exists.

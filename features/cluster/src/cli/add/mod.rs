@@ -118,6 +118,20 @@ impl Add {
         combined("not all is done: remove the cause, and run the same command again", &failures)
     }
 
+    /// Refuses a role that a running node does not have, and tags that would not reach a worker.
+    fn check_unchanged(&self, name: &Name, destination: &Destination) -> Result<(), Failure> {
+        let Some(node) = destination.nodes.iter().find(|node| node.name == *name) else { return Ok(()) };
+        let is_new = |tag: &&String| !node.tags.iter().any(|(name, value)| **tag == format!("{name}={value}"));
+        let why = match self.tag.iter().find(is_new) {
+            _ if self.role.is_some_and(|role| node.worker != (role == Role::Worker)) => {
+                format!("{name} has the other role: to change it, first run `regrow node remove {name}`")
+            }
+            Some(tag) if node.worker => format!("{name} is a worker already: run `regrow node tag {name} {tag}`"),
+            _ => return Ok(()),
+        };
+        Err(Failure::new(Code::Refused, why))
+    }
+
     fn plan(
         &self,
         machines: &[(Option<Name>, SshHost)],
@@ -137,6 +151,7 @@ impl Add {
                 let plan =
                     destination.accepts(&remote.machine).and_then(|()| planner.plan(&remote.machine, name.as_ref()));
                 let plan = plan.map_err(|why| Failure::new(Code::Refused, why))?;
+                self.check_unchanged(&plan.node, destination)?;
                 let lacks_control = control_nodes < destination.control_nodes_wanted;
                 let role = self.role.unwrap_or(if lacks_control { Role::Control } else { Role::Worker });
                 control_nodes += usize::from(role == Role::Control && plan.entry != Entry::Member);
@@ -187,6 +202,10 @@ fn show(candidates: &[Candidate], destination: &Destination) -> Result<(), Failu
             say(format!("Warning for {}: {text}", nodes.join(", ")));
         }
     };
+    warn(
+        |it| it.plan.entry == Entry::Returning && it.role == Role::Worker,
+        "if it was removed, it returns as a worker. A former control node still has the master key and all apps: erase it first.",
+    );
     warn(
         |it| !it.remote.machine.programs.contains("systemd"),
         "without systemd, nothing starts the agent after a reboot.",
