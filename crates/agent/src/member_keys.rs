@@ -29,6 +29,9 @@ use tokio::time::sleep;
 /// How long a key may be wrong.
 const PERIOD: Duration = Duration::from_secs(3);
 
+/// The same for each member of a large cluster, because a comparison reads the keys of all.
+const PERIOD_PER_MEMBER: Duration = Duration::from_millis(30);
+
 /// Most keys under the prefix. If there are more, other programs use the prefix too, and reading it would cost too
 /// much.
 const KEYS_MAX: i64 = 10_000;
@@ -47,15 +50,19 @@ async fn run((gossip_handle, agent, under): (GossipHandle, Agent, String), mut t
     loop {
         let Ok(list) = gossip_handle.member_list().await else { return };
         let is_member = list.members.iter().any(|member| member.name == list.name && member.status == Status::Alive);
-        let Ok(is_first) = agent.inspect(is_first).await else { return };
+        let Ok((is_first, count)) = agent.inspect(|it| (is_first(it), it.view().members.len())).await else { return };
         if is_member
             && is_first
             && let Err(error) = repair(&*agent.store, &under, &list.members).await
         {
             tracing::debug!("the keys of members were not compared: {error}");
         }
+        let next = async {
+            sleep(PERIOD_PER_MEMBER.mul_f64(count as f64).saturating_sub(PERIOD)).await;
+            ticker.tick().await;
+        };
         tokio::select! {
-            () = ticker.tick() => {}
+            () = next => {}
             () = member_without_record(&mut events) => {}
         }
     }

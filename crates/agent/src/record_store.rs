@@ -1,6 +1,7 @@
 //! The store as the reconciler uses it: load, watch, commit.
 
 use super::staged_commits::{self, Staged};
+use crate::group_commit::{self, GroupCommit};
 use crate::uplink::Uplink;
 use bytes::Bytes;
 use regrow_client::exit::{Code, Failure};
@@ -60,6 +61,7 @@ impl Lease {
 #[derive(Clone)]
 pub struct RecordStore {
     store: Arc<dyn Store>,
+    groups: Arc<GroupCommit>,
     lease: Lease,
     /// The prefix of the ids of this agent's staged changes.
     author: String,
@@ -82,7 +84,15 @@ impl RecordStore {
     pub(super) fn new(store: Arc<dyn Store>, lease: Lease, node: &Name, route: WriteRoute) -> RecordStore {
         let staged = i64::try_from(now().0).unwrap_or(0);
         let (author, staged) = (format!("{node}/"), Arc::new(AtomicI64::new(staged)));
-        RecordStore { store, lease, author, route, staged, tally: Arc::default() }
+        RecordStore {
+            groups: GroupCommit::new(store.clone()),
+            store,
+            lease,
+            author,
+            route,
+            staged,
+            tally: Arc::default(),
+        }
     }
 
     /// The connection of a worker; `None` on a control node.
@@ -223,14 +233,18 @@ impl RecordStore {
         });
         let compare = expect.chain(transaction.fence.map(fence)).collect();
         let request = TxnRequest { compare, success: success.collect(), failure: Vec::new() };
-        let limit = if switch.is_hosted() { Duration::MAX } else { COMMIT_MAX };
         let late = || Error::Unavailable {
             reason: format!("no answer in {} s, so it may be done or not", COMMIT_MAX.as_secs()),
         };
-        let answer = tokio::time::timeout(limit, self.store.txn(request)).await;
-        match answer.unwrap_or_else(|_| Err(late())) {
-            Ok(answer) if answer.succeeded => Ok(Revision(answer.revision.0)),
-            Ok(_) => Err(CommitError::Conflict),
+        let answer = match switch.is_hosted() {
+            true => group_commit::send(&*self.store, request).await,
+            false => tokio::time::timeout(COMMIT_MAX, self.groups.commit(request, most))
+                .await
+                .unwrap_or_else(|_| Err(late())),
+        };
+        match answer {
+            Ok(Some(revision)) => Ok(Revision(revision.0)),
+            Ok(None) => Err(CommitError::Conflict),
             Err(error) => Err(CommitError::Unavailable(error.to_string())),
         }
     }

@@ -110,6 +110,7 @@ impl Setup {
         if let Some((gossip, folder)) = agent.gossip.as_ref().zip(self.settings.keys.as_ref()) {
             tasks.extend(crate::expulsion::tasks(agent, gossip, folder, &self.settings.access));
         }
+        tasks.push(crate::memory::task(agent));
         tasks.extend((agent.gossip.is_some() || agent.is_worker()).then(|| doctor::clock_task(agent)));
         if let Some(gossip) = &agent.gossip {
             tasks.extend([peers::meet_task(gossip, agent), split_store::task(agent)]);

@@ -59,6 +59,13 @@ fn revoked(keys: &Folder) -> Option<Vec<u8>> {
     Some(regrow_client::keys::revoked_serials(&keys.path(CRL)).ok()?.0.len().to_string().into_bytes())
 }
 
+const ENVIRONMENT: [(&str, &str); 2] = [
+    // etcd 3.4 refuses to run on other processors without it.
+    ("ETCD_UNSUPPORTED_ARCH", "arm64"),
+    // By default its heap grows to twice what it uses.
+    ("GOGC", "40"),
+];
+
 /// The etcd process. Only nodes of the cluster can connect: both ports require their certificates.
 pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Result<Process, String> {
     let keys = Folder::found(data)
@@ -110,8 +117,7 @@ pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Resul
     Ok(Process {
         command,
         directory: folder.to_string_lossy().into_owned(),
-        // etcd 3.4 refuses to run on other processors without it.
-        environment: BTreeMap::from([("ETCD_UNSUPPORTED_ARCH".to_owned(), "arm64".to_owned())]),
+        environment: BTreeMap::from(ENVIRONMENT.map(|(name, value)| (name.to_owned(), value.to_owned()))),
         user: None,
         limits: Default::default(),
         logs: LogKeep { bytes: 10 << 20, files: 3 },

@@ -31,6 +31,7 @@ impl MemberReplacement {
 
     /// Runs until the agent ends.
     pub(super) async fn run(&self, mut ticker: Ticker) {
+        let mut connection = None;
         loop {
             ticker.tick().await;
             let Ok(announced) = addresses(&self.switch).await else { continue };
@@ -41,7 +42,7 @@ impl MemberReplacement {
             });
             let Ok(told) = told.await else { return };
             let result = match told {
-                Some((Some(record), _)) => self.step(&record).await,
+                Some((Some(record), _)) => self.step(&record, &mut connection).await,
                 Some((None, Some(restored))) => {
                     let why = "the record of the store's members was missing, and is restored";
                     self.write(Some(restored), why.to_owned()).await
@@ -54,16 +55,21 @@ impl MemberReplacement {
         }
     }
 
-    async fn step(&self, record: &StoreMembers) -> Result<(), String> {
+    /// `connection`: that of the last step, with its URLs, if it has worked.
+    async fn step(&self, record: &StoreMembers, connection: &mut Option<(Vec<String>, Remote)>) -> Result<(), String> {
         let announced = addresses(&self.switch).await.map_err(|error| error.to_string())?;
         let urls: Vec<String> = record.members.iter().map(|member| member.client.clone()).collect();
-        let remote = self.access.open(&Endpoints(urls.clone()), "--store").map_err(|failure| failure.message)?;
+        let remote = match connection.take() {
+            Some((known, remote)) if known == urls => remote,
+            _ => self.access.open(&Endpoints(urls.clone()), "--store").map_err(|failure| failure.message)?,
+        };
         let is_here = urls.iter().any(|url| announced.contains(url));
         let listed = if is_here { list(&remote).await? } else { Vec::new() };
         let look = move |reconciler: &regrow_control::reconcile::Reconciler| {
             next(reconciler.view(), &listed, &announced, now())
         };
         let step = self.agent.inspect(look).await.map_err(|error| error.to_string())?;
+        *connection = step.is_none().then(|| (urls, remote.clone()));
         let text = |error: regrow_store::Error| error.to_string();
         match step {
             None => Ok(()),
