@@ -26,8 +26,8 @@ run: install-run
 build:
 	$(CARGO) build --release --locked -p regrow
 
-# Profile of the packed program: `dist`, which takes long to build and is the smallest, `release` or `dev`.
-PROFILE ?= dist
+# Profile of the packed program: `release`, which `make bench` measures; `dist`, which is smaller and takes long to build; or `dev`.
+PROFILE ?= release
 
 package: install-package
 	$(CARGO) build --locked -p regrow --profile $(PROFILE)
@@ -68,7 +68,7 @@ sim:
 fuzz:
 	fuzz/run.sh $(or $(RUNS),10000000) $(TARGETS)
 
-bench: install-bench build
+bench: install-bench
 	bench/run.sh
 
 install-run:

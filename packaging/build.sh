@@ -3,7 +3,7 @@
 # Usage: packaging/build.sh PROGRAM [FOLDER]     FOLDER: where the packages go, target/package by default
 # VERSION sets another version. COMPRESSION=fast is for tests.
 set -eu
-program=$(realpath "${1:?the program, such as target/dist/regrow}")
+program=$(realpath "${1:?the program, such as target/release/regrow}")
 out=${2:-target/package}
 mkdir -p "$out"
 out=$(realpath "$out")
