@@ -16,8 +16,8 @@ from figures import version
 
 RESULTS = ROOT / "bench/RESULTS.md"
 # Modules beside this one, each with a TITLE and `section(quick)`, in the order of the page.
-SECTIONS = ["first_run", "loop", "routes", "deploy", "readers", "containers", "scrape", "page", "node_death", "engine", "etcd",
-            "gossip", "jobs", "inventory", "logs", "registry", "redis_proxy", "redis_migrate"]
+SECTIONS = ["first_run", "loop", "routes", "deploy", "readers", "containers", "scrape", "page", "node_death", "workers",
+            "engine", "etcd", "gossip", "jobs", "inventory", "logs", "registry", "redis_proxy", "redis_migrate"]
 HEAD = """# Results
 
 Written by `make bench`. All figures of Regrow are of optimised builds. [Measuring](README.md) has the method of each section.

@@ -11,7 +11,7 @@ use regrow_api::BoxFuture;
 use regrow_client::credentials::Access;
 use regrow_control::reconcile::{Input, Output, Reconciler, StoreChange};
 use regrow_model::feature::Feature;
-use regrow_model::observed::Node;
+use regrow_model::observed::{EndpointState, Node};
 use regrow_model::plan::CheckTarget;
 use regrow_model::process::{Exit, ProcessId};
 use regrow_model::{Action, Handle, Name, Observation, Outcome, Revision};
@@ -117,7 +117,8 @@ impl Worker {
                 outputs.into_iter().for_each(|output| self.carry_out(output));
             }
             let view = self.reconciler.view();
-            lock(&self.report).healthy = view.assignments.keys().filter(|id| view.is_healthy(id)).count();
+            lock(&self.report).healthy =
+                view.endpoints.values().flatten().filter(|(_, it)| it.state == EndpointState::Passing).count();
         }
     }
 
@@ -125,7 +126,8 @@ impl Worker {
         match message {
             Message::Input(input) => self.feed(input),
             Message::Crash => {
-                let (id, it) = self.reconciler.view().instances.iter().min_by_key(|(_, it)| it.since).expect("it has an instance");
+                let (id, it) =
+                    self.reconciler.view().instances.iter().min_by_key(|(_, it)| it.since).expect("it has an instance");
                 let (instance, incarnation, handle) = (id.clone(), it.incarnation, it.handle);
                 self.feed(Input::Seen(Observation::Exited { instance, incarnation, handle, exit: killed() }));
             }
@@ -140,7 +142,12 @@ impl Worker {
                 }
             }
             Message::Uplink(UplinkEvent::Changes(changes, revision)) => self.change(changes, revision),
-            Message::Uplink(UplinkEvent::Connected(_) | UplinkEvent::Renewed(_) | UplinkEvent::Revocations(_) | UplinkEvent::CutOff(_)) => {}
+            Message::Uplink(
+                UplinkEvent::Connected(_)
+                | UplinkEvent::Renewed(_)
+                | UplinkEvent::Revocations(_)
+                | UplinkEvent::CutOff(_),
+            ) => {}
         }
     }
 

@@ -1,0 +1,156 @@
+"""What a fleet of workers costs its control nodes and each worker, at two sizes. See bench/README.md."""
+
+import json
+import os
+import re
+import signal
+import statistics
+import subprocess
+import time
+from contextlib import ExitStack
+from typing import Any, Optional
+
+from cluster import until
+from figures import Table, version
+from proc import memory_mb, thread_times_ns
+from routes import APP
+from worker_fleet import CONTROL, Fleet, Real, Simulated
+
+TITLE = "A fleet of workers"
+PER_WORKER = 20
+PLACEMENT_MAX_S = 600
+# Longer than a lease, so that a worker which has not found another control node would be replaced.
+AFTER_KILL_S = 20
+
+# The label of each figure, its form, its limit, and the limit of its growth from the small fleet to the large one.
+ROWS: dict[str, tuple[str, str, Optional[float], Optional[float]]] = {
+    "placed": ("`apply` → 20 instances for each worker are healthy, s", "{:.1f}", 60, None),
+    "restart_cpu": ("a restart: CPU of the leader's agent, ms", "{:.1f}", 10, 2),
+    "restart_own": ("a restart: bytes to its worker", "{:,.0f}", None, 2),
+    "restart_other": ("a restart: bytes to a worker that is not involved", "{:,.0f}", 0, None),
+    "routed": ("a restart behind a route: bytes to each proxy", "{:,.0f}", None, 2),
+    "rest_cpu": ("at rest: cores of the control nodes together, with etcd", "{:.3f}", 0.2, None),
+    "rest_agents": ("the same without etcd", "{:.3f}", None, None),
+    "memory": ("at rest: the largest control node with its etcd, MB", "{:.0f}", 500, None),
+    "agent_memory": ("the same without etcd", "{:.0f}", None, None),
+    "moved": ("a control node is killed → its workers have another, s", "{:.1f}", None, None),
+    "sessions": ("new sessions of all workers ÷ its workers", "{:.2f}", 1.5, None),
+    "replaced": ("instances that were restarted meanwhile", "{:.0f}", 0, None),
+    "requests": ("requests through its workers' proxies meanwhile", "{:,.0f}", None, None),
+    "lost": ("lost of these", "{:.0f}", 0, None),
+}
+
+
+def place(fleet: Fleet) -> dict[str, float]:
+    """Each group has a service and 20 instances, spread over the workers."""
+    common = {"placement": {"nodes": ["role=worker"]}, "backoff": {"first": "1ms", "max": "1ms", "reset": "1ms"}}
+    names = [f"g{n}" for n in range(len(fleet.workers))]
+    groups: dict[str, Any] = {name: {"command": ["sleep", "3600"], "size": PER_WORKER, "service": name, **common} for name in names}
+    service = {"checks": [{"tcp": True}]} if isinstance(fleet, Simulated) else {}
+    if isinstance(fleet, Real):
+        (fleet.folder / "app.cfg").write_text(APP)
+        groups["web"] = {"command": ["haproxy", "-db", "-f", "app.cfg"], "size": 2, "check": "/", "domain": "localhost", **common}
+    spec = {"cluster": "bench", "groups": groups, "services": dict.fromkeys(names, service)}
+    (fleet.folder / "regrow.yaml").write_text(json.dumps(spec, indent=1))
+    start = time.monotonic()
+    fleet.regrow("apply")
+    while (healthy := fleet.healthy()) < sum(group["size"] for group in groups.values()):
+        if time.monotonic() > start + PLACEMENT_MAX_S:
+            raise SystemExit(f"only {healthy} instances are healthy after {PLACEMENT_MAX_S} s")
+        time.sleep(0.5)
+    return {"placed": time.monotonic() - start}
+
+
+def instances(fleet: Fleet) -> dict[str, Any]:
+    return {it["id"]: it for group in fleet.status()["groups"] for it in group["instances"]}
+
+
+def watch(fleet: Fleet, pids: list[int], seconds: int, crashing: Optional[str] = None) -> tuple[dict[int, float], dict[str, int]]:
+    """The CPU seconds of processes and the bytes of workers, at rest or with a crash each second."""
+    received, times = fleet.received(), {pid: thread_times_ns(pid) for pid in pids}
+    start = time.monotonic()
+    for second in range(seconds):
+        if crashing:
+            fleet.crash(crashing)
+        time.sleep(max(0, start + second + 1 - time.monotonic()))
+    cpu = {pid: sum(ns - times[pid].get(thread, 0) for thread, ns in thread_times_ns(pid).items()) / 1e9 for pid in pids}
+    return cpu, {name: count - received[name] for name, count in fleet.received().items()}
+
+
+def costs(fleet: Fleet, seconds: int) -> dict[str, float]:
+    agents = {name: fleet.agents[name].pid for name in CONTROL}
+    members = {name: fleet.pids_of(name, "etcd")[0] for name in CONTROL}
+    leader = fleet.leader()
+    # The leader also carries the reports of this one, if it has a worker.
+    sessions = fleet.sessions()
+    worker = max(sessions, key=lambda name: sessions[name][0] == leader)
+    time.sleep(seconds)
+    rest_cpu, rest_bytes = watch(fleet, [*agents.values(), *members.values()], seconds)
+    figures = {
+        "rest_cpu": sum(rest_cpu.values()) / seconds,
+        "rest_agents": sum(rest_cpu[pid] for pid in agents.values()) / seconds,
+        "memory": max(memory_mb(agents[name]) + memory_mb(members[name]) for name in CONTROL),
+        "agent_memory": max(map(memory_mb, agents.values())),
+    }
+    cpu, received = watch(fleet, [agents[leader]], seconds, worker)
+    extra = {name: (count - rest_bytes[name]) / seconds for name, count in received.items()}
+    figures["restart_cpu"] = (cpu[agents[leader]] - rest_cpu[agents[leader]]) / seconds * 1000
+    figures["restart_own"] = extra.pop(worker)
+    # One heartbeat more or less is two bytes a second.
+    figures["restart_other"] = max(0, round(max(extra.values()), -1))
+    if isinstance(fleet, Real):
+        pid, before = instances(fleet)["web-0"]["pid"], fleet.received()
+        os.kill(pid, signal.SIGKILL)
+        time.sleep(3)
+        figures["routed"] = min(count - before[name] for name, count in fleet.received().items())
+    return figures
+
+
+def lose_control_node(fleet: Fleet) -> dict[str, float]:
+    before, sessions, leader = instances(fleet), fleet.sessions(), fleet.leader()
+    controls = [control for control, _ in sessions.values()]
+    lost = leader if leader in controls else statistics.mode(controls)
+    orphans = [name for name, (control, _) in sessions.items() if control == lost]
+    fleet.asked = next(name for name in CONTROL if name != lost)
+    (fleet.folder / "pace.lua").write_text("function delay() return 20 end")
+    wrk = ["wrk", "-t1", "-c2", f"-d{AFTER_KILL_S + 2}s", "-s", "pace.lua", "https://localhost/"]
+    loads = [subprocess.Popen(fleet.within(name, *wrk), cwd=fleet.folder, stdout=subprocess.PIPE, text=True)
+             for name in orphans if isinstance(fleet, Real)]
+    time.sleep(2)
+    start = time.monotonic()
+    fleet.kill(lost)
+    until("all have moved", lambda: sum(control != lost for control, _ in fleet.sessions().values()) == len(sessions), 0.2)
+    figures = {"moved": time.monotonic() - start}
+    time.sleep(AFTER_KILL_S)
+    figures["sessions"] = sum(abs(count - sessions[name][1]) for name, (_, count) in fleet.sessions().items()) / len(orphans)
+    figures["replaced"] = sum(it["incarnation"] != before[name]["incarnation"] for name, it in instances(fleet).items())
+    if report := "".join(load.communicate()[0] for load in loads):
+        figures["requests"] = sum(map(int, re.findall(r"(\d+) requests in", report)))
+        figures["lost"] = sum(map(int, re.findall(r"(?:connect|read|write|timeout|responses:) (\d+)", report)))
+    return figures
+
+
+def measure(kind: type[Fleet], size: int, seconds: int) -> dict[str, float]:
+    with ExitStack() as stack:
+        fleet = kind(stack, size)
+        return place(fleet) | costs(fleet, seconds) | lose_control_node(fleet)
+
+
+def compare(title: str, kind: type[Fleet], sizes: tuple[int, int], seconds: int) -> str:
+    small, large = (measure(kind, size, seconds) for size in sizes)
+    table = Table(title, *(f"{size:,}" for size in sizes), "ratio", "wanted", "met")
+    for key, (label, form, limit, growth) in ROWS.items():
+        if key not in large:
+            continue
+        goals = {} if limit is None else {f"≤ {limit}": max(small[key], large[key]) <= limit}
+        goals |= {} if growth is None else {f"ratio ≤ {growth}": large[key] <= growth * small[key]}
+        ratio = f"{large[key] / small[key]:.1f}" if small[key] else ""
+        table.row(label, form.format(small[key]), form.format(large[key]), ratio, ", ".join(goals), all(goals.values()) if goals else "")
+    return str(table)
+
+
+def section(quick: bool) -> str:
+    seconds = 3 if quick else 30
+    simulated = compare("simulated workers", Simulated, (3, 10) if quick else (100, 1000), seconds)
+    real = compare("real agents, each with the proxy", Real, (3, 4) if quick else (4, 40), seconds)
+    return f"{version('etcd', '--version')}. All nodes share the cores.\n\n{simulated}\n\n{real}"
