@@ -1,7 +1,7 @@
 #!/bin/bash
 # An app from a folder runs on two workers. A new release, the restart of a worker's agent and the loss of a control node lose no
 # request. The instance of a lost worker starts on the other one, and a removed worker is out for good.
-# shellcheck source=tests/workers/lib.sh disable=SC2119
+# shellcheck source=tests/workers/lib.sh disable=SC2119,SC2218
 . "$REPOSITORY/tests/workers/lib.sh"
 
 own_node 1
@@ -47,6 +47,7 @@ soon is 3 grep -c . n4/agents
 lost=$(control_of 4)
 export REGROW_DATA=$PWD/n$((lost % 3 + 1))
 on "$lost" ip link set eth0 down
+# From here on, commands run on a host that has its link.
 regrow() { on $((lost % 3 + 1)) regrow "$@"; }
 for host in 4 5; do soon has "[^$lost]" control_of $host; done
 soon has "n$lost .*failed" regrow members

@@ -327,23 +327,24 @@ fn three_and_three() {
     }
     assert!(nodes.iter().all(|node| node.gossip.keys() == [second.to_base64()]));
 
+    // Leaves come first: Serf sends its own only twice, and also to members that have failed.
+    nodes[1].feed(Input::Leave);
+    during_all(&mut nodes, serfs[1].command(&["leave"]));
+    let is_seen = |nodes: &[Node], serfs: &[Serf], name: &str, status: &str| {
+        nodes.iter().all(|node| node.status(name) == Some(status))
+            && serfs.iter().all(|serf| serf.sees(name, status, &[]))
+    };
+    until_all(&mut nodes, "ours has left", |nodes| nodes[1].events.contains(&Event::Left));
+    drop((nodes.remove(1), serfs.remove(1)));
+    until_all(&mut nodes, "those that stay see both left", |nodes| {
+        ["serf2", "ours2"].iter().all(|name| is_seen(nodes, &serfs, name, "left"))
+    });
     serfs.remove(0).kill();
     drop(nodes.remove(0));
     until_all(&mut nodes, "all see both failed", |nodes| {
-        ["serf1", "ours1"].iter().all(|name| {
-            nodes.iter().all(|node| node.status(name) == Some("failed"))
-                && serfs.iter().all(|serf| serf.sees(name, "failed", &[]))
-        })
+        ["serf1", "ours1"].iter().all(|name| is_seen(nodes, &serfs, name, "failed"))
     });
-    nodes[0].feed(Input::Leave);
-    during_all(&mut nodes, serfs[0].command(&["leave"]));
-    until_all(&mut nodes, "those that stay see both left", |nodes| {
-        nodes[0].events.contains(&Event::Left)
-            && ["serf2", "ours2"]
-                .iter()
-                .all(|name| nodes[1].status(name) == Some("left") && serfs[1].sees(name, "left", &[]))
-    });
-    let wrong: Vec<&Event> = nodes[1].events.iter().filter(
+    let wrong: Vec<&Event> = nodes[0].events.iter().filter(
         |event| matches!(event, Event::Member { change: Change::Failed, member, .. } if !member.name.ends_with('1')),
     ).collect();
     assert!(wrong.is_empty(), "nobody else was declared failed: {wrong:?}");
