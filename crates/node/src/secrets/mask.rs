@@ -4,8 +4,7 @@
 //! secrets are compared without what these forms add: escapes are read, as often as they were made; quotes, backslashes and
 //! white space are left out. A secret in base64 is looked for as well, wherever in the encoded text it begins.
 
-use super::{json, parts::parts};
-use aho_corasick::{AhoCorasick, AhoCorasickKind};
+use super::{finder::Finder, json, parts::parts};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use regrow_text::Secret;
@@ -30,10 +29,9 @@ const SECRET_BASE64_BYTES_MAX: usize = 8 << 10;
 /// Finds secrets.
 pub struct Mask {
     /// The secrets as they are.
-    plain: AhoCorasick,
+    plain: Finder<String>,
     /// The same and their base64, reduced to what every form has.
-    forms: AhoCorasick,
-    patterns: Vec<Pattern>,
+    forms: Finder<Pattern>,
 }
 
 /// A reduced secret.
@@ -42,6 +40,12 @@ struct Pattern {
     text: Vec<u8>,
     /// So short that two words beside each other may be it by chance.
     is_short: bool,
+}
+
+impl AsRef<[u8]> for Pattern {
+    fn as_ref(&self) -> &[u8] {
+        &self.text
+    }
 }
 
 /// The secrets found in a text.
@@ -89,20 +93,13 @@ impl Mask {
                 patterns.extend(encoded(value).map(|text| Pattern { text, is_short: false }));
             }
         }
-        let patterns: Vec<Pattern> =
-            patterns.into_iter().filter(|pattern| pattern.text.len() >= MASK_FORM_BYTES_MIN).collect();
-        // Each shim has its own, and the table of a DFA would take most of its memory.
-        let mut builder = AhoCorasick::builder();
-        builder.kind(Some(AhoCorasickKind::ContiguousNFA));
-        // Only a total length beyond 2 GiB is refused.
-        let plain = builder.build(plain).expect("secrets are bounded");
-        let forms = builder.build(patterns.iter().map(|pattern| &pattern.text)).expect("secrets are bounded");
-        Mask { plain, forms, patterns }
+        patterns.retain(|pattern| pattern.text.len() >= MASK_FORM_BYTES_MIN);
+        Mask { plain: Finder::new(plain), forms: Finder::new(patterns) }
     }
 
     /// Whether there is nothing to look for.
     pub fn is_idle(&self) -> bool {
-        self.plain.patterns_len() == 0
+        self.plain.patterns.is_empty()
     }
 
     /// A text without secrets.
@@ -110,10 +107,25 @@ impl Mask {
         if self.is_idle() { text } else { self.whole(text.as_bytes()).masked(text, false) }
     }
 
+    /// A quick test for most lines: ASCII without escapes and colours, and with no secret. `false` says nothing.
+    pub(crate) fn is_surely_clean(&self, text: &[u8]) -> bool {
+        // Both loops are without branches, for speed.
+        let is_special = |byte: u8| (byte == b'%') | (byte == b'&') | (byte == b'\\') | (byte == 0x1b) | (byte >= WIDE);
+        if text.iter().fold(false, |found, byte| found | is_special(*byte)) {
+            return false;
+        }
+        let (mut bytes, mut length) = (text.to_vec(), 0);
+        for byte in text {
+            bytes[length] = *byte;
+            length += usize::from(!is_left_out(*byte));
+        }
+        !self.plain.may_match(text) && !self.forms.may_match(&bytes[..length])
+    }
+
     /// Whether there is a secret in it.
     pub fn is_in(&self, bytes: &[u8]) -> bool {
         // In pieces, which overlap by more than any form of a secret takes.
-        let longest = self.patterns.iter().map(|pattern| pattern.text.len()).max().unwrap_or(0);
+        let longest = self.forms.patterns.iter().map(|pattern| pattern.text.len()).max().unwrap_or(0);
         let overlap = 16 * longest;
         let mut rest = bytes;
         loop {
@@ -131,7 +143,7 @@ impl Mask {
     /// Looks for secrets, and for the beginning of one at the end of the text.
     pub fn look(&self, text: &[u8]) -> SecretRanges {
         let (units, bytes) = reduced_with_bytes(text);
-        let begun = self.patterns.iter().filter_map(|pattern| {
+        let begun = self.forms.patterns.iter().filter_map(|pattern| {
             let longest = bytes.len().min(pattern.text.len().saturating_sub(1));
             let begun = (1..=longest).rev().find(|length| bytes.ends_with(&pattern.text[..*length]))?;
             let is_most = begun >= SECRET_BYTES_MIN && 2 * begun >= pattern.text.len();
@@ -148,10 +160,10 @@ impl Mask {
     }
 
     fn ranges(&self, text: &[u8], units: &[Unit], bytes: &[u8]) -> Vec<Range<usize>> {
-        let mut ranges: Vec<Range<usize>> = self.plain.find_overlapping_iter(text).map(|found| found.range()).collect();
-        for found in self.forms.find_overlapping_iter(bytes) {
+        let mut ranges: Vec<Range<usize>> = self.plain.find(text).iter().map(|found| found.range()).collect();
+        for found in self.forms.find(bytes) {
             let range = units[found.start()].from..units[found.end() - 1].to;
-            let by_chance = self.patterns[found.pattern()].is_short
+            let by_chance = self.forms.patterns[found.pattern()].is_short
                 && text[range.clone()].iter().any(|byte| is_blank(char::from(*byte)));
             if !by_chance {
                 ranges.push(range);
@@ -211,6 +223,10 @@ fn is_blank(c: char) -> bool {
     matches!(c, ' ' | '\t' | '+')
 }
 
+fn is_left_out(byte: u8) -> bool {
+    matches!(byte, b'"' | b'\'' | b'+' | b' ' | b'\t' | b'\n' | b'\x0c' | b'\r')
+}
+
 /// The placeholder for a run of non-ASCII characters of any length: programs write each of them as a character, as
 /// several bytes, or as a sign that it cannot be shown.
 const WIDE: u8 = 0x80;
@@ -251,8 +267,7 @@ fn push(units: &mut Vec<Unit>, unit: Unit) {
             units.pop();
             return;
         }
-        b'"' | b'\'' | b'+' => return,
-        byte if byte.is_ascii_whitespace() => return,
+        byte if is_left_out(byte) => return,
         WIDE.. => match units.last_mut().filter(|last| last.byte == WIDE) {
             Some(last) => last.to = unit.to,
             None => units.push(Unit { byte: WIDE, ..unit }),
@@ -385,6 +400,16 @@ mod tests {
         let mask = mask(&["postgres://app:p%40ss-77@db/shop", "MODE=live\nexport TOKEN='tulip-Harbour-7391'\n"]);
         assert_eq!(mask.masked("app:p@ss-77 at db".into()), "app:*** at db");
         assert_eq!(mask.masked("live with tulip-Harbour-7391".into()), "live with ***");
+    }
+
+    #[test]
+    fn the_quick_test_passes_nothing_that_would_be_masked() {
+        let mask = mask(&["swordfish", "a b c"]);
+        assert!(mask.is_surely_clean(br#"{"sword": "fish"}"#));
+        let forms = ["a b c", "c3dvcmRmaXNo", "sword%66ish", "sword&#102;ish", "sword\x1b[mfish"].map(String::from);
+        for text in (0..=255).map(|byte: u8| format!("sword{}fish", char::from(byte))).chain(forms) {
+            assert!(!mask.is_surely_clean(text.as_bytes()) || mask.masked(text.clone()) == text, "{text:?}");
+        }
     }
 
     #[test]

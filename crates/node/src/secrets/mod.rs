@@ -1,5 +1,6 @@
 //! Plain values of secrets on a node: they go into processes and files, and are masked in what comes back.
 
+mod finder;
 mod json;
 mod mask;
 mod memory;

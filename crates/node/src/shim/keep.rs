@@ -40,22 +40,22 @@ impl Keep {
     /// Writes whole lines. When it fails they are dropped and counted, and when writing works again the count is
     /// written: `note` makes a line of it.
     pub(crate) fn write(&mut self, lines: &[u8], note: impl Fn(&str) -> Vec<u8>) {
-        let count = lines.iter().filter(|byte| **byte == b'\n').count() as u64;
+        let count = || lines.iter().filter(|byte| **byte == b'\n').count() as u64;
         if self.failed.as_ref().is_some_and(|(at, _)| at.elapsed() < RETRY_AFTER) {
-            self.dropped += count;
+            self.dropped += count();
             return;
         }
         if let Some((_, why)) = &self.failed {
             let note = note(&format!("{} lines dropped: {why}", self.dropped));
             if self.dropped > 0 && !self.try_write(&note) {
-                self.dropped += count;
+                self.dropped += count();
                 return;
             }
             self.dropped = 0;
             self.failed = None;
         }
         if !self.try_write(lines) {
-            self.dropped += count;
+            self.dropped += count();
         }
     }
 

@@ -64,7 +64,7 @@ impl Splitter {
 }
 
 fn masked(mask: Option<&Mask>, mut line: impl FnMut(&[u8], bool)) -> impl FnMut(&[u8], bool) {
-    move |text, more| match mask {
+    move |text, more| match mask.filter(|mask| !mask.is_surely_clean(text)) {
         Some(mask) => line(mask.masked(String::from_utf8_lossy(text).into_owned()).as_bytes(), more),
         None => line(text, more),
     }
@@ -93,8 +93,10 @@ pub(crate) fn write(out: &mut Vec<u8>, ts: &str, stream: &str, line: &[u8], more
     out.extend_from_slice(stream.as_bytes());
     out.extend_from_slice(b"\",\"line\":");
     let line = line.strip_suffix(b"\r").filter(|_| !more).unwrap_or(line);
+    // `from_utf8` is several times faster than `from_utf8_lossy`.
+    let text = str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), Into::into);
     // Writing a string to memory cannot fail.
-    let _ = serde_json::to_writer(&mut *out, &String::from_utf8_lossy(line));
+    let _ = serde_json::to_writer(&mut *out, &text);
     if more {
         out.extend_from_slice(b",\"more\":true");
     }

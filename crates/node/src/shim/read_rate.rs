@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 /// How late a line is read at most. Its timestamp is late by as much.
-pub(super) const PAUSE: Duration = Duration::from_millis(5);
+pub(super) const PAUSE: Duration = Duration::from_millis(20);
 /// Reads are counted for so long.
 const WINDOW: Duration = Duration::from_millis(100);
 /// So many reads in a window are made at once.
@@ -15,6 +15,7 @@ const SLOW_BYTES_MAX: usize = 32 << 10;
 #[derive(Debug)]
 pub(super) struct ReadRate {
     since: Instant,
+    last: Instant,
     /// For each stream.
     reads: [usize; 2],
     bytes: usize,
@@ -22,15 +23,19 @@ pub(super) struct ReadRate {
 
 impl ReadRate {
     pub(super) fn new(now: Instant) -> ReadRate {
-        ReadRate { since: now, reads: [0; 2], bytes: 0 }
+        ReadRate { since: now, last: now, reads: [0; 2], bytes: 0 }
     }
 
     pub(super) fn note(&mut self, stream: usize, bytes: usize, now: Instant) {
         if now.duration_since(self.since) >= WINDOW {
+            // A stream that is still as busy need not show that again.
+            let is_busy = self.stream_to_pause() == Some(stream) && now.duration_since(self.last) < 2 * PAUSE;
             *self = ReadRate::new(now);
+            self.reads[stream] = if is_busy { PROMPT_READS } else { 0 };
         }
         self.reads[stream] += 1;
         self.bytes += bytes;
+        self.last = now;
     }
 
     /// The stream whose next read should wait. None while both are in use, because their lines would lose their order.
@@ -60,5 +65,18 @@ mod tests {
         assert!(!pauses(20, 100, 1), "few writes");
         assert!(!pauses(1, 4_096, 1), "a flood");
         assert!(!pauses(1, 100, 2), "both streams");
+    }
+
+    #[test]
+    fn pauses_go_on_until_the_stream_is_quiet() {
+        let start = Instant::now();
+        let mut read_rate = ReadRate::new(start);
+        (0..PROMPT_READS).for_each(|_| read_rate.note(0, 100, start));
+        for read in 1..=20 {
+            read_rate.note(0, 2_000, start + PAUSE * read);
+            assert_eq!(read_rate.stream_to_pause(), Some(0));
+        }
+        read_rate.note(0, 100, start + PAUSE * 20 + WINDOW);
+        assert_eq!(read_rate.stream_to_pause(), None);
     }
 }
