@@ -91,7 +91,8 @@ def ingest(cluster, paced, total):
     cores = agent + sum(shims)
     table.row(f"cores for {INSTANCES * RATE:,} lines a second with {SECRETS} secrets masked, {paced // RATE} s", "≤ 0.25",
               f"{cores:.2f}: agent {agent:.2f}, shims {sum(shims):.2f}", cores <= 0.25)
-    table.row("a shim's own memory meanwhile", "", f"{max(proc.memory_mb(pid, 'Anonymous') for pid in pids[1:]):.2f} MB", "")
+    memory = max(proc.memory_mb(pid, "Anonymous") for pid in pids[1:])
+    table.row("a shim's own memory meanwhile", "≤ 0.3 MB", f"{memory:.2f} MB", memory <= 0.3)
     table.row("from the end until all can be searched", "", f"{late:.1f} s", "")
     start = time.monotonic()
     (cluster.folder / "flood").touch()
@@ -118,13 +119,14 @@ def search(cluster):
     shell(r"""cat data/instances/*/logs/output* | grep -F '"stdout"' | cut -d'"' -f12- | tr -d '\\' | cut -d'}' -f1 |
               paste -d'}' - /dev/null >plain""")
     request = json.loads(shell("head -n 1 plain"))["request"]
-    table = Table("all matches counted", "matches", "Regrow, s", "wanted", "met", "grep, s", "jq, s")
+    table = Table("all matches counted", "matches", "Regrow, s", "grep, s", "jq, s", "Regrow / grep", "wanted", "met")
     for query, pattern, condition in [
         ('status>=500 path~"^/api"', '"path":"/api[^"]*","status":5', '.status >= 500 and (.path | startswith("/api"))'),
         ("status=502", '"status":502', None),
         (f"request={request}", f'"request":"{request}"', None),
         ("/cart/4711", "/cart/4711", None),
         ("level=info", '"level":"info"', None),
+        ("level=info method=GET", '"level":"info".*"method":"GET"', None),
         ('path~"/47.1$"', '/47.1","status', None),
     ]:
         found, ours = timed(lambda: count(cluster, query), 3)
@@ -133,7 +135,8 @@ def search(cluster):
         if any(theirs != found for theirs, _ in peers):
             raise SystemExit(f"{query}: Regrow finds {found}, the others {peers}")
         grep, *jq = [spread(times, "{:.2f}") for _, times in peers]
-        table.row(f"`{query}`", f"{found:,}", spread(ours, "{:.2f}"), "< 2", statistics.median(ours) < 2, grep, "".join(jq))
+        ratio = statistics.median(ours) / statistics.median(peers[0][1])
+        table.row(f"`{query}`", f"{found:,}", spread(ours, "{:.2f}"), grep, "".join(jq), f"{ratio:.2f}", "≤ 2", ratio <= 2)
     _, newest = timed(lambda: logs(cluster, "web", "status>=500"), 5)
     return (f"{table}\n\nThe newest 100 matches of `status>=500` take {spread(newest, '{:.2f}')} s. The archive has "
             f"{archived(cluster)['bytes'] / 1e6:,.0f} MB for {(cluster.folder / 'plain').stat().st_size / 1e6:,.0f} MB of lines.")

@@ -56,6 +56,19 @@ impl Node {
         self.folder.path().join("instance.web-0").join(name)
     }
 
+    /// A chunk, and where its lines end: before the header of the frame with its counts.
+    fn read_chunk(&self, name: &str) -> (Vec<u8>, usize) {
+        let content = fs::read(self.file(name)).unwrap();
+        let end = memchr::memmem::rfind(&content, br#"{"lines":"#).unwrap() - 8;
+        (content, end)
+    }
+
+    fn damage_lines(&self, name: &str) {
+        let (mut content, end) = self.read_chunk(name);
+        content[end - 1] ^= 1;
+        fs::write(self.file(name), content).unwrap();
+    }
+
     fn cut_last_byte(&self, name: &str) {
         let content = fs::read(self.file(name)).unwrap();
         fs::write(self.file(name), &content[..content.len() - 1]).unwrap();
@@ -110,7 +123,32 @@ fn queries() {
     ];
     for (query, expected) in cases {
         assert_eq!([head.times(search(query)), chunks.times(search(query))], [*expected; 2], "{query}");
+        let (found, _) = chunks.run(Search { limit: 0, step: 1.try_into().ok(), ..search(query) });
+        assert!(found.histogram.keys().rev().eq(*expected), "{query}: {found:?}");
     }
+}
+
+#[test]
+fn counts_of_a_chunk_agree_with_a_scan() {
+    const CHUNK: &str = "000000000000-24-1-4.chunk";
+    let node = Node::new();
+    (0..20).for_each(|n| node.append("web-0", 1, &format!(r#"{{"level":"info","n":{n}}}"#)));
+    let odd =
+        [r#"{"level":"info","level":"warn"}"#, r#"{"level":"info", cut"#, r#"{"l\u0065vel":"\u0069nfo"}"#, "info"];
+    odd.into_iter().for_each(|line| node.append("web-0", 4, line));
+    node.seal();
+    let count = |search| {
+        node.run(Search { limit: 0, step: 10.try_into().ok(), ..search }).0.histogram.into_values().sum::<u64>()
+    };
+    let counts =
+        || ["", "level=info", "level!=info", "level~n level!=info", "n>=5", "level=info n<2"].map(search).map(count);
+    assert_eq!(counts(), [24, 21, 3, 1, 15, 2]);
+    assert_eq!([0..4, 2..9].map(|times| count(Search { times, ..search("") })), [20, 4]);
+    let (content, end) = node.read_chunk(CHUNK);
+    node.damage_lines(CHUNK);
+    assert_eq!(counts(), [24, 21, 3, 1, 0, 0], "only the last two need the lines");
+    fs::write(node.file(CHUNK), &content[..end]).unwrap();
+    assert_eq!(counts(), [24, 21, 3, 1, 15, 2], "an older chunk has no counts");
 }
 
 #[test]
@@ -156,7 +194,7 @@ fn indexes_skip_chunks() {
     let node = Node::new();
     node.chunk("web-0", 1000..1010);
     node.chunk("web-0", 2000..2001);
-    node.cut_last_byte("000000000000-10-1000-1009.chunk");
+    node.damage_lines("000000000000-10-1000-1009.chunk");
     for skipping in [search("n>1009"), search("n=2000"), Search { times: 1010..3000, ..search("") }] {
         assert_eq!(node.times(skipping), [2000]);
     }
@@ -201,7 +239,7 @@ fn an_outbox_accounts_for_every_line() {
     let outbox = || Outbox::open(node.archive.clone(), "central", Some(vec!["web".into()])).unwrap();
     outbox();
     [("db-0", 50..60), ("web-0", 0..3), ("web-0", 50..52)].into_iter().for_each(|(id, times)| node.chunk(id, times));
-    node.cut_last_byte("000000000003-2-50-51.chunk");
+    node.damage_lines("000000000003-2-50-51.chunk");
     node.append("web-0", 60, &vec!["x".repeat(100_000); 30].join("\n"));
     node.append("web-1", 60, "good\npoison\ngood");
     node.archive.expire(&[].into(), 7 * 24 * HOUR + 10).unwrap();

@@ -1,10 +1,11 @@
 //! Compressed lines in a file that never changes.
 //!
-//! The name is the index of times: `FIRST-COUNT-OLDEST-NEWEST.chunk`. The content is the [`Index`], and a frame with the
-//! lines as one LZ4 block.
+//! The name is the index of times: `FIRST-COUNT-OLDEST-NEWEST.chunk`. The content is the [`Index`], a frame with the
+//! lines as one LZ4 block, and one with their [`Counts`]. Older chunks lack the last.
 
 use super::file;
 use crate::Query;
+use crate::decide::counts::Counts;
 use crate::decide::index::Index;
 use crate::decide::line::Span;
 use regrow_sys::file::if_exists;
@@ -21,8 +22,9 @@ pub(crate) struct Chunk {
 
 impl Chunk {
     pub(crate) fn write(folder: &Path, span: Span, lines: &[u8]) -> io::Result<Chunk> {
-        let content =
-            [Index::of(lines).encode()?, file::frame(&lz4_flex::block::compress_prepend_size(lines))].concat();
+        let block = lz4_flex::block::compress_prepend_size(lines);
+        let counts = serde_json::to_vec(&Counts::of(Query::default().candidates(lines, 0).map(|(_, line)| line)))?;
+        let content = [Index::of(lines).encode()?, file::frame(&block), file::frame(&counts)].concat();
         let chunk = Chunk { span, bytes: content.len() as u64 };
         file::replace(&chunk.path(folder), &content)?;
         Ok(chunk)
@@ -40,6 +42,14 @@ impl Chunk {
     pub(crate) fn path(&self, folder: &Path) -> PathBuf {
         let Span { first, count, oldest, newest } = self.span;
         folder.join(format!("{first:012}-{count}-{oldest}-{newest}.chunk"))
+    }
+
+    /// `None` after any error: a scan then reports it, if it concerns the lines.
+    pub(crate) fn counts(&self, folder: &Path) -> Option<Counts> {
+        const FRAMES_BEFORE: usize = 3;
+        let mut file = File::open(self.path(folder)).ok()?;
+        (0..FRAMES_BEFORE).try_for_each(|_| file::skip_frame(&mut file)).ok()?;
+        serde_json::from_slice(&file::read_frame(&mut file).ok()?).ok()
     }
 
     /// Decompresses into `lines`. Returns `false` instead if the file was dropped, or its index rules out the query.

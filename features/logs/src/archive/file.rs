@@ -3,7 +3,7 @@
 use regrow_sys::file::if_exists;
 use serde::de::DeserializeOwned;
 use std::fs;
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind, Read, Seek};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
@@ -43,6 +43,12 @@ pub(crate) fn read_frame(from: &mut impl Read) -> io::Result<Vec<u8>> {
     from.take(length.into()).read_to_end(&mut payload)?;
     let is_whole = payload.len() == length as usize && crc32fast::hash(&payload) == checksum;
     if is_whole { Ok(payload) } else { Err(damaged()) }
+}
+
+pub(crate) fn skip_frame(from: &mut fs::File) -> io::Result<()> {
+    let mut header = [[0; 4]; 2];
+    from.read_exact(header.as_flattened_mut())?;
+    from.seek_relative(u32::from_le_bytes(header[0]).into())
 }
 
 pub(crate) fn damaged() -> io::Error {

@@ -82,6 +82,14 @@ impl Log {
         Ok(chunk.read(&self.folder, query, lines)?.then_some(chunk.span.first))
     }
 
+    /// The number of matches, if these lines are one chunk and its counts tell.
+    pub(crate) fn count(&self, numbers: &Range<u64>, query: &Query) -> Option<u64> {
+        let files = lock(&self.files);
+        let chunk = files.chunks[files.chunks.binary_search_by_key(&numbers.start, |chunk| chunk.span.first).ok()?];
+        drop(files);
+        query.count(&chunk.counts(&self.folder)?).filter(|_| chunk.span.end() == numbers.end)
+    }
+
     /// Makes all lines durable, and with that their numbers.
     pub fn sync(&self) -> io::Result<()> {
         let file = lock(&self.files).head.file()?;

@@ -35,6 +35,7 @@ struct Task<'a> {
     source: &'a Source,
     log: &'a Log,
     numbers: Range<u64>,
+    oldest: u64,
     newest: u64,
 }
 
@@ -60,7 +61,7 @@ impl Search {
             }
             for span @ Span { first, oldest, newest, .. } in log.spans(*position) {
                 if newest >= self.times.start && oldest < self.times.end {
-                    tasks.push(Task { source, log, numbers: first.max(*position)..span.end(), newest });
+                    tasks.push(Task { source, log, numbers: first.max(*position)..span.end(), oldest, newest });
                 }
                 *position = span.end();
             }
@@ -76,7 +77,11 @@ impl Search {
     fn work(&self, progress: &Mutex<Progress<'_>>) {
         // Threads that share a regular expression contend for its cache.
         let (query, mut lines) = (self.query.clone(), Vec::new());
-        while let Some(task) = self.next_task(progress) {
+        while let Some((task, has_all_hits)) = self.next_task(progress) {
+            if has_all_hits && let Some(found) = self.count(&task, &query) {
+                lock(progress).found.merge(found, self.limit);
+                continue;
+            }
             match task.log.read(task.numbers.start, &query, &mut lines) {
                 Ok(None) => {}
                 Ok(Some(first)) => {
@@ -94,7 +99,19 @@ impl Search {
         }
     }
 
-    fn next_task<'a>(&self, progress: &Mutex<Progress<'a>>) -> Option<Task<'a>> {
+    /// Counts a chunk that lies within one step, without a scan.
+    fn count(&self, task: &Task<'_>, query: &Query) -> Option<Found> {
+        let start = task.newest - task.newest % self.step?;
+        if task.oldest < start.max(self.times.start) || task.newest >= self.times.end {
+            return None;
+        }
+        let count = task.log.count(&task.numbers, query)?;
+        let histogram = (count > 0).then_some((start, count)).into_iter().collect();
+        Some(Found { histogram, has_more: count > 0, ..Found::default() })
+    }
+
+    /// Also tells whether its lines are too old to be among the hits.
+    fn next_task<'a>(&self, progress: &Mutex<Progress<'a>>) -> Option<(Task<'a>, bool)> {
         let mut progress = lock(progress);
         let newest = progress.tasks.last()?.newest;
         let is_full = self.limit == 0 || progress.found.cutoff().is_some_and(|cutoff| newest < cutoff.time);
@@ -105,7 +122,7 @@ impl Search {
             progress.problem = Some(format!("the time limit ended the search at lines of {}", crate::rfc3339(newest)));
             return None;
         }
-        progress.tasks.pop()
+        Some((progress.tasks.pop()?, is_full))
     }
 
     fn summarize(&self, source: &Source, mut matches: Vec<(u64, Line<'_>)>) -> Found {

@@ -1,5 +1,6 @@
 //! Lines, queries, indexes and the protocols of log servers. Nothing here touches a file or the network.
 
+pub(crate) mod counts;
 pub(crate) mod delivery;
 pub(crate) mod found;
 pub(crate) mod histogram;

@@ -7,7 +7,15 @@ use std::borrow::Cow;
 
 /// The value at a dotted path: a string unescaped, anything else as written. `a.b` is `{"a":{"b":…}}` or `{"a.b":…}`.
 pub(crate) fn field<'a>(line: &'a str, path: &str) -> Option<Cow<'a, str>> {
-    let value = find(without_mark(line), path)?;
+    text_of(find(without_mark(line), path)?)
+}
+
+/// Visits the keys of a line, with their values as written. Returns whether it was JSON to its end.
+pub(crate) fn for_each_member<'a>(line: &'a str, visit: impl FnMut(&str, &'a str)) -> bool {
+    members::for_each(without_mark(line), visit).is_some()
+}
+
+pub(crate) fn text_of(value: &str) -> Option<Cow<'_, str>> {
     if value.starts_with('"') { members::unescape(value) } else { Some(value.into()) }
 }
 

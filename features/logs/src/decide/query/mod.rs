@@ -8,6 +8,7 @@ mod prefilter;
 
 pub use parse::QueryError;
 
+use super::counts::Counts;
 use super::index::Index;
 use super::json;
 use crate::decide::line::Line;
@@ -30,7 +31,7 @@ struct Term {
     is_negated: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 enum Subject {
     Text,
     Stream,
@@ -75,6 +76,17 @@ impl Query {
         self.prefilters.iter().all(|prefilter| prefilter.may_match(index))
     }
 
+    /// The number of matches in a chunk. `None`: only a scan can tell, as for terms about different fields.
+    pub(crate) fn count(&self, counts: &Counts) -> Option<u64> {
+        let Some(first) = self.terms.first() else { return Some(counts.lines) };
+        match &first.subject {
+            Subject::Field(key) if self.terms.iter().all(|term| term.subject == first.subject) => {
+                counts.sum(key, |value| self.terms.iter().all(|term| term.holds_for(value)))
+            }
+            Subject::Field(_) | Subject::Text | Subject::Stream | Subject::Run | Subject::Host => None,
+        }
+    }
+
     /// The stored lines that pass the prefilters, with their numbers. `number`: that of the first of `lines`.
     pub(crate) fn candidates<'a>(&self, mut lines: &'a [u8], mut number: u64) -> impl Iterator<Item = (u64, Line<'a>)> {
         let found = std::iter::from_fn(move || {
@@ -100,11 +112,15 @@ impl Term {
             Subject::Host => Some(line.host.into()),
             Subject::Field(path) => json::field(line.text, path),
         };
+        self.holds_for(value.as_deref())
+    }
+
+    fn holds_for(&self, value: Option<&str>) -> bool {
         let passes = value.is_some_and(|value| match &self.test {
             Test::Contains(text) => value.contains(text),
-            Test::Equals(text) => value == *text,
-            Test::Matches(regex) => regex.is_match(&value),
-            Test::Compares(comparison) => json::number(&value).is_some_and(|number| comparison.passes(number)),
+            Test::Equals(text) => value == text,
+            Test::Matches(regex) => regex.is_match(value),
+            Test::Compares(comparison) => json::number(value).is_some_and(|number| comparison.passes(number)),
         });
         passes != self.is_negated
     }
