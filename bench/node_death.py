@@ -235,7 +235,8 @@ def section(quick):
     table = Table("figure", "wanted", "measured", "met")
     table.row("SIGKILL of all of a node → HAProxy on another sends it nothing more", "median ≤ 2,000 ms",
               text["out_of_rotation"], found["out_of_rotation"]["median_ms"] <= 2000)
-    table.row("SIGKILL of all of a node → its slot serves again elsewhere", "", text["whole_again"], "")
+    table.row("SIGKILL of all of a node → its slot serves again elsewhere", "median ≤ 4,000 ms",
+              text["whole_again"], found["whole_again"]["median_ms"] <= 4000)
     return f"""Four hosts as network namespaces: etcd on one, an agent and a web server on each of three, HAProxy on the first.
 
 {table}

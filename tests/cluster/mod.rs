@@ -71,3 +71,9 @@ fn the_store_is_repaired() {
     needs!(SCRIPT, "etcd", "etcdctl");
     run("cluster/store.sh", 5, &[], &[]);
 }
+
+#[test]
+fn only_a_silent_node_loses_its_lease_early() {
+    needs!(SCRIPT, "etcd");
+    run("cluster/failover.sh", 5, &[], &[]);
+}

@@ -68,6 +68,7 @@ has begun regrow logs web
 has begun at 2 logs web
 has 'n2 is a worker' exits 3 at 2 group scale db 1
 for role in reader operator; do regrow token create $role --role $role >$role.token; done
+soon has regrow_clock_offset curl -sS --cacert n1/keys/ca.pem -H "authorization: Bearer $(<reader.token)" https://10.77.0.2:8500/metrics
 exits 3 at 2 --token-file reader.token group scale db 1
 at 2 --token-file operator.token group scale db 1
 has 'cache.*db.*web' at 2 --token-file reader.token group ls

@@ -194,9 +194,7 @@ impl Leadership {
                 self.restore_records().await?;
             }
             Err(Error::LeaseNotFound(_)) => {
-                tracing::warn!(
-                    "this agent's lease in the store had expired after {LEASE_SECONDS} s; registering again"
-                );
+                tracing::warn!("this agent's lease in the store had expired, or was revoked; registering again");
                 self.begin().await?;
                 self.record_node(Vec::new()).await?;
             }

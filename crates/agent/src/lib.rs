@@ -19,6 +19,7 @@ mod doctor;
 mod driver;
 pub mod events;
 pub mod expulsion;
+mod failover;
 mod feature;
 pub mod folder;
 mod follower;

@@ -95,6 +95,7 @@ impl Setup {
     fn core_tasks(&self) -> Vec<crate::Task> {
         let agent = &self.agent;
         let mut tasks = vec![tidy::task(agent), crate::condition::task(agent), lookups::task(agent)];
+        tasks.extend((agent.gossip.is_some() || agent.is_worker()).then(|| doctor::clock_task(agent)));
         let Some(direct) = &self.direct else { return tasks };
         let members = MemberSupervisor {
             node: agent.node.clone(),
@@ -110,8 +111,7 @@ impl Setup {
         if let Some((gossip, folder)) = agent.gossip.as_ref().zip(self.settings.keys.as_ref()) {
             tasks.extend(crate::expulsion::tasks(agent, gossip, folder, &self.settings.access));
         }
-        tasks.push(crate::memory::task(agent));
-        tasks.extend((agent.gossip.is_some() || agent.is_worker()).then(|| doctor::clock_task(agent)));
+        tasks.extend([crate::memory::task(agent), crate::failover::task(agent, &self.joined.lease)]);
         if let Some(gossip) = &agent.gossip {
             tasks.extend([peers::meet_task(gossip, agent), split_store::task(agent)]);
             tasks.extend(self.settings.member_prefix.clone().map(|prefix| member_keys::task(gossip, agent, prefix)));

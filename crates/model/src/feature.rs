@@ -54,10 +54,12 @@ pub enum Feature {
     Previews,
     /// Nodes that are workers.
     Workers,
+    /// Renewing the lease at once after a wrong verdict, so that others may revoke one that is not renewed.
+    QuickFailover,
 }
 
 impl Feature {
-    const ALL: [Feature; 22] = [
+    const ALL: [Feature; 23] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -80,6 +82,7 @@ impl Feature {
         Feature::ImageFolders,
         Feature::Previews,
         Feature::Workers,
+        Feature::QuickFailover,
     ];
 
     /// Its name in records and messages.
@@ -98,6 +101,7 @@ impl Feature {
             Feature::Routes => "routes",
             Feature::Once => "once",
             Feature::Workers => "workers",
+            Feature::QuickFailover => "quick failover",
             Feature::InlineSecrets => "${secret.NAME}",
             Feature::Uploads => "deploy from a folder",
             Feature::Canary => "update.canary",
@@ -132,6 +136,7 @@ impl Feature {
             | Feature::ImageFolders
             | Feature::Previews
             | Feature::Workers
+            | Feature::QuickFailover
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),

@@ -26,6 +26,7 @@ fn every_rule_holds() {
             Ok(tally) => {
                 all.verdicts += tally.verdicts;
                 all.deaths += tally.deaths;
+                all.revoked += tally.revoked;
                 all.relocations += tally.relocations;
                 all.returns += tally.returns;
                 all.superseded += tally.superseded;
@@ -40,6 +41,7 @@ fn every_rule_holds() {
     let each =
         [all.verdicts, all.deaths, all.relocations, all.returns, all.superseded, all.frozen, all.fenced, all.drains];
     assert!(each.iter().all(|count| u64::from(*count) > seeds() / 10), "what never happens shows nothing: {all:?}");
+    assert!(u64::from(all.revoked) > seeds() / 10, "too few leases were revoked: {all:?}");
     assert!(all.crowded > 0, "there was always room: {all:?}");
 }
 

@@ -7,7 +7,7 @@ use super::watchdog::Watchdog;
 use super::{BEAT, CHECKS, Fleet, LEASE, Step};
 use crate::seam::Operation;
 use crate::spec_generator::name;
-use regrow_control::features::{group::at_most_one, instance};
+use regrow_control::features::{group::at_most_one, instance, member::failover::Candidate};
 use regrow_control::reconcile::{CommitError, Input, Output, Reconciler, StoreChange, Ticket, Transaction};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Node;
@@ -47,6 +47,7 @@ pub(super) struct Host {
     pub(super) started: Time,
     pub(super) slots: BTreeMap<InstanceId, Life>,
     pub(super) lease: Option<Time>,
+    pub(super) silent_since: BTreeMap<Candidate, Time>,
     pub(super) incarnation: u32,
     pub(super) opinions: BTreeMap<usize, Opinion>,
     pub(super) told_members: Option<Peers>,
@@ -77,6 +78,7 @@ impl Host {
             started: Time(0),
             slots: BTreeMap::new(),
             lease: None,
+            silent_since: BTreeMap::new(),
             incarnation: 0,
             opinions: BTreeMap::new(),
             told_members: None,

@@ -7,6 +7,7 @@
 //!
 //! What must hold is in [`Rule`]; a run is its seed.
 
+mod failover;
 mod host;
 pub mod judge;
 mod network;
@@ -83,6 +84,8 @@ pub struct Tally {
     pub verdicts: u32,
     /// Nodes that were found dead by two sources.
     pub deaths: u32,
+    /// Leases that were revoked before they expired.
+    pub revoked: u32,
     /// Slots that were filled on another node.
     pub relocations: u32,
     /// Returns recorded.

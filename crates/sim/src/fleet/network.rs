@@ -50,6 +50,7 @@ impl Fleet<'_> {
             if self.hosts[host].lease.is_some_and(|until| until <= now) {
                 self.lease_ends(host);
             }
+            self.run_failover(host);
             self.run_watchdog(host);
             self.run_proxy(host);
         }
@@ -70,7 +71,7 @@ impl Fleet<'_> {
         }
     }
 
-    fn lease_ends(&mut self, host: usize) {
+    pub(super) fn lease_ends(&mut self, host: usize) {
         let name = self.hosts[host].name.clone();
         self.hosts[host].lease = None;
         if self.leader.is_some_and(|(leader, _)| leader == host) {

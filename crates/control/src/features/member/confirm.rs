@@ -88,7 +88,7 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
         let next = Member { confirmed: Some(now), ..Member::clone(member) };
         let changes = vec![Change::Put(Record::Member(name.clone(), Box::new(next)))];
         let follows = if moving > 0 { format!("; replacing {}", counted(moving, "instance")) } else { String::new() };
-        let message = format!("failed: {}, and its lease in the store has expired{follows}", first_source(member));
+        let message = format!("failed: {}, and its lease in the store has ended{follows}", first_source(member));
         let mut planned = record(object(name), changes, format!("{name} is {message}"), &member.cause);
         // A node that has left with nothing to replace is no failure: retired machines do that all the time.
         if failed || moving > 0 {

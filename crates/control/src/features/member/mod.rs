@@ -4,7 +4,7 @@
 //! Flow: each node's gossip is an input ([`regrow_model::Peers`]). [`plan`] runs on every node and compares it with the
 //! records: members that are new are recorded and listed, a verdict is one transaction (record, key, endpoints, event).
 //! [`confirm`] is the leader's: when the lease of a node that gossip calls dead has ended as well, the record says so, and
-//! the group planner makes its groups whole elsewhere.
+//! the group planner makes its groups whole elsewhere. [`failover`] says which leases may be revoked before they expire.
 //!
 //! Guarantees:
 //! - A verdict is recorded once: its transaction compares the member's record, so whoever comes second changes nothing.
@@ -21,6 +21,7 @@
 
 mod confirm;
 mod doubt;
+pub mod failover;
 mod other_store;
 mod verdict;
 mod withdrawal;

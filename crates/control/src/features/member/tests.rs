@@ -1,10 +1,11 @@
 //! Shows what each node makes of what gossip says, and that nothing is replaced on the word of one source.
 
-use super::{OWN_BUSINESS, TURN, confirm, plan};
+use super::{OWN_BUSINESS, TURN, confirm, failover, plan};
 use crate::features::{group, instance};
 use crate::world::{World, id, lines, name};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::event::{Draft, EventKind};
+use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::{Backup, Endpoint, EndpointState, Instance, Member, Node, Phase};
 use regrow_model::process::ProcessId;
@@ -193,7 +194,7 @@ fn nothing_is_replaced_on_one_source() {
     let dead = confirm(&world.view, world.now).actions.remove(0);
     assert_eq!(
         told(&dead.events),
-        "node-dead node/n3: failed: gossip reports it as failed, and its lease in the store has expired; \
+        "node-dead node/n3: failed: gossip reports it as failed, and its lease in the store has ended; \
          replacing 1 instance"
     );
     done(&mut world, &dead);
@@ -439,4 +440,31 @@ fn a_forgotten_node_has_no_backups() {
     let [Planned { action: Action::Record { changes }, .. }] = &plan.actions[..] else { panic!("{}", lines(&plan)) };
     let deleted: Vec<Key> = changes.iter().map(Change::key).collect();
     assert_eq!(deleted, [Key::Member(gone.clone()), Key::Backup(gone)]);
+}
+
+#[test]
+fn a_lease_is_revoked_only_where_nothing_speaks_against_it() {
+    fn record(world: &mut World, change: fn(&mut Node)) {
+        let mut node = Node::clone(&world.view.nodes[&name("n3")]);
+        change(&mut node);
+        world.put(Record::Node(name("n3"), node));
+    }
+    let probed = |judge: &str, change: fn(&mut World)| {
+        let mut world = cluster(3);
+        record(&mut world, |node| node.features = Feature::known());
+        sees(&mut world, "n3", Standing::Failed);
+        let verdict = looks(&world, "n1", true).actions.remove(0);
+        done(&mut world, &verdict);
+        change(&mut world);
+        let candidates = failover::candidates(&world.view, &name(judge), world.now);
+        candidates.iter().map(|it| format!("{} at {}", it.node, it.endpoints[0].ip())).collect::<String>()
+    };
+    assert_eq!(probed("n1", |_| {}), "n3 at 10.0.0.3");
+    assert_eq!(probed("n3", |_| {}), "", "the judge is accused");
+    assert_eq!(probed("n1", |it| sees(it, "n3", Standing::Alive)), "", "the judge sees it");
+    assert_eq!(probed("n1", |it| sees(it, "n2", Standing::Failed)), "", "a partition");
+    assert_eq!(probed("n1", |it| record(it, |node| node.away = true)), "", "its agent restarts");
+    assert_eq!(probed("n1", |it| record(it, |node| node.features.clear())), "", "an older release");
+    assert_eq!(probed("n1", |it| record(it, |node| node.address = "10.0.1.3".into())), "", "nothing to probe");
+    assert_eq!(probed("n1", |it| it.group("web", json!({"size": 3, "at_most_one": true}))), "");
 }

@@ -1,0 +1,86 @@
+//! Revokes the leases of nodes that have failed beyond doubt, and defends this node's own.
+//! `control::features::member::failover` has the rules.
+
+use crate::record_store::Lease;
+use crate::{Agent, Task, Ticker};
+use futures_util::future::join_all;
+use regrow_control::features::member::failover::{Candidate, SILENCE, candidates, is_accused};
+use regrow_model::key::LEADER;
+use regrow_model::{Key, Name};
+use regrow_node::clock::now;
+use regrow_store::{Error, LeaseId, LeaseTimeToLiveRequest, RangeRequest};
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The time for one round of probes, or for a renewal.
+const ROUND: Duration = Duration::from_millis(500);
+/// Most nodes that are probed at a time.
+const CANDIDATES_MAX: usize = 16;
+
+pub(crate) fn task(agent: &Agent, lease: &Lease) -> Task {
+    let task = Task::new("failover", (agent.clone(), lease.clone()), run);
+    task.every(Duration::from_secs(60)).on_change(Duration::from_millis(250))
+}
+
+async fn run((agent, lease): (Agent, Lease), mut ticker: Ticker) {
+    let mut silent_since = BTreeMap::<Candidate, Instant>::new();
+    loop {
+        let look = agent.inspect(|it| (is_accused(it.view(), it.node()), candidates(it.view(), it.node(), now())));
+        let Ok((is_accused, mut candidates)) = look.await else { return };
+        candidates.truncate(CANDIDATES_MAX);
+        silent_since.retain(|candidate, _| candidates.contains(candidate));
+        if is_accused {
+            // A lease that has ended is taken again by `leadership`.
+            let _ = tokio::join!(timeout(ROUND, agent.store.lease_keep_alive(lease.get())), sleep(ROUND));
+            continue;
+        }
+        if candidates.is_empty() {
+            ticker.tick().await;
+            continue;
+        }
+        let due = silent_since.iter().filter(|(_, since)| since.elapsed() >= SILENCE);
+        // What a slow store answers is too old to act on. After an error, the lease expires by itself.
+        let _ = timeout(ROUND, join_all(due.map(|(it, _)| revoke(&agent, lease.get(), &it.node)))).await;
+        let begun = Instant::now();
+        let probes = candidates.iter().map(|it| join_all(it.endpoints.iter().copied().map(is_silent)));
+        let (results, ()) = tokio::join!(join_all(probes), sleep(ROUND));
+        for (candidate, silent) in candidates.into_iter().zip(results) {
+            if silent.contains(&false) {
+                silent_since.remove(&candidate);
+            } else {
+                silent_since.entry(candidate).or_insert(begun);
+            }
+        }
+    }
+}
+
+/// An error of this machine, such as a lack of file descriptors, says nothing about the endpoint.
+async fn is_silent(endpoint: SocketAddr) -> bool {
+    let Ok(result) = timeout(ROUND, TcpStream::connect(endpoint)).await else { return true };
+    result.is_err_and(|error| matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::HostUnreachable))
+}
+
+/// Revokes a lease that was not renewed. That is left to the leader, unless the lease is the leader's.
+async fn revoke(agent: &Agent, own: LeaseId, node: &Name) -> Result<(), Error> {
+    let Some(id) = lease_of(agent, Key::Node(node.clone()).to_string()).await? else { return Ok(()) };
+    if lease_of(agent, LEADER.to_owned()).await?.is_some_and(|leader| leader != own && leader != id) {
+        return Ok(());
+    }
+    let lease = agent.store.lease_time_to_live(LeaseTimeToLiveRequest { id, keys: false }).await?;
+    // The time to live is rounded down.
+    if lease.granted_ttl - lease.ttl > SILENCE.as_secs().cast_signed() {
+        agent.store.lease_revoke(id).await?;
+        tracing::warn!(
+            "revoked the lease of {node}: for {SILENCE:?} it was not renewed, and no instance there answered"
+        );
+    }
+    Ok(())
+}
+
+async fn lease_of(agent: &Agent, key: String) -> Result<Option<LeaseId>, Error> {
+    Ok(agent.store.range(RangeRequest::key(key)).await?.kvs.first().map(|it| it.lease))
+}

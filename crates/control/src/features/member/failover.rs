@@ -1,0 +1,57 @@
+//! Which leases of failed nodes may be revoked, so that their work need not wait until they expire.
+//!
+//! The lease of a [`Candidate`] is revoked when, for [`SILENCE`], it was not renewed and none of the endpoints has accepted a
+//! connection. A node that [`is_accused`] renews its lease often. So one that has the store, or still serves, keeps it.
+
+use super::FailedShare;
+use regrow_model::feature::Feature;
+use regrow_model::{InstanceId, Name, Revision, Standing, Time, View};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+/// The time that a node has to show that its verdict is wrong.
+pub const SILENCE: Duration = Duration::from_secs(2);
+
+/// Most endpoints of a node that are probed.
+const ENDPOINTS_MAX: usize = 8;
+
+/// A node that is recorded as failed, and whose replacement waits only for its lease.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Candidate {
+    /// Its name.
+    pub node: Name,
+    /// The revisions of its verdict and of its own record. [`SILENCE`] begins again when either changes.
+    pub revisions: [Revision; 2],
+    /// At least one.
+    pub endpoints: Vec<SocketAddr>,
+}
+
+/// Whether the node is recorded as failed.
+pub fn is_accused(view: &View, node: &Name) -> bool {
+    view.members.get(node).is_some_and(|member| member.standing == Standing::Failed)
+}
+
+/// The nodes that the control node `judge` should watch.
+pub fn candidates(view: &View, judge: &Name, now: Time) -> Vec<Candidate> {
+    let failed = view.members.iter().filter(|(_, member)| member.standing == Standing::Failed);
+    let found: Vec<_> = failed.filter_map(|(node, member)| candidate(view, node, member.revision)).collect();
+    if found.is_empty() || is_accused(view, judge) || FailedShare::of(view, now).why().is_some() {
+        return Vec::new();
+    }
+    found
+}
+
+fn candidate(view: &View, node: &Name, verdict: Revision) -> Option<Candidate> {
+    let record = view.nodes.get(node).filter(|record| !record.away && Feature::QuickFailover.is_known_to(record))?;
+    let peer = view.local.peers.by_name.get(node);
+    let is_agreed = view.is_worker(node) || peer.is_some_and(|it| it.standing == Standing::Failed && !it.quarantined);
+    // The watchdog of such an instance counts on the whole lease.
+    let is_guarded = |id: &InstanceId| view.groups.get(&id.group).is_none_or(|group| group.spec.at_most_one);
+    if !is_agreed || view.assignments.ids_on(node).any(is_guarded) {
+        return None;
+    }
+    let address = record.address.parse().ok()?;
+    let reachable = view.endpoints.on(node).filter(|(_, _, endpoint)| endpoint.address == record.address);
+    let endpoints: Vec<_> = reachable.map(|(_, _, it)| SocketAddr::new(address, it.port)).take(ENDPOINTS_MAX).collect();
+    (!endpoints.is_empty()).then(|| Candidate { node: node.clone(), revisions: [verdict, record.revision], endpoints })
+}
