@@ -20,7 +20,7 @@ SECTIONS = ["first_run", "loop", "routes", "deploy", "readers", "containers", "s
             "engine", "etcd", "gossip", "jobs", "inventory", "logs", "registry", "redis_proxy", "redis_migrate"]
 HEAD = """# Results
 
-Written by `make bench`. All figures of Regrow are of optimised builds. [Measuring](README.md) has the method of each section.
+Written by `make bench`. All figures of Regrow are of the build that is packaged. [Measuring](README.md) has the method of each section.
 """
 
 

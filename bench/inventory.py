@@ -39,7 +39,8 @@ def section(quick):
     ours, outputs = zip(*runs)
     if len(set(outputs)) != 1:
         raise SystemExit("regrow inventory does not print the same each time")
-    table = Table("10,000 hosts in 100 groups, whole process, ms", "wanted", "measured", "met")
-    table.row("`regrow inventory --list`, from CSV", "< 150", spread(ours, "{:.0f}"), statistics.median(ours) < 150)
-    table.row("`ansible-inventory --list`, from INI", "", f"{theirs:.0f}", "")
+    table = Table("10,000 hosts in 100 groups", "Regrow, from CSV", "Ansible, from INI", "ratio", "wanted", "met")
+    median = statistics.median(ours)
+    table.row("`inventory --list`, whole process, ms", spread(ours, "{:.0f}"), f"{theirs:,.0f}", f"{median / theirs:.3f}",
+              "< 150 ms", median < 150)
     return f"Ansible does more: it also looks for each host's files of variables.\n\n{table}\n"

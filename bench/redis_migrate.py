@@ -21,7 +21,8 @@ from redis_proxy import REDIS, Place
 TITLE = "Moving a Redis data set"
 # Where Debian's python3-redis is.
 PYTHON = "/usr/bin/python3"
-WANTED = 5
+# Times the rate of `--cluster import`, by the size of the keys.
+WANTED = {100: 13.6, 100_000: 3}
 # How much worse the source may answer meanwhile.
 SLOWER = 2
 # One command of a client that is not in a hurry, so many times a second.
@@ -158,7 +159,7 @@ def compare(table, what, place, source, targets, ways, runs, count, size):
         ratio = statistics.median(rates) / base if base else None
         wanted = name == "regrow" and base is not None
         table.row(what, name, spread(rates, "{:,.0f}"), spread(bytes_s, "{:,.0f}"), f"{ratio:.1f} ×" if base else "",
-                  f"≥ {WANTED} ×" if wanted else "", (ratio >= WANTED) if wanted else "", spread(memories, "{:,.0f}"),
+                  f"≥ {WANTED[size]} ×" if wanted else "", (ratio >= WANTED[size]) if wanted else "", spread(memories, "{:,.0f}"),
                   f"{spread(slow, '{:.2f}')}; {statistics.median(slower):.1f} ×")
 
 

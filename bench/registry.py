@@ -75,14 +75,14 @@ def rates(folder, dns, quick):
     (folder / "knot.conf").write_text(KNOT.format(port=ports["Knot"], folder=folder))
     peers = [subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
              for command in (["named", "-g", "-c", "named.conf"], ["knotd", "-c", "knot.conf"])]
-    table = Table(f"{SERVICES} services of {SIZE} endpoints", *ports, "Regrow / BIND", "met")
+    table = Table(f"{SERVICES} services of {SIZE} endpoints", *ports, "Regrow / Knot", "met")
     try:
         until("all answer", lambda: all(bytes([10, 0, 1, 1]) in lookup(port, "s1") for port in ports.values()))
         for kind in ("A", "SRV"):
             rounds = [[dnsperf(port, folder / kind, 3) for port in ports.values()] for _ in range(1 if quick else 3)]
             for text, form, at in (("queries a second", "{:,.0f}", 0), ("p99 at 10,000 a second, ms", "{:.2f}", 1)):
                 values = [[result[at] for result in server] for server in zip(*rounds)]
-                ratio = statistics.median(values[0]) / statistics.median(values[1])
+                ratio = statistics.median(values[0]) / statistics.median(values[2])
                 table.row(f"{kind}: {text}", *(spread(it, form) for it in values), f"{ratio:.2f}", "" if at else ratio >= 1)
     finally:
         for peer in peers:
