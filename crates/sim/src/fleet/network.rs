@@ -24,7 +24,7 @@ impl Network {
         Network { links: vec![vec![true; count]; count], store: vec![true; count] }
     }
 
-    fn both_ways(&self, one: usize, other: usize) -> bool {
+    pub(super) fn both_ways(&self, one: usize, other: usize) -> bool {
         self.links[one][other] && self.links[other][one]
     }
 }
