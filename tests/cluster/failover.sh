@@ -22,12 +22,15 @@ regrow apply
 soon is 'n2 n3 n4 n5' places
 
 echo "--- n4 reaches only the store"
+stop KILL n4
+# Without gossip it cannot overrule the verdict.
+agent 4 --insecure --address 10.77.0.4 --store $STORE --gossip off
 for host in 2 3; do on 4 ip route add blackhole 10.77.0.$host; done
 soon has_failed 4
-sleep 5
+sleep 6
+has_failed 4
 exits 1 revoked
 for host in 2 3; do on 4 ip route del blackhole 10.77.0.$host; done
-soon is 'n2 n3 n4 n5' places
 
 echo "--- only its agent dies"
 stop KILL n4

@@ -133,8 +133,7 @@ fn counts_of_a_chunk_agree_with_a_scan() {
     const CHUNK: &str = "000000000000-24-1-4.chunk";
     let node = Node::new();
     (0..20).for_each(|n| node.append("web-0", 1, &format!(r#"{{"level":"info","n":{n}}}"#)));
-    let odd =
-        [r#"{"level":"info","level":"warn"}"#, r#"{"level":"info", cut"#, r#"{"l\u0065vel":"\u0069nfo"}"#, "info"];
+    let odd = [r#"{"level":"info","level":"warn"}"#, r#"{"level":"info", cut"#, r#"{ "level" : "info" }"#, "info"];
     odd.into_iter().for_each(|line| node.append("web-0", 4, line));
     node.seal();
     let count = |search| {
