@@ -250,7 +250,7 @@ fn what_was_replaced_meanwhile_is_stopped_by_the_node_that_returns() {
     pids.dedup();
     assert!(pids.len() == 3 && pids.iter().all(|pid| alive(*pid)), "{pids:?}");
     let explained = b.until_shown(&["explain", "node/c"], "member-returned");
-    for text in ["suspected by", "member-failed", "out of rotation", "node-dead", "has expired", &id] {
+    for text in ["suspected by", "member-failed", "out of rotation", "node-dead", "has ended", &id] {
         assert!(explained.contains(text), "{text}: {explained}");
     }
     let explained = b.ok(&["explain", &format!("instance/{id}")]);

@@ -5,6 +5,7 @@
 
 use super::FailedShare;
 use regrow_model::feature::Feature;
+use regrow_model::spec::CheckKind;
 use regrow_model::{InstanceId, Name, Revision, Standing, Time, View};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -51,7 +52,23 @@ fn candidate(view: &View, node: &Name, verdict: Revision) -> Option<Candidate> {
         return None;
     }
     let address = record.address.parse().ok()?;
-    let reachable = view.endpoints.on(node).filter(|(_, _, endpoint)| endpoint.address == record.address);
+    let reachable =
+        view.endpoints.on(node).filter(|(service, _, it)| it.address == record.address && listens(view, service));
     let endpoints: Vec<_> = reachable.map(|(_, _, it)| SocketAddr::new(address, it.port)).take(ENDPOINTS_MAX).collect();
     (!endpoints.is_empty()).then(|| Candidate { node: node.clone(), revisions: [verdict, record.revision], endpoints })
+}
+
+/// Whether a check shows that healthy endpoints of the service accept connections. Otherwise their silence means nothing.
+fn listens(view: &View, service: &Name) -> bool {
+    let mut checks = view.services.get(service).into_iter().flat_map(|service| &service.spec.checks);
+    checks.any(|check| match check.kind() {
+        CheckKind::Tcp => true,
+        CheckKind::Http(target) => target.starts_with('/'),
+        CheckKind::Protocol(_)
+        | CheckKind::Script(_)
+        | CheckKind::Exec(_)
+        | CheckKind::Health
+        | CheckKind::Process
+        | CheckKind::Clock(_) => false,
+    })
 }

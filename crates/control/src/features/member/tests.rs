@@ -466,5 +466,6 @@ fn a_lease_is_revoked_only_where_nothing_speaks_against_it() {
     assert_eq!(probed("n1", |it| record(it, |node| node.away = true)), "", "its agent restarts");
     assert_eq!(probed("n1", |it| record(it, |node| node.features.clear())), "", "an older release");
     assert_eq!(probed("n1", |it| record(it, |node| node.address = "10.0.1.3".into())), "", "nothing to probe");
+    assert_eq!(probed("n1", |it| it.service("web", json!({}))), "", "it may never have listened");
     assert_eq!(probed("n1", |it| it.group("web", json!({"size": 3, "at_most_one": true}))), "");
 }
