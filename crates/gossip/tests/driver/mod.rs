@@ -116,7 +116,10 @@ impl Node {
     /// Reads what has come, or waits a little; then lets the machine see the time.
     pub(crate) fn step(&mut self) {
         let mut buffer = [0; 65_536];
-        if let Ok((length, from)) = self.udp.recv_from(&mut buffer) {
+        // All that wait: a command of Serf between two steps can take longer than many datagrams do to come.
+        self.udp.set_nonblocking(false).expect("blocking");
+        while let Ok((length, from)) = self.udp.recv_from(&mut buffer) {
+            self.udp.set_nonblocking(true).expect("nonblocking");
             self.feed(Input::Packet { from, bytes: buffer[..length].to_vec() });
         }
         while let Ok((tcp, from)) = self.tcp.accept() {
