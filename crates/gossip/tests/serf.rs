@@ -295,6 +295,8 @@ fn three_and_three() {
         .map(|n| {
             Node::new(&format!("ours{n}"), n, |config| {
                 config.tags = tags(&[("number", &format!("o{n}"))]);
+                // News spreads by chance. A member that has missed some would otherwise wait for 30 s.
+                config.push_pull_interval = std::time::Duration::from_secs(3);
                 config.envelope.keyring = Some(Keyring::new(key.clone()));
             })
         })
