@@ -6,22 +6,19 @@
 import importlib
 import os
 import platform
-import re
 import sys
 import time
+import traceback
 from pathlib import Path
 
-from cluster import EXAMPLES, REGROW, ROOT
+from cluster import REGROW, ROOT
 from figures import version
 
-RESULTS = ROOT / "bench/RESULTS.md"
 # Modules beside this one, each with a TITLE and `section(quick)`, in the order of the page.
-SECTIONS = ["first_run", "loop", "routes", "deploy", "readers", "containers", "scrape", "page", "node_death", "workers",
-            "engine", "etcd", "gossip", "jobs", "inventory", "logs", "registry", "redis_proxy", "redis_migrate"]
-HEAD = """# Results
-
-Written by `make bench`. All figures of Regrow are of the build that is packaged. [Measuring](README.md) has the method of each section.
-"""
+SECTIONS = ["loop", "routes", "deploy", "readers", "containers", "page", "node_death", "workers", "etcd", "gossip", "jobs",
+            "inventory", "logs", "registry", "redis_proxy", "redis_migrate"]
+# These do not measure the packaged program. They run only when they are named.
+PARTS = ["first_run", "planners", "engine"]
 
 
 def machine():
@@ -31,30 +28,36 @@ def machine():
             f"Regrow {version(REGROW, '--version').split(maxsplit=1)[-1]}.")
 
 
-def main():
-    there = [name for name in SECTIONS if (ROOT / f"bench/{name}.py").exists()]
-    asked = sys.argv[1:] or there
-    if unknown := sorted(set(asked) - set(there)):
-        raise SystemExit(f"bench.py: no section {', '.join(unknown)}: there are {', '.join(there)}")
-    quick = bool(os.environ.get("QUICK"))
-    publish = not quick and "debug" not in (*REGROW.parts, *EXAMPLES.parts)
-    text = RESULTS.read_text() if RESULTS.exists() else ""
-    written = dict(re.findall(r"^## (.*)\n\n((?:(?!## ).*\n)*)", text, re.MULTILINE))
-    modules = [importlib.import_module(name) for name in there]
-    for module in modules:
-        if module.__name__ not in asked:
-            continue
-        print(f"-- {module.__name__}", flush=True)
+def publish(name: str, body: str) -> None:
+    """Replaces one section of its page."""
+    names, page = (PARTS, ROOT / "bench/PARTS.md") if name in PARTS else (SECTIONS, ROOT / "bench/RESULTS.md")
+    head, *sections = page.read_text().split("\n## ")
+    titles = {it: importlib.import_module(it).TITLE for it in names}
+    written = dict(it.split("\n", 1) for it in sections) | {titles[name]: f"{machine()} {body}".replace(" \n", "\n")}
+    page.write_text("\n## ".join([head, *(f"{it}\n\n{written[it].strip()}\n" for it in titles.values() if it in written)]))
+
+
+def main() -> None:
+    asked, quick, failed = sys.argv[1:] or SECTIONS, bool(os.environ.get("QUICK")), []
+    if unknown := sorted(set(asked) - set(SECTIONS + PARTS)):
+        raise SystemExit(f"bench.py: no section {', '.join(unknown)}: there are {', '.join(SECTIONS + PARTS)}")
+    for name in asked:
+        print(f"-- {name}", flush=True)
         start = time.monotonic()
-        body = module.section(quick)
-        print(f"-- {module.__name__}: {time.monotonic() - start:.0f} s", flush=True)
-        if not publish:
-            print("-- RESULTS.md is unchanged: it takes only full runs of optimised builds", flush=True)
+        try:
+            body = importlib.import_module(name).section(quick)
+        except (Exception, SystemExit):
+            # An hour of other sections should not be lost with it.
+            traceback.print_exc()
+            failed.append(name)
             continue
-        written[module.TITLE] = f"{machine()} {body}"
-        # At once: a section that fails later takes nothing with it.
-        sections = [f"## {one.TITLE}\n\n{written[one.TITLE].strip()}\n" for one in modules if one.TITLE in written]
-        RESULTS.write_text("\n".join([HEAD, *sections]))
+        print(f"-- {name}: {time.monotonic() - start:.0f} s", flush=True)
+        if quick or "debug" in REGROW.parts:
+            print("-- not written: the pages take only full runs of optimised builds", flush=True)
+        else:
+            publish(name, body)
+    if failed:
+        raise SystemExit(f"bench.py: these sections failed, and keep their old figures: {', '.join(failed)}")
 
 
 if __name__ == "__main__":

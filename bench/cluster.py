@@ -1,5 +1,6 @@
 """A cluster to measure: `regrow up` in a folder of its own, and HAProxy's own word on who is in rotation."""
 
+import http.client
 import json
 import os
 import shutil
@@ -12,7 +13,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 REGROW = Path(os.environ.get("REGROW", ROOT / "target/release/regrow")).resolve()
-EXAMPLES = Path(os.environ.get("EXAMPLES", ROOT / "target/release/examples")).resolve()
+EXAMPLES = REGROW.with_name("examples")
 WAIT_S = 60
 
 
@@ -32,6 +33,18 @@ def until(what, look, every=0.02):
     raise SystemExit(f"not so after {WAIT_S} s: {what}")
 
 
+class Local(http.client.HTTPConnection):
+    """HTTP over the agent's Unix socket."""
+
+    def __init__(self, path):
+        super().__init__("localhost")
+        self.path = str(path)
+
+    def connect(self):
+        self.sock = socket.socket(socket.AF_UNIX)
+        self.sock.connect(self.path)
+
+
 class Cluster:
     """`regrow up` on a spec and its files."""
 
@@ -44,7 +57,6 @@ class Cluster:
         self.env = dict(os.environ, REGROW_DATA=str(self.folder / "data"), REGROW_HTTP="off", REGROW_ETCD="off",
                         REGROW_GOSSIP="off")
         self.log = open(self.folder / "log", "wb")
-        self.started = time.time()
         self.agent = subprocess.Popen(
             [REGROW, "up", *flags], cwd=self.folder, env=self.env, stdout=self.log, stderr=self.log
         )
@@ -61,12 +73,6 @@ class Cluster:
     def instances(self, group):
         groups = {g["name"]: g for g in self.status()["groups"]}
         return [i for i in groups[group]["instances"] if i["healthy"]]
-
-    def logged(self, kind):
-        for line in (self.folder / "log").read_text().splitlines():
-            if f'"kind":"{kind}"' in line:
-                return json.loads(line)
-        return None
 
     def close(self):
         self.agent.send_signal(signal.SIGINT)

@@ -2,7 +2,7 @@
 
 import json
 import os
-import statistics
+import re
 import subprocess
 import tempfile
 import time
@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from cluster import REGROW, WAIT_S, free_port, until
-from figures import Table, spread
+from figures import PeerTable, version
 
 TITLE = "Deploys from a folder"
 NODES = ["n1", "n2", "n3"]
@@ -70,15 +70,18 @@ def deploy(folder: Path) -> tuple[float, float]:
     return time.monotonic() - start, usage.ru_maxrss / 1000
 
 
-def rsync(folder: Path, number: int) -> float:
-    """The seconds for a new folder on each node at once, with links to the last one."""
+def rsync(folder: Path, number: int) -> tuple[float, float, float]:
+    """Makes a new folder on each node at once, with links to the last one: the seconds, and the kB and peak MB of one copy."""
     start = time.monotonic()
-    copies = [subprocess.Popen(["rsync", "-a", f"--link-dest=../rsync-{node}-{number - 1}", "app/", f"rsync-{node}-{number}"],
-                               cwd=folder, stderr=subprocess.DEVNULL) for node in NODES]
-    if sum(copy.wait() for copy in copies):
-        raise SystemExit("rsync failed")
+    copies = [subprocess.Popen(["time", "-f", "peak: %M", "rsync", "-a", "--stats", "--no-h", f"--link-dest=../rsync-{node}-{number - 1}",
+                                "app/", f"rsync-{node}-{number}"], cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+              for node in NODES]
+    output = "".join(copy.communicate()[0] for copy in copies)
+    if any(copy.returncode for copy in copies):
+        raise SystemExit(output)
     os.sync()
-    return time.monotonic() - start
+    sent, peak = (max(map(int, re.findall(rf"{label}: (\d+)", output))) / 1000 for label in ("Total bytes sent", "peak"))
+    return time.monotonic() - start, sent, peak
 
 
 def received_bytes(folder: Path) -> list[int]:
@@ -103,10 +106,10 @@ def section(quick: bool) -> str:
             peers.append(rsync(folder, number))
             kilobytes.append(max(new - old for new, old in zip(received_bytes(folder), before)) / 1000)
             memory = max(memory, command_mb, *(peak_mb(pid) - mb for pid, mb in zip(agents, idle)))
-    table, median = Table(f"{files * 30 // 1000} MB in {files:,} files", "measured", "wanted", "met"), statistics.median(seconds[1:])
-    table.row("first deploy", f"{seconds[0]:.1f} s", "", "")
-    table.row("one changed file: whole deploy, s", spread(seconds[1:], "{:.1f}"), "≤ 3", median <= 3)
-    table.row("the same ÷ rsync, which only copies", f"{median / statistics.median(peers[1:]):.1f}", "", "")
-    table.row("one changed file: most that a node gets", f"{max(kilobytes[1:]):.0f} kB", "< 1 MB", max(kilobytes[1:]) < 1000)
-    table.row("memory of the command, or growth of an agent", f"{memory:.0f} MB", "≤ 100 MB", memory <= 100)
-    return f"\n\n{table}\n"
+    table = PeerTable(f"{files * 30 // 1000} MB in {files:,} files", "rsync, which only copies")
+    their_seconds, their_kilobytes, their_memory = zip(*peers)
+    table.compare("first deploy, s", "{:.1f}", seconds[:1], their_seconds[:1])
+    table.compare("one changed file: whole deploy, s", "{:.1f}", seconds[1:], their_seconds[1:], 3)
+    table.compare("one changed file: most that a node gets, kB", "{:.0f}", [max(kilobytes[1:])], [max(their_kilobytes[1:])], 1000)
+    table.compare("memory of the command, or growth of an agent, MB", "{:.0f}", [memory], [max(their_memory)], 100)
+    return f"rsync {version('rsync', '--version').split()[2]}.\n\n{table}\n"

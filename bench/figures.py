@@ -2,6 +2,8 @@
 
 import statistics
 import subprocess
+from collections.abc import Sequence
+from typing import Optional
 
 
 def quantile(values, q):
@@ -37,3 +39,18 @@ class Table:
     def __str__(self):
         lines = [self.heads, ["---"] * len(self.heads), *self.rows]
         return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+class PeerTable(Table):
+    """Figures of Regrow beside those of a peer. The ratio is that of the medians."""
+
+    def __init__(self, title: str, peer: str) -> None:
+        super().__init__(title, "Regrow", peer, "ratio", "wanted", "met")
+
+    def compare(self, label: str, form: str, ours: Sequence[float], theirs: Sequence[float], limit: Optional[float] = None,
+                is_for_all: bool = False) -> None:
+        """`limit` is for Regrow's median, or for all its values."""
+        median, base = statistics.median(ours), statistics.median(theirs)
+        word, judged = ("all ", max(ours)) if is_for_all else ("", median)
+        goal = ("", "") if limit is None else (f"{word}≤ {limit:,g}", judged <= limit)
+        self.row(label, spread(ours, form), spread(theirs, form), f"{float(f'{median / base:.2g}'):g}" if base else "", *goal)

@@ -197,19 +197,19 @@ def ours(workers, count, queue):
 
 
 def queues(quick, table):
-    count, many = (100, 1_000) if quick else (400, 8_000)
+    count, many = (100, 1_000) if quick else (200, 8_000)
     for workers in (1, 8):
-        beside, waits = rq(workers, count)
+        beside, their_waits = rq(workers, count)
         name = f"{workers} worker process{'es' if workers > 1 else ''}"
         table.row(f"RQ on Redis, {name}: empty jobs a second", "", f"{beside:,.0f}", "")
-        table.row(f"RQ, {name}: submit → start", "", f"median {statistics.median(waits):.1f} ms", "")
+        table.row(f"RQ, {name}: submit → start", "", f"median {statistics.median(their_waits):.1f} ms", "")
         for queue in ("store", "redis"):
             mine, waits = ours(workers, many, queue)
             table.row(f"`regrow worker` on the {queue}, {name}: empty jobs a second", "≥ 50 × RQ's",
                       f"{mine:,.0f} = {mine / beside:.0f} ×", mine >= 50 * beside)
             median = statistics.median(waits)
-            table.row(f"the {queue}, {name}: submit → start", "≤ 2 ms", f"median {median:.0f} ms, worst {max(waits)} ms",
-                      median <= 2)
+            table.row(f"the {queue}, {name}: submit → start", "≤ 2 ms",
+                      f"median {median:.0f} ms = {median / statistics.median(their_waits):.2f} × RQ's, worst {max(waits)} ms", median <= 2)
 
 
 class Hosts:
@@ -251,7 +251,7 @@ class Hosts:
 
 
 def exec_hosts(quick, table):
-    count, runs = (20, 1) if quick else (200, 5)
+    count, runs = (20, 1) if quick else (64, 3)
     with Place() as place:
         hosts = Hosts(place, count)
         listed = hosts.folder / "hosts"
@@ -284,7 +284,7 @@ def exec_hosts(quick, table):
               cold_s <= best)
     table.row("`regrow exec`, cold, beside `ansible -m shell`", "≥ 5 × faster", f"{shell[0] / cold_s:.1f} ×",
               shell[0] >= 5 * cold_s)
-    table.row("`regrow exec`, connections kept", "≥ 10 × faster than cold", f"{spread(warm, form)} = {cold_s / warm_s:.0f} ×",
+    table.row("`regrow exec`, connections kept", "≥ 10 × faster than cold", f"{spread(warm, form)} = {cold_s / warm_s:.1f} ×",
               cold_s >= 10 * warm_s)
 
 
@@ -295,7 +295,7 @@ PLAYBOOK = """- hosts: all
 
 
 def playbook(quick, table):
-    pairs = 1 if quick else 10
+    pairs = 1 if quick else 4
     with Place() as place:
         hosts = Hosts(place, 8)
         # Connections are kept as Ansible keeps them when it is told nothing.

@@ -1,18 +1,21 @@
-"""What archiving logs costs, and how long a search takes beside grep and jq."""
+"""What archiving logs costs, and how long a search takes beside runit and grep."""
 
 import json
 import random
+import re
 import secrets
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
+from contextlib import ExitStack
 from pathlib import Path
 
 import proc
 from cluster import REGROW, Cluster, until
-from figures import Table, spread, version
+from figures import PeerTable, Table, spread, version
 
 TITLE = "Logs"
 INSTANCES = 20
@@ -72,34 +75,59 @@ def archived(cluster):
     return node["archive"].get("group/web", {"lines": 0})
 
 
-def wait_for(cluster, lines):
-    while (before := archived(cluster)["lines"]) < lines:
-        until("more lines are archived", lambda: archived(cluster)["lines"] > before, 0.5)
+def wait_for(stored: Callable[[], int], lines: int) -> None:
+    while (before := stored()) < lines:
+        until("more lines are stored", lambda: stored() > before, 0.5)
+
+
+def write_lines(folder: Path, pids: list[int], stored: Callable[[], int], paced: int, total: int) -> tuple[float, float, float]:
+    """The cores of the processes at the fixed rate, the most MB of those beside the instances, and lines a second in the flood."""
+    before = sum(map(proc.cpu_s, pids))
+    (folder / "pace").touch()
+    time.sleep(paced / RATE)
+    wait_for(stored, INSTANCES * paced)
+    cores = (sum(map(proc.cpu_s, pids)) - before) * RATE / paced
+    memory, start = max(proc.memory_mb(pid, "Anonymous") for pid in pids[:INSTANCES]), time.monotonic()
+    (folder / "flood").touch()
+    wait_for(stored, INSTANCES * total)
+    return cores, memory, INSTANCES * (total - paced) / (time.monotonic() - start)
+
+
+def svlogd(paced: int, total: int) -> tuple[float, float, float]:
+    with ExitStack() as stack:
+        folder, pids = Path(stack.enter_context(tempfile.TemporaryDirectory())), []
+        for name in map(str, range(INSTANCES)):
+            (folder / name).mkdir()
+            (folder / name / "config").write_text("s0\n")
+            logger = stack.enter_context(subprocess.Popen(["svlogd", "-tt", name], cwd=folder, stdin=subprocess.PIPE))
+            writer = subprocess.Popen([sys.executable, "-B", __file__, str(paced), str(total)], cwd=folder, stdout=logger.stdin)
+            stack.callback(stack.enter_context(writer).kill)
+            pids.append(logger.pid)
+
+        def stored() -> int:
+            last = subprocess.check_output("tail -qn1 */current", shell=True, cwd=folder, text=True)
+            return sum(int(number) + 1 for number in re.findall(r'"n":(\d+),', last))
+
+        time.sleep(3)
+        return write_lines(folder, pids, stored, paced, total)
 
 
 def ingest(cluster, paced, total):
-    table = Table(f"{INSTANCES} instances", "wanted", "measured", "met")
+    def stored() -> int:
+        # Each instance has a line about its start.
+        return archived(cluster)["lines"] - INSTANCES
+
     stats = [Path(f"/proc/{one['pid']}/stat").read_text() for one in cluster.instances("web")]
-    pids = [cluster.agent.pid, *(stat.rsplit(")", 1)[1].split()[1] for stat in stats)]
-    wait_for(cluster, INSTANCES)
-    before, start = [proc.cpu_s(pid) for pid in pids], time.monotonic()
-    (cluster.folder / "pace").touch()
-    time.sleep(paced / RATE)
-    wait_for(cluster, INSTANCES * (paced + 1))
-    late = time.monotonic() - start - paced / RATE
-    agent, *shims = [(proc.cpu_s(pid) - used) * RATE / paced for pid, used in zip(pids, before)]
-    cores = agent + sum(shims)
-    table.row(f"cores for {INSTANCES * RATE:,} lines a second with {SECRETS} secrets masked, {paced // RATE} s", "≤ 0.25",
-              f"{cores:.2f}: agent {agent:.2f}, shims {sum(shims):.2f}", cores <= 0.25)
-    memory = max(proc.memory_mb(pid, "Anonymous") for pid in pids[1:])
-    table.row("a shim's own memory meanwhile", "≤ 0.3 MB", f"{memory:.2f} MB", memory <= 0.3)
-    table.row("from the end until all can be searched", "", f"{late:.1f} s", "")
-    start = time.monotonic()
-    (cluster.folder / "flood").touch()
-    wait_for(cluster, INSTANCES * (total + 1))
-    table.row("lines archived a second in a flood", "", f"{INSTANCES * (total - paced) / (time.monotonic() - start):,.0f}", "")
-    lost = INSTANCES * total - count(cluster, "n>=0")
-    table.row(f"lost of {INSTANCES * total:,} lines", "0", str(lost), lost == 0)
+    pids = [*(int(stat.rsplit(")", 1)[1].split()[1]) for stat in stats), cluster.agent.pid]
+    wait_for(stored, 0)
+    ours = write_lines(cluster.folder, pids, stored, paced, total)
+    if lost := INSTANCES * total - count(cluster, "n>=0"):
+        raise SystemExit(f"{lost} lines are lost")
+    table = PeerTable(f"{INSTANCES} instances; none of {INSTANCES * total:,} lines was lost", "runit's svlogd")
+    rows = [(f"cores for {INSTANCES * RATE:,} lines a second", "{:.2f}", 0.25),
+            ("own memory beside each instance meanwhile, MB", "{:.2f}", 0.3), ("lines stored a second in a flood", "{:,.0f}", None)]
+    for (label, form, limit), our, their in zip(rows, ours, svlogd(paced, max(total // 5, 2 * paced))):
+        table.compare(label, form, [our], [their], limit)
     return table
 
 
@@ -119,24 +147,22 @@ def search(cluster):
     shell(r"""cat data/instances/*/logs/output* | grep -F '"stdout"' | cut -d'"' -f12- | tr -d '\\' | cut -d'}' -f1 |
               paste -d'}' - /dev/null >plain""")
     request = json.loads(shell("head -n 1 plain"))["request"]
-    table = Table("all matches counted", "matches", "Regrow, s", "grep, s", "jq, s", "Regrow / grep", "wanted", "met")
-    for query, pattern, condition in [
-        ('status>=500 path~"^/api"', '"path":"/api[^"]*","status":5', '.status >= 500 and (.path | startswith("/api"))'),
-        ("status=502", '"status":502', None),
-        (f"request={request}", f'"request":"{request}"', None),
-        ("/cart/4711", "/cart/4711", None),
-        ("level=info", '"level":"info"', None),
-        ("level=info method=GET", '"level":"info".*"method":"GET"', None),
-        ('path~"/47.1$"', '/47.1","status', None),
+    table = Table("all matches counted", "matches", "Regrow, s", "grep, s", "Regrow / grep", "wanted", "met")
+    for query, pattern in [
+        ('status>=500 path~"^/api"', '"path":"/api[^"]*","status":5'),
+        ("status=502", '"status":502'),
+        (f"request={request}", f'"request":"{request}"'),
+        ("/cart/4711", "/cart/4711"),
+        ("level=info", '"level":"info"'),
+        ("level=info method=GET", '"level":"info".*"method":"GET"'),
+        ('path~"/47.1$"', '/47.1","status'),
     ]:
         found, ours = timed(lambda: count(cluster, query), 3)
-        peers = [timed(lambda: int(shell(f"grep -c '{pattern}' plain || true")), 1)]
-        peers += [timed(lambda: int(shell(f"jq -c 'select({condition})' plain | wc -l")), 1)] if condition else []
-        if any(theirs != found for theirs, _ in peers):
-            raise SystemExit(f"{query}: Regrow finds {found}, the others {peers}")
-        grep, *jq = [spread(times, "{:.2f}") for _, times in peers]
-        ratio = statistics.median(ours) / statistics.median(peers[0][1])
-        table.row(f"`{query}`", f"{found:,}", spread(ours, "{:.2f}"), grep, "".join(jq), f"{ratio:.2f}", "≤ 2", ratio <= 2)
+        theirs, grep = timed(lambda: int(shell(f"grep -c '{pattern}' plain || true")), 1)
+        if theirs != found:
+            raise SystemExit(f"{query}: Regrow finds {found}, grep {theirs}")
+        ratio = statistics.median(ours) / grep[0]
+        table.row(f"`{query}`", f"{found:,}", spread(ours, "{:.2f}"), f"{grep[0]:.2f}", f"{ratio:.2f}", "≤ 2", ratio <= 2)
     _, newest = timed(lambda: logs(cluster, "web", "status>=500"), 5)
     return (f"{table}\n\nThe newest 100 matches of `status>=500` take {spread(newest, '{:.2f}')} s. The archive has "
             f"{archived(cluster)['bytes'] / 1e6:,.0f} MB for {(cluster.folder / 'plain').stat().st_size / 1e6:,.0f} MB of lines.")
@@ -157,7 +183,7 @@ def section(quick):
                                environment=environment)
             (cluster.folder / "regrow.yaml").write_text(spec)
             run(cluster, "apply", "--wait", "1m")
-            peers = f"{version('grep', '--version')}, {version('jq', '--version')}."
+            peers = f"{version('grep', '--version')}. Only Regrow masks {SECRETS} secrets, and indexes the lines."
             return f"{peers}\n\n{ingest(cluster, paced, total)}\n\n{search(cluster)}\n"
         finally:
             cluster.close()

@@ -1,164 +1,173 @@
-"""The loop: deaths of instances under load, rendering, planning, an idle agent."""
+"""One node beside Nomad: deaths of instances under load, an idle agent, a scrape, and the start."""
 
+import http.client
 import json
 import os
 import random
 import signal
-import statistics
 import subprocess
 import sys
+import tempfile
 import time
-import urllib.request
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
+from typing import Any
 
+import nomad
 import proc
-from cluster import EXAMPLES, ROOT, Cluster, free_port, in_rotation, until, web
-from figures import Table, quantile, version
+from cluster import ROOT, Cluster, in_rotation, until, web
+from figures import PeerTable, version
 
-TITLE = "The loop"
-
-
-def kills(count):
-    """Kills under load: times until out of rotation, and until back in it, in milliseconds."""
-    front = free_port()
-    cluster = web(front, "23000-23019")
-    out, back = [], []
-    try:
-        cluster.until_healthy()
-        path = cluster.folder / "run/haproxy.sock"
-        load = subprocess.Popen(
-            ["wrk", "-t1", "-c4", f"-d{count * 3 + 60}s", f"http://127.0.0.1:{front}/"], stdout=subprocess.DEVNULL
-        )
-        for _ in range(count):
-            until("all serve", lambda: len(cluster.instances("web")) == 3)
-            victim = random.choice(cluster.instances("web"))
-            until("in rotation", lambda: in_rotation(path, victim["id"]))
-            start = time.monotonic()
-            os.kill(victim["pid"], signal.SIGKILL)
-            until("out of rotation", lambda: not in_rotation(path, victim["id"]), 0.001)
-            out.append((time.monotonic() - start) * 1000)
-            until("in rotation again", lambda: in_rotation(path, victim["id"]), 0.001)
-            back.append((time.monotonic() - start) * 1000)
-        load.kill()
-        load.wait()
-    finally:
-        cluster.close()
-    return out, back
+TITLE = "One node, beside Nomad"
+Figures = dict[str, list[float]]
+# The label of each figure, its form, and Regrow's limit.
+ROWS = {
+    "out": ("SIGKILL of an instance under load → HAProxy sends it nothing more, ms", "{:,.0f}", 100),
+    "back": ("SIGKILL → the replacement answers and is in rotation, ms", "{:,.0f}", 1300),
+    "memory": ("at rest: resident memory of the agent, MB", "{:.1f}", 40),
+    "shim": ("at rest: own memory of the processes beside one instance, MB", "{:.2f}", 0.3),
+    "cpu": ("at rest: processor of the agent, % of a core", "{:.2f}", 1),
+    "scrape": ("a scrape of its metrics: processor of the agent, ms", "{:.1f}", 50),
+    "start": ("start of the agent → its first instance runs, ms", "{:,.0f}", 200),
+}
+LISTENER = ["python3", "-S", "-E", "-c", """import os, socket
+s = socket.create_server((os.environ['ADDRESS'], int(os.environ['PORT'])))
+while True: s.accept()[0].close()"""]
+SCRAPES = 50
 
 
-def program_start():
-    """How long the example's program takes alone until it answers, in milliseconds."""
-    times = []
-    for _ in range(10):
-        port = free_port()
-        env = dict(os.environ, ADDRESS="127.0.0.1", PORT=str(port), INSTANCE="alone")
-        start = time.monotonic()
-        server = subprocess.Popen(
-            [sys.executable, ROOT / "examples/web/server.py"], env=env, stdout=subprocess.DEVNULL
-        )
-
-        def answers():
-            try:
-                return urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=1).status == 200
-            except OSError:
-                return False
-
-        until("it answers", answers, 0.001)
-        times.append((time.monotonic() - start) * 1000)
-        server.kill()
-        server.wait()
-    return statistics.median(times)
-
-
-def first_plan():
-    """From the start of the process to its first assignment, in milliseconds."""
-    times = []
-    for _ in range(10):
-        cluster = web(free_port(), "23020-23039")
+@contextmanager
+def nomad_node(groups: list[dict[str, Any]]) -> Iterator[int]:
+    """Returns the agent's process id. Its tasks end with the namespace of the trial."""
+    with open("nomad.log", "wb") as log, subprocess.Popen(nomad.agent(Path.cwd(), "n1"), stdout=log, stderr=log) as agent:
         try:
-            times.append((until("assigned", lambda: cluster.logged("assigned"))["ts"] - cluster.started) * 1000)
-            cluster.until_healthy()
+            nomad.submit(groups)
+            yield agent.pid
         finally:
-            cluster.close()
-    return times
+            agent.kill()
 
 
-def idle(count, seconds):
-    """Resident MB of the agent, its share of a core in percent, and the most MB that a shim has of its own."""
-    spec = f"""
-cluster: idle
-services:
-  s: {{checks: [{{tcp: true, interval: 1s}}]}}
-groups:
-  g:
-    service: s
-    size: {count}
-    provider: process
-    command: [python3, -S, -E, server.py]
-    port: 23040-{23040 + count + 20}
-    stop: {{grace: 1s}}
-"""
-    server = (
-        "import os, socket\n"
-        "s = socket.create_server((os.environ['ADDRESS'], int(os.environ['PORT'])))\n"
-        "while True:\n    s.accept()[0].close()\n"
-    )
-    cluster = Cluster(spec, [("server.py", server)])
-    try:
+def prepare_nomad() -> None:
+    """At its very first start, the client asks before the server has its keys, and then waits for half a minute."""
+    with nomad_node([]):
+        until("Nomad has keys", lambda: "initialized keyring" in Path("nomad.log").read_text())
+
+
+def get(port: int, path: str) -> bytes:
+    """Empty unless the answer is 200."""
+    with suppress(OSError), closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as connection:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.read() if response.status == 200 else b""
+    return b""
+
+
+def kills(admin: Path, script: str, count: int, leaves: bool = True) -> Figures:
+    """`leaves`: a killed instance is always taken out of rotation."""
+    def is_listed(name: str) -> Any:
+        # `None` during a reload.
+        with suppress(OSError):
+            return in_rotation(admin, name)
+
+    figures: Figures = {"out": [], "back": []}
+    until("HAProxy answers", lambda: len(proc.with_argument(script)) == 3 and get(8080, "/"))
+    load = subprocess.Popen(["wrk", "-t1", "-c4", "-d10m", "http://127.0.0.1:8080/"], stdout=subprocess.DEVNULL)
+    for _ in range(count):
+        time.sleep(1)
+        pid = random.choice(proc.with_argument(script))
+        environment = dict(it.split("=", 1) for it in Path(f"/proc/{pid}/environ").read_text().split("\0") if it)
+        name, port = environment["INSTANCE"], int(environment["PORT"])
+        until("in rotation", lambda: is_listed(name))
+        start = time.monotonic()
+        os.kill(pid, signal.SIGKILL)
+        until("it is gone", lambda: is_listed(name) is False if leaves else not get(port, "/"), 0.001)
+        figures["out"].append((time.monotonic() - start) * 1000)
+        until("it is back", lambda: is_listed(name) and get(port, "/"), 0.002)
+        figures["back"].append((time.monotonic() - start) * 1000)
+    load.kill()
+    return figures
+
+
+def rest(agent: int, size: int, helpers: list[str], scrape: Callable[[], bytes]) -> Figures:
+    """`helpers`: the subcommands of the processes beside the instances."""
+    while (running := len(proc.with_argument(LISTENER[-1]))) < size:
+        until("more instances run", lambda: len(proc.with_argument(LISTENER[-1])) > running, 0.5)
+    time.sleep(size * 0.2)
+    before, seconds = proc.thread_times_ns(agent), size * 0.3
+    time.sleep(seconds)
+    figures = {"cpu": [proc.cpu_ms_since(agent, before) / seconds / 10], "memory": [proc.memory_mb(agent)]}
+    figures["shim"] = [sum(proc.memory_mb(pid, "Anonymous") for word in helpers for pid in proc.with_argument(word)) / size]
+    before = proc.thread_times_ns(agent)
+    if not all(scrape() for _ in range(SCRAPES)):
+        raise SystemExit("the agent does not tell its metrics")
+    return figures | {"scrape": [proc.cpu_ms_since(agent, before) / SCRAPES]}
+
+
+def regrow_kills(count: int) -> Figures:
+    with closing(web(8080, "23000-23019")) as cluster:
         cluster.until_healthy()
-        pid = cluster.agent.pid
-
-        time.sleep(5)
-        before, start = proc.cpu_s(pid), time.monotonic()
-        time.sleep(seconds)
-        share = (proc.cpu_s(pid) - before) / (time.monotonic() - start) * 100
-        shims = 0
-        for entry in Path("/proc").iterdir():
-            try:
-                if entry.name.isdigit() and b"\0shim\0" in (entry / "cmdline").read_bytes():
-                    shims = max(shims, proc.memory_mb(entry.name, "Anonymous"))
-            except OSError:
-                pass
-        return proc.memory_mb(pid), share, shims
-    finally:
-        cluster.close()
+        return kills(cluster.folder / "run/haproxy.sock", "server.py", count)
 
 
-def example(name, *words):
-    return subprocess.run([EXAMPLES / name, *words], capture_output=True, check=True, text=True).stdout
+def nomad_kills(count: int, restart_ms: int) -> Figures:
+    """A task that restarts at once may never leave the rotation, so each figure needs its own delay."""
+    prepare_nomad()
+    admin, script, leaves = Path("admin").resolve(), str(ROOT / "examples/template/server.py"), restart_ms > 1
+    with nomad_node([nomad.web(3, ["python3", script], {"Type": "http", "Path": "/"}, restart_ms), nomad.proxy(admin)]):
+        key = "out" if leaves else "back"
+        return {key: kills(admin, script, count, leaves)[key]}
 
 
-def section(quick):
-    """The section of RESULTS.md."""
-    count, seconds = (10, 5) if quick else (50, 30)
-    table = Table("figure", "wanted", "measured", "met")
-    out, back = kills(count)
-    median = statistics.median(out)
-    table.row(f"SIGKILL of an instance → HAProxy sends it nothing more, {count} kills under load", "median ≤ 100 ms",
-              f"median {median:.0f} ms, p99 {quantile(out, 0.99):.0f} ms", median <= 100)
-    start, median = program_start(), statistics.median(back)
-    table.row("SIGKILL → the replacement is healthy and in rotation",
-              f"the program's own start ({start:.0f} ms) + one interval (1,000 ms) + ≤ 300 ms",
-              f"median {median:.0f} ms, p99 {quantile(back, 0.99):.0f} ms", median <= start + 1300)
-    speed = json.loads(example("speed"))
-    for figure, wanted, name in (
-        ("1,000 services × 10 endpoints rendered into one file", 20, "render_10000_endpoints_ms"),
-        ("planning a view of 10,000 instances", 10, "plan_10000_instances_ms"),
-    ):
-        median, worst = speed[name]
-        table.row(figure, f"≤ {wanted} ms", f"median {median:.1f} ms, worst {worst:.1f} ms", median <= wanted)
-    memory, share, shims = idle(100, seconds)
-    table.row("idle agent with 100 instances: resident memory", "≤ 40 MB", f"{memory:.1f} MB", memory <= 40)
-    table.row("a shim's own memory", "≤ 0.3 MB", f"{shims:.2f} MB", shims <= 0.3)
-    table.row("idle agent with 100 instances: processor", "≤ 1 % of a core", f"{share:.2f} %", share <= 1)
-    times = first_plan()
-    table.row("start of the process → first plan", "≤ 200 ms",
-              f"median {statistics.median(times):.0f} ms, worst {max(times):.0f} ms", statistics.median(times) <= 200)
-    return f"""{version("haproxy", "-v").split(" - ")[0]}, Python {sys.version.split()[0]}.
+def regrow_rest(size: int) -> Figures:
+    spec = {"cluster": "idle", "groups": {"web": {"size": size, "command": LISTENER, "check": {"tcp": True, "interval": "1s"}}}}
+    with closing(Cluster(json.dumps(spec), flags=["--http", "127.0.0.1:8500"])) as cluster:
+        return rest(cluster.agent.pid, size, ["shim"], lambda: get(8500, "/metrics"))
 
-{table}
-"""
+
+def nomad_rest(size: int) -> Figures:
+    prepare_nomad()
+    with nomad_node([nomad.web(size, LISTENER, {"Type": "tcp"})]) as agent:
+        return rest(agent, size, ["executor", "logmon"], lambda: get(4646, "/v1/metrics?format=prometheus"))
+
+
+def first_start(is_ours: bool) -> Figures:
+    if not is_ours:
+        prepare_nomad()
+    mark, start = Path("started").resolve(), time.monotonic()
+    command = ["sh", "-c", f">{mark}; exec sleep 600"]
+    spec = json.dumps({"cluster": "first", "groups": {"first": {"command": command}}})
+    with closing(Cluster(spec)) if is_ours else nomad_node([nomad.group("first", 1, command)]):
+        until("it runs", mark.exists, 0.002)
+        return {"start": [(time.monotonic() - start) * 1000]}
+
+
+def trial(figures: Figures, measure: Callable[..., Figures], *numbers: int) -> None:
+    """Adds the figures of a function. It gets a folder, a network and processes of its own, which end with it."""
+    with tempfile.TemporaryDirectory(prefix="regrow-bench-") as folder:
+        command = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc", "sh", "-c", 'ip link set lo up && "$@"; exit', "sh",
+                   sys.executable, "-B", __file__, measure.__name__, json.dumps(numbers)]
+        for key, values in json.loads(subprocess.check_output(command, cwd=folder)).items():
+            figures.setdefault(key, []).extend(values)
+
+
+def section(quick: bool) -> str:
+    count, size, starts = (3, 10, 1) if quick else (15, 100, 3)
+    ours: Figures = {}
+    theirs: Figures = {}
+    trial(ours, regrow_kills, count)
+    trial(theirs, nomad_kills, count, 1000)
+    trial(theirs, nomad_kills, count, 1)
+    trial(ours, regrow_rest, size)
+    trial(theirs, nomad_rest, size)
+    for _ in range(starts):
+        trial(ours, first_start, True)
+        trial(theirs, first_start, False)
+    table = PeerTable(f"{count} kills; {size} instances at rest", "Nomad")
+    for key, (label, form, limit) in ROWS.items():
+        table.compare(label, form, ours[key], theirs[key], limit)
+    return f"{version(nomad.NOMAD, 'version')}, HAProxy {version('haproxy', '-v').split()[2]}.\n\n{table}"
 
 
 if __name__ == "__main__":
-    print(section(bool(os.environ.get("QUICK"))))
+    print(json.dumps(globals()[sys.argv[1]](*json.loads(sys.argv[2]))))

@@ -1,11 +1,8 @@
 """From SIGKILL of a whole node (all its processes) to HAProxy on another node sending it nothing.
 
-usage: node_death.py [RUNS]      (default and most: 6; as root: it makes network namespaces, and removes them)
-
 Four hosts: etcd on one, an agent on each of the other three with a web server each, HAProxy on the first. A node's
 processes are killed all at once, in turn on the second and the third, whoever leads; then it comes back, and the next run
-begins when all is whole. What counts is HAProxy's own word on its runtime socket. Prints one JSON object: milliseconds
-of each run, median, least, most; and the same for the time until its slot serves again elsewhere.
+begins when all is whole. What counts is HAProxy's own word on its runtime socket.
 """
 
 import json
@@ -13,18 +10,17 @@ import os
 import shutil
 import signal
 import socket
-import statistics
 import subprocess
-import sys
 import tempfile
 import time
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from figures import Table
+import nomad
+from cluster import REGROW, ROOT
+from figures import PeerTable, version
 
 TITLE = "A failed node"
-ROOT = Path(__file__).resolve().parent.parent
-REGROW = Path(os.environ.get("REGROW_BINARY", ROOT / "target/release/regrow"))
 WAIT_S = 90
 # A node that returns from death for the third time within ten minutes is in quarantine: nothing is replaced because of it.
 RUNS_MAX = 6
@@ -168,23 +164,6 @@ class Cluster:
         alive = [member for member in status["members"] if member["state"] == "alive"]
         return status if len(alive) == 3 else None
 
-    def rotation(self):
-        """The addresses that HAProxy sends requests to, by its own word."""
-        with socket.socket(socket.AF_UNIX) as s:
-            s.settimeout(2)
-            s.connect(str(self.folder / "site1/run/haproxy.sock"))
-            s.sendall(b"show servers state web; show stat\n")
-            said = b""
-            while chunk := s.recv(65536):
-                said += chunk
-        up = set()
-        for line in said.decode().splitlines():
-            words = line.split(" ")
-            # be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state …
-            if len(words) > 6 and words[1] == "web" and words[5] != "0" and words[6] == "0":
-                up.add(words[4])
-        return up
-
     def remove(self):
         self.hosts.remove()
         for child in self.children.values():
@@ -192,14 +171,56 @@ class Cluster:
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
-def spread(values):
-    return {"median_ms": round(statistics.median(values)), "least_ms": round(min(values)),
-            "most_ms": round(max(values)), "runs_ms": [round(value) for value in values]}
+def rotation(admin: Path) -> list[str]:
+    """The addresses that HAProxy sends requests to, by its own word."""
+    def ask() -> str:
+        # It does not answer during a reload.
+        with suppress(OSError), socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(2)
+            connection.connect(str(admin))
+            connection.sendall(b"show servers state web\n")
+            return connection.makefile().read()
+        return ""
+
+    # be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state …
+    rows = map(str.split, until("HAProxy answers", ask).splitlines())
+    return [it[4] for it in rows if len(it) > 6 and it[1] == "web" and it[5] != "0" and it[6] == "0"]
+
+
+def kill(hosts: Hosts, victim: int, admin: Path) -> tuple[float, float]:
+    """The milliseconds until the host is out of rotation, and until three instances are in it again."""
+    address = Hosts.address(victim)
+    until("it is in rotation", lambda: address in rotation(admin) and len(rotation(admin)) == 3)
+    start = time.monotonic()
+    hosts.kill(victim)
+    until("it is in rotation no more", lambda: address not in rotation(admin), 0.005)
+    out = time.monotonic()
+    until("three are in rotation", lambda: len(rotation(admin)) == 3)
+    return (out - start) * 1000, (time.monotonic() - start) * 1000
+
+
+def measure_nomad() -> list[tuple[float, float]]:
+    """Its server is on the fourth host. The second and the third are killed in turn."""
+    with ExitStack() as stack:
+        folder, hosts = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="regrow-bench-"))), Hosts(4)
+        stack.callback(hosts.remove)
+        server, admin = Hosts.address(4), folder / "admin"
+        for n in (4, 1, 2, 3):
+            # `ip netns exec` would hide the cgroups.
+            within = ["nsenter", f"--net=/run/netns/{hosts.names[n - 1]}", "unshare", "--mount"]
+            subprocess.Popen([*within, *nomad.agent(folder, f"n{n}", Hosts.address(n), server)], stdout=subprocess.DEVNULL)
+        nodes = [*within, nomad.NOMAD, "node", "status", f"-address=http://{server}:4646"]
+        until("three nodes", lambda: subprocess.run(nodes, capture_output=True, check=False).stdout.count(b"ready") == 3, 1)
+        instances = nomad.web(3, ["python3", ROOT / "examples/web/server.py"], {"Type": "http", "Path": "/"})
+        nomad.submit([instances, nomad.proxy(admin)], server, within)
+        # Its deployment should have ended.
+        time.sleep(20)
+        return [kill(hosts, victim, admin) for victim in (2, 3)]
 
 
 def measure(runs):
     cluster = Cluster()
-    out, again = [], []
+    times = []
     try:
         until("the agent answers", cluster.status)
         until("three nodes", lambda: (s := cluster.status()) and len(s["nodes"]) == 3)
@@ -208,39 +229,26 @@ def measure(runs):
             raise SystemExit(done.stderr.decode())
         until("all is whole", cluster.whole, 0.2)
         victim = 2
-        while len(out) < runs:
+        while len(times) < runs:
             if not spread_out(cluster.whole()):
                 balance(cluster)
-            at = Hosts.address(victim)
-            until("it is in rotation", lambda: at in cluster.rotation())
-            began = time.monotonic()
-            cluster.hosts.kill(victim)
-            until("it is in rotation no more", lambda: at not in cluster.rotation(), 0.005)
-            out.append((time.monotonic() - began) * 1000)
-            until("three are in rotation", lambda: (s := cluster.status()) and healthy(s) == 3, 0.05)
-            again.append((time.monotonic() - began) * 1000)
+            times.append(kill(cluster.hosts, victim, cluster.folder / "site1/run/haproxy.sock"))
             cluster.children[victim].wait()
             cluster.start(victim)
             until("all is whole", cluster.whole, 0.2)
             victim = 5 - victim
     finally:
         cluster.remove()
-    return {"out_of_rotation": spread(out), "whole_again": spread(again)}
+    return times
 
 
 def section(quick):
     """The section of RESULTS.md."""
-    found = measure(2 if quick else RUNS_MAX)
-    text = {name: f"median {one['median_ms']:,} ms ({one['least_ms']:,} to {one['most_ms']:,})" for name, one in found.items()}
-    table = Table("figure", "wanted", "measured", "met")
-    table.row("SIGKILL of all of a node → HAProxy on another sends it nothing more", "median ≤ 2,000 ms",
-              text["out_of_rotation"], found["out_of_rotation"]["median_ms"] <= 2000)
-    table.row("SIGKILL of all of a node → its slot serves again elsewhere", "median ≤ 4,000 ms",
-              text["whole_again"], found["whole_again"]["median_ms"] <= 4000)
-    return f"""Four hosts as network namespaces: etcd on one, an agent and a web server on each of three, HAProxy on the first.
-
-{table}
-"""
+    (out, again), (their_out, their_again) = zip(*measure(2 if quick else RUNS_MAX)), zip(*measure_nomad())
+    table = PeerTable("SIGKILL of all of a node", "Nomad")
+    table.compare("→ HAProxy on another sends it nothing more, ms", "{:,.0f}", out, their_out, 2000)
+    table.compare("→ its slot is in rotation again elsewhere, ms", "{:,.0f}", again, their_again, 4000)
+    return f"{version(nomad.NOMAD, 'version')}. Both have their default heartbeats.\n\n{table}"
 
 
 def web(status):
@@ -261,9 +269,3 @@ def balance(cluster):
         cluster.command("group", "scale", "web", size)
         until("it has its size", lambda: (s := cluster.status()) and len(web(s)) == int(size) and healthy(s) == int(size))
     until("all is whole", cluster.whole, 0.2)
-
-
-if __name__ == "__main__":
-    if os.geteuid() != 0:
-        raise SystemExit("node_death.py makes network namespaces: run it as root")
-    print(json.dumps(measure(min(int(sys.argv[1]), RUNS_MAX) if len(sys.argv) > 1 else RUNS_MAX), indent=2))

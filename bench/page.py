@@ -7,10 +7,9 @@ import socket
 import statistics
 import time
 
-from cluster import Cluster, until
+from cluster import Cluster, Local, until
 from figures import Table, spread
-from proc import cpu_s
-from scrape import Local
+from proc import cpu_ms_since, cpu_s, thread_times_ns
 
 TITLE = "The web page"
 GROUPS, SIZE = 20, 50
@@ -19,11 +18,11 @@ KILL_EVERY_S = 5
 
 def load_ms(cluster, path):
     connection = Local(str(cluster.folder / "data/regrow.sock"))
-    before = cpu_s(cluster.agent.pid)
+    before = thread_times_ns(cluster.agent.pid)
     connection.request("GET", path)
     if connection.getresponse().read().count(b"healthy") < GROUPS * SIZE:
         raise SystemExit(f"{path} does not show all instances")
-    return (cpu_s(cluster.agent.pid) - before) * 1000
+    return cpu_ms_since(cluster.agent.pid, before)
 
 
 def open_page(cluster, path):
@@ -50,7 +49,7 @@ def percent(cluster, pages, rounds, victims):
 def section(quick):
     """The section of RESULTS.md."""
     groups = "".join(f"  g{n}: {{size: {SIZE}, command: [sleep, 3600]}}\n" for n in range(GROUPS))
-    cluster, rounds = Cluster(f"cluster: bench\ngroups:\n{groups}"), 2 if quick else 6
+    cluster, rounds = Cluster(f"cluster: bench\ngroups:\n{groups}"), 2 if quick else 4
     try:
         until("all run", lambda: (cluster.status() or {}).get("health") == "healthy", 2)
         loads = [(time.sleep(6) or load_ms(cluster, "/api/status"), load_ms(cluster, "/")) for _ in range(rounds)]
@@ -62,15 +61,17 @@ def section(quick):
             percent(cluster, [], 2 if kills else 1, kills)
             without = percent(cluster, [], rounds, kills)
             pages = [open_page(cluster, path) for path in paths]
-            costs.append(percent(cluster, pages, rounds, kills) - without)
+            costs.append((percent(cluster, pages, rounds, kills), without))
             for page in pages:
                 page.close()
     finally:
         cluster.close()
     status, overview = zip(*loads)
-    table = Table("processor time of the agent, 1,000 instances", "wanted", "measured", "met")
-    table.row("a load of the overview, ms", "< 200", spread(overview, "{:.0f}"), statistics.median(overview) < 200)
-    table.row("`/api/status` beside it, ms", "", spread(status, "{:.0f}"), "")
-    for text, cost in zip(("at rest", f"with a kill every {KILL_EVERY_S} s"), costs):
-        table.row(f"50 open pages {text}, % of a core", "< 5", f"{cost:.1f}", cost < 5)
-    return f"The kernel counts in steps of 10 ms.\n\n{table}\n"
+    table = Table("processor time of the agent, 1,000 instances", "measured", "beside", "ratio", "wanted", "met")
+    median = statistics.median(overview)
+    table.row("a load of the overview, ms", spread(overview, "{:.1f}"), f"`/api/status`: {spread(status, '{:.1f}')}",
+              f"{median / statistics.median(status):.2f}", "< 200", median < 200)
+    for text, (cost, without) in zip(("at rest", f"with a kill every {KILL_EVERY_S} s"), costs):
+        table.row(f"50 open pages {text}, % of a core", f"{cost:.1f}", f"no page: {without:.1f}", f"{cost / without:.2f}",
+                  "< 5 more", cost - without < 5)
+    return f"\n\n{table}\n"

@@ -28,3 +28,17 @@ def memory_mb(pid, field="Rss"):
         if line.startswith(f"{field}:"):
             return int(line.split()[1]) / 1024
     raise SystemExit(f"/proc/{pid}/smaps_rollup has no {field}")
+
+
+def cpu_ms_since(pid: int, before: dict[str, int]) -> float:
+    """`before`: of `thread_times_ns`."""
+    return sum(ns - before.get(thread, 0) for thread, ns in thread_times_ns(pid).items()) / 1e6
+
+
+def with_argument(word: str) -> list[int]:
+    """The processes that have this word in their command line."""
+    found = []
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        with suppress(OSError):
+            found += [int(path.parent.name)] if word.encode() in path.read_bytes().split(b"\0") else []
+    return found

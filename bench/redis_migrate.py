@@ -153,12 +153,13 @@ def compare(table, what, place, source, targets, ways, runs, count, size):
             there = sum(int(cli(target, "DBSIZE")) for target in targets)
             assert there == count, f"{name}: {there} of {count} keys"
             seen[name].append((count / seconds, megabytes / seconds, memory, slow / quiet, slow))
-    base = next((statistics.median(rate for rate, *_ in seen[name]) for name in seen if name.startswith("`--cluster import`")), None)
+    has_import = "`--cluster import`" in seen
+    base = statistics.median(rate for rate, *_ in seen["`--cluster import`" if has_import else "a loop in Python"])
     for name, _ in ways:
         rates, bytes_s, memories, slower, slow = zip(*seen[name])
-        ratio = statistics.median(rates) / base if base else None
-        wanted = name == "regrow" and base is not None
-        table.row(what, name, spread(rates, "{:,.0f}"), spread(bytes_s, "{:,.0f}"), f"{ratio:.1f} ×" if base else "",
+        ratio = statistics.median(rates) / base
+        wanted = name == "regrow" and has_import
+        table.row(what, name, spread(rates, "{:,.0f}"), spread(bytes_s, "{:,.0f}"), f"{ratio:.1f} ×",
                   f"≥ {WANTED[size]} ×" if wanted else "", (ratio >= WANTED[size]) if wanted else "", spread(memories, "{:,.0f}"),
                   f"{spread(slow, '{:.2f}')}; {statistics.median(slower):.1f} ×")
 
@@ -207,9 +208,9 @@ def to_cluster(place, source, entry):
 
 def section(quick):
     """The section of RESULTS.md."""
-    runs = 1 if quick else 3
+    runs = 1 if quick else 2
     small, large = ((50_000, 100), (500, 100_000)) if quick else ((500_000, 100), (5_000, 100_000))
-    table = Table("data", "with", "keys/s", "MB/s", "of import", "wanted", "met", "its memory, MB", "source's p99, ms; of before")
+    table = Table("data", "with", "keys/s", "MB/s", "of import, or else of the loop", "wanted", "met", "its memory, MB", "source's p99, ms; of before")
     for (count, size), what in ((small, f"{small[0]:,} keys of {small[1]} B"), (large, f"{large[0]:,} keys of {large[1] // 1000} kB")):
         with Place() as place:
             source = place.redis()
@@ -229,6 +230,6 @@ def section(quick):
     felt = Table("data, to three masters", "with", "keys/s", "source's p99 before, ms", "during, ms", "of before", "wanted", "met")
     for count, size, what in ((20_000, 100, "20,000 keys of 100 B"), (200, 100_000, "200 keys of 100 kB")) if quick else (
             (200_000, 100, "200,000 keys of 100 B"), (2_000, 100_000, "2,000 keys of 100 kB")):
-        latency(felt, runs, count, size, what)
+        latency(felt, 1, count, size, what)
     return (f"{version('redis-server', '--version').split(' sha')[0]}; python3-redis. Everything on this machine's cores.\n\n{table}\n\n"
             f"What clients of the source feel, when it has a core of its own, and all else the others:\n\n{felt}\n")

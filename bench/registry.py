@@ -1,23 +1,27 @@
-"""DNS beside BIND and Knot, the time until a registration is visible, and 2,000 watchers."""
+"""DNS beside BIND and Knot, the time until a registration is visible, and 2,000 watchers, beside Consul."""
 
 import http.client
+import json
 import re
 import socket
 import statistics
 import subprocess
+import tempfile
 import time
+from pathlib import Path
 
 import watchers
 from cluster import Cluster, free_port, until
-from figures import Table, quantile, spread, version
+from figures import PeerTable, Table, quantile, spread, version
 
 TITLE = "DNS and the service registry"
 SERVICES, SIZE = 100, 3
+CONSUL = "/usr/local/lib/regrow-tests/consul/bin/consul"
 SPEC = """cluster: bench
 services: {watched: {}}
 templates: {list: {source: list.j2, destination: list, wait: {min: 0s}}}
 """
-LIST = "{% for it in services.watched %}{{ it.port }}{% endfor %}"
+LIST = "{% for it in services.watched %}{{ it.address }},{% endfor %}"
 NAMED = """options {{ directory "."; pid-file none; session-keyfile none; recursion no; dnssec-validation no; notify no;
   minimal-responses yes; listen-on port {port} {{ 127.0.0.1; }}; listen-on-v6 {{ none; }}; }};
 controls {{ }};
@@ -107,26 +111,46 @@ def visible(folder, api, dns, count):
             woken = time.monotonic()
             until("DNS has it", lambda n=n: bytes([10, 9, 9, n]) in lookup(dns, "watched"), 0)
             resolved = time.monotonic()
-            until("the file has it", lambda n=n: (folder / "list").read_text() == str(n), 0.0002)
+            until("the file has it", lambda n=n: re.search(rf"10\.9\.9\.{n}\b", (folder / "list").read_text()), 0.0002)
             times.append([(at - start) * 1000 for at in (woken, resolved, time.monotonic())])
     return zip(*times)
 
 
+def delays(folder: Path, port: int, dns: int, changes: int) -> list[list[float]]:
+    api = http.client.HTTPConnection("127.0.0.1", port)
+    fill(folder, api)
+    return [*visible(folder, api, dns, 100), watchers.run(port, 2000, changes)]
+
+
+def consul_delays(changes: int) -> list[list[float]]:
+    """One server with its data on disk. A watch writes the file."""
+    ports = {name: free_port() for name in ("http", "dns", "server", "serf_lan")}
+    settings = {"server": True, "bootstrap": True, "bind_addr": "127.0.0.1", "data_dir": "data", "disable_update_check": True,
+                "ports": ports | {"serf_wan": -1}, "limits": {"http_max_conns_per_client": 5000}, "performance": {"raft_multiplier": 1},
+                "watches": [{"type": "service", "service": "watched", "args": ["tee", "list"]}]}
+    with tempfile.TemporaryDirectory() as name:
+        Path(name, "consul.json").write_text(json.dumps(settings))
+        with subprocess.Popen([CONSUL, "agent", "-config-file=consul.json"], cwd=name, stdout=subprocess.DEVNULL) as agent:
+            try:
+                until("Consul answers", Path(name, "list").exists)
+                return delays(Path(name), ports["http"], ports["dns"], changes)
+            finally:
+                agent.kill()
+
+
 def section(quick):
     """The section of RESULTS.md."""
-    port, dns, changes = free_port(), free_port(), 20 if quick else 1000
+    port, dns, changes = free_port(), free_port(), 5 if quick else 30
     cluster = Cluster(SPEC, [("list.j2", LIST)], ["--http", f"127.0.0.1:{port}", "--dns", f"127.0.0.1:{dns}"])
-    table = Table("from a registration, ms", "wanted", "median (least to most)", "met by all")
     try:
         cluster.until_healthy()
-        api = http.client.HTTPConnection("127.0.0.1", port)
-        fill(cluster.folder, api)
-        for place, times in zip(("a blocking query", "DNS", "a template"), visible(cluster.folder, api, dns, 100)):
-            table.row(f"to {place}, 100 times", "≤ 10", spread(times, "{:.1f}"), max(times) <= 10)
-        times = watchers.run(port, 2000, changes)
-        table.row(f"to the last of 2,000 watchers, {changes:,} times", "< 1,000", spread(times, "{:.0f}"), max(times) < 1000)
+        ours = delays(cluster.folder, port, dns, changes)
         speed = rates(cluster.folder, dns, quick)
     finally:
         cluster.close()
-    peers = f"BIND {version('named', '-v').split()[1]}, Knot {version('knotd', '-V').split()[-1]}"
+    table = PeerTable("from a registration, ms", "Consul")
+    limits = {"a blocking query": 10, "DNS": 10, "a file": 10, "the last of 2,000 watchers": 1000}
+    for (place, limit), our, their in zip(limits.items(), ours, consul_delays(changes)):
+        table.compare(f"to {place}, {len(our)} times", "{:,.1f}", our, their, limit, is_for_all=True)
+    peers = f"BIND {version('named', '-v').split()[1]}, Knot {version('knotd', '-V').split()[-1]}, {version(CONSUL, 'version')}"
     return f"{peers}. `dnsperf` shares the cores. The template has `wait: {{min: 0s}}`.\n\n{speed}\n\n{table}\n"

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from cluster import Cluster, free_port, until
 from figures import Table, spread, version
-from proc import thread_times_ns
+from proc import cpu_ms_since, thread_times_ns
 
 TITLE = "Domains and HTTPS"
 TRAEFIK = "/usr/local/lib/regrow-tests/traefik/bin/traefik"
@@ -170,10 +170,6 @@ def is_in_rotation(admin: str, instance: str) -> bool:
         return bool(re.search(rf" {instance}:\S+ \S+ 2 0 ", connection.makefile().read()))
 
 
-def cpu_ms_since(pid: int, before: dict[str, int]) -> float:
-    return sum(ns - before.get(thread, 0) for thread, ns in thread_times_ns(pid).items()) / 1e6
-
-
 def kill(cluster: Cluster, admin: str, number: int) -> tuple[float, float]:
     """Milliseconds: until the instance is out of rotation, and of the agent's CPU until it is back."""
     victim = cluster.instances("web")[number % 3]
@@ -189,7 +185,7 @@ def kill(cluster: Cluster, admin: str, number: int) -> tuple[float, float]:
 
 def kills(folder: Path, sizes: list[int], count: int) -> Table:
     """A cluster for each number of routes. They run at the same time, and take turns."""
-    table = Table("SIGKILL of an instance", "ms until out of rotation", "wanted", "met", "agent's CPU ms until back",
+    table = Table("SIGKILL of an instance", "ms until out of rotation", "÷ the first row", "wanted", "met", "agent's CPU ms until back",
                   "idle, CPU ms a second")
     with ExitStack() as stack:
         clusters = []
@@ -204,7 +200,8 @@ def kills(folder: Path, sizes: list[int], count: int) -> Table:
         for index, (cluster, _) in enumerate(clusters):
             times, cpu_ms = zip(*(turn[index] for turn in turns), strict=True)
             idle_ms = cpu_ms_since(cluster.agent.pid, before[index]) / TRAFFIC_PERIOD_S
-            table.row(f"{sizes[index]:,} routes", spread(times, "{:.1f}"), "≤ 20", statistics.median(times) <= 20,
+            ratio = statistics.median(times) / statistics.median(turn[0][0] for turn in turns)
+            table.row(f"{sizes[index]:,} routes", spread(times, "{:.1f}"), f"{ratio:.2f}", "≤ 20", statistics.median(times) <= 20,
                       spread(cpu_ms, "{:.1f}"), f"{idle_ms:.1f}")
     return table
 

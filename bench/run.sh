@@ -1,8 +1,8 @@
 #!/bin/sh
 # Measures everything and rewrites bench/RESULTS.md. See bench/README.md.
-# Usage: bench/run.sh [SECTION …]     needs root for the network namespaces of `containers`, `node_death`, `workers` and `gossip`
+# Usage: bench/run.sh [SECTION …]     needs root, for its namespaces
 set -eu
 cd "$(dirname "$0")/.."
-cargo build --release --locked -p regrow -p regrow-agent --bin regrow --example simulated_workers
-cargo build --release --locked -p regrow-control -p regrow-store --examples
+cargo build --release --locked -p regrow -p regrow-bench
+case " $* " in *" planners "* | *" engine "*) cargo build --release --locked -p regrow-control -p regrow-store --examples ;; esac
 exec python3 -B bench/bench.py "$@"

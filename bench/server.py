@@ -11,9 +11,9 @@ import urllib.request
 from pathlib import Path
 
 import proc
-from cluster import EXAMPLES, REGROW, WAIT_S, free_port
+from cluster import REGROW, WAIT_S, free_port
 
-LOAD = EXAMPLES / "etcd_load"
+LOAD = REGROW.with_name("etcd_load")
 
 
 class Server:

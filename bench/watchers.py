@@ -9,7 +9,7 @@ import socket
 import sys
 import time
 
-ANSWER = re.compile(rb'x-consul-index: (\d+).*"Port":(\d+),.*\}\]\}\]$', re.DOTALL)
+ANSWER = re.compile(rb'(?i:x-consul-index): (\d+).*"Port":(\d+),.*\}\]\}\]$', re.DOTALL)
 
 
 def register(connection, **service):

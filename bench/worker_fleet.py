@@ -11,7 +11,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
-from cluster import EXAMPLES, REGROW, until
+from cluster import REGROW, until
 
 CONTROL = {f"c{n}": f"10.78.0.{n}" for n in (1, 2, 3)}
 URLS = ",".join(f"https://{address}:8500" for address in CONTROL.values())
@@ -128,8 +128,9 @@ class Simulated(Fleet):
         for name, address in self.workers.items():
             self.sign(name, address, f"keys/{name}", "--worker")
         # One thread stands for all their machines, so it must not wait for a core behind the control nodes.
-        words = self.within("hub", "nice", "-n", "-15", "prlimit", "--nofile=4096", EXAMPLES / "simulated_workers", URLS, "keys",
-                            *self.workers.values())
+        # With huge pages it takes less of their time.
+        words = self.within("hub", "nice", "-n", "-15", "prlimit", "--nofile=4096", "env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1",
+                            REGROW.with_name("simulated_workers"), URLS, "keys", *self.workers.values())
         self.program = self.stack.enter_context(
             subprocess.Popen(words, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
 

@@ -66,10 +66,10 @@ soak)
 bench)
     packages=(
         ansible-core bind9 caddy clustershell curl dnsperf docker-compose etcd-client etcd-server haproxy iproute2 jq knot nftables
-        openssh-client openssh-server openssl procps pssh python3 python3-rq redis-server rsync serf wrk
+        openssh-client openssh-server openssl procps pssh python3 python3-rq redis-server rsync runit serf time wrk
     )
     for_docker
-    extras=("traefik conda traefik")
+    extras=("consul conda consul" "nomad conda nomad" "traefik conda traefik")
     ;;
 package) packages=(binutils dpkg-dev rpm) ;;
 *) echo "install.sh: $target is not run, check, test, soak, bench or package" >&2 && exit 2 ;;
