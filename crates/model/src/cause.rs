@@ -2,8 +2,8 @@
 
 use crate::Time;
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 use std::fmt;
-use std::sync::Arc;
 
 /// Crockford's base 32.
 const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
@@ -13,7 +13,7 @@ const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 /// Shape: 13 lower-case letters and digits, time first, so ids sort by birth.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct CauseId(Arc<str>);
+pub struct CauseId(SmolStr);
 
 impl CauseId {
     /// Makes an id from when the chain began and a number that differs for each chain begun in that millisecond

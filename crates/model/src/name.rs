@@ -1,15 +1,17 @@
 //! Names of things.
 
+use smol_str::SmolStr;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::Arc;
 
 /// Longest [`Name`]: a DNS label (RFC 1035 §2.3.4), because services become DNS names.
 pub const NAME_LENGTH_MAX: usize = 63;
 
 /// The name of a service, group, template, node …: 1 to 63 characters of `a-z 0-9 - _`, the first a letter or digit.
+///
+/// Up to 23 characters are stored inline, so a search in a table of the view follows no pointer to each key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Name(Arc<str>);
+pub struct Name(SmolStr);
 
 /// Why a text is no [`Name`]. The caller's fault.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -68,7 +70,10 @@ pub struct InstanceId {
 
 impl fmt::Display for InstanceId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&format!("{}-{}", self.group, self.slot))
+        match f.width().or(f.precision()) {
+            Some(_) => f.pad(&format!("{}-{}", self.group, self.slot)),
+            None => write!(f, "{}-{}", self.group, self.slot),
+        }
     }
 }
 

@@ -68,6 +68,11 @@ impl<T> InstanceTable<T> {
         self.ids_on(node).map(|id| (id, &self.all[id]))
     }
 
+    /// Whether an instance has its record on a node.
+    pub fn is_on(&self, node: &Name, id: &InstanceId) -> bool {
+        self.by_node.get(node).is_some_and(|ids| ids.contains(id))
+    }
+
     /// The records of a group, in the order of their slots.
     pub fn of_group<'a>(&'a self, group: &Name) -> impl Iterator<Item = (&'a InstanceId, &'a Entry<T>)> + use<'a, T> {
         self.all.range(slots(group))
@@ -199,21 +204,10 @@ impl Endpoints {
         &mut self.by_service
     }
 
-    fn unlist(&mut self, key @ (service, id): &(Name, InstanceId)) {
-        let Some(endpoint) = self.by_service.get(service).and_then(|all| all.get(id)) else { return };
-        if self
-            .by_node
-            .get_mut(&endpoint.node)
-            .map(Arc::make_mut)
-            .is_some_and(|keys| keys.remove(key) && keys.is_empty())
-        {
-            self.by_node.remove(&endpoint.node);
+    fn unlist(&mut self, key: &(Name, InstanceId), node: &Name) {
+        if self.by_node.get_mut(node).map(Arc::make_mut).is_some_and(|keys| keys.remove(key) && keys.is_empty()) {
+            self.by_node.remove(node);
         }
-    }
-
-    fn is_unhealthy(&self, (service, id): &(Name, InstanceId)) -> bool {
-        let endpoint = self.by_service.get(service).and_then(|all| all.get(id));
-        endpoint.is_some_and(|it| matches!(it.state, EndpointState::Starting | EndpointState::Failing))
     }
 }
 
@@ -229,18 +223,23 @@ impl Keep<(Name, InstanceId)> for Endpoints {
     type Record = observed::Endpoint;
 
     fn put(&mut self, (service, id): (Name, InstanceId), entry: Entry<observed::Endpoint>) {
-        self.services.entry(id.group.clone()).or_default().insert(service.clone());
-        let key = (service, id);
-        self.unhealthy -= usize::from(self.is_unhealthy(&key));
-        self.unlist(&key);
-        Arc::make_mut(self.by_node.entry(entry.node.clone()).or_default()).insert(key.clone());
-        self.by_service.put(key.clone(), entry);
-        self.unhealthy += usize::from(self.is_unhealthy(&key));
+        let (node, key) = (entry.node.clone(), (service.clone(), id.clone()));
+        self.unhealthy += usize::from(is_unhealthy(&entry));
+        if let Some(old) = self.by_service.entry(service.clone()).or_default().insert(id.clone(), entry) {
+            self.unhealthy -= usize::from(is_unhealthy(&old));
+            if old.node == node {
+                return;
+            }
+            self.unlist(&key, &old.node);
+        }
+        self.services.entry(id.group).or_default().insert(service);
+        Arc::make_mut(self.by_node.entry(node).or_default()).insert(key);
     }
 
     fn remove(&mut self, key @ (service, id): &(Name, InstanceId)) {
-        self.unhealthy -= usize::from(self.is_unhealthy(key));
-        self.unlist(key);
+        let Some(old) = self.by_service.get(service).and_then(|all| all.get(id)).cloned() else { return };
+        self.unhealthy -= usize::from(is_unhealthy(&old));
+        self.unlist(key, &old.node);
         Keep::remove(&mut self.by_service, key);
         let first = InstanceId { group: id.group.clone(), slot: 0 };
         let next = self.by_service.get(service).and_then(|all| all.range(first..).next());
@@ -261,4 +260,8 @@ impl Keep<(Name, InstanceId)> for Endpoints {
 
 fn slots(group: &Name) -> RangeInclusive<InstanceId> {
     InstanceId { group: group.clone(), slot: 0 }..=InstanceId { group: group.clone(), slot: u32::MAX }
+}
+
+fn is_unhealthy(endpoint: &observed::Endpoint) -> bool {
+    matches!(endpoint.state, EndpointState::Starting | EndpointState::Failing)
 }

@@ -4,16 +4,16 @@ use crate::Name;
 use crate::key::KeyPart;
 use crate::name::NAME_LENGTH_MAX;
 use serde::{Deserialize, Serialize};
+use smol_str::{SmolStr, ToSmolStr};
 use std::borrow::Borrow;
 use std::fmt;
-use std::sync::Arc;
 
 const BYTES_MAX: usize = 512;
 
 /// The name of a registered service, endpoint, check or node: 1 to 512 bytes without control characters.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Id(Arc<str>);
+pub struct Id(SmolStr);
 
 impl Id {
     /// Checks and takes a text. The error says what is wrong with it.
@@ -26,7 +26,7 @@ impl Id {
 
     /// One that Regrow builds from fixed words and other ids.
     pub fn derived(text: impl fmt::Display) -> Id {
-        Id(text.to_string().into())
+        Id(text.to_smolstr())
     }
 
     /// The id as text.
