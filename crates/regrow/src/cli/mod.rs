@@ -85,10 +85,15 @@ pub(crate) fn main() -> ExitCode {
     // line is parsed, because the memory that parsing needs would stay allocated in each of them.
     let mut words = std::env::args_os().skip(1);
     match words.next().as_ref().and_then(|word| word.to_str()) {
-        Some("shim") => return regrow_node::shim_main(words),
-        Some("supervisor") => return regrow_node::supervisor_main(words),
-        _ => {}
+        Some("shim") => regrow_node::shim_main(words),
+        Some("supervisor") => regrow_node::supervisor_main(words),
+        _ => parse_and_run(),
     }
+}
+
+// Inlined, its stack frame of 44 kB would be in the memory of every shim.
+#[inline(never)]
+fn parse_and_run() -> ExitCode {
     let words = regrow_confd::cli::with_two_dashes(std::env::args_os().collect());
     if words[1..] == ["help", "--all"] {
         return report(print(&help::all(command())));
