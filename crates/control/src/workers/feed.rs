@@ -3,18 +3,15 @@
 //! A feed has no copy of what its worker knows. For a key that has changed, or whose topic the worker has gained or lost, it
 //! sends the record if the worker may have it now, and a removal otherwise.
 
+use super::interests::{Interests, LOOKUPS_MAX, Lookup};
 use super::topic::Topic;
 use super::{redact, scope};
 use crate::reconcile::StoreChange;
+use regrow_model::desired::Assignment;
 use regrow_model::key::ROOT;
-use regrow_model::registry::Id;
 use regrow_model::{InstanceId, Key, Name, Revision, View};
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// Names that one worker follows for DNS. A further one replaces the oldest.
-pub const LOOKUPS_MAX: usize = 1_024;
 
 /// The feeds of all workers that are connected to one control node.
 #[derive(Debug, Default)]
@@ -22,30 +19,12 @@ pub struct Feeds {
     feeds: BTreeMap<Name, Feed>,
     subscribers: BTreeMap<Topic, BTreeSet<Name>>,
     pending: BTreeMap<Name, Pending>,
+    /// The assignments that were noted since the last flush, as they were then.
+    assignments: BTreeMap<InstanceId, Option<Arc<Assignment>>>,
     /// Changes of the keys that templates read. Every node renders every template.
     user_keys: Vec<StoreChange>,
     /// The records that this agent could not read at the last flush.
     unreadable: BTreeSet<Key>,
-}
-
-/// The needs of a worker that the view does not show.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Interests {
-    /// The instances that have data on its disk.
-    pub data: BTreeSet<InstanceId>,
-    /// The names that its DNS was asked for, the oldest first.
-    pub lookups: VecDeque<Lookup>,
-}
-
-/// A name in DNS.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Lookup {
-    /// A service.
-    Service(Id),
-    /// A node.
-    Node(Id),
 }
 
 /// A step of one feed. It brings the worker to the revision of the view.
@@ -79,16 +58,6 @@ struct Pending {
 /// The records of one flush, by key and by whether they have their checks. Each is encoded once for all workers.
 type Encoded = BTreeMap<(Key, bool), Option<Arc<[u8]>>>;
 
-impl Interests {
-    /// Adds a lookup, and returns the one that it replaces.
-    pub fn follow(&mut self, lookup: Lookup) -> Option<Lookup> {
-        if !self.lookups.contains(&lookup) {
-            self.lookups.push_back(lookup);
-        }
-        if self.lookups.len() > LOOKUPS_MAX { self.lookups.pop_front() } else { None }
-    }
-}
-
 impl Feeds {
     /// Begins a feed in place of any earlier one. The view must have the revision `session`, which [`super::admit`] wrote.
     pub fn open(&mut self, worker: &Name, session: Revision, mut interests: Interests) {
@@ -121,7 +90,14 @@ impl Feeds {
         for worker in Topic::of(view, key).iter().filter_map(|topic| self.subscribers.get(topic)).flatten() {
             self.pending.entry(worker.clone()).or_default().keys.insert(key.clone());
         }
-        for worker in scope::reshaped_by(view, key).iter().filter_map(|topic| self.subscribers.get(topic)).flatten() {
+        let mut reshaped = scope::reshaped_by(view, key);
+        if let Key::Assignment(id) = key {
+            let after = view.assignments.get(id).map(|it| it.value.clone());
+            if let Some(before) = self.assignments.insert(id.clone(), after.clone()) {
+                reshaped.extend(scope::reshaped_by_assignment(before.as_deref(), after.as_deref()));
+            }
+        }
+        for worker in reshaped.iter().filter_map(|topic| self.subscribers.get(topic)).flatten() {
             self.pending.entry(worker.clone()).or_default().is_reshaped = true;
         }
     }
@@ -135,6 +111,7 @@ impl Feeds {
 
     /// The updates for all that was noted since the last call.
     pub fn flush(&mut self, view: &View) -> Vec<(Name, Update)> {
+        self.assignments.clear();
         let user_keys = std::mem::take(&mut self.user_keys);
         let unreadable =
             view.unknown.iter().filter(|(key, it)| it.fields.is_empty() && !Topic::of(view, key).is_empty());

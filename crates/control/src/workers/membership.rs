@@ -11,7 +11,7 @@ use regrow_model::desired::NodeGoal;
 use regrow_model::event::EventKind;
 use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::{Listing, Member, Node};
+use regrow_model::observed::{Member, Node};
 use regrow_model::worker::{Session, WorkerSettings};
 use regrow_model::{CauseId, Digest, Event, Key, Kind, Name, Ref, Revision, Standing, Time, View};
 use serde::{Deserialize, Serialize};
@@ -19,10 +19,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The wait after the end of a lease. The leases of workers that were cut off together end within it, so all count for the freeze.
-const LEASE_ENDS_SPREAD: Duration = Duration::from_secs(4);
-/// Time that workers have to find a control node that has just started.
-const RECONNECT_MAX: Duration = Duration::from_secs(15);
+/// Beyond so many workers, new leases are long. In etcd 3.4 a renewal copies the read buffer, and costs more than all else at rest.
+const SMALL_FLEET_MAX: usize = 50;
+/// The lease of a connected worker has at least so much time left.
+const LEASE_RESERVE: Duration = Duration::from_secs(6);
+/// Time beyond a lease that workers have to find a control node that has just started.
+const RECONNECT_MAX: Duration = Duration::from_secs(5);
 /// So many silent workers are no sign of a partition, whatever their share.
 const FEW: usize = 2;
 
@@ -34,6 +36,11 @@ pub enum Departure {
     Restart,
     /// Nothing runs there any more.
     Final,
+}
+
+/// The length of a worker's new lease.
+pub fn lease(view: &View) -> Duration {
+    Duration::from_secs(if view.workers.len() > SMALL_FLEET_MAX { 20 } else { 10 })
 }
 
 /// The records of a worker that connects to `control`. `listener`: its HTTP API. `is_first`: its agent has just started.
@@ -80,7 +87,7 @@ pub fn admit(
         }
     };
     if before.is_none_or(|before| **before != member) {
-        changes.extend(put_alive(worker, member));
+        changes.extend(writes::put_alive(worker, member));
     }
     if is_first || view.nodes.get(worker).is_none_or(|it| it.away) {
         let node = Node { worker: true, away: false, hosts_store: false, etcd: Vec::new(), ..node };
@@ -118,9 +125,10 @@ pub fn suspects(
     if suspects.len() > FEW && suspects.len() * 2 > view.sessions.values().filter(|it| it.control == *control).count() {
         suspects.clear();
     }
-    if leads && now >= view.local.started.after(RECONNECT_MAX) {
-        let is_due =
-            |worker: &Name| view.local.lease_ends.get(worker).is_none_or(|end| now >= end.after(LEASE_ENDS_SPREAD));
+    if leads && now >= view.local.started.after(lease(view) + RECONNECT_MAX) {
+        // The leases of workers that were cut off together end within this time, so all count for the freeze.
+        let spread = lease(view) - LEASE_RESERVE;
+        let is_due = |worker: &Name| view.local.lease_ends.get(worker).is_none_or(|end| now >= end.after(spread));
         let alive = view.members.iter().filter(|(_, it)| it.worker && it.standing == Standing::Alive).map(|it| it.0);
         let lost = alive.filter(|worker| !view.nodes.contains_key(*worker) && is_due(worker));
         suspects.extend(lost.map(|worker| (worker.clone(), view.revision_of(&Key::Session(worker.clone())))));
@@ -148,13 +156,6 @@ pub(super) fn is_connected(view: &View, worker: &Name, session: Revision) -> boo
     view.sessions.get(worker).is_some_and(|it| it.revision == session)
         && view.nodes.contains_key(worker)
         && view.members.get(worker).is_some_and(|it| it.standing == Standing::Alive)
-}
-
-/// Writes a member's record, and the key that lists it while it is alive.
-pub(super) fn put_alive(worker: &Name, member: Member) -> impl Iterator<Item = Change> + use<> {
-    let listing = member.listing.clone().zip(Listing::of(worker.as_str(), &member.address, &member.tags));
-    let listing = listing.map(|(key, listing)| Record::Listing(key, listing));
-    listing.into_iter().chain([Record::Member(worker.clone(), Box::new(member))]).map(Change::Put)
 }
 
 fn alive(

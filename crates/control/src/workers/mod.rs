@@ -10,6 +10,7 @@
 //! Why so: `docs/design/0072-workers.md`.
 
 mod feed;
+mod interests;
 mod membership;
 mod permit;
 mod redact;
@@ -20,8 +21,9 @@ mod tests;
 mod topic;
 mod writes;
 
-pub use feed::{Feeds, Interests, LOOKUPS_MAX, Lookup, Update};
-pub use membership::{Departure, admit, depart, fail, suspects};
+pub use feed::{Feeds, Update};
+pub use interests::{Interests, LOOKUPS_MAX, Lookup};
+pub use membership::{Departure, admit, depart, fail, lease, suspects};
 pub(crate) use permit::may_register;
 pub use permit::{Rejection, permit};
 pub use scope::may_read;

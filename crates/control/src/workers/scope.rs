@@ -1,6 +1,6 @@
 //! The topics and keys that a worker needs.
 
-use super::feed::{Interests, Lookup};
+use super::interests::{Interests, Lookup};
 use super::topic::Topic;
 use crate::features::deploy::Deploy;
 use crate::features::{route, template};
@@ -57,11 +57,10 @@ pub(super) fn shared(view: &View, worker: &Name) -> impl Iterator<Item = Topic> 
     routes.filter_map(|route| Some(Topic::service(route.service.as_ref()?.as_str()))).chain(secrets)
 }
 
-/// The topics whose subscribers may need other topics after a change of this record.
+/// The topics whose subscribers may need other topics after a change of this record, unless it is an assignment.
 pub(super) fn reshaped_by(view: &View, key: &Key) -> Vec<Topic> {
     let on = |node: Option<&Name>| node.cloned().map(Topic::Reports).into_iter().collect();
     match key {
-        Key::Assignment(id) => on(view.assignments.get(id).map(|it| &it.node)),
         // Most reports add nothing to the topics of their assignment.
         Key::Instance(id) => {
             let assigned = view.assignments.get(id).map(|it| &it.node);
@@ -93,6 +92,23 @@ pub(super) fn reshaped_by(view: &View, key: &Key) -> Vec<Topic> {
         | Key::Registration(..)
         | Key::Secret(_) => Topic::of(view, key),
         _ => Vec::new(),
+    }
+}
+
+/// The same for an assignment. A restart needs no other topics.
+pub(super) fn reshaped_by_assignment(
+    before: Option<&desired::Assignment>,
+    after: Option<&desired::Assignment>,
+) -> Vec<Topic> {
+    match before.zip(after) {
+        Some((old, new))
+            if old.node == new.node
+                && old.version == new.version
+                && old.workload.secrets() == new.workload.secrets() =>
+        {
+            Vec::new()
+        }
+        Some(_) | None => before.into_iter().chain(after).map(|it| Topic::Reports(it.node.clone())).collect(),
     }
 }
 

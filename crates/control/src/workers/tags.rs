@@ -1,6 +1,6 @@
 //! The tags of a worker. It brings its first ones, and from then on only an operator changes them.
 
-use super::membership::put_alive;
+use super::writes::put_alive;
 use crate::apply::OrderError;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};

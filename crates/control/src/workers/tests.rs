@@ -235,6 +235,19 @@ fn a_control_node_that_hears_few_workers_suspects_none() {
     }
 }
 
+#[test]
+fn a_large_fleet_has_longer_leases_and_waits_until_all_could_end() {
+    for (workers, length, wait) in [(50, 10, 4), (51, 20, 14)] {
+        let mut world = cluster(workers);
+        world.view.delete(&Key::Node(name("n3")));
+        world.view.local.lease_ends.insert(name("n3"), world.now);
+        let after = |seconds| {
+            suspects(&world.view, &name("n1"), true, &[], world.now.after(Duration::from_secs(seconds))).len()
+        };
+        assert_eq!((lease(&world.view).as_secs(), after(wait - 1), after(wait)), (length, 0, 1));
+    }
+}
+
 /// After a restore, a worker reports data of a group that the store does not have yet.
 #[test]
 fn claimed_data_keeps_its_slot_but_overrides_no_placement() {

@@ -2,7 +2,8 @@
 
 use crate::reconcile::Transaction;
 use regrow_model::key::{Change, Record};
-use regrow_model::{Event, EventId, Key, Time, View};
+use regrow_model::observed::{Listing, Member};
+use regrow_model::{Event, EventId, Key, Name, Time, View};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -19,4 +20,11 @@ pub(super) fn event(view: &View, event: Event, counter: u32, now: Time) -> Chang
     let ahead = view.events.ids().next_back().map(EventId::at).filter(|newest| *newest > now);
     let order = ahead.map_or(now, |newest| newest.after(Duration::from_millis(1)));
     Change::Put(Record::Event(EventId::new(order, counter, &event.node), Box::new(event)))
+}
+
+/// Writes a member's record, and the key that lists it while it is alive.
+pub(super) fn put_alive(worker: &Name, member: Member) -> impl Iterator<Item = Change> + use<> {
+    let listing = member.listing.clone().zip(Listing::of(worker.as_str(), &member.address, &member.tags));
+    let listing = listing.map(|(key, listing)| Record::Listing(key, listing));
+    listing.into_iter().chain([Record::Member(worker.clone(), Box::new(member))]).map(Change::Put)
 }

@@ -65,7 +65,6 @@ struct Spread<'a> {
 }
 
 /// A part of the cluster: the nodes with one value of the tag `placement.spread`, or all nodes.
-#[derive(Default)]
 struct Part<'a> {
     count: u32,
     /// Its nodes, by the instances of this group and then of all groups.
@@ -270,21 +269,24 @@ impl<'a> Placements<'a> {
         for member in members.iter().filter(|member| !member.lost) {
             *counts.entry(&member.assignment.value.node).or_default() += 1;
         }
-        let mut parts: Vec<Part<'_>> = Vec::new();
+        // Trees are built much faster from whole lists.
+        let mut parts: Vec<Vec<(u32, u32, &Name)>> = Vec::new();
         let mut known: BTreeMap<Option<&str>, usize> = BTreeMap::new();
-        let mut nodes = BTreeMap::new();
+        let mut nodes = Vec::new();
         for (node, load) in self.loads().iter().filter(|(node, _)| self.allows(group, node)) {
             let value = nodes::part(self.view, group, node);
             let index = *known.entry(value).or_insert_with(|| {
-                parts.push(Part::default());
+                parts.push(Vec::new());
                 parts.len() - 1
             });
             let count = counts.get(node).copied().unwrap_or(0);
-            parts[index].count += count;
-            parts[index].nodes.insert((count, *load, node));
-            nodes.insert(*node, (index, count));
+            parts[index].push((count, *load, node));
+            nodes.push((*node, (index, count)));
         }
-        Spread { parts, nodes }
+        let parts = parts
+            .into_iter()
+            .map(|nodes| Part { count: nodes.iter().map(|it| it.0).sum(), nodes: BTreeSet::from_iter(nodes) });
+        Spread { parts: parts.collect(), nodes: BTreeMap::from_iter(nodes) }
     }
 
     /// The place that a slot has, for its next life. `refused`: its port turned out to be taken by somebody else, so

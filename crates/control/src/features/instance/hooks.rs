@@ -59,7 +59,7 @@ pub struct Hooked<'a> {
 
 /// The runs that instances of a node want now.
 pub fn wanted(view: &View, node: &Name) -> Vec<Wanted> {
-    if groups_with_hooks(view).next().is_none() {
+    if !has_hooks(view) {
         return Vec::new();
     }
     let roster = Roster::around(view, node);
@@ -76,6 +76,11 @@ pub fn wanted_on_workers(view: &View) -> Vec<Wanted> {
     let nodes: BTreeSet<&Name> =
         assignments.filter(|(id, it)| may_wait(id, it)).map(|(_, it)| &it.value.node).collect();
     nodes.into_iter().filter(|node| view.is_worker(node)).flat_map(|node| wanted(view, node)).collect()
+}
+
+/// Whether any group has a hook. It reads [`View::groups`] and [`View::group_status`].
+pub fn has_hooks(view: &View) -> bool {
+    groups_with_hooks(view).next().is_some()
 }
 
 /// The groups whose newest or last good version has a hook. A name can come twice.

@@ -20,7 +20,7 @@ pub(crate) mod status;
 mod stop;
 
 pub(crate) use data::remember as remember_data;
-pub use hooks::{Hooked, Wanted, hooked, wanted, wanted_on_workers};
+pub use hooks::{Hooked, Wanted, has_hooks, hooked, wanted, wanted_on_workers};
 pub use outcome::{ending, exited, found_restarted, outcome};
 pub(crate) use start::{endpoint_address, of_version, restart_alone};
 pub(crate) use stop::superseded;

@@ -16,6 +16,7 @@ mod health;
 mod target;
 
 pub use health::{Checked, Health};
+pub(crate) use target::TargetCache;
 pub use target::targets;
 
 #[cfg(test)]

@@ -3,53 +3,99 @@
 use crate::features::deploy::records::folder_of;
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
-use regrow_model::spec::Check;
-use regrow_model::{InstanceId, Kind, Name, Ref, View, Workload, desired, observed};
-use std::collections::BTreeMap;
+use regrow_model::{InstanceId, Key, Kind, Name, Ref, View, Workload, desired, observed};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The [`targets`] of one node. A change costs only the instances that it concerns.
+#[derive(Debug, Default)]
+pub(crate) struct TargetCache {
+    known: BTreeMap<InstanceId, Vec<CheckTarget>>,
+    /// `None`: all.
+    stale: Option<BTreeSet<InstanceId>>,
+}
 
 /// The endpoints that this node must check, in the order of services and ids.
 ///
 /// Only running processes are checked, and only while it matters: not what has left or is leaving. Services whose
 /// only check is `process` have none to run: the kernel reports the end of a process by itself.
 pub fn targets(view: &View, node: &Name) -> Vec<CheckTarget> {
-    let mut here: BTreeMap<&Name, Vec<_>> = BTreeMap::new();
-    for id in view.instances.ids_on(node) {
-        view.endpoints.of(id).for_each(|(service, endpoint)| here.entry(service).or_default().push((id, endpoint)));
-    }
-    let mut targets = Vec::new();
-    for (service, endpoints) in here {
-        let Some(wanted) = view.services.get(service) else { continue };
-        let checks: Vec<Check> = wanted.spec.checks.iter().filter(|check| !check.is_process()).cloned().collect();
-        if checks.is_empty() {
-            continue;
-        }
-        let directory = folder_of(view, &Ref::new(Kind::Service, service))
-            .unwrap_or_else(|| view.cluster.as_ref().map_or_else(|| "/".to_owned(), |cluster| cluster.root.clone()));
-        for (id, endpoint) in endpoints {
-            let Some((assignment, _)) = checkable(view, node, id, endpoint) else { continue };
-            targets.push(CheckTarget {
-                service: service.clone(),
-                instance: id.clone(),
-                incarnation: endpoint.incarnation,
-                address: endpoint.address.clone(),
-                port: endpoint.port,
-                starting: endpoint.state == EndpointState::Starting,
-                checks: checks.clone(),
-                secrets: assignment.workload.secrets().values().map(|it| it.secret.clone()).collect(),
-                paths: match &assignment.workload {
-                    Workload::Process(process) => vec![process.directory.clone()],
-                    Workload::Docker(container) => container.mounts.iter().map(|it| it.source.clone()).collect(),
-                },
-                directory: directory.clone(),
-                user: match &assignment.workload {
-                    Workload::Process(process) => process.user.clone(),
-                    // It is a user inside the container.
-                    Workload::Docker(_) => None,
-                },
-            });
+    in_order(view.instances.ids_on(node).flat_map(|id| of_instance(view, node, id)))
+}
+
+impl TargetCache {
+    /// Notes a record that has changed.
+    pub(crate) fn changed(&mut self, view: &View, key: &Key) {
+        let Some(stale) = &mut self.stale else { return };
+        match key {
+            Key::Event(_) | Key::Service(_) | Key::DesiredGroup(_) | Key::Group(_) => {}
+            Key::Assignment(id) | Key::Instance(id) | Key::Endpoint(_, id) => _ = stale.insert(id.clone()),
+            Key::DesiredService(name) => {
+                stale.extend(view.endpoints.get(name).into_iter().flat_map(BTreeMap::keys).cloned())
+            }
+            _ => self.stale = None,
         }
     }
+
+    /// All targets, if they differ from those of the last call.
+    pub(crate) fn update(&mut self, view: &View, node: &Name) -> Option<Vec<CheckTarget>> {
+        let all = || self.known.keys().chain(view.instances.ids_on(node)).cloned().collect();
+        let mut has_changed = false;
+        for id in self.stale.replace(BTreeSet::new()).unwrap_or_else(all) {
+            let found = of_instance(view, node, &id);
+            has_changed |= self.known.remove(&id).unwrap_or_default() != found;
+            if !found.is_empty() {
+                self.known.insert(id, found);
+            }
+        }
+        let list = || in_order(self.known.values().flatten().cloned());
+        debug_assert_eq!(list(), targets(view, node));
+        has_changed.then(list)
+    }
+}
+
+/// `targets` are in the order of ids.
+fn in_order(targets: impl Iterator<Item = CheckTarget>) -> Vec<CheckTarget> {
+    let mut targets = Vec::from_iter(targets);
+    targets.sort_by(|left, right| left.service.cmp(&right.service));
     targets
+}
+
+fn of_instance(view: &View, node: &Name, id: &InstanceId) -> Vec<CheckTarget> {
+    if !view.instances.is_on(node, id) {
+        return Vec::new();
+    }
+    view.endpoints.of(id).filter_map(|(service, endpoint)| of_endpoint(view, node, service, id, endpoint)).collect()
+}
+
+fn of_endpoint(view: &View, node: &Name, service: &Name, id: &InstanceId, endpoint: &Endpoint) -> Option<CheckTarget> {
+    let (assignment, _) = checkable(view, node, id, endpoint)?;
+    let mut checks = view.services.get(service)?.spec.checks.clone();
+    checks.retain(|check| !check.is_process());
+    if checks.is_empty() {
+        return None;
+    }
+    let directory = folder_of(view, &Ref::new(Kind::Service, service))
+        .unwrap_or_else(|| view.cluster.as_ref().map_or_else(|| "/".to_owned(), |cluster| cluster.root.clone()));
+    Some(CheckTarget {
+        service: service.clone(),
+        instance: id.clone(),
+        incarnation: endpoint.incarnation,
+        address: endpoint.address.clone(),
+        port: endpoint.port,
+        starting: endpoint.state == EndpointState::Starting,
+        checks,
+        secrets: assignment.workload.secrets().values().map(|it| it.secret.clone()).collect(),
+        paths: match &assignment.workload {
+            Workload::Process(process) => vec![process.directory.clone()],
+            Workload::Docker(container) => container.mounts.iter().map(|it| it.source.clone()).collect(),
+        },
+        directory,
+        user: match &assignment.workload {
+            Workload::Process(process) => process.user.clone(),
+            // It is a user inside the container.
+            Workload::Docker(_) => None,
+        },
+    })
 }
 
 /// The records behind an endpoint, when its checks count.

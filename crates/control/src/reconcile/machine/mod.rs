@@ -17,7 +17,6 @@ use crate::features::{backup, condition, image, instance, service, template};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Node, Phase};
-use regrow_model::plan::CheckTarget;
 use regrow_model::process::Exit;
 use regrow_model::view::Local;
 use regrow_model::{
@@ -49,7 +48,7 @@ pub struct Reconciler {
     /// Those of them that are new slots.
     creating: BTreeSet<Ref>,
     held: Vec<Held>,
-    targets: Vec<CheckTarget>,
+    targets: service::TargetCache,
     adopted: bool,
     /// Where the leader's record of this node was created, while it leads.
     lead: Option<Revision>,
@@ -109,7 +108,7 @@ impl Reconciler {
             deciding: BTreeSet::new(),
             creating: BTreeSet::new(),
             held: Vec::new(),
-            targets: Vec::new(),
+            targets: service::TargetCache::default(),
             adopted: false,
             lead: None,
             arrival: None,
@@ -257,11 +256,7 @@ impl Reconciler {
             self.carry_out(plans, now);
             // Afterwards: when to look again for it is added to what the plans ask for.
             self.stop_superseded(now);
-            let targets = service::targets(&self.view, &self.node);
-            if targets != self.targets {
-                self.targets = targets.clone();
-                self.out.push(Output::Check(targets));
-            }
+            self.out.extend(self.targets.update(&self.view, &self.node).map(Output::Check));
             self.prune();
         }
         std::mem::take(&mut self.out)
@@ -323,6 +318,7 @@ impl Reconciler {
             if let Some((key, before)) = key.zip(before) {
                 self.view.arrived(&key, now);
                 self.cache.changed(&self.view, &self.node, &before, &Scope::of(&self.view, &key));
+                self.targets.changed(&self.view, &key);
                 match (key, &change.value) {
                     (Key::Data(id), _) => instance::remember_data(&mut self.view, &self.node, &id),
                     (Key::Node(node), None) => _ = self.view.local.lease_ends.insert(node, now),
