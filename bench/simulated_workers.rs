@@ -144,7 +144,7 @@ impl Worker {
             Message::Uplink(UplinkEvent::Changes(changes, revision)) => self.change(changes, revision),
             Message::Uplink(
                 UplinkEvent::Connected(_)
-                | UplinkEvent::Renewed(_)
+                | UplinkEvent::Renewed(..)
                 | UplinkEvent::Revocations(_)
                 | UplinkEvent::CutOff(_),
             ) => {}

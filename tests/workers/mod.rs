@@ -27,3 +27,9 @@ fn data_stays_on_its_worker_after_a_restore() {
     needs!(SCRIPT);
     run("data/restore.sh", 2, &[], &[("WORKER", "yes".as_ref())]);
 }
+
+#[test]
+fn a_long_lease_guards_at_most_one() {
+    needs!(SCRIPT, "etcdctl");
+    run("workers/long_lease.sh", 2, &[], &[]);
+}

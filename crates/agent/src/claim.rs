@@ -83,9 +83,9 @@ impl Holder {
     }
 }
 
-/// The store has renewed the lease, no earlier than it was `asked`.
-pub(crate) fn extend_fence(fence: &Fence, asked: Instant) {
-    if let Err(error) = fence.extend(Duration::from_secs(LEASE_SECONDS as u64).saturating_sub(asked.elapsed())) {
+/// The store has renewed the lease, which now lasts at least `until` then.
+pub(crate) fn extend_fence(fence: &Fence, until: Instant) {
+    if let Err(error) = fence.extend(until.saturating_duration_since(Instant::now())) {
         tracing::error!("cannot guard the instances of groups with `at_most_one`: {error}");
     }
 }

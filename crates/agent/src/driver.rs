@@ -19,7 +19,7 @@ use regrow_node::LocalNode;
 use regrow_node::clock::{ClockSteps, now};
 use regrow_node::fence::Fence;
 use regrow_store::Watch;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -51,7 +51,7 @@ pub(super) struct Driver {
     /// Not before this the store is asked again for keys that it did not give.
     read_again_at: Instant,
     /// Every key that the reconciler was told of and that was there then.
-    known: BTreeSet<String>,
+    known: HashSet<String>,
     data_slots: tokio::sync::watch::Sender<DataSlots>,
     clock: ClockSteps,
     publisher: Publisher,
@@ -85,7 +85,7 @@ impl Driver {
             prefixes,
             read,
             read_again_at,
-            known,
+            known: HashSet::from_iter(known),
             data_slots,
             clock,
         }
@@ -327,7 +327,7 @@ impl Driver {
     fn take_in_keys(&mut self, prefix: &str, mut changes: Vec<StoreChange>) {
         changes.retain(|change| !change.key.starts_with(ROOT));
         let present: BTreeSet<&str> = changes.iter().map(|change| change.key.as_str()).collect();
-        let known = self.known.range(prefix.to_owned()..).take_while(|key| key.starts_with(prefix));
+        let known = self.known.iter().filter(|key| key.starts_with(prefix));
         let gone = known.filter(|key| !key.starts_with(ROOT) && !present.contains(key.as_str())).cloned();
         // The view's revision stands where the watch stands, not where this read does.
         let revision = self.reconciler.view().revision;

@@ -2,11 +2,11 @@
 //! `control::features::member::failover` has the rules.
 
 use crate::record_store::Lease;
-use crate::{Agent, Task, Ticker};
+use crate::{Agent, Memo, Task, Ticker};
 use futures_util::future::join_all;
 use regrow_control::features::member::failover::{Candidate, SILENCE, candidates, is_accused};
 use regrow_model::key::LEADER;
-use regrow_model::{Key, Name};
+use regrow_model::{Key, Name, Standing};
 use regrow_node::clock::now;
 use regrow_store::{Error, LeaseId, LeaseTimeToLiveRequest, RangeRequest};
 use std::collections::BTreeMap;
@@ -28,7 +28,12 @@ pub(crate) fn task(agent: &Agent, lease: &Lease) -> Task {
 
 async fn run((agent, lease): (Agent, Lease), mut ticker: Ticker) {
     let mut silent_since = BTreeMap::<Candidate, Instant>::new();
+    let mut any_failed =
+        Memo::new(|view| view.versions.members, |view| view.members.values().any(|it| it.standing == Standing::Failed));
     loop {
+        while any_failed.get(&agent).await == Ok(&false) {
+            ticker.tick().await;
+        }
         let look = agent.inspect(|it| (is_accused(it.view(), it.node()), candidates(it.view(), it.node(), now())));
         let Ok((is_accused, mut candidates)) = look.await else { return };
         candidates.truncate(CANDIDATES_MAX);

@@ -16,7 +16,7 @@ use super::staged_commits;
 use super::store_contact::StoreContact;
 use crate::claim::{Holder, NameTaken, RENEWAL, extend_fence, found};
 use crate::inbox::Message;
-use crate::store_contact::LEASE_SECONDS;
+use crate::store_contact::{LEASE, LEASE_SECONDS};
 use regrow_control::reconcile::Input;
 use regrow_model::key::{AGENTS, LEADER, Record};
 use regrow_model::observed::Node;
@@ -62,7 +62,7 @@ async fn keep_alive(store: Arc<dyn Store>, lease: Lease, fence: Fence) -> std::c
         tokio::time::sleep(RENEWAL / 2).await;
         let asked = Instant::now();
         if store.lease_keep_alive(lease.get()).await.is_ok() {
-            extend_fence(&fence, asked);
+            extend_fence(&fence, asked + LEASE);
         }
     }
 }
@@ -95,7 +95,7 @@ impl Leadership {
             Leadership::end(&*self.store, &self.lease).await;
             return Err(LeadershipError::NameTaken(NameTaken(self.node.clone())));
         }
-        extend_fence(&self.fence, asked);
+        extend_fence(&self.fence, asked + LEASE);
         self.lead = self.take(LEADER, true).await?;
         Ok(self.lead)
     }
@@ -190,7 +190,7 @@ impl Leadership {
         let asked = Instant::now();
         match self.store.lease_keep_alive(self.lease.get()).await {
             Ok(_) => {
-                extend_fence(&self.fence, asked);
+                extend_fence(&self.fence, asked + LEASE);
                 self.restore_records().await?;
             }
             Err(Error::LeaseNotFound(_)) => {

@@ -68,7 +68,7 @@ pub mod uplink;
 mod usage;
 mod workers;
 pub use agent::Agent;
-pub use background::{Task, Ticker};
+pub use background::{Memo, Task, Ticker};
 pub use feature::{Feature, Phase, source};
 pub use folder::is_in_use;
 pub use inbox::StopReason;

@@ -6,10 +6,6 @@ use regrow_sys::lock;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// A store that has not answered for so long counts as unreachable, even while a request still waits: the agent's lease
-/// has expired.
-const SILENCE_MAX: Duration = Duration::from_secs(LEASE_SECONDS as u64);
-
 /// The last answers of the store to the agent's heartbeat. Clones share them.
 #[derive(Clone)]
 pub(super) struct StoreContact(Arc<Mutex<Contact>>);
@@ -17,12 +13,14 @@ pub(super) struct StoreContact(Arc<Mutex<Contact>>);
 struct Contact {
     answered: Instant,
     error: Option<String>,
+    /// A store that has not answered for so long counts as unreachable, even while a request still waits.
+    lease: Duration,
 }
 
 impl StoreContact {
     /// The store has just answered.
     pub(super) fn new() -> StoreContact {
-        StoreContact(Arc::new(Mutex::new(Contact { answered: Instant::now(), error: None })))
+        StoreContact(Arc::new(Mutex::new(Contact { answered: Instant::now(), error: None, lease: LEASE })))
     }
 
     /// Records the result of a heartbeat; `error`: why it failed.
@@ -34,9 +32,15 @@ impl StoreContact {
         contact.error = error;
     }
 
+    /// Records that a worker's lease of this length was renewed.
+    pub(super) fn record_renewal(&self, lease: Duration) {
+        *lock(&self.0) = Contact { answered: Instant::now(), error: None, lease };
+    }
+
     /// Whether the agent's lease is in force for sure: the store has extended it not long ago.
     pub(super) fn has_lease(&self) -> bool {
-        lock(&self.0).answered.elapsed() < SILENCE_MAX
+        let contact = lock(&self.0);
+        contact.answered.elapsed() < contact.lease
     }
 
     /// Since when and why the store does not answer; `None`: it does. `at`: the time now, by both clocks.
@@ -45,7 +49,7 @@ impl StoreContact {
         let silence = at.0.saturating_duration_since(contact.answered);
         let reason = match &contact.error {
             Some(error) => error.clone(),
-            None if silence > SILENCE_MAX => "a request has had no response yet".to_owned(),
+            None if silence > contact.lease => "a request has had no response yet".to_owned(),
             None => return None,
         };
         let silence = u64::try_from(silence.as_millis()).unwrap_or(u64::MAX);
@@ -56,6 +60,7 @@ impl StoreContact {
 /// How long an agent's records outlive it: long enough for a restart and for an election of etcd (1–2 s), and three
 /// beats.
 pub(super) const LEASE_SECONDS: i64 = 10;
+pub(super) const LEASE: Duration = Duration::from_secs(LEASE_SECONDS.unsigned_abs());
 
 #[cfg(test)]
 mod tests {

@@ -28,7 +28,8 @@ pub(super) fn task(agent: &Agent) -> Task {
 
 async fn sample(agent: Agent, mut ticker: Ticker) {
     let count = |view: &View| (view.assignments.keys().filter(|id| view.is_healthy(id)).count(), !view.jobs.is_empty());
-    while let Ok((healthy, has_jobs)) = agent.inspect(move |it| count(it.view())).await {
+    let mut counted = crate::Memo::new(|view| view.revision, count);
+    while let Ok(&(healthy, has_jobs)) = counted.get(&agent).await {
         let runs = match has_jobs {
             true => tokio::time::timeout(QUEUE_WAIT_MAX, agent.queue().length()).await.ok().and_then(Result::ok),
             false => Some(0),

@@ -8,7 +8,7 @@ use api::{EtcdApi, Identity, Member, serve};
 use cluster_id::cluster_id;
 use futures_util::FutureExt;
 use regrow_agent::store_location::{HostedStore, opening};
-use regrow_agent::{Agent, DirectStore, Feature, Setup, Task, Ticker};
+use regrow_agent::{Agent, DirectStore, Feature, Memo, Setup, Task, Ticker};
 use regrow_api::access::{Audit, Guard};
 use regrow_client::exit::Failure;
 use regrow_model::View;
@@ -33,8 +33,9 @@ pub async fn start(setup: &mut Setup, store: DirectStore) -> Result<Feature, Fai
 }
 
 async fn follow_members((agent, members): (Agent, watch::Sender<Vec<Member>>), mut ticker: Ticker) {
-    while let Ok(current) = agent.inspect(|it| members_of(it.view())).await {
-        members.send_replace(current);
+    let mut serving = Memo::new(|view| view.versions.nodes, members_of);
+    while let Ok(current) = serving.get(&agent).await {
+        members.send_replace(current.clone());
         ticker.tick().await;
     }
 }

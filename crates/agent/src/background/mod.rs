@@ -8,11 +8,13 @@
 //!
 //! **Caveats.** A body is cancelled at any `await`, so what must outlast it belongs in the store.
 
+mod memo;
 mod status;
 mod supervisor;
 mod task;
 mod ticker;
 
+pub use memo::Memo;
 pub(crate) use status::Statuses;
 pub(crate) use supervisor::Tasks;
 pub use task::Task;

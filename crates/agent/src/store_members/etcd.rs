@@ -109,6 +109,9 @@ pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Resul
     }
     // Otherwise a member of etcd 3.4 that was away deposes the leader when it returns.
     add("pre-vote", "true");
+    // Heartbeats are most of what an idle member does. Elections begin after 0.9 to 2 s, as with etcd's defaults.
+    add("heartbeat-interval", "150");
+    add("election-timeout", "1050");
     add("auto-compaction-mode", "revision");
     add("auto-compaction-retention", &HISTORY.to_string());
     add("quota-backend-bytes", &quota.0.to_string());

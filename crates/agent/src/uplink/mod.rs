@@ -67,8 +67,8 @@ pub enum UplinkEvent {
     Snapshot(Vec<StoreChange>, Revision),
     /// Their changes.
     Changes(Vec<StoreChange>, Revision),
-    /// The lease was renewed, no earlier than this.
-    Renewed(Instant),
+    /// The lease was renewed, no earlier than this, and for so long.
+    Renewed(Instant, Duration),
     /// The cluster's `ca.crl`.
     Revocations(String),
     /// No control node has taken the worker in one round.

@@ -35,9 +35,9 @@ impl Recipient for LoopRecipient {
                     self.failure.send_replace(None);
                     tracing::info!("connected to the control node {control}");
                 }
-                UplinkEvent::Renewed(asked) => {
-                    claim::extend_fence(&self.fence, asked);
-                    self.contact.record(None);
+                UplinkEvent::Renewed(asked, lease) => {
+                    claim::extend_fence(&self.fence, asked + lease);
+                    self.contact.record_renewal(lease);
                 }
                 UplinkEvent::Revocations(list) => {
                     if let Some(Err(failure)) =

@@ -5,6 +5,7 @@ use super::wire::{
 };
 use super::{OpenSession, Recipient, ReplySender, Shared, UplinkEvent};
 use crate::claim::RENEWAL;
+use crate::store_contact::LEASE;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use regrow_client::connection::Client;
@@ -22,9 +23,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// A snapshot is one line.
 const LINE_BYTES_MAX: usize = 512 << 20;
-/// A control node that has not renewed the lease for so long is left: an election of etcd is over sooner, and the rest of
-/// the lease is enough to find another.
-const UNRENEWED_MAX: Duration = Duration::from_millis(6_500);
+/// The lease is renewed when so much of it is left, whatever its length.
+const RENEW_BEFORE: Duration = LEASE.saturating_sub(RENEWAL);
+/// The control node is left so long before the lease ends: an election of etcd would be over, and it is enough to find another.
+const LEAVE_BEFORE: Duration = Duration::from_millis(3_500);
 
 struct Session<'a> {
     shared: &'a Shared,
@@ -40,6 +42,7 @@ struct WaitingCall {
 }
 
 struct LeaseTimes {
+    length: Duration,
     /// When the last renewal that succeeded was sent.
     renewed: Instant,
     /// When the renewal was sent that has no answer yet. The hello counts as one.
@@ -55,7 +58,7 @@ pub(super) async fn run(shared: &Shared, url: &str, recipient: &mut impl Recipie
     let body = stream::iter([hello]).chain(stream::poll_fn(move |context| unsent.poll_recv(context)));
     let late = |_| CallError::unavailable(format!("no answer in {} s", SILENCE_MAX.as_secs()));
     let response = timeout(SILENCE_MAX, client.converse(UPLINK, body.map(Ok))).await.map_err(late)?.map_err(refusal)?;
-    let lease = Mutex::new(LeaseTimes { renewed: begun, asked: Some(begun), error: None });
+    let lease = Mutex::new(LeaseTimes { length: LEASE, renewed: begun, asked: Some(begun), error: None });
     let (session, (calls, called)) = (Session { shared, lines, waiting: Mutex::default(), lease }, mpsc::channel(1));
     tokio::select! {
         // An agent that was held up reads the answers that wait before it judges the control node.
@@ -78,7 +81,8 @@ impl Session<'_> {
         loop {
             match reader.next(SILENCE_MAX).await? {
                 ToWorker::Pong => {}
-                ToWorker::Welcome { control, etcd: url } => {
+                ToWorker::Welcome { control, etcd: url, lease_seconds } => {
+                    lock(&self.lease).length = lease_seconds.map_or(LEASE, |it| Duration::from_secs(it.into()));
                     (etcd, lock(&self.shared.hello).is_first) = (url, false);
                     recipient.take(UplinkEvent::Connected(control)).await;
                     recipient.take(self.renewed()).await;
@@ -117,8 +121,13 @@ impl Session<'_> {
 
     fn renewed(&self) -> UplinkEvent {
         let mut lease = lock(&self.lease);
-        *lease = LeaseTimes { renewed: lease.asked.unwrap_or(lease.renewed), asked: None, error: None };
-        UplinkEvent::Renewed(lease.renewed)
+        *lease = LeaseTimes {
+            length: lease.length,
+            renewed: lease.asked.unwrap_or(lease.renewed),
+            asked: None,
+            error: None,
+        };
+        UplinkEvent::Renewed(lease.renewed, lease.length)
     }
 
     async fn send_heartbeats(&self) -> CallError {
@@ -126,12 +135,12 @@ impl Session<'_> {
             // All workers beat at the same moment: a burst costs a control node and etcd far less than single wake-ups.
             sleep(HEARTBEAT - Duration::from_millis(now().0 % HEARTBEAT.as_millis() as u64)).await;
             let mut lease = lock(&self.lease);
-            let age = lease.renewed.elapsed();
-            if age > UNRENEWED_MAX {
+            let left = lease.length.saturating_sub(lease.renewed.elapsed());
+            if left < LEAVE_BEFORE {
                 let why = lease.error.as_deref().unwrap_or("the store does not answer");
                 return CallError::unavailable(format!("it cannot renew this worker's lease: {why}"));
             }
-            let is_due = lease.asked.is_none() && age + HEARTBEAT / 2 > RENEWAL;
+            let is_due = lease.asked.is_none() && left < RENEW_BEFORE + HEARTBEAT / 2;
             // A full queue means that the connection is stuck, which the reader notices.
             if self.lines.try_send(line(if is_due { &ToControl::Renew } else { &ToControl::Ping })).is_ok() && is_due {
                 lease.asked = Some(Instant::now());

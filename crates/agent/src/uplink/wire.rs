@@ -89,6 +89,8 @@ pub(crate) enum ToWorker {
     Welcome {
         control: Name,
         etcd: Option<String>,
+        /// `None`: at least as long as that of a control node.
+        lease_seconds: Option<u16>,
     },
     Snapshot(Vec<KeyChange>, Revision),
     Changes(Vec<KeyChange>, Revision),
@@ -166,6 +168,10 @@ impl CallError {
 }
 
 impl KeyChange {
+    pub(crate) fn key(&self) -> &str {
+        &self.0
+    }
+
     /// Of a feed, whose records are JSON on one line.
     pub(crate) fn of_feed(change: StoreChange) -> KeyChange {
         let json = change.value.as_ref().filter(|_| change.key.starts_with(ROOT));

@@ -6,6 +6,7 @@
 //! **Guarantees.** A slow worker holds up nobody: its session ends when its outbox is full.
 
 mod calls;
+mod encoder;
 mod liveness;
 mod outboxes;
 mod registration;
@@ -22,6 +23,7 @@ use regrow_control::access::Asked;
 use regrow_model::{Name, Revision};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
@@ -37,6 +39,8 @@ const REGISTRATIONS_MAX: usize = 32;
 struct Workers {
     agent: Agent,
     guard: Guard,
+    /// That of the loop and the store. A call that ran beside its connection would wake another thread for each of its steps.
+    runtime: Handle,
     /// The URL of this node's etcd API.
     etcd: Option<String>,
     /// The latest session of each worker, and when it counts as silent. It stays after the connection has ended.
@@ -52,6 +56,7 @@ pub(crate) fn start(agent: &Agent, guard: &Guard, etcd: Option<String>) -> Featu
     let workers = Arc::new(Workers {
         agent: agent.clone(),
         guard: guard.clone(),
+        runtime: Handle::current(),
         etcd,
         deadlines: Mutex::default(),
         revocations: watch::Sender::default(),

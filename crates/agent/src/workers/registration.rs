@@ -2,7 +2,6 @@
 
 use super::Workers;
 use crate::claim::{Holder, NameTaken};
-use crate::store_contact::LEASE_SECONDS;
 use crate::uplink::wire::{CallError, Hello};
 use regrow_api::access::{Certificate, CertificateKind};
 use regrow_control::workers;
@@ -11,9 +10,15 @@ use regrow_model::key::AGENTS;
 use regrow_node::clock::now;
 use regrow_store::{Error, LeaseGrantRequest, LeaseId, RangeRequest};
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 /// Most bytes of a worker's record, which other workers may get.
 const RECORD_BYTES_MAX: usize = 16 << 10;
+
+pub(super) struct WorkerLease {
+    pub(super) id: LeaseId,
+    pub(super) seconds: i64,
+}
 
 impl Workers {
     /// Returns the worker's lease, and the revision of its session. The view has that revision.
@@ -21,7 +26,7 @@ impl Workers {
         &self,
         hello: &Hello,
         certificate: Option<&Certificate>,
-    ) -> Result<(LeaseId, Revision), CallError> {
+    ) -> Result<(WorkerLease, Revision), CallError> {
         let listener = self.check(hello, certificate).map_err(CallError::Denied)?;
         self.agent.check_store().map_err(CallError::unavailable)?;
         let _place = self.registrations.acquire().await;
@@ -30,29 +35,31 @@ impl Workers {
         self.reach(Revision(claims.revision.0)).await?;
 
         let (worker, record, is_first) = (hello.node.clone(), hello.record.clone(), hello.is_first);
-        let admit = self
-            .agent
-            .inspect(move |it| workers::admit(it.view(), it.node(), (&worker, record), listener, is_first, now()));
-        let transaction = admit.await.map_err(CallError::unavailable)?.map_err(CallError::Denied)?;
+        let admit = self.agent.inspect(move |it| {
+            let transaction = workers::admit(it.view(), it.node(), (&worker, record), listener, is_first, now())?;
+            Ok((transaction, workers::lease(it.view())))
+        });
+        let (transaction, length) = admit.await.map_err(CallError::unavailable)?.map_err(CallError::Denied)?;
 
         let holder = Holder { node: hello.node.to_string(), agent: hello.agent.clone(), lock: hello.lock.clone() };
         let lease = match claims.kvs.first() {
             Some(claim) if holder.succeeds(&claim.value) => {
-                store.lease_keep_alive(claim.lease).await.map(|it| Some(it.id))
+                store.lease_keep_alive(claim.lease).await.map(|it| Some(WorkerLease { id: it.id, seconds: it.ttl }))
             }
             Some(_) => Ok(None),
-            None => self.claim(&holder, &key).await,
+            None => self.claim(&holder, &key, length).await,
         };
         let taken = || CallError::Denied(NameTaken(hello.node.clone()).to_string());
         let lease = lease.map_err(CallError::unavailable)?.ok_or_else(taken)?;
-        Ok((lease, self.commit(transaction, lease).await?))
+        self.commit(transaction, lease.id).await.map(|revision| (lease, revision))
     }
 
     /// Takes a name under a new lease; `None`: another agent was faster.
-    async fn claim(&self, holder: &Holder, key: &str) -> Result<Option<LeaseId>, Error> {
+    async fn claim(&self, holder: &Holder, key: &str, length: Duration) -> Result<Option<WorkerLease>, Error> {
         let store = &*self.agent.store;
-        let lease = store.lease_grant(LeaseGrantRequest { id: LeaseId::NONE, ttl: LEASE_SECONDS }).await?.id;
-        Ok(holder.take(store, lease, key, false).await?.map(|_| lease))
+        let lease =
+            store.lease_grant(LeaseGrantRequest { id: LeaseId::NONE, ttl: length.as_secs().cast_signed() }).await?;
+        Ok(holder.take(store, lease.id, key, false).await?.map(|_| WorkerLease { id: lease.id, seconds: lease.ttl }))
     }
 
     /// Refuses a name or an address that the certificate is not for. Returns the worker's HTTP listener; port 0: it has none.

@@ -1,21 +1,18 @@
 //! The session of one worker: `PUT /api/uplink`.
 
 use super::Workers;
+use super::encoder::{Encoder, OpenCommits};
 use super::outboxes::{FeedRequest, Outbox, Outgoing};
-use super::resealed::reseal;
 use crate::inbox::Message;
 use crate::task::{TaskSet, spawn};
-use crate::uplink::wire::{
-    CALLS_MAX, Call, CallError, Hello, KeyChange, LineReader, SILENCE_MAX, ToControl, ToWorker, line,
-};
+use crate::uplink::wire::{CALLS_MAX, Call, CallError, Hello, LineReader, SILENCE_MAX, ToControl, ToWorker};
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
-use futures_util::{TryStreamExt, stream};
+use futures_util::{FutureExt, TryStreamExt, stream};
 use regrow_api::access::{Outcome, Peer, RequestContext, Target};
 use regrow_api::mount::usage;
 use regrow_api::wire::Refusal;
-use regrow_control::reconcile::StoreChange;
 use regrow_encryption::Key;
 use regrow_model::{Name, Revision};
 use regrow_store::LeaseId;
@@ -34,8 +31,6 @@ const OUTBOX: usize = 4_096;
 const IDLE_MAX: Duration = Duration::from_secs(15);
 /// A worker whose connection has closed is probed after this time, unless it has a new one.
 const RECONNECT_MAX: Duration = Duration::from_millis(750);
-/// A worker for which a secret could not be opened is sent to another control node after this time.
-const WITHOUT_SECRET_MAX: Duration = Duration::from_secs(15);
 
 /// A worker that is recorded.
 pub(super) struct Session {
@@ -48,14 +43,6 @@ pub(super) struct Session {
     outbox: mpsc::Sender<Outgoing>,
 }
 
-/// Makes the lines of the response.
-struct Encoder {
-    workers: Arc<Workers>,
-    outbox: mpsc::Receiver<Outgoing>,
-    key: Key,
-    unopened: Option<(Instant, String)>,
-}
-
 pub(super) async fn open(
     State(workers): State<Arc<Workers>>,
     Extension(context): Extension<RequestContext>,
@@ -66,18 +53,17 @@ pub(super) async fn open(
     let hello: Hello = reader.next(IDLE_MAX).await.map_err(|error| usage(error.to_string()))?;
     let key = Key::parse(&hello.key).ok_or_else(|| usage("the worker's key cannot be read".to_owned()))?;
     let (sender, outbox) = mpsc::channel(OUTBOX);
-    let encoder = Encoder { workers: workers.clone(), outbox, key, unopened: None };
+    let commits = OpenCommits::default();
+    let encoder = Encoder::new(workers.agent.clone(), outbox, key, commits.clone());
     spawn(async move {
         let worker = Target::Named(format!("node/{}", hello.node));
-        let Err(error) = serve(workers, (&context, peer), hello, reader, &sender).await else { return };
+        let Err(error) = serve(workers, (&context, peer), hello, reader, &sender, commits).await else { return };
         if let CallError::Denied(why) = &error {
             context.record("connect", worker, Outcome::Refused(why.clone()));
         }
         let _ = sender.try_send(Outgoing::Message(ToWorker::Closed(error)));
     });
-    Ok(Body::from_stream(stream::unfold(encoder, async |mut it| {
-        Some((Ok::<_, Infallible>(line(&it.next().await?)), it))
-    })))
+    Ok(Body::from_stream(stream::unfold(encoder, async |mut it| Some((Ok::<_, Infallible>(it.lines().await?), it)))))
 }
 
 async fn serve(
@@ -86,18 +72,20 @@ async fn serve(
     hello: Hello,
     mut reader: LineReader,
     outbox: &mpsc::Sender<Outgoing>,
+    commits: OpenCommits,
 ) -> Result<(), CallError> {
     let (lease, revision) = tokio::select! {
         registered = workers.register(&hello, peer.certificate.as_deref()) => registered?,
         Err(error) = answer_pings(&mut reader, outbox) => return Err(error),
     };
-    send(outbox, ToWorker::Welcome { control: workers.agent.node.clone(), etcd: workers.etcd.clone() })?;
+    let (lease, lease_seconds) = (lease.id, lease.seconds.try_into().ok());
+    send(outbox, ToWorker::Welcome { control: workers.agent.node.clone(), etcd: workers.etcd.clone(), lease_seconds })?;
     let (context, (end, ended)) = (context.clone(), oneshot::channel());
     let session = Arc::new(Session { workers, worker: hello.node, lease, revision, context, outbox: outbox.clone() });
     session
         .ask_loop(FeedRequest::Open(Outbox { session: revision, messages: outbox.clone(), end }, hello.interests))
         .await;
-    let result = session.clone().converse(reader, ended).await;
+    let result = session.clone().converse(reader, ended, commits).await;
     session.ask_loop(FeedRequest::Close(revision)).await;
     result
 }
@@ -114,6 +102,7 @@ impl Session {
         self: Arc<Self>,
         mut reader: LineReader,
         mut ended: oneshot::Receiver<&'static str>,
+        commits: OpenCommits,
     ) -> Result<(), CallError> {
         let (mut calls, mut revocations) = (TaskSet::<ToWorker>::new(), self.workers.revocations.subscribe());
         revocations.mark_changed();
@@ -124,6 +113,9 @@ impl Session {
                 biased;
                 why = &mut ended => return Err(CallError::unavailable(why.unwrap_or("its agent is ending"))),
                 Some(answer) = calls.join_next() => {
+                    if let Ok(ToWorker::Reply(id, ..)) = &answer {
+                        lock(&commits).remove(id);
+                    }
                     send(&self.outbox, answer.map_err(CallError::unavailable)?)?;
                     continue;
                 }
@@ -151,7 +143,10 @@ impl Session {
                     if let Call::Follow(lookup) = &call {
                         self.ask_loop(FeedRequest::Follow(lookup.clone())).await;
                     }
-                    calls.spawn(self.clone().reply(id, call));
+                    if let Call::Commit { changes, .. } = &call {
+                        lock(&commits).extend(changes.first().map(|(key, _)| (id, key.clone())));
+                    }
+                    calls.spawn_on(self.clone().reply(id, call).boxed(), &self.workers.runtime);
                 }
             }
         }
@@ -165,27 +160,6 @@ impl Session {
     async fn ask_loop(&self, request: FeedRequest) {
         // A loop that has ended drops the request, and with it the outbox.
         let _ = self.workers.agent.inbox.send(Message::Feed(self.worker.clone(), Box::new(request))).await;
-    }
-}
-
-impl Encoder {
-    async fn next(&mut self) -> Option<ToWorker> {
-        if let Some((_, why)) = self.unopened.take_if(|(since, _)| since.elapsed() > WITHOUT_SECRET_MAX) {
-            self.outbox.close();
-            return Some(ToWorker::Closed(CallError::Unavailable(why)));
-        }
-        Some(match self.outbox.recv().await? {
-            Outgoing::Snapshot(records, revision) => ToWorker::Snapshot(self.encode(records).await, revision),
-            Outgoing::Changes(changes, revision) => ToWorker::Changes(self.encode(changes).await, revision),
-            Outgoing::Message(message) => message,
-        })
-    }
-
-    async fn encode(&mut self, mut changes: Vec<StoreChange>) -> Vec<KeyChange> {
-        if let Some(why) = reseal(&self.workers.agent, &self.key, &mut changes).await {
-            self.unopened.get_or_insert((Instant::now(), why));
-        }
-        changes.into_iter().map(KeyChange::of_feed).collect()
     }
 }
 

@@ -15,11 +15,11 @@ use tokio::sync::watch;
 /// The state in the cluster's records applies until this node's own gossip sees the member alive.
 pub(crate) fn dead(view: &View) -> BTreeSet<String> {
     let mut dead: BTreeMap<&Name, &str> = BTreeMap::new();
-    let mut alive: BTreeSet<&str> = BTreeSet::new();
+    let mut alive: Vec<&str> = Vec::new();
     for (name, member) in &view.members {
         match member.standing {
             Standing::Failed => drop(dead.insert(name, &member.address)),
-            Standing::Alive => drop(alive.insert(host_of(&member.address))),
+            Standing::Alive => alive.push(&member.address),
             Standing::Left => {}
         }
     }
@@ -28,11 +28,12 @@ pub(crate) fn dead(view: &View) -> BTreeSet<String> {
             Standing::Failed => drop(dead.insert(name, &peer.address)),
             Standing::Alive => {
                 dead.remove(name);
-                alive.insert(host_of(&peer.address));
+                alive.push(&peer.address);
             }
             Standing::Left => drop(dead.remove(name)),
         }
     }
+    let alive = std::cell::LazyCell::new(|| BTreeSet::from_iter(alive.into_iter().map(host_of)));
     let addresses = dead.values().map(|address| host_of(address)).filter(|host| !alive.contains(host));
     dead.keys().map(|name| name.as_str()).chain(addresses).map(str::to_owned).collect()
 }

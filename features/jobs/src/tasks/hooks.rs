@@ -5,8 +5,8 @@
 use super::cluster;
 use regrow_sys::error::with_causes;
 
-use regrow_agent::{Agent, Ticker};
-use regrow_control::features::instance::Wanted;
+use regrow_agent::{Agent, Memo, Ticker};
+use regrow_control::features::instance::{Wanted, has_hooks};
 use regrow_control::features::job::order::{self, OrderError, RunRequest};
 use regrow_model::run::{Order, State};
 use regrow_model::{Name, Observation, RunId, Time, View};
@@ -24,7 +24,11 @@ pub(crate) type Finder = fn(&View, &Name) -> Vec<Wanted>;
 /// Submits the runs that instances wait for, and reports their results.
 pub(crate) async fn follow((agent, find): (Agent, Finder), mut ticker: Ticker) {
     let (queue, mut submitted) = (agent.queue(), BTreeMap::<String, RunId>::new());
+    let mut any_hook = Memo::new(|view| [view.versions.groups, view.versions.group_status], has_hooks);
     loop {
+        while submitted.is_empty() && any_hook.get(&agent).await == Ok(&false) {
+            ticker.tick().await;
+        }
         let Ok(wanted) = agent.inspect(move |it| find(it.view(), it.node())).await else { return };
         let words: BTreeSet<String> = wanted.iter().map(Wanted::key).collect();
         let (kept, unwanted) = submitted.into_iter().partition(|(word, _)| words.contains(word));
