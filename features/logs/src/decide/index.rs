@@ -1,6 +1,7 @@
 //! The index of a chunk, which lets a search skip it: the range of each numeric field, and a Bloom filter of words.
 
 use super::json;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// Numeric fields with a range. Programs that use ids as keys have more.
@@ -19,7 +20,8 @@ pub(crate) struct Index {
 
 impl Index {
     pub(crate) fn of(lines: &[u8]) -> Index {
-        Index { ranges: ranges(lines), bloom: bloom(lines) }
+        let text = with_unescaped_copy(lines);
+        Index { ranges: ranges(&text), bloom: bloom(&text) }
     }
 
     /// Whether the least or the greatest number of a key may pass a comparison.
@@ -35,6 +37,16 @@ impl Index {
         let mut bits = word_hashes(text.as_bytes()).flat_map(|hash| probes(hash, self.bloom.len()));
         bits.all(|(byte, mask)| self.bloom[byte] & mask != 0)
     }
+}
+
+/// The lines, and a copy without their needless escapes if they have any.
+fn with_unescaped_copy(lines: &[u8]) -> Cow<'_, [u8]> {
+    let (mut copy, mut copied) = (Vec::new(), 0);
+    for (escape, byte) in json::needless_escapes(lines) {
+        copy.extend(lines[copied..escape.start].iter().chain([&byte]));
+        copied = escape.end;
+    }
+    if copy.is_empty() { lines.into() } else { [lines, &copy, &lines[copied..]].concat().into() }
 }
 
 fn ranges(lines: &[u8]) -> BTreeMap<String, [u64; 2]> {

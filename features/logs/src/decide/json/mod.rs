@@ -30,6 +30,14 @@ pub(crate) fn is_verbatim(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'@')
 }
 
+/// The offsets of escapes that stand for a verbatim byte all the same, such as `\u0065`, with that byte.
+pub(crate) fn needless_escapes(text: &[u8]) -> impl Iterator<Item = (std::ops::Range<usize>, u8)> {
+    memchr::memmem::find_iter(text, br"\u00").filter_map(|at| {
+        let byte = u8::from_str_radix(str::from_utf8(text.get(at + 4..at + 6)?).ok()?, 16).ok()?;
+        is_verbatim(byte).then_some((at..at + 6, byte))
+    })
+}
+
 /// Skips the colon after a key, and the opening quote of a string.
 pub(crate) fn value_after_key(text: &[u8]) -> Option<&[u8]> {
     let value = text.trim_ascii_start().strip_prefix(b":")?.trim_ascii_start();

@@ -89,8 +89,9 @@ impl Query {
 
     /// The stored lines that pass the prefilters, with their numbers. `number`: that of the first of `lines`.
     pub(crate) fn candidates<'a>(&self, mut lines: &'a [u8], mut number: u64) -> impl Iterator<Item = (u64, Line<'a>)> {
+        let prefilters = if json::needless_escapes(lines).next().is_some() { &[] } else { &self.prefilters[..] };
         let found = std::iter::from_fn(move || {
-            let at = self.prefilters.first().map_or(Some(0), |prefilter| prefilter.find(lines))?;
+            let at = prefilters.first().map_or(Some(0), |prefilter| prefilter.find(lines))?;
             let start = memchr::memrchr(b'\n', &lines[..at]).map_or(0, |end| end + 1);
             let end = at + memchr::memchr(b'\n', &lines[at..])?;
             let found = (number + memchr::memchr_iter(b'\n', &lines[..start]).count() as u64, &lines[start..end]);
@@ -98,7 +99,7 @@ impl Query {
             Some(found)
         });
         found
-            .filter(|(_, line)| self.prefilters.iter().skip(1).all(|prefilter| prefilter.find(line).is_some()))
+            .filter(move |(_, line)| prefilters.iter().skip(1).all(|prefilter| prefilter.find(line).is_some()))
             .filter_map(|(number, line)| Some((number, Line::parse(line)?)))
     }
 }
@@ -129,5 +130,21 @@ impl Term {
 impl Comparison {
     fn passes(self, number: f64) -> bool {
         number.partial_cmp(&self.bound).is_some_and(self.accepts)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn escaped_letters_and_digits_are_found() {
+        let texts = [r#"{"level":"\u0065rror","st\u0061tus":503,"ms":"\u00312"}"#, r#"{"level":"\\u0065rror"} \u00"#];
+        let lines = texts.map(|text| format!("1\tstdout\t\t\t{text}\n")).concat().into_bytes();
+        for text in ["level=error", "status=503", "status>=500 level~err", "ms>11"] {
+            let query = Query::parse(text, None).unwrap();
+            assert!(query.may_match(&Index::of(&lines)), "{text}");
+            assert_eq!(query.candidates(&lines, 0).filter(|(_, line)| query.matches(line)).count(), 1, "{text}");
+        }
     }
 }
