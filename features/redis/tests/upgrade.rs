@@ -168,7 +168,7 @@ fn patched(path: &Path) -> Result<()> {
 /// Clients that write numbered keys and note which were acknowledged.
 struct WriteLog {
     stop: Arc<AtomicBool>,
-    tasks: JoinSet<(Vec<String>, u64)>,
+    tasks: JoinSet<(Vec<String>, Vec<String>)>,
     seeds: Vec<Address>,
 }
 
@@ -180,7 +180,7 @@ impl WriteLog {
             let (stop, seeds) = (Arc::clone(&stop), seeds.clone());
             tasks.spawn(async move {
                 let mut router = Router::new(Dialer::default(), seeds);
-                let (mut acknowledged, mut failed) = (Vec::new(), 0);
+                let (mut acknowledged, mut failed) = (Vec::new(), Vec::new());
                 for number in 0u64.. {
                     if stop.load(Ordering::Relaxed) {
                         break;
@@ -189,7 +189,7 @@ impl WriteLog {
                     let set = [Command::new("SET").arg(&key).arg(&key)];
                     match router.call(Slot::of_key(key.as_bytes()), &set).await.as_deref() {
                         Ok([answer]) if answer.is_ok() => acknowledged.push(key),
-                        _ => failed += 1,
+                        other => failed.push(format!("{other:?}")),
                     }
                     tokio::time::sleep(std::time::Duration::from_millis(2)).await;
                 }
@@ -199,14 +199,14 @@ impl WriteLog {
         Self { stop, tasks, seeds }
     }
 
-    /// Ends the clients and looks for every acknowledged write. How many there were, and how many failed.
-    async fn all_there(mut self) -> Result<(usize, u64)> {
+    /// Ends the clients and looks for every acknowledged write. How many there were, and why others failed.
+    async fn all_there(mut self) -> Result<(usize, Vec<String>)> {
         self.stop.store(true, Ordering::Relaxed);
-        let (mut keys, mut failed) = (Vec::new(), 0);
+        let (mut keys, mut failed) = (Vec::new(), Vec::new());
         while let Some(done) = self.tasks.join_next().await {
             let (more, errors) = done?;
             keys.extend(more);
-            failed += errors;
+            failed.extend(errors);
         }
         let mut router = Router::new(Dialer::default(), self.seeds);
         for key in &keys {
@@ -261,7 +261,7 @@ async fn killed_and_gone_on_with_under_load() -> Result<()> {
     let last = tokio::task::block_in_place(|| stage.upgrade(&["--yes", "--json", "--", &script]))?;
     assert_eq!(last.code, 0, "{last:?}");
     let (written, failed) = ledger.all_there().await?;
-    assert!(written > 500 && failed <= 20, "{written} written, {failed} failed");
+    assert!(written > 500 && failed.len() <= 20, "{written} written; failed: {failed:#?}");
     let (after, versions) = stage.roles()?;
     assert_eq!(after, before, "the roles are as before");
     assert!(versions.iter().all(|version| *version == *NEW), "{versions:?}");
