@@ -48,7 +48,8 @@ impl TargetCache {
             }
         }
         let list = || in_order(self.known.values().flatten().cloned());
-        debug_assert_eq!(list(), targets(view, node));
+        #[cfg(any(test, feature = "suite"))]
+        assert_eq!(list(), targets(view, node));
         has_changed.then(list)
     }
 }
