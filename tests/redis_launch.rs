@@ -53,6 +53,10 @@ fn servers_become_a_cluster() {
     let check = String::from_utf8_lossy(&check.stdout).into_owned();
     assert!(check.contains("All 16384 slots covered"), "{check}");
 
+    // By default, Redis keeps acknowledged writes in memory for up to 2 s while its disk is busy.
+    for port in &all {
+        assert_eq!(cli(port, &["CONFIG", "SET", "appendfsync", "always"]), "OK");
+    }
     for key in 0..100 {
         assert_eq!(cli(&all[0], &["SET", &format!("key:{key}"), "v"]), "OK");
     }

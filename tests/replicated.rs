@@ -156,6 +156,9 @@ fn each_node_with_a_member_may_fail() {
     assert_eq!(status["members"].as_array().map_or(0, Vec::len), 3, "{status}");
     fleet.is_whole(3, "a node was replaced");
 
+    let is_enough =
+        |key| fleet.output(&["kv", "get", &format!("load/{key}")]).0.trim().parse().is_ok_and(|it: u64| it > 101);
+    until("each key was written often", || (0..4).all(is_enough).then_some(()));
     std::fs::write(&stop, "").expect("written");
     let text = |child: Child| String::from_utf8_lossy(&child.wait_with_output().expect("it ends").stdout).into_owned();
     let (requests, writes) = (text(requests), text(writes));

@@ -60,8 +60,12 @@ async fn read(link: &mut Connection, keys: &[Bytes]) -> Result<Vec<(Bytes, Strin
         }
         let mut text = format!("{} {expiry:?}", values[index].text().context("a digest")?);
         if kind.as_ref() == b"stream" {
-            text +=
-                &stream(&link.call(&Command::new("XINFO STREAM").arg(key).args(["FULL", "COUNT", "0"])).await?, false);
+            match &link.pipeline(&[Command::new("XINFO STREAM").arg(key).args(["FULL", "COUNT", "0"])]).await?[0] {
+                // It has expired since `TYPE`.
+                Value::Error(why) if why.as_ref() == b"ERR no such key" => continue,
+                Value::Error(why) => anyhow::bail!("{why:?}"),
+                answer => text += &stream(answer, false),
+            }
         }
         found.push((key.clone(), text));
     }
