@@ -20,6 +20,7 @@ const WITHOUT_SECRET_MAX: Duration = Duration::from_secs(15);
 /// The first key of each commit that has no reply yet, by the id of its call.
 pub(super) type OpenCommits = Arc<Mutex<BTreeMap<u64, String>>>;
 
+/// Encodes the messages for one worker, with their secrets sealed for its key.
 pub(super) struct Encoder {
     agent: Agent,
     outbox: mpsc::Receiver<Outgoing>,

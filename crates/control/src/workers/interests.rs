@@ -1,4 +1,4 @@
-//! What a worker asks for by itself.
+//! A worker's subscriptions that the spec does not show: its DNS lookups, and the data on its disk.
 
 use regrow_model::InstanceId;
 use regrow_model::registry::Id;
