@@ -12,6 +12,9 @@ pub const REGISTERS: &str = "registers";
 pub struct WorkerSettings {
     /// Tags decide which instances it gets, and so which secrets.
     pub tags: BTreeMap<String, String>,
+    /// Whether its lease may be from a large fleet. A lease keeps its length when the fleet shrinks.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_long_lease: bool,
 }
 
 /// A worker's latest connection: `/regrow/observed/session/<name>`, under the worker's lease.

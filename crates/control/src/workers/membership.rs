@@ -21,6 +21,8 @@ use std::time::Duration;
 
 /// Beyond so many workers, new leases are long. In etcd 3.4 a renewal copies the read buffer, and costs more than all else at rest.
 const SMALL_FLEET_MAX: usize = 50;
+const SHORT_LEASE: Duration = Duration::from_secs(10);
+const LONG_LEASE: Duration = Duration::from_secs(20);
 /// The lease of a connected worker has at least so much time left.
 const LEASE_RESERVE: Duration = Duration::from_secs(6);
 /// Time beyond a lease that workers have to find a control node that has just started.
@@ -40,7 +42,12 @@ pub enum Departure {
 
 /// The length of a worker's new lease.
 pub fn lease(view: &View) -> Duration {
-    Duration::from_secs(if view.workers.len() > SMALL_FLEET_MAX { 20 } else { 10 })
+    if view.workers.len() > SMALL_FLEET_MAX { LONG_LEASE } else { SHORT_LEASE }
+}
+
+/// The longest lease that any worker may hold.
+fn longest_lease(view: &View) -> Duration {
+    if view.workers.values().any(|it| it.has_long_lease) { LONG_LEASE } else { lease(view) }
 }
 
 /// The records of a worker that connects to `control`. `listener`: its HTTP API. `is_first`: its agent has just started.
@@ -65,13 +72,18 @@ pub fn admit(
         apply::require(view, Feature::Workers).map_err(|error| error.to_string())?;
     }
     let mut changes = vec![Change::Put(Record::Session(worker.clone(), Session { control: control.clone() }))];
-    match view.workers.get(worker) {
+    let settings = view.workers.get(worker);
+    match settings {
         Some(settings) => node.tags = settings.tags.clone(),
-        None => {
-            tags::check(&node.tags)?;
-            changes
-                .push(Change::Put(Record::DesiredWorker(worker.clone(), WorkerSettings { tags: node.tags.clone() })));
-        }
+        None => tags::check(&node.tags)?,
+    }
+    let has_long_lease = match settings.filter(|_| view.nodes.contains_key(worker)) {
+        Some(with_lease) => with_lease.has_long_lease,
+        None => lease(view) == LONG_LEASE,
+    };
+    if settings.is_none_or(|it| it.has_long_lease != has_long_lease) {
+        let settings = WorkerSettings { tags: node.tags.clone(), has_long_lease };
+        changes.push(Change::Put(Record::DesiredWorker(worker.clone(), settings)));
     }
     if is_first && view.node_goals.get(worker).is_some_and(|it| it.goal != NodeGoal::Drain) {
         changes.push(Change::Delete(Key::DesiredNode(worker.clone())));
@@ -125,9 +137,9 @@ pub fn suspects(
     if suspects.len() > FEW && suspects.len() * 2 > view.sessions.values().filter(|it| it.control == *control).count() {
         suspects.clear();
     }
-    if leads && now >= view.local.started.after(lease(view) + RECONNECT_MAX) {
+    if leads && now >= view.local.started.after(longest_lease(view) + RECONNECT_MAX) {
         // The leases of workers that were cut off together end within this time, so all count for the freeze.
-        let spread = lease(view) - LEASE_RESERVE;
+        let spread = longest_lease(view) - LEASE_RESERVE;
         let is_due = |worker: &Name| view.local.lease_ends.get(worker).is_none_or(|end| now >= end.after(spread));
         let alive = view.members.iter().filter(|(_, it)| it.worker && it.standing == Standing::Alive).map(|it| it.0);
         let lost = alive.filter(|worker| !view.nodes.contains_key(*worker) && is_due(worker));

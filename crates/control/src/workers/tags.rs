@@ -27,18 +27,18 @@ pub(crate) fn set_tags(
     }
     let unknown =
         || OrderError::NoNode { name: worker.clone(), nodes: view.nodes.keys().map(Name::to_string).collect() };
-    let before = &view.workers.get(worker).ok_or_else(unknown)?.tags;
-    let mut tags = before.clone();
+    let before = view.workers.get(worker).ok_or_else(unknown)?;
+    let mut tags = before.tags.clone();
     tags.retain(|name, _| !changed.contains_key(name));
     tags.extend(changed.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))));
     check(&tags).map_err(refuse)?;
-    if tags == *before {
+    if tags == before.tags {
         return Ok(Recorded::default());
     }
     let shown: Vec<String> = tags.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let message = if shown.is_empty() { "has no tags".to_owned() } else { format!("has the tags {}", shown.join(" ")) };
     let member = view.members.get(worker).map(|it| Member { tags: tags.clone(), ..Member::clone(it) });
-    let settings = Change::Put(Record::DesiredWorker(worker.clone(), WorkerSettings { tags }));
+    let settings = Change::Put(Record::DesiredWorker(worker.clone(), WorkerSettings { tags, ..**before }));
     Ok(Recorded {
         changes: member.into_iter().flat_map(|member| put_alive(worker, member)).chain([settings]).collect(),
         events: vec![Draft::new(EventKind::Applied, Ref::new(Kind::Node, worker), message, cause)],

@@ -248,6 +248,25 @@ fn a_large_fleet_has_longer_leases_and_waits_until_all_could_end() {
     }
 }
 
+#[test]
+fn a_fleet_that_has_shrunk_waits_for_long_leases_until_the_last_is_replaced() {
+    let mut world = cluster(52);
+    for removed in ["n4", "n5"] {
+        world.view.delete(&Key::DesiredWorker(name(removed)));
+    }
+    world.view.delete(&Key::Node(name("n3")));
+    world.view.local.lease_ends.insert(name("n3"), world.now);
+    let later = world.now.after(Duration::from_secs(4));
+    let waits = |world: &World| suspects(&world.view, &name("n1"), true, &[], later).is_empty();
+    assert_eq!(lease(&world.view).as_secs(), 10);
+
+    connect(&mut world, "n53");
+    assert!(waits(&world), "a new session has the old lease");
+    world.view.delete(&Key::Node(name("n53")));
+    connect(&mut world, "n53");
+    assert!(!waits(&world));
+}
+
 /// After a restore, a worker reports data of a group that the store does not have yet.
 #[test]
 fn claimed_data_keeps_its_slot_but_overrides_no_placement() {
