@@ -6,8 +6,8 @@ use crate::spec::protocol::{HttpRequest, Protocol};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Checks by id. An id is unique on its node.
-pub type Checks = BTreeMap<Id, Check>;
+/// Checks by id. An id is unique on its node. They are boxed because a map with one entry takes the room of eleven.
+pub type Checks = BTreeMap<Id, Box<Check>>;
 
 /// A check and its last result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

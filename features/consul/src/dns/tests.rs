@@ -22,7 +22,7 @@ fn responder(big: u32, forwarders: &[&str]) -> Responder {
         Revision(1),
     );
     let mut add = |service: &str, address: &str, port, tag: &str, health| {
-        let checks = [(Id::derived("c"), Check::fixed("", health, ""))].into();
+        let checks = [(Id::derived("c"), Check::fixed("", health, "").into())].into();
         let (id, address) = (Id::derived(format!("{service}{address}{port}")), Some(address.to_owned()));
         let tags = vec![tag.to_owned()];
         let registration = Registration { address, port, tags, checks, ..Registration::new(Id::derived(service)) };

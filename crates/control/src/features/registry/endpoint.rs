@@ -2,7 +2,7 @@
 
 use super::Node;
 use regrow_model::observed::{self, EndpointState};
-use regrow_model::registry::{Check, Health, Id, Registration};
+use regrow_model::registry::{Check, Checks, Health, Id, Registration};
 use regrow_model::spec::Share;
 use regrow_model::{Digest, Entry, Name, View};
 use std::sync::Arc;
@@ -70,7 +70,7 @@ impl Endpoint {
             port: endpoint.port,
             tags: tags.to_vec(),
             meta: [("group".to_owned(), endpoint.instance.group.to_string())].into(),
-            checks: [(Id::derived(format_args!("service:{}", endpoint.instance)), check)].into(),
+            checks: [(Id::derived(format_args!("service:{}", endpoint.instance)), Box::new(check))].into(),
             ..Registration::new(service.into())
         };
         let record = Entry { revision: endpoint.revision, value: Arc::new(registration) };
@@ -91,12 +91,12 @@ impl Endpoint {
     /// The checks of its node that count for it. Only the planners take an instance out of rotation, so that DNS and
     /// templates agree and `min_healthy` holds.
     pub fn node_checks(&self) -> impl Iterator<Item = (&Id, &Check)> {
-        self.node.checks.iter().filter(|(_, check)| self.origin != Origin::Group || check.status == Health::Passing)
+        unboxed(&self.node.checks).filter(|(_, check)| self.origin != Origin::Group || check.status == Health::Passing)
     }
 
     /// The check with the worst status; of equal ones, that of the node.
     pub fn worst_check(&self) -> Option<(&Id, &Check)> {
-        self.record.checks.iter().chain(self.node_checks()).max_by_key(|(_, check)| check.status)
+        unboxed(&self.record.checks).chain(self.node_checks()).max_by_key(|(_, check)| check.status)
     }
 
     /// The worst status of its checks and those of its node.
@@ -143,4 +143,8 @@ pub fn registered<'a>(view: &'a View, service: &str) -> impl Iterator<Item = End
 /// How many endpoints of a service may be sent traffic: instances, and registered ones.
 pub fn in_rotation(view: &View, service: &Name) -> usize {
     view.healthy(service).count() + registered(view, service.as_str()).filter(Endpoint::is_in_rotation).count()
+}
+
+fn unboxed(checks: &Checks) -> impl Iterator<Item = (&Id, &Check)> {
+    checks.iter().map(|(id, check)| (id, &**check))
 }

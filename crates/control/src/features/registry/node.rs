@@ -29,7 +29,7 @@ impl Node {
         let mut checks = record.map(|record| record.checks.clone()).unwrap_or_default();
         let host = match agent(view, name) {
             Some((host, check)) => {
-                checks.insert(Id::derived(AGENT_CHECK), check);
+                checks.insert(Id::derived(AGENT_CHECK), Box::new(check));
                 host
             }
             None => record?.external.clone()?,
@@ -40,7 +40,7 @@ impl Node {
 
     /// Stands in for a node that has left and still has endpoints.
     pub fn left(name: &Id) -> Node {
-        let checks = [(Id::derived(AGENT_CHECK), agent_check(Health::Critical, "the node has left"))].into();
+        let checks = [(Id::derived(AGENT_CHECK), agent_check(Health::Critical, "the node has left").into())].into();
         Node { name: name.clone(), host: Host::default(), has_agent: false, checks, coordinate: None }
     }
 

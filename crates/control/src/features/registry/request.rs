@@ -128,7 +128,7 @@ impl Request {
             }
             Operation::Heartbeat { check: id, status, output } => {
                 let is_ttl = |check: &&mut Check| check.definition.as_ref().is_some_and(|it| it.probe == Probe::Ttl);
-                let check = edit.checks(edit.owner(id)?.as_ref())?.get_mut(id).filter(is_ttl);
+                let check = edit.checks(edit.owner(id)?.as_ref())?.get_mut(id).map(Box::as_mut).filter(is_ttl);
                 let check = check.ok_or_else(|| RegistryError::Refused(format!("check {id} is not a TTL check")))?;
                 (check.status, check.output) = (*status, truncated_output(output));
             }
@@ -204,9 +204,10 @@ fn register(edit: &mut Edit<'_>, definitions: &Definitions, replace_checks: bool
             let both = before.definition.as_ref().zip(wanted.definition.as_ref());
             both.is_some_and(|(old, new)| !has_moved || old.probe == new.probe)
         };
-        let Check { status, output, .. } = checks.get(id).filter(still_holds).unwrap_or(wanted);
+        let Check { status, output, .. } = checks.get(id).map(Box::as_ref).filter(still_holds).unwrap_or(wanted);
         let file = wanted.file.clone().or_else(|| checks.get(id)?.file.clone());
-        checks.insert(id.clone(), Check { status: *status, output: truncated_output(output), file, ..wanted.clone() });
+        let check = Check { status: *status, output: truncated_output(output), file, ..wanted.clone() };
+        checks.insert(id.clone(), Box::new(check));
     }
     Ok(())
 }
@@ -235,7 +236,8 @@ fn maintenance(edit: &mut Edit<'_>, endpoint: Option<&Id>, reason: Option<&str>)
     let checks = edit.checks(endpoint)?;
     match reason {
         Some(reason) => {
-            checks.insert(id, Check { notes: truncated_output(reason), ..Check::fixed(name, Health::Critical, "") })
+            let check = Check { notes: truncated_output(reason), ..Check::fixed(name, Health::Critical, "") };
+            checks.insert(id, Box::new(check))
         }
         None => checks.remove(&id),
     };
