@@ -27,7 +27,7 @@ pub(super) fn task(agent: &Agent) -> Task {
 }
 
 async fn sample(agent: Agent, mut ticker: Ticker) {
-    let count = |view: &View| (view.assignments.keys().filter(|id| view.is_healthy(id)).count(), !view.jobs.is_empty());
+    let count = |view: &View| (view.count_healthy(), !view.jobs.is_empty());
     let mut counted = crate::Memo::new(|view| view.revision, count);
     while let Ok(&(healthy, has_jobs)) = counted.get(&agent).await {
         let runs = match has_jobs {

@@ -223,7 +223,9 @@ mod tests {
     use serde_json::json;
 
     fn healthy(world: &World) -> Vec<bool> {
-        Roster::of(&world.view).members(&name("web")).iter().map(|member| member.is_healthy()).collect()
+        let all: Vec<bool> = Roster::of(&world.view).members(&name("web")).iter().map(|it| it.is_healthy()).collect();
+        assert_eq!(world.view.count_healthy(), all.iter().filter(|it| **it).count());
+        all
     }
 
     #[test]
