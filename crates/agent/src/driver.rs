@@ -3,6 +3,7 @@
 use super::StopReason;
 use super::data_slots::DataSlots;
 use super::follower::Follower;
+use super::known_keys::KnownKeys;
 use super::published::Publisher;
 use super::record_store::RecordStore;
 use super::staged_commits::StagedCommits;
@@ -19,7 +20,7 @@ use regrow_node::LocalNode;
 use regrow_node::clock::{ClockSteps, now};
 use regrow_node::fence::Fence;
 use regrow_store::Watch;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -50,8 +51,7 @@ pub(super) struct Driver {
     read: BTreeSet<String>,
     /// Not before this the store is asked again for keys that it did not give.
     read_again_at: Instant,
-    /// Every key that the reconciler was told of and that was there then.
-    known: HashSet<String>,
+    known: KnownKeys,
     data_slots: tokio::sync::watch::Sender<DataSlots>,
     clock: ClockSteps,
     publisher: Publisher,
@@ -85,7 +85,7 @@ impl Driver {
             prefixes,
             read,
             read_again_at,
-            known: HashSet::from_iter(known),
+            known: KnownKeys::new(known),
             data_slots,
             clock,
         }
@@ -194,7 +194,7 @@ impl Driver {
         match message {
             Message::Input(input) => {
                 if let Input::Changed { changes, .. } = &input {
-                    self.remember(changes);
+                    self.known.note(changes);
                 }
                 let now = self.now();
                 self.publisher.feed(&mut self.reconciler, input, now);
@@ -214,22 +214,11 @@ impl Driver {
         }
     }
 
-    fn remember(&mut self, changes: &[StoreChange]) {
-        for change in changes {
-            match change.value {
-                Some(_) => drop(self.known.insert(change.key.clone())),
-                None => drop(self.known.remove(&change.key)),
-            }
-        }
-    }
-
     /// Takes in everything that is there, and that the rest is not. The users' own keys are read again.
     fn reload(&mut self, mut changes: Vec<StoreChange>, revision: Revision) {
-        let present: BTreeSet<&str> = changes.iter().map(|change| change.key.as_str()).collect();
-        let gone = self.known.iter().filter(|key| !present.contains(key.as_str())).cloned();
-        let gone: Vec<StoreChange> = gone.map(|key| StoreChange { key, value: None, revision }).collect();
+        let gone = self.known.missing(&changes, revision);
         changes.splice(0..0, gone);
-        self.remember(&changes);
+        self.known.note(&changes);
         self.publisher.workers.end_all("it has read the store again");
         self.reconciler.revert(revision);
         let now = self.now();
@@ -326,14 +315,10 @@ impl Driver {
     /// Takes in all users' keys that begin with a prefix, and that others which were known are gone.
     fn take_in_keys(&mut self, prefix: &str, mut changes: Vec<StoreChange>) {
         changes.retain(|change| !change.key.starts_with(ROOT));
-        let present: BTreeSet<&str> = changes.iter().map(|change| change.key.as_str()).collect();
-        let known = self.known.iter().filter(|key| key.starts_with(prefix));
-        let gone = known.filter(|key| !key.starts_with(ROOT) && !present.contains(key.as_str())).cloned();
         // The view's revision stands where the watch stands, not where this read does.
         let revision = self.reconciler.view().revision;
-        let gone: Vec<StoreChange> = gone.map(|key| StoreChange { key, value: None, revision }).collect();
-        changes.extend(gone);
-        self.remember(&changes);
+        changes.extend(self.known.missing_under(prefix, &changes, revision));
+        self.known.note(&changes);
         let now = self.now();
         self.reconciler.input(Input::Changed { changes, revision }, now);
     }

@@ -31,6 +31,7 @@ mod inbox;
 pub mod issued;
 mod joining;
 pub mod json_key;
+mod known_keys;
 mod last_runs;
 mod leadership;
 mod listeners;
