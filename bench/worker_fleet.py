@@ -29,6 +29,8 @@ class Fleet(ABC):
         self.asked = "c1"
         self.add_namespace("hub")
         self.ip("hub", "link add lan type bridge", "addr add 10.78.0.100/16 dev lan", "link set lan up")
+        # The bridge stands for a switch. Where Docker has loaded its packet filter, that would run on the senders' time.
+        self.run("hub", "sysctl", "--ignore", "net.bridge.bridge-nf-call-iptables=0")
         for name, address in CONTROL.items():
             self.add_host(name, address)
         self.regrow("secret", "new-key", "master.key")
