@@ -23,6 +23,7 @@ pub(super) fn task(agent: &Agent) -> Task {
 }
 
 async fn run(agent: Agent, mut ticker: Ticker) {
+    ticker.ignore_instances(true);
     while let Ok(next) = agent.inspect(|it| backup::next(it.view(), it.node())).await {
         let at = now();
         let Some((_, order)) = next.as_ref().filter(|(due, _)| *due <= at) else {

@@ -31,9 +31,11 @@ async fn run((agent, lease): (Agent, Lease), mut ticker: Ticker) {
     let mut any_failed =
         Memo::new(|view| view.versions.members, |view| view.members.values().any(|it| it.standing == Standing::Failed));
     loop {
+        ticker.ignore_instances(true);
         while any_failed.get(&agent).await == Ok(&false) {
             ticker.tick().await;
         }
+        ticker.ignore_instances(false);
         let look = agent.inspect(|it| (is_accused(it.view(), it.node()), candidates(it.view(), it.node(), now())));
         let Ok((is_accused, mut candidates)) = look.await else { return };
         candidates.truncate(CANDIDATES_MAX);

@@ -20,9 +20,10 @@ async fn run(agent: Agent, mut ticker: Ticker) {
         let is_due = !resolver.answers().is_empty() && renewed.elapsed() >= lookup::INTERVAL;
         let wanted = agent.inspect(move |it| {
             let waits = it.held().iter().any(|held| held.object.kind == Kind::Template && held.rule == Rule::After);
-            (is_due || waits).then(|| template::lookups(it.view(), it.node()))
+            ((is_due || waits).then(|| template::lookups(it.view(), it.node())), !it.view().templates.is_empty())
         });
-        let Ok(wanted) = wanted.await else { return };
+        let Ok((wanted, has_templates)) = wanted.await else { return };
+        ticker.ignore_instances(!has_templates);
         if is_due {
             resolver.expire();
             renewed = Instant::now();

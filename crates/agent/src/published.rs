@@ -23,11 +23,13 @@ pub(crate) struct Publisher {
     revision: watch::Sender<Revision>,
     pub(crate) role: watch::Sender<Role>,
     pub(crate) changes: watch::Sender<()>,
+    pub(crate) other_changes: watch::Sender<()>,
     /// The outdated parts of the catalog; `None`: there is no catalog yet.
     stale: Option<Stale>,
     /// The facts in the catalog that the store lacks.
     overlay: Overlay,
     was_fed: bool,
+    has_other_changes: bool,
     /// Callers who wait for the next publication.
     pub(crate) waiting: Vec<oneshot::Sender<()>>,
     pub(crate) workers: Outboxes,
@@ -42,6 +44,8 @@ pub struct Published {
     pub revision: watch::Receiver<Revision>,
     pub role: watch::Receiver<Role>,
     pub changes: watch::Receiver<()>,
+    /// Those `changes` that concern more than instances.
+    pub other_changes: watch::Receiver<()>,
 }
 
 impl Publisher {
@@ -51,6 +55,7 @@ impl Publisher {
             revision: self.revision.subscribe(),
             role: self.role.subscribe(),
             changes: self.changes.subscribe(),
+            other_changes: self.other_changes.subscribe(),
         }
     }
 
@@ -58,6 +63,9 @@ impl Publisher {
     pub(crate) fn feed(&mut self, reconciler: &mut Reconciler, input: Input, now: Time) {
         let changes = if let Input::Changed { changes, .. } = &input { &changes[..] } else { &[] };
         let keys: Vec<Key> = changes.iter().filter_map(|change| Key::parse(&change.key)).collect();
+        let is_from_store = matches!(input, Input::Changed { .. } | Input::Committed { .. });
+        self.has_other_changes |=
+            !is_from_store || keys.iter().filter(|key| is_of_instances(key)).count() < changes.len();
         let stale = self.stale.as_mut().expect("the first view is published before the first input");
         self.workers.feeds.note_user_keys(changes);
         let mut note = |view: &View| {
@@ -96,6 +104,14 @@ impl Publisher {
         if std::mem::take(&mut self.was_fed) {
             self.changes.send_replace(());
         }
+        if std::mem::take(&mut self.has_other_changes) {
+            self.other_changes.send_replace(());
+        }
         self.waiting.drain(..).for_each(|sender| _ = sender.send(()));
     }
+}
+
+/// Whether it is among the records that each start and exit writes.
+fn is_of_instances(key: &Key) -> bool {
+    matches!(key, Key::Assignment(_) | Key::Instance(_) | Key::Endpoint(..) | Key::Service(_) | Key::Event(_))
 }

@@ -85,6 +85,7 @@ async fn supervise(context: Arc<Context>, mut ticker: Ticker) {
             running.insert(name.clone(), Running { settings: wanted.cause.clone(), leads: *leads, tasks });
         }
         running.values_mut().for_each(|it| _ = it.tasks.propagate_panics().now_or_never());
+        ticker.ignore_instances(running.is_empty());
         ticker.tick_within(if running.is_empty() { IDLE_TICK } else { TICK }).await;
     }
 }

@@ -32,6 +32,7 @@ pub fn start(agent: &Agent) -> Feature {
 async fn supervise(agent: Agent, mut ticker: Ticker) {
     let jobs: Arc<dyn Jobs> = Arc::new(JobsApi::new(agent.clone()));
     let (mut tasks, mut running) = (TaskSet::new(), BTreeMap::<Name, AbortHandle>::new());
+    ticker.ignore_instances(true);
     while let Ok(groups) = agent.inspect(led_groups).await {
         running.retain(|_, task| !task.is_finished());
         for name in groups {

@@ -34,6 +34,7 @@ pub async fn start(setup: &mut Setup, store: DirectStore) -> Result<Feature, Fai
 
 async fn follow_members((agent, members): (Agent, watch::Sender<Vec<Member>>), mut ticker: Ticker) {
     let mut serving = Memo::new(|view| view.versions.nodes, members_of);
+    ticker.ignore_instances(true);
     while let Ok(current) = serving.get(&agent).await {
         members.send_replace(current.clone());
         ticker.tick().await;

@@ -30,8 +30,8 @@ impl Tasks {
     pub(crate) fn start(&mut self, task: Task) {
         let status = watch::Sender::new(Status { is_leaders: task.is_leaders, ..Status::default() });
         self.statuses.add(task.name, status.subscribe());
-        let changes = self.published.changes.clone();
-        let ticker = Ticker { schedule: task.schedule, changes, status, woke: Instant::now() };
+        let Published { changes, other_changes, .. } = self.published.clone();
+        let ticker = Ticker { schedule: task.schedule, changes, other_changes, status, woke: Instant::now() };
         self.running.spawn(supervise(task, self.published.role.clone(), ticker));
     }
 }
@@ -100,6 +100,25 @@ mod tests {
         for line in ["panics_total{task=\"fragile\"} 1", "failing{task=\"fragile\"} 1", "seconds{task=\"fragile\"} 1"] {
             assert!(page.contains(line), "{line}: {page}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_task_that_ignores_instances_wakes_only_for_other_changes() {
+        let (publisher, (woken, mut wakes)) = (Publisher::default(), mpsc::unbounded_channel());
+        let mut tasks = Tasks::new(publisher.subscribe());
+        let body = async |woken: mpsc::UnboundedSender<()>, mut ticker: Ticker| loop {
+            woken.send(()).expect("the test listens");
+            ticker.ignore_instances(true);
+            ticker.tick().await;
+        };
+        tasks.start(Task::new("quiet", woken, body).every(Duration::MAX).on_change(Duration::ZERO));
+        wakes.recv().await.expect("it starts");
+
+        publisher.changes.send_replace(());
+        sleep(Duration::from_millis(50)).await;
+        assert!(wakes.is_empty());
+        publisher.other_changes.send_replace(());
+        wakes.recv().await.expect("it wakes");
     }
 
     #[tokio::test]

@@ -12,11 +12,12 @@ pub(super) struct Schedule {
     pub(super) period: Duration,
     /// Least time between two ticks for changes of the view; `None`: changes do not wake the task.
     pub(super) gap: Option<Duration>,
+    pub(super) ignores_instances: bool,
 }
 
 impl Default for Schedule {
     fn default() -> Schedule {
-        Schedule { period: Duration::from_secs(1), gap: None }
+        Schedule { period: Duration::from_secs(1), gap: None, ignores_instances: false }
     }
 }
 
@@ -25,6 +26,7 @@ impl Default for Schedule {
 pub struct Ticker {
     pub(super) schedule: Schedule,
     pub(super) changes: watch::Receiver<()>,
+    pub(super) other_changes: watch::Receiver<()>,
     pub(super) status: watch::Sender<Status>,
     pub(super) woke: Instant,
 }
@@ -38,18 +40,26 @@ impl Ticker {
     /// The same with another period, for this wait only.
     pub async fn tick_within(&mut self, period: Duration) {
         self.ran();
+        let changes = if self.schedule.ignores_instances { &mut self.other_changes } else { &mut self.changes };
         let changed = async {
-            if let Some(gap) = self.schedule.gap {
-                sleep_until(self.woke + gap).await;
-                if self.changes.changed().await.is_ok() {
-                    return;
-                }
+            if let Some(gap) = self.schedule.gap
+                && changes.changed().await.is_ok()
+            {
+                // The change must still count if this wait is dropped.
+                changes.mark_changed();
+                return sleep_until(self.woke + gap).await;
             }
             std::future::pending().await
         };
         let _ = timeout(period, changed).await;
         self.changes.mark_unchanged();
+        self.other_changes.mark_unchanged();
         self.woke = Instant::now();
+    }
+
+    /// Sets whether the task sleeps through changes of assignments, instances, endpoints and events, which are most changes.
+    pub fn ignore_instances(&mut self, ignore: bool) {
+        self.schedule.ignores_instances = ignore;
     }
 
     /// Ends a run of a task that waits for events of its own.

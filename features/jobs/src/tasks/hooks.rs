@@ -26,9 +26,11 @@ pub(crate) async fn follow((agent, find): (Agent, Finder), mut ticker: Ticker) {
     let (queue, mut submitted) = (agent.queue(), BTreeMap::<String, RunId>::new());
     let mut any_hook = Memo::new(|view| [view.versions.groups, view.versions.group_status], has_hooks);
     loop {
+        ticker.ignore_instances(true);
         while submitted.is_empty() && any_hook.get(&agent).await == Ok(&false) {
             ticker.tick().await;
         }
+        ticker.ignore_instances(false);
         let Ok(wanted) = agent.inspect(move |it| find(it.view(), it.node())).await else { return };
         let words: BTreeSet<String> = wanted.iter().map(Wanted::key).collect();
         let (kept, unwanted) = submitted.into_iter().partition(|(word, _)| words.contains(word));

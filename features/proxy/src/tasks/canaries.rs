@@ -28,6 +28,7 @@ struct Watched {
 
 pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
     let mut meters: BTreeMap<Watched, Meter> = BTreeMap::new();
+    ticker.ignore_instances(true);
     while let Ok(all) = proxy.agent.inspect(|it| watched(it.view())).await {
         meters.retain(|known, _| all.contains(known));
         let mut result = Ok(());

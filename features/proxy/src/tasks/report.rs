@@ -36,6 +36,7 @@ pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
             (None, _) | (Some(_), None) => Ok(()),
         };
         ticker.report(&result);
+        ticker.ignore_instances(draining.is_none());
         let is_urgent = result.is_err() || draining.is_some_and(|it| !it.is_empty());
         tokio::select! {
             _ = states.changed() => {}

@@ -28,6 +28,7 @@ pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
     let (keys, reporter) = (Keys::new(agent.clone()), ticker.clone());
     let (mut running, mut busy) = (FuturesUnordered::new(), BTreeMap::<Domain, bool>::new());
     let (mut planned, mut recheck) = (None, Time(0));
+    ticker.ignore_instances(true);
     loop {
         let is_due = now() >= recheck;
         let news = agent.inspect(move |it| {

@@ -46,6 +46,7 @@ pub(crate) async fn run(supervisor: Arc<Mutex<Supervisor>>, mut ticker: Ticker) 
     let mut supervisor = supervisor.lock().await;
     let agent = supervisor.proxy.agent.clone();
     let mut known = None;
+    ticker.ignore_instances(true);
     while let Ok((version, is_halting)) =
         agent.inspect(move |it| (wanted(it.view(), it.node(), known), it.view().halt.is_some())).await
     {
