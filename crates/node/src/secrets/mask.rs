@@ -188,7 +188,10 @@ impl SecretRanges {
     /// The text without what was found, with as many lines as before. `is_cut`: what follows is not known, so most of a
     /// secret at its end counts as one.
     pub fn masked(mut self, text: String, is_cut: bool) -> String {
-        if let Some((from, true)) = self.begun.filter(|_| is_cut) {
+        if is_cut
+            && let Some((_, true)) = self.begun
+            && let Some(from) = self.safe_end()
+        {
             self.ranges.retain(|range| range.end <= from);
             self.ranges.push(from..text.len());
         }
@@ -461,6 +464,12 @@ mod tests {
         let large = |secret: &[u8]| [&vec![b'.'; PIECE_BYTES - 3][..], secret, b"...."].concat();
         assert!(all.is_in(&large(b"n3wpass")) && !all.is_in(&large(b"n3wpas.")));
         assert!(mask(&[]).is_idle() && !mask(&[]).is_in(b"x"));
+    }
+
+    #[test]
+    fn a_whole_secret_stays_masked_when_its_end_begins_another() {
+        let (mask, text) = (mask(&["golden-sword", "swordfish"]), "a golden-sword");
+        assert_eq!(mask.look(text.as_bytes()).masked(text.into(), true), "a ***");
     }
 
     /// Shows that a text that ends in the middle of a secret is known.
