@@ -146,7 +146,12 @@ impl Session {
                     if let Call::Commit { changes, .. } = &call {
                         lock(&commits).extend(changes.first().map(|(key, _)| (id, key.clone())));
                     }
-                    calls.spawn_on(self.clone().reply(id, call).boxed(), &self.workers.runtime);
+                    let reply = self.clone().reply(id, call).boxed();
+                    // One call at a time runs on the loop's threads, so that a flood cannot take both.
+                    match calls.is_empty() {
+                        true => calls.spawn_on(reply, &self.workers.runtime),
+                        false => calls.spawn(reply),
+                    };
                 }
             }
         }
