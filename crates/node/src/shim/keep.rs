@@ -4,7 +4,7 @@ use regrow_model::process::LogKeep;
 use regrow_sys::file::if_exists;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -13,6 +13,8 @@ pub(crate) const CURRENT: &str = "output";
 /// After a write failed, lines are dropped without another try for so long: a full disk must not cost a system call
 /// for every line of a flood.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
+/// Time between two checks whether somebody has deleted or emptied the file, as people do when a disk is full.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// Smallest file before it is closed, bytes: a bound of nothing would rotate at every line.
 const FILE_BYTES_MIN: u64 = 4 << 10;
 
@@ -23,6 +25,7 @@ pub(crate) struct Keep {
     keep: LogKeep,
     file: Option<File>,
     written: u64,
+    checked: Instant,
     dropped: u64,
     failed: Option<(Instant, String)>,
 }
@@ -30,7 +33,8 @@ pub(crate) struct Keep {
 impl Keep {
     /// Goes on where the file of an earlier life ends. That it cannot be opened now is no error: it is tried again.
     pub(crate) fn open(folder: &Path, keep: LogKeep) -> Keep {
-        let mut this = Keep { folder: folder.to_owned(), keep, file: None, written: 0, dropped: 0, failed: None };
+        let (folder, checked) = (folder.to_owned(), Instant::now());
+        let mut this = Keep { folder, keep, file: None, written: 0, checked, dropped: 0, failed: None };
         if let Err(source) = this.open_file() {
             this.failed = Some((Instant::now(), regrow_sys::error::reason(&source)));
         }
@@ -72,6 +76,9 @@ impl Keep {
     /// Writes lines; where a file is full, the next one is begun between two of them.
     fn append(&mut self, mut lines: &[u8]) -> io::Result<()> {
         let bound = self.keep.bytes.max(FILE_BYTES_MIN);
+        if self.checked.elapsed() >= CHECK_EVERY {
+            self.check_file();
+        }
         while !lines.is_empty() {
             let room = usize::try_from(bound.saturating_sub(self.written)).unwrap_or(usize::MAX).min(lines.len());
             let fitting = lines[..room].iter().rposition(|byte| *byte == b'\n').map(|at| at + 1);
@@ -90,6 +97,14 @@ impl Keep {
         Ok(())
     }
 
+    fn check_file(&mut self) {
+        self.checked = Instant::now();
+        match self.file.as_ref().map(File::metadata) {
+            Some(Ok(found)) if found.nlink() > 0 => self.written = found.len(),
+            _ => (self.file, self.written) = (None, 0),
+        }
+    }
+
     fn append_here(&mut self, lines: &[u8]) -> io::Result<()> {
         if self.file.is_none() {
             self.open_file()?;
@@ -97,7 +112,7 @@ impl Keep {
         let Some(file) = &mut self.file else { return Ok(()) };
         if let Err(source) = file.write_all(lines) {
             // Half a line would make the next one unreadable too.
-            let _ = file.set_len(self.written);
+            let _ = file.metadata().and_then(|found| file.set_len(found.len().min(self.written)));
             return Err(source);
         }
         self.written += lines.len() as u64;
@@ -123,7 +138,9 @@ impl Keep {
         for number in (1..self.keep.files).rev() {
             if_exists(fs::rename(numbered(number), numbered(number + 1)))?;
         }
-        fs::rename(&current, numbered(1))?;
+        if_exists(fs::rename(&current, numbered(1)))?;
+        // If no new file can be made, the next try must not push out another old one.
+        (self.file, self.written) = (None, 0);
         self.open_file()
     }
 }
@@ -152,6 +169,19 @@ mod tests {
         let sizes = sizes(folder.path());
         assert_eq!(sizes.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), ["output", "output.1", "output.2"]);
         assert!(sizes.iter().all(|(_, bytes)| *bytes <= FILE_BYTES_MIN), "{sizes:?}");
+    }
+
+    #[test]
+    fn a_deleted_file_is_replaced_at_the_next_check_or_rotation() {
+        for (length, waited) in [(10, CHECK_EVERY), (FILE_BYTES_MIN, Duration::ZERO)] {
+            let folder = tempfile::tempdir().unwrap();
+            let mut keep = Keep::open(folder.path(), LogKeep { bytes: FILE_BYTES_MIN, files: 2 });
+            keep.write(&vec![b'\n'; length.try_into().unwrap()], |_| unreachable!("nothing fails"));
+            fs::remove_dir_all(folder.path()).unwrap();
+            keep.checked -= waited;
+            keep.write(b"line\n", |_| unreachable!("nothing fails"));
+            assert_eq!(sizes(folder.path()), [("output".to_owned(), 5)]);
+        }
     }
 
     /// Shows that a life goes on in the file of the one before.
