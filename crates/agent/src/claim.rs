@@ -18,7 +18,7 @@ pub(crate) const RENEWAL: Duration = Duration::from_millis(LEASE_SECONDS as u64 
 #[derive(Debug, thiserror::Error)]
 #[error(
     "another agent is alive as node `{0}` on this store\n  give this one another name with --node; if that agent \
-     is dead, its claim ends {LEASE_SECONDS} s after it: start this one again then"
+     is dead, its claim ends {LEASE_SECONDS} s after it, a worker's after up to 20 s: start this one again then"
 )]
 pub(crate) struct NameTaken(pub(crate) Name);
 

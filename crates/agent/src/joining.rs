@@ -26,6 +26,8 @@ const STORE_PAUSE: Duration = Duration::from_secs(1);
 
 /// How often an agent asks for a name that is taken: for longer than the claim of one that has failed lasts.
 const CLAIM_TRIES: u32 = 15;
+/// The same for a worker: its lease can last 20 s, and its pause between two connections 5 s.
+const WORKER_CLAIM_TRIES: u32 = 27;
 
 /// The store as only a control node has it.
 #[derive(Clone)]
@@ -89,7 +91,7 @@ pub(crate) async fn as_worker(
     messages: &mut mpsc::Receiver<Message>,
     listeners: &Listeners,
 ) -> Result<Joined, Failure> {
-    let (mut failure, mut claims) = (recipient.failure.subscribe(), CLAIM_TRIES);
+    let (mut failure, mut claims) = (recipient.failure.subscribe(), WORKER_CLAIM_TRIES);
     spawn_essential(&recipient.inbox.clone(), uplink.run(recipient));
     loop {
         let wait = async {
