@@ -13,6 +13,7 @@ from pathlib import Path
 
 from cluster import REGROW, WAIT_S, free_port, until
 from figures import PeerTable, version
+from proc import run_measured
 
 TITLE = "Deploys from a folder"
 NODES = ["n1", "n2", "n3"]
@@ -60,14 +61,7 @@ def write_app(app: Path, files: int) -> None:
 
 def deploy(folder: Path) -> tuple[float, float]:
     """Its seconds, and the command's peak memory in MB."""
-    start = time.monotonic()
-    with subprocess.Popen([REGROW, "deploy", "-C", "app", "--data", "n1"], cwd=folder, stderr=subprocess.PIPE, text=True,
-                          env={"REGROW_CACHE": str(folder / "cache")}) as command:
-        output = "".join(command.stderr or [])
-        _, status, usage = os.wait4(command.pid, 0)
-    if status:
-        raise SystemExit(output)
-    return time.monotonic() - start, usage.ru_maxrss / 1000
+    return run_measured([REGROW, "deploy", "-C", "app", "--data", "n1"], folder, {"REGROW_CACHE": str(folder / "cache")})
 
 
 def rsync(folder: Path, number: int) -> tuple[float, float, float]:

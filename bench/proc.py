@@ -1,6 +1,8 @@
 """What the kernel says of a process: processor time and memory."""
 
 import os
+import subprocess
+import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -42,3 +44,13 @@ def with_argument(word: str) -> list[int]:
         with suppress(OSError):
             found += [int(path.parent.name)] if word.encode() in path.read_bytes().split(b"\0") else []
     return found
+
+
+def run_measured(command: list[object], folder: Path, env: dict[str, str] | None = None) -> tuple[float, float]:
+    """Its seconds, and its peak memory in MB. A direct child would inherit the peak of this process, so `time` starts it."""
+    words, start = list(map(str, command)), time.monotonic()
+    done = subprocess.run(["time", "-f", r"\n%M", *words], cwd=folder, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
+                          text=True, check=False)
+    if done.returncode:
+        raise SystemExit(f"{' '.join(words)}: exit {done.returncode}\n{done.stderr[-2000:]}")
+    return time.monotonic() - start, int(done.stderr.split()[-1]) / 1024

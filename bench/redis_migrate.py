@@ -16,6 +16,7 @@ from pathlib import Path
 
 from cluster import ROOT
 from figures import Table, quantile, spread, version
+from proc import run_measured
 from redis_proxy import REDIS, Place
 
 TITLE = "Moving a Redis data set"
@@ -122,19 +123,6 @@ while True:
         return quantile(self.taken, 0.99)
 
 
-def run(command, folder):
-    """Seconds, and the most megabytes of memory that the program had."""
-    with open(folder / "log", "ab") as log:
-        start = time.monotonic()
-        child = subprocess.Popen([str(word) for word in command], stdout=log, stderr=log, cwd=folder)
-        _, status, usage = os.wait4(child.pid, 0)
-        seconds = time.monotonic() - start
-        child.returncode = os.waitstatus_to_exitcode(status)
-    if child.returncode != 0:
-        raise SystemExit(f"{' '.join(map(str, command))}: exit {child.returncode}\n{(folder / 'log').read_text()[-2000:]}")
-    return seconds, usage.ru_maxrss / 1024
-
-
 def compare(table, what, place, source, targets, ways, runs, count, size):
     """Each way in turn, several times, to empty targets. `ways`: name, command."""
     seen = {name: [] for name, _ in ways}
@@ -148,7 +136,7 @@ def compare(table, what, place, source, targets, ways, runs, count, size):
             time.sleep(2)
             quiet = asking.end()
             asking = Asking(source)
-            seconds, memory = run(command, place.folder)
+            seconds, memory = run_measured(command, place.folder)
             slow = asking.end()
             there = sum(int(cli(target, "DBSIZE")) for target in targets)
             assert there == count, f"{name}: {there} of {count} keys"
@@ -182,7 +170,7 @@ def latency(table, runs, count, size, what):
                 time.sleep(2)
                 quiet = asking.end()
                 asking = Asking(source, put)
-                seconds, _ = run(command, place.folder)
+                seconds, _ = run_measured(command, place.folder)
                 seen[name].append((count / seconds, quiet, asking.end()))
         for name, figures in seen.items():
             rates, before, during = zip(*figures)
