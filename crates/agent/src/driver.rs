@@ -14,7 +14,7 @@ use regrow_control::features::{group::at_most_one, template};
 use regrow_control::reconcile::{Answer, CommandError, Input, Output, Reconciler, StoreChange, Ticket};
 use regrow_model::key::ROOT;
 use regrow_model::process::ExitReason;
-use regrow_model::view::SetContents;
+use regrow_model::view::{SetContents, TableVersion};
 use regrow_model::{Action, Name, Observation, Revision, Time, View};
 use regrow_node::LocalNode;
 use regrow_node::clock::{ClockSteps, now};
@@ -40,6 +40,8 @@ pub(super) struct Driver {
     record_store: RecordStore,
     world: LocalNode,
     fence: Fence,
+    /// A version of the groups, and whether any of them has `at_most_one`. If none has, the instances need no scan.
+    needs_fence: Option<(TableVersion, bool)>,
     secrets: Secrets,
     inbox: mpsc::Sender<Message>,
     messages: mpsc::Receiver<Message>,
@@ -77,6 +79,7 @@ impl Driver {
             record_store,
             world,
             fence,
+            needs_fence: None,
             secrets,
             inbox,
             messages,
@@ -140,9 +143,7 @@ impl Driver {
             self.publisher.publish(&self.reconciler);
             // Before the poll: what is planned without the keys that a template reads would be wrong.
             let unread = self.read_new_prefixes().await;
-            if let Err(error) = self.fence.cover(at_most_one::on_node(self.reconciler.view(), self.reconciler.node())) {
-                tracing::error!("cannot guard the instances of groups with `at_most_one`: {error}");
-            }
+            self.update_fence();
             let now = self.now();
             for output in self.reconciler.poll(now) {
                 self.carry_out(output);
@@ -177,6 +178,17 @@ impl Driver {
                 }
                 self.take_in(message);
             }
+        }
+    }
+
+    fn update_fence(&mut self) {
+        let (view, node) = (self.reconciler.view(), self.reconciler.node());
+        self.needs_fence.take_if(|(version, _)| *version != view.versions.groups);
+        let scan = || (view.versions.groups, view.groups.values().any(|group| group.spec.at_most_one));
+        let (_, is_needed) = *self.needs_fence.get_or_insert_with(scan);
+        let instances = if is_needed { at_most_one::on_node(view, node) } else { BTreeMap::new() };
+        if let Err(error) = self.fence.cover(instances) {
+            tracing::error!("cannot guard the instances of groups with `at_most_one`: {error}");
         }
     }
 

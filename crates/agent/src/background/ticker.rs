@@ -57,7 +57,7 @@ impl Ticker {
         self.woke = Instant::now();
     }
 
-    /// Sets whether the task sleeps through changes of assignments, instances, endpoints and events, which are most changes.
+    /// Sets whether the task sleeps through changes of assignments, instances, endpoints, their index, and events.
     pub fn ignore_instances(&mut self, ignore: bool) {
         self.schedule.ignores_instances = ignore;
     }
