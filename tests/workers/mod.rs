@@ -33,3 +33,9 @@ fn a_long_lease_guards_at_most_one() {
     needs!(SCRIPT, "etcdctl");
     run("workers/long_lease.sh", 2, &[], &[]);
 }
+
+#[test]
+fn a_firewall_does_not_make_a_serving_worker_look_dead() {
+    needs!(SCRIPT, "etcdctl");
+    run("workers/firewall.sh", 2, &[], &[]);
+}

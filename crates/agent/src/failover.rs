@@ -53,22 +53,45 @@ async fn run((agent, lease): (Agent, Lease), mut ticker: Ticker) {
         // What a slow store answers is too old to act on. After an error, the lease expires by itself.
         let _ = timeout(ROUND, join_all(due.map(|(it, _)| revoke(&agent, lease.get(), &it.node)))).await;
         let begun = Instant::now();
-        let probes = candidates.iter().map(|it| join_all(it.endpoints.iter().copied().map(is_silent)));
+        let probes = candidates.iter().map(|it| is_silent(&agent, it));
         let (results, ()) = tokio::join!(join_all(probes), sleep(ROUND));
         for (candidate, silent) in candidates.into_iter().zip(results) {
-            if silent.contains(&false) {
-                silent_since.remove(&candidate);
-            } else {
+            if silent {
                 silent_since.entry(candidate).or_insert(begun);
+            } else {
+                silent_since.remove(&candidate);
             }
         }
     }
 }
 
-/// An error of this machine, such as a lack of file descriptors, says nothing about the endpoint.
-async fn is_silent(endpoint: SocketAddr) -> bool {
-    let Ok(result) = timeout(ROUND, TcpStream::connect(endpoint)).await else { return true };
-    result.is_err_and(|error| matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::HostUnreachable))
+/// The result of a connection to a port.
+#[derive(Clone, Copy, PartialEq)]
+enum Port {
+    Open,
+    Closed,
+    Unreachable,
+    /// An error of this machine, such as a lack of file descriptors.
+    Unknown,
+}
+
+/// Whether no instance of the node serves. If its host answers on any port, an unreachable endpoint is behind a firewall.
+async fn is_silent(agent: &Agent, candidate: &Candidate) -> bool {
+    let node = candidate.node.clone();
+    let listener = agent.inspect(move |it| it.view().members.get(&node)?.address.parse().ok()).await.ok().flatten();
+    let ports = join_all(candidate.endpoints.iter().copied().chain(listener).map(probe)).await;
+    ports[..candidate.endpoints.len()].iter().all(|it| *it == Port::Closed)
+        || ports.iter().all(|it| *it == Port::Unreachable)
+}
+
+async fn probe(address: SocketAddr) -> Port {
+    let Ok(result) = timeout(ROUND, TcpStream::connect(address)).await else { return Port::Unreachable };
+    match result.map_err(|error| error.kind()) {
+        Ok(_) => Port::Open,
+        Err(ErrorKind::ConnectionRefused) => Port::Closed,
+        Err(ErrorKind::HostUnreachable) => Port::Unreachable,
+        Err(_) => Port::Unknown,
+    }
 }
 
 /// Revokes a lease that was not renewed. That is left to the leader, unless the lease is the leader's.
