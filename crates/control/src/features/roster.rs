@@ -223,9 +223,9 @@ mod tests {
     use serde_json::json;
 
     fn healthy(world: &World) -> Vec<bool> {
-        let all: Vec<bool> = Roster::of(&world.view).members(&name("web")).iter().map(|it| it.is_healthy()).collect();
-        assert_eq!(world.view.count_healthy(), all.iter().filter(|it| **it).count());
-        all
+        let view = &world.view;
+        assert_eq!(view.count_healthy(), view.assignments.keys().filter(|id| view.is_healthy(id)).count());
+        Roster::of(view).members(&name("web")).iter().map(|member| member.is_healthy()).collect()
     }
 
     #[test]
