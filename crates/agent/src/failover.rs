@@ -3,8 +3,10 @@
 
 use crate::record_store::Lease;
 use crate::{Agent, Memo, Task, Ticker};
-use futures_util::future::join_all;
-use regrow_control::features::member::failover::{Candidate, SILENCE, candidates, is_accused};
+use futures_util::future::{OptionFuture, join_all};
+use regrow_control::features::member::failover::{
+    Candidate, PortState, SILENCE, candidates, is_accused, serves_nothing,
+};
 use regrow_model::key::LEADER;
 use regrow_model::{Key, Name, Standing};
 use regrow_node::clock::now;
@@ -53,7 +55,7 @@ async fn run((agent, lease): (Agent, Lease), mut ticker: Ticker) {
         // What a slow store answers is too old to act on. After an error, the lease expires by itself.
         let _ = timeout(ROUND, join_all(due.map(|(it, _)| revoke(&agent, lease.get(), &it.node)))).await;
         let begun = Instant::now();
-        let probes = candidates.iter().map(|it| is_silent(&agent, it));
+        let probes = candidates.iter().map(is_silent);
         let (results, ()) = tokio::join!(join_all(probes), sleep(ROUND));
         for (candidate, silent) in candidates.into_iter().zip(results) {
             if silent {
@@ -65,32 +67,19 @@ async fn run((agent, lease): (Agent, Lease), mut ticker: Ticker) {
     }
 }
 
-/// The result of a connection to a port.
-#[derive(Clone, Copy, PartialEq)]
-enum Port {
-    Open,
-    Closed,
-    Unreachable,
-    /// An error of this machine, such as a lack of file descriptors.
-    Unknown,
+async fn is_silent(candidate: &Candidate) -> bool {
+    let endpoints = join_all(candidate.endpoints.iter().copied().map(probe));
+    let (endpoints, agent) = tokio::join!(endpoints, OptionFuture::from(candidate.agent.map(probe)));
+    serves_nothing(&endpoints, agent)
 }
 
-/// Whether no instance of the node serves. If its host answers on any port, an unreachable endpoint is behind a firewall.
-async fn is_silent(agent: &Agent, candidate: &Candidate) -> bool {
-    let node = candidate.node.clone();
-    let listener = agent.inspect(move |it| it.view().members.get(&node)?.address.parse().ok()).await.ok().flatten();
-    let ports = join_all(candidate.endpoints.iter().copied().chain(listener).map(probe)).await;
-    ports[..candidate.endpoints.len()].iter().all(|it| *it == Port::Closed)
-        || ports.iter().all(|it| *it == Port::Unreachable)
-}
-
-async fn probe(address: SocketAddr) -> Port {
-    let Ok(result) = timeout(ROUND, TcpStream::connect(address)).await else { return Port::Unreachable };
+async fn probe(address: SocketAddr) -> PortState {
+    let Ok(result) = timeout(ROUND, TcpStream::connect(address)).await else { return PortState::Unreachable };
     match result.map_err(|error| error.kind()) {
-        Ok(_) => Port::Open,
-        Err(ErrorKind::ConnectionRefused) => Port::Closed,
-        Err(ErrorKind::HostUnreachable) => Port::Unreachable,
-        Err(_) => Port::Unknown,
+        Ok(_) => PortState::Open,
+        Err(ErrorKind::ConnectionRefused) => PortState::Closed,
+        Err(ErrorKind::HostUnreachable) => PortState::Unreachable,
+        Err(_) => PortState::Unknown,
     }
 }
 

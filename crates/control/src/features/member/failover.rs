@@ -25,6 +25,27 @@ pub struct Candidate {
     pub revisions: [Revision; 2],
     /// At least one.
     pub endpoints: Vec<SocketAddr>,
+    /// A port of its agent, which shows whether the host is up.
+    pub agent: Option<SocketAddr>,
+}
+
+/// The result of a connection to a port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PortState {
+    /// It was accepted.
+    Open,
+    /// It was refused.
+    Closed,
+    /// There was no answer, or no route to the host.
+    Unreachable,
+    /// An error of the probing machine, such as a lack of file descriptors.
+    Unknown,
+}
+
+/// Whether no instance of a candidate serves. If its host answers on any port, an unreachable endpoint is behind a firewall.
+pub fn serves_nothing(endpoints: &[PortState], agent: Option<PortState>) -> bool {
+    endpoints.iter().all(|it| *it == PortState::Closed)
+        || endpoints.iter().chain(&agent).all(|it| *it == PortState::Unreachable)
 }
 
 /// Whether the node is recorded as failed.
@@ -55,7 +76,13 @@ fn candidate(view: &View, node: &Name, verdict: Revision) -> Option<Candidate> {
     let reachable =
         view.endpoints.on(node).filter(|(service, _, it)| it.address == record.address && listens(view, service));
     let endpoints: Vec<_> = reachable.map(|(_, _, it)| SocketAddr::new(address, it.port)).take(ENDPOINTS_MAX).collect();
-    (!endpoints.is_empty()).then(|| Candidate { node: node.clone(), revisions: [verdict, record.revision], endpoints })
+    let agent = view.members.get(node)?.address.parse().ok();
+    (!endpoints.is_empty()).then(|| Candidate {
+        node: node.clone(),
+        revisions: [verdict, record.revision],
+        endpoints,
+        agent,
+    })
 }
 
 /// Whether a check shows that healthy endpoints of the service accept connections. Otherwise their silence means nothing.

@@ -469,3 +469,18 @@ fn a_lease_is_revoked_only_where_nothing_speaks_against_it() {
     assert_eq!(probed("n1", |it| it.service("web", json!({}))), "", "it may never have listened");
     assert_eq!(probed("n1", |it| it.group("web", json!({"size": 3, "at_most_one": true}))), "");
 }
+
+#[test]
+fn an_unreachable_endpoint_counts_as_dead_only_on_an_unreachable_host() {
+    use failover::PortState::{Closed, Open, Unknown, Unreachable};
+    for (endpoints, agent, expected) in [
+        ([Closed, Closed], Closed, true),
+        ([Unreachable, Unreachable], Unreachable, true),
+        ([Unreachable, Unreachable], Closed, false),
+        ([Unreachable, Closed], Unreachable, false),
+        ([Open, Closed], Closed, false),
+        ([Unknown, Closed], Closed, false),
+    ] {
+        assert_eq!(failover::serves_nothing(&endpoints, Some(agent)), expected, "{endpoints:?}, {agent:?}");
+    }
+}
