@@ -3,7 +3,7 @@
 use super::StopReason;
 use super::data_slots::DataSlots;
 use super::follower::Follower;
-use super::known_keys::KnownKeys;
+use super::loaded_store_keys::LoadedStoreKeys;
 use super::published::Publisher;
 use super::record_store::RecordStore;
 use super::staged_commits::StagedCommits;
@@ -53,7 +53,7 @@ pub(super) struct Driver {
     read: BTreeSet<String>,
     /// Not before this the store is asked again for keys that it did not give.
     read_again_at: Instant,
-    known: KnownKeys,
+    known: LoadedStoreKeys,
     data_slots: tokio::sync::watch::Sender<DataSlots>,
     clock: ClockSteps,
     publisher: Publisher,
@@ -88,7 +88,7 @@ impl Driver {
             prefixes,
             read,
             read_again_at,
-            known: KnownKeys::new(known),
+            known: LoadedStoreKeys::new(known),
             data_slots,
             clock,
         }

@@ -5,16 +5,16 @@ use regrow_model::Revision;
 use regrow_model::key::ROOT;
 use std::collections::{BTreeSet, HashSet};
 
-pub(crate) struct KnownKeys {
+pub(crate) struct LoadedStoreKeys {
     /// They are many and share long prefixes, which makes comparing slower than hashing.
     records: HashSet<String>,
     user_keys: BTreeSet<String>,
 }
 
-impl KnownKeys {
-    pub(crate) fn new(keys: BTreeSet<String>) -> KnownKeys {
+impl LoadedStoreKeys {
+    pub(crate) fn new(keys: BTreeSet<String>) -> LoadedStoreKeys {
         let (records, user_keys): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| key.starts_with(ROOT));
-        KnownKeys { records: HashSet::from_iter(records), user_keys: BTreeSet::from_iter(user_keys) }
+        LoadedStoreKeys { records: HashSet::from_iter(records), user_keys: BTreeSet::from_iter(user_keys) }
     }
 
     pub(crate) fn note(&mut self, changes: &[StoreChange]) {
@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn a_read_of_a_prefix_deletes_neither_records_nor_keys_beside_it() {
-        let mut known = KnownKeys::new(["/a", "/r/1", "/regrow/leader", "/s"].map(str::to_owned).into());
+        let mut known = LoadedStoreKeys::new(["/a", "/r/1", "/regrow/leader", "/s"].map(str::to_owned).into());
         let gone = known.missing_under("/r", &[], Revision(7));
         known.note(&gone);
         let keys = |changes: Vec<StoreChange>| changes.into_iter().map(|it| it.key).collect::<Vec<_>>();
