@@ -27,6 +27,8 @@ pub(super) struct Cluster<'a> {
     pub(super) roster: Rc<Roster<'a>>,
     /// No new version of that group may begin: the cluster is paused, or a group that runs once or a canary comes first.
     pub(super) paused: bool,
+    /// This plan records another size for that group. The governor would weigh its disruptions against the old floor.
+    pub(super) is_resized: bool,
     // The rest becomes its `GroupPlan`.
     pub(super) urgent: Vec<Planned>,
     pub(super) plan: Plan,
@@ -62,6 +64,7 @@ impl<'a> Cluster<'a> {
             new_slots,
             roster: Rc::default(),
             paused: false,
+            is_resized: false,
             urgent: Vec::new(),
             plan: Plan::default(),
             mobility: Mobility::default(),
@@ -84,6 +87,9 @@ impl<'a> Cluster<'a> {
             }
             forget::parked(self);
             forget::instances(self);
+        }
+        if take(&mut self.is_resized) {
+            self.plan.actions.retain(|planned| planned.disrupts.is_none());
         }
         let mut topics = topic::of(wanted.map(|(_, wanted)| &wanted.spec), &self.plan.held, self.is_deferred);
         topics.extend(self.places.has_searched().then_some(Topic::Room));

@@ -147,6 +147,7 @@ impl<'t, 'a> Turn<'t, 'a> {
         if self.wanted.spec.size == size {
             return;
         }
+        self.cluster.is_resized = true;
         let mut next = self.wanted.clone();
         next.spec.size = size;
         let object = Ref::new(Kind::Group, self.name);

@@ -389,3 +389,21 @@ fn few_groups_move_to_a_new_node_at_once() {
     world.pass(60 * SECOND);
     assert_eq!(world.view.assignments.ids_on(&name("n2")).len(), 30);
 }
+
+#[test]
+fn an_update_counts_a_new_node_for_the_floor_of_a_per_node_group() {
+    let spec = |program| json!({"command": [program, "${PORT}"], "placement": {"per_node": 1}});
+    let mut world = World::web(spec("v1"));
+    world.nodes(2);
+    world.pass(Duration::from_secs(60));
+    world.group("web", spec("v2"));
+    let disrupts = |world: &World| world.plan().actions.iter().any(|planned| planned.disrupts.is_some());
+    for _ in 0..5 {
+        world.round(|planned| if planned.disrupts.is_some() { Fate::Left } else { Fate::Done });
+    }
+    assert!(disrupts(&world));
+    world.node("n3", json!({}));
+    assert!(!disrupts(&world));
+    world.pass(Duration::from_secs(60));
+    assert_eq!(world.view.assignments.values().filter(|it| it.workload.command()[0] == "v2").count(), 3);
+}
