@@ -1,17 +1,25 @@
 //! Names of things.
 
-use smol_str::SmolStr;
+use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 
 /// Longest [`Name`]: a DNS label (RFC 1035 §2.3.4), because services become DNS names.
 pub const NAME_LENGTH_MAX: usize = 63;
 
+const HEAD_BYTES: usize = size_of::<u128>();
+
 /// The name of a service, group, template, node …: 1 to 63 characters of `a-z 0-9 - _`, the first a letter or digit.
 ///
-/// Up to 23 characters are stored inline, so a search in a table of the view follows no pointer to each key.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Name(SmolStr);
+/// Names are the keys of the view's tables, and are ordered as their texts. Most are compared as one number.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Name {
+    /// The first characters, padded with zeros.
+    head: [u8; HEAD_BYTES],
+    /// The whole text, if it is longer.
+    long: Option<Arc<String>>,
+}
 
 /// Why a text is no [`Name`]. The caller's fault.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,18 +35,50 @@ impl Name {
         let fits = (1..=NAME_LENGTH_MAX).contains(&text.len())
             && text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_'))
             && !text.starts_with(['-', '_']);
-        if fits { Ok(Name(text.into())) } else { Err(NameError { text: text.to_owned() }) }
+        if !fits {
+            return Err(NameError { text: text.to_owned() });
+        }
+        let (mut head, length) = ([0; HEAD_BYTES], text.len().min(HEAD_BYTES));
+        head[..length].copy_from_slice(&text.as_bytes()[..length]);
+        Ok(Name { head, long: (text.len() > HEAD_BYTES).then(|| Arc::new(text.to_owned())) })
     }
 
     /// The name as text.
     pub fn as_str(&self) -> &str {
-        &self.0
+        if let Some(text) = &self.long {
+            return text;
+        }
+        let padding = u128::from_be_bytes(self.head).trailing_zeros() as usize / 8;
+        str::from_utf8(&self.head[..HEAD_BYTES - padding]).expect("names are ASCII")
+    }
+}
+
+impl Ord for Name {
+    #[inline]
+    fn cmp(&self, other: &Name) -> Ordering {
+        match u128::from_be_bytes(self.head).cmp(&u128::from_be_bytes(other.head)) {
+            Ordering::Equal => self.long.cmp(&other.long),
+            order => order,
+        }
+    }
+}
+
+impl PartialOrd for Name {
+    #[inline]
+    fn partial_cmp(&self, other: &Name) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl fmt::Debug for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Name").field(&self.as_str()).finish()
     }
 }
 
 impl fmt::Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
+        f.pad(self.as_str())
     }
 }
 
@@ -90,3 +130,22 @@ impl FromStr for InstanceId {
 }
 
 serde_as_text!(InstanceId);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_of_any_length_keep_their_text_and_its_order() {
+        let texts = (1..NAME_LENGTH_MAX).flat_map(|length| ["", "-", "0", "p"].map(|end| "a".repeat(length) + end));
+        let names: Vec<_> = texts.map(|text| (Name::new(&text).unwrap(), text)).collect();
+        for (name, text) in &names {
+            assert_eq!(name.as_str(), text);
+            assert!(
+                names
+                    .iter()
+                    .all(|other| (name.cmp(&other.0), *name == other.0) == (text.cmp(&other.1), *text == other.1))
+            );
+        }
+    }
+}
