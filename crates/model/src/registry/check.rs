@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub type Checks = BTreeMap<Id, Box<Check>>;
 
 /// A check and its last result.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     /// Its name, for people.
     pub name: String,
@@ -82,7 +82,7 @@ impl std::str::FromStr for Health {
 }
 
 /// How a check runs.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Definition {
     /// What it does.
     pub probe: Probe,
@@ -101,7 +101,7 @@ pub struct Definition {
 }
 
 /// What a check does.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Probe {
     /// Waits for the service to report its status.

@@ -133,7 +133,13 @@ impl Catalog {
     fn build(&self, view: &View, name: &str) -> Option<Service> {
         let registered = view.registrations.of(name).filter_map(|((node, id), record)| {
             let node = self.nodes.get(node)?.clone();
-            Some(Endpoint { node, id: id.clone(), record: record.clone(), origin: Origin::Registered, canary: None })
+            Some(Endpoint {
+                node,
+                id: id.clone(),
+                record: record.clone().into(),
+                origin: Origin::Registered,
+                canary: None,
+            })
         });
         let mut endpoints: Vec<Endpoint> = registered.collect();
         let mut in_dns = true;
@@ -163,7 +169,7 @@ impl Catalog {
             Some(Endpoint {
                 node,
                 id,
-                record: Entry { revision: agent.revision, value },
+                record: Entry { revision: agent.revision, value }.into(),
                 origin: Origin::Server,
                 canary: None,
             })

@@ -1,8 +1,8 @@
 //! The endpoints of the catalog.
 
-use super::Node;
-use regrow_model::observed::{self, EndpointState};
-use regrow_model::registry::{Check, Checks, Health, Id, Registration};
+use super::{EndpointRecord, Node};
+use regrow_model::observed;
+use regrow_model::registry::{Check, Checks, Health, Id};
 use regrow_model::spec::Share;
 use regrow_model::{Digest, Entry, Name, View};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub struct Endpoint {
     /// Its id there.
     pub id: Id,
     /// Its address, labels and checks.
-    pub record: Entry<Registration>,
+    pub record: EndpointRecord,
     /// Why it is in the catalog.
     pub origin: Origin,
     /// If it is a canary: the most of the requests that it should get, and its version.
@@ -34,9 +34,7 @@ pub enum Origin {
 }
 
 impl Endpoint {
-    /// The endpoint of an instance. One check stands for its state.
-    ///
-    /// `known`: the service's endpoints in the last catalog. One that has not changed keeps its record.
+    /// The endpoint of an instance. `known`: the service's endpoints in the last catalog.
     pub(super) fn of_instance(
         view: &View,
         service: &Name,
@@ -49,31 +47,7 @@ impl Endpoint {
         let canary =
             view.assignments.get(&endpoint.instance).map_or(endpoint.canary, |it| Some((it.canary?, it.version)));
         let known = known.binary_search_by_key(&(&node.name, &id), |it| (&it.node.name, &it.id)).map(|at| &known[at]);
-        if let Ok(Endpoint { record, origin: Origin::Group, .. }) = known
-            && record.revision == endpoint.revision
-            && record.tags == tags
-        {
-            return Endpoint { node, id, record: record.clone(), origin: Origin::Group, canary };
-        }
-        let (status, state) = match endpoint.state {
-            EndpointState::Passing => (Health::Passing, "passing"),
-            EndpointState::Starting => (Health::Critical, "starting"),
-            EndpointState::Failing => (Health::Critical, "failing"),
-            EndpointState::Draining => (Health::Critical, "draining"),
-            EndpointState::Down => (Health::Critical, "down"),
-        };
-        let failing = endpoint.checks.iter().find(|(_, check)| !check.passing);
-        let output = failing.map_or(state.to_owned(), |(label, check)| format!("{state}: {label}: {}", check.output));
-        let check = Check::fixed(&format!("Service '{service}' check"), status, &output);
-        let registration = Registration {
-            address: Some(endpoint.address.clone()),
-            port: endpoint.port,
-            tags: tags.to_vec(),
-            meta: [("group".to_owned(), endpoint.instance.group.to_string())].into(),
-            checks: [(Id::derived(format_args!("service:{}", endpoint.instance)), Box::new(check))].into(),
-            ..Registration::new(service.into())
-        };
-        let record = Entry { revision: endpoint.revision, value: Arc::new(registration) };
+        let record = EndpointRecord::of_instance(service, tags, endpoint, known.ok().map(|it| &it.record));
         Endpoint { node, id, record, origin: Origin::Group, canary }
     }
 
@@ -133,7 +107,7 @@ pub fn registered<'a>(view: &'a View, service: &str) -> impl Iterator<Item = End
         Endpoint {
             node: node.clone(),
             id: id.clone(),
-            record: record.clone(),
+            record: record.clone().into(),
             origin: Origin::Registered,
             canary: None,
         }

@@ -18,6 +18,7 @@ mod error;
 mod node;
 mod query;
 mod reach;
+mod record;
 mod request;
 mod services;
 #[cfg(test)]
@@ -30,5 +31,6 @@ pub use error::RegistryError;
 pub use node::{AGENT_CHECK, Node};
 pub use query::template_pattern;
 pub use reach::Reach;
+pub use record::EndpointRecord;
 pub use request::{Definitions, Operation, Request};
 pub use services::Services;

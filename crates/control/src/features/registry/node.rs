@@ -8,7 +8,8 @@ use std::net::SocketAddr;
 pub const AGENT_CHECK: &str = "serfHealth";
 
 /// A machine with an agent, or an external one.
-#[derive(Clone, Debug, PartialEq)]
+// With `Eq`, two `Arc`s of the same node are compared by their address.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     /// Its name.
     pub name: Id,

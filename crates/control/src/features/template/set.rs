@@ -68,5 +68,5 @@ pub(super) fn keeping(world: TemplateData, view: &View, name: &Name, since: Revi
 
 fn member(endpoint: Endpoint) -> Member {
     let (node, address) = (endpoint.node.name.as_str().to_owned(), endpoint.address().to_owned());
-    Member::Registered { id: endpoint.unique_name(), node, address, record: endpoint.record.value }
+    Member::Registered { id: endpoint.unique_name(), node, address, record: endpoint.record.registration().clone() }
 }
