@@ -15,6 +15,7 @@
 //!
 //! **Errors.** A write that fails with `Unavailable` may or may not have happened.
 
+mod coalesce;
 mod endpoints;
 mod keep_alive;
 mod leases;
