@@ -2,10 +2,12 @@
 
 use crate::workers::Outboxes;
 use regrow_control::features::registry::{Catalog, Stale};
+use regrow_control::metrics::HealthyCount;
 use regrow_control::reconcile::{Input, Overlay, Reconciler};
 use regrow_model::desired::Cluster;
 use regrow_model::{Key, Revision, Time, View};
-use std::sync::Arc;
+use regrow_sys::lock;
+use std::sync::{Arc, Mutex};
 use tokio::sync::{oneshot, watch};
 
 /// The leadership and the spec, which decide the background tasks that run.
@@ -28,6 +30,7 @@ pub(crate) struct Publisher {
     stale: Option<Stale>,
     /// The facts in the catalog that the store lacks.
     overlay: Overlay,
+    healthy: Arc<Mutex<HealthyCount>>,
     was_fed: bool,
     has_other_changes: bool,
     /// Callers who wait for the next publication.
@@ -46,6 +49,7 @@ pub struct Published {
     pub changes: watch::Receiver<()>,
     /// Those `changes` that concern more than instances.
     pub other_changes: watch::Receiver<()>,
+    pub(crate) healthy: Arc<Mutex<HealthyCount>>,
 }
 
 impl Publisher {
@@ -56,6 +60,7 @@ impl Publisher {
             role: self.role.subscribe(),
             changes: self.changes.subscribe(),
             other_changes: self.other_changes.subscribe(),
+            healthy: self.healthy.clone(),
         }
     }
 
@@ -77,6 +82,8 @@ impl Publisher {
         note(reconciler.view());
         reconciler.input(input, now);
         note(reconciler.view());
+        let mut healthy = lock(&self.healthy);
+        keys.iter().for_each(|key| healthy.note(reconciler.view(), key));
         self.was_fed = true;
     }
 

@@ -7,9 +7,11 @@ use crate::background::{Task, Ticker};
 use crate::samples::Sample;
 use regrow_api::AgentError;
 use regrow_api::wire::UsageQuery;
+use regrow_control::reconcile::Reconciler;
 use regrow_control::status::usage::{MissingUsage, NodeUsage, Usage};
-use regrow_model::{Name, View};
+use regrow_model::Name;
 use regrow_node::clock::now;
+use regrow_sys::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -27,9 +29,9 @@ pub(super) fn task(agent: &Agent) -> Task {
 }
 
 async fn sample(agent: Agent, mut ticker: Ticker) {
-    let count = |view: &View| (view.count_healthy(), !view.jobs.is_empty());
-    let mut counted = crate::Memo::new(|view| view.revision, count);
-    while let Ok(&(healthy, has_jobs)) = counted.get(&agent).await {
+    let healthy = agent.published.healthy.clone();
+    let count = move |it: &Reconciler| (lock(&healthy).total(it.view()), !it.view().jobs.is_empty());
+    while let Ok((healthy, has_jobs)) = agent.inspect(count.clone()).await {
         let runs = match has_jobs {
             true => tokio::time::timeout(QUEUE_WAIT_MAX, agent.queue().length()).await.ok().and_then(Result::ok),
             false => Some(0),

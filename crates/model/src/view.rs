@@ -176,7 +176,7 @@ impl View {
     /// more, or is not to be.
     pub fn is_lost(&self, node: &Name) -> bool {
         let confirmed = |member: &observed::Member| member.standing != Standing::Alive && member.confirmed.is_some();
-        !self.nodes.contains_key(node) && self.members.get(node).is_some_and(|member| confirmed(member))
+        self.members.get(node).is_some_and(|member| confirmed(member)) && !self.nodes.contains_key(node)
     }
 
     /// Whether a slot is parked: it belongs to a `per_node` group, and its node is lost. The node may only be cut off, with
@@ -221,45 +221,15 @@ impl View {
     pub fn is_healthy(&self, id: &InstanceId) -> bool {
         let Some(assignment) = self.assignments.get(id) else { return false };
         let Some(instance) = self.instances.get(id) else { return false };
-        self.serves(id, assignment, instance, self.service_endpoints(&id.group))
-    }
-
-    /// How many instances are [healthy](Self::is_healthy), without a search of the large tables for each.
-    pub fn count_healthy(&self) -> usize {
-        let (mut instances, mut group, mut endpoints) = (self.instances.iter().peekable(), None, None);
-        let healthy = self.assignments.iter().filter(|&(id, assignment)| {
-            if group.replace(&id.group) != Some(&id.group) {
-                endpoints = self.service_endpoints(&id.group);
-            }
-            while instances.next_if(|(other, _)| *other < id).is_some() {}
-            let instance = instances.next_if(|(other, _)| *other == id);
-            instance.is_some_and(|(_, instance)| self.serves(id, assignment, instance, endpoints))
-        });
-        healthy.count()
-    }
-
-    /// `None`: the group has no service.
-    fn service_endpoints(&self, group: &Name) -> Option<&BTreeMap<InstanceId, Entry<observed::Endpoint>>> {
-        let service = self.groups.get(group)?.spec.service.as_ref()?;
-        Some(self.endpoints.get(service).unwrap_or(const { &BTreeMap::new() }))
-    }
-
-    fn serves(
-        &self,
-        id: &InstanceId,
-        assignment: &desired::Assignment,
-        instance: &observed::Instance,
-        endpoints: Option<&BTreeMap<InstanceId, Entry<observed::Endpoint>>>,
-    ) -> bool {
         if instance.incarnation != assignment.incarnation
             || instance.phase != Phase::Running
             || self.is_lost(&instance.node)
         {
             return false;
         }
-        match endpoints {
+        match self.groups.get(&id.group).and_then(|group| group.spec.service.as_ref()) {
             None => !instance.is_booting(),
-            Some(endpoints) => endpoints.get(id).is_some_and(|endpoint| {
+            Some(service) => self.endpoints.get(service).and_then(|all| all.get(id)).is_some_and(|endpoint| {
                 endpoint.incarnation == assignment.incarnation && endpoint.state == EndpointState::Passing
             }),
         }

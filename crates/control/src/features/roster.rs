@@ -110,9 +110,14 @@ impl<'a> Roster<'a> {
     /// Only the instances that are assigned to a node, or were last seen there.
     pub(crate) fn of_node(view: &'a View, node: &Name) -> Roster<'a> {
         let ids: BTreeSet<&InstanceId> = view.assignments.ids_on(node).chain(view.instances.ids_on(node)).collect();
-        let endpoints = ids.iter().flat_map(|id| view.endpoints.of(id).map(|(service, it)| (*id, service, it)));
-        let assignments = ids.iter().filter_map(|id| view.assignments.get_key_value(*id));
-        let instances = ids.iter().filter_map(|id| view.instances.get_key_value(*id));
+        Roster::of_instances(view, ids.iter().copied())
+    }
+
+    /// Only these instances, which must be in order.
+    pub(crate) fn of_instances(view: &'a View, ids: impl Iterator<Item = &'a InstanceId> + Clone) -> Roster<'a> {
+        let endpoints = ids.clone().flat_map(|id| view.endpoints.of(id).map(move |(service, it)| (id, service, it)));
+        let assignments = ids.clone().filter_map(|id| view.assignments.get_key_value(id));
+        let instances = ids.filter_map(|id| view.instances.get_key_value(id));
         Roster::merged(view, assignments, instances, endpoints.collect())
     }
 
@@ -223,9 +228,7 @@ mod tests {
     use serde_json::json;
 
     fn healthy(world: &World) -> Vec<bool> {
-        let view = &world.view;
-        assert_eq!(view.count_healthy(), view.assignments.keys().filter(|id| view.is_healthy(id)).count());
-        Roster::of(view).members(&name("web")).iter().map(|member| member.is_healthy()).collect()
+        Roster::of(&world.view).members(&name("web")).iter().map(|member| member.is_healthy()).collect()
     }
 
     #[test]

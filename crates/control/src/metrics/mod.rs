@@ -6,11 +6,13 @@
 //! **Labels** are names of the spec and words of closed lists: never a pid, a digest, the id of a run or free text.
 
 mod cloud;
+mod healthy;
 mod page;
 mod tally;
 #[cfg(test)]
 mod tests;
 
+pub use healthy::HealthyCount;
 pub use page::{CONTENT_TYPE, Metric, MetricKind, Page};
 pub use tally::Tally;
 

@@ -11,7 +11,7 @@ pub(super) enum Scope {
     Nothing,
     /// A record of an instance.
     Slot {
-        group: Name,
+        id: InstanceId,
         /// The node that the record names.
         node: Option<Name>,
         /// The service of an endpoint.
@@ -51,7 +51,7 @@ pub(super) struct Footprint {
 impl Scope {
     pub(super) fn of(view: &View, key: &Key) -> Scope {
         let slot = |id: &InstanceId, node: Option<&Name>, service: Option<&Name>| Scope::Slot {
-            group: id.group.clone(),
+            id: id.clone(),
             node: node.cloned(),
             service: service.cloned(),
             place: Place::of(view, id),

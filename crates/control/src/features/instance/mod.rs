@@ -12,6 +12,7 @@
 //! Errors: a failed start ends the life with the reason in the record, and the group planner decides on the next one;
 //! a failed stop changes nothing and is done again.
 
+mod cache;
 mod data;
 mod hooks;
 mod outcome;
@@ -19,6 +20,7 @@ mod start;
 pub(crate) mod status;
 mod stop;
 
+pub(crate) use cache::Cache;
 pub(crate) use data::remember as remember_data;
 pub use hooks::{Hooked, Wanted, has_hooks, hooked, wanted, wanted_on_workers};
 pub use outcome::{ending, exited, found_restarted, outcome};

@@ -17,6 +17,7 @@ pub(super) struct PlanCache {
     deploys: LastPlan,
     pools: LastPlan,
     groups: Option<group::Cache>,
+    instances: instance::Cache,
     planned_at: Time,
 }
 
@@ -40,7 +41,7 @@ impl PlanCache {
         let mut own = self.verdicts.or_plan(now, || member::plan(view, node, leads, now));
         own.merge(unknown::spare(view, template::plan(view, node, now)));
         own.merge(self.images.or_plan(now, || image::plan(view, node, now)));
-        own.merge(instance::plan(view, node, now));
+        own.merge(self.instances.plan(view, node, now));
         own
     }
 
@@ -81,7 +82,8 @@ impl PlanCache {
     fn drop_plans(&mut self, view: &View, own: &Name, scope: &Scope) {
         match scope {
             Scope::Nothing | Scope::Topic(Topic::Pools | Topic::Registry) => {}
-            Scope::Slot { node, place, .. } => {
+            Scope::Slot { id, node, place, .. } => {
+                self.instances.changed(view, own, id);
                 // The member planners read only the instances of nodes that are gone.
                 let is_gone = |node| view.members.get(node).is_some_and(|member| member.standing != Standing::Alive);
                 if node.iter().chain(place.as_ref().map(|place| &place.node)).any(is_gone) {
@@ -92,7 +94,8 @@ impl PlanCache {
                 }
             }
             Scope::Group(..) | Scope::Node(_) | Scope::Topic(_) | Scope::NoGroup | Scope::Everything => {
-                *self = PlanCache { groups: self.groups.take(), planned_at: self.planned_at, ..PlanCache::default() };
+                let PlanCache { groups, instances, planned_at, .. } = std::mem::take(self);
+                *self = PlanCache { groups, instances, planned_at, ..PlanCache::default() };
             }
         }
     }
@@ -102,8 +105,8 @@ impl PlanCache {
         let Some(groups) = &mut self.groups else { return };
         match scope {
             Scope::Nothing | Scope::NoGroup => {}
-            Scope::Slot { group, service, place, .. } => {
-                groups.instance_changed(group);
+            Scope::Slot { id, service, place, .. } => {
+                groups.instance_changed(&id.group);
                 if let Some(service) = service {
                     groups.topic_changed(&Topic::Service(service.clone()));
                 }

@@ -1,7 +1,8 @@
 //! Shows that cached plans are right where groups depend on each other: by `after`, room, ports and the load of nodes.
 
 use super::PlanCache;
-use crate::features::condition;
+use crate::features::{condition, instance};
+use crate::metrics::HealthyCount;
 use crate::reconcile::scope::Scope;
 use crate::world::{Fate, World, id, name};
 use proptest::prelude::*;
@@ -36,6 +37,7 @@ enum Step {
 #[derive(Default)]
 struct Follower {
     cache: PlanCache,
+    healthy: HealthyCount,
     view: View,
 }
 
@@ -55,6 +57,9 @@ proptest! {
                 let new_slots = [0, 2, 100, 100][draw(&mut bits)];
                 let [cached, full] = follower.plans(&world, new_slots);
                 prop_assert_eq!(cached, full);
+                let (view, own) = (&follower.view, name("n1"));
+                prop_assert_eq!(follower.cache.instances.plan(view, &own, world.now), instance::plan(view, &own, world.now));
+                prop_assert_eq!(follower.healthy.total(view), view.assignments.keys().filter(|id| view.is_healthy(id)).count());
                 // The world takes any record of a pause for one in force.
                 world.view.pause.take_if(|pause| pause.until <= Some(world.now));
                 world.round(|_| if draw(&mut bits) == 3 { Fate::Left } else { Fate::Done });
@@ -106,6 +111,7 @@ impl Follower {
                 None => self.view.delete(key),
             }
             self.cache.changed(&self.view, &name("n1"), &before, &Scope::of(&self.view, key));
+            self.healthy.note(&self.view, key);
         }
     }
 
