@@ -120,7 +120,8 @@ impl Follower {
 
 /// Tells the log of the events that this node has recorded.
 fn log_events(changes: &[StoreChange], node: &Name) {
-    for change in changes.iter().filter(|change| change.key.starts_with(EVENTS)) {
+    // An event's key ends with its node, so most of the others need not be parsed.
+    for change in changes.iter().filter(|it| it.key.starts_with(EVENTS) && it.key.ends_with(node.as_str())) {
         let event = change.value.as_deref().and_then(|value| events::read(&change.key, value));
         if let Some((_, event)) = event.filter(|(_, event)| event.node == *node) {
             events::log(&event);

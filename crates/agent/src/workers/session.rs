@@ -4,6 +4,7 @@ use super::Workers;
 use super::encoder::{Encoder, OpenCommits};
 use super::outboxes::{FeedRequest, Outbox, Outgoing};
 use crate::inbox::Message;
+use crate::store_contact::LEASE_SECONDS;
 use crate::task::{TaskSet, spawn};
 use crate::uplink::wire::{CALLS_MAX, Call, CallError, Hello, LineReader, SILENCE_MAX, ToControl, ToWorker};
 use axum::Extension;
@@ -15,13 +16,14 @@ use regrow_api::mount::usage;
 use regrow_api::wire::Refusal;
 use regrow_encryption::Key;
 use regrow_model::{Name, Revision};
+use regrow_node::clock::now;
 use regrow_store::LeaseId;
 use regrow_sys::lock;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 /// Longest message of a worker.
 const LINE_BYTES_MAX: usize = 2 << 20;
@@ -31,12 +33,15 @@ const OUTBOX: usize = 4_096;
 const IDLE_MAX: Duration = Duration::from_secs(15);
 /// A worker whose connection has closed is probed after this time, unless it has a new one.
 const RECONNECT_MAX: Duration = Duration::from_millis(750);
+/// Renewals of long leases wait for a multiple of this time. Those of one heartbeat then share a stream to etcd.
+const RENEWAL_PERIOD_MS: u64 = 250;
 
 /// A worker that is recorded.
 pub(super) struct Session {
     pub(super) workers: Arc<Workers>,
     pub(super) worker: Name,
     pub(super) lease: LeaseId,
+    has_long_lease: bool,
     /// That of its record, which identifies it.
     pub(super) revision: Revision,
     pub(super) context: RequestContext,
@@ -78,10 +83,19 @@ async fn serve(
         registered = workers.register(&hello, peer.certificate.as_deref()) => registered?,
         Err(error) = answer_pings(&mut reader, outbox) => return Err(error),
     };
+    let has_long_lease = lease.seconds > LEASE_SECONDS;
     let (lease, lease_seconds) = (lease.id, lease.seconds.try_into().ok());
     send(outbox, ToWorker::Welcome { control: workers.agent.node.clone(), etcd: workers.etcd.clone(), lease_seconds })?;
     let (context, (end, ended)) = (context.clone(), oneshot::channel());
-    let session = Arc::new(Session { workers, worker: hello.node, lease, revision, context, outbox: outbox.clone() });
+    let session = Arc::new(Session {
+        workers,
+        worker: hello.node,
+        lease,
+        has_long_lease,
+        revision,
+        context,
+        outbox: outbox.clone(),
+    });
     session
         .ask_loop(FeedRequest::Open(Outbox { session: revision, messages: outbox.clone(), end }, hello.interests))
         .await;
@@ -158,6 +172,9 @@ impl Session {
     }
 
     async fn renew(self: Arc<Self>) -> ToWorker {
+        if self.has_long_lease {
+            sleep(Duration::from_millis(RENEWAL_PERIOD_MS - now().0 % RENEWAL_PERIOD_MS)).await;
+        }
         let renewed = self.workers.agent.store.lease_keep_alive(self.lease).await;
         ToWorker::Renewed(renewed.map(drop).map_err(|error| error.to_string()))
     }
