@@ -18,7 +18,7 @@ use regrow_model::{Action, Handle, Name, Observation, Outcome, Revision};
 use regrow_node::clock::now;
 use regrow_sys::lock;
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -44,7 +44,7 @@ struct Worker {
     reconciler: Reconciler,
     uplink: Uplink,
     inbox: mpsc::Sender<Message>,
-    keys: BTreeSet<String>,
+    keys: HashSet<String>,
     report: Arc<Mutex<Report>>,
 }
 
@@ -102,13 +102,13 @@ impl Worker {
             reconciler,
             uplink: Uplink::new(control_nodes, hello),
             inbox,
-            keys: BTreeSet::new(),
+            keys: HashSet::new(),
             report: Arc::default(),
         }
     }
 
     async fn run(mut self, mut messages: mpsc::Receiver<Message>) {
-        let mut batch = Vec::new();
+        let (mut batch, mut counted) = (Vec::new(), None);
         loop {
             let sleep = self.reconciler.wake_at().map_or(Duration::MAX, |at| at.since(now()));
             let _ = tokio::time::timeout(sleep, messages.recv_many(&mut batch, INBOX)).await;
@@ -117,8 +117,10 @@ impl Worker {
                 outputs.into_iter().for_each(|output| self.carry_out(output));
             }
             let view = self.reconciler.view();
-            lock(&self.report).healthy =
-                view.endpoints.values().flatten().filter(|(_, it)| it.state == EndpointState::Passing).count();
+            if counted.replace(view.versions.endpoints) != Some(view.versions.endpoints) {
+                lock(&self.report).healthy =
+                    view.endpoints.values().flatten().filter(|(_, it)| it.state == EndpointState::Passing).count();
+            }
         }
     }
 

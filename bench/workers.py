@@ -21,6 +21,11 @@ PER_WORKER = 20
 PLACEMENT_MAX_S = 600
 # Longer than a lease, so that a worker which has not found another control node would be replaced.
 AFTER_KILL_S = 20
+# Long leases are renewed in waves that are so far apart. A window of another length would catch more or fewer by chance.
+WINDOW_S = 13
+WINDOWS = 4
+# At rest the leader's processor time varies from second to second by about as much as one restart takes.
+CRASHES_PER_S = 2
 
 # The label of each figure, its form, its limit, and the limit of its growth from the small fleet to the large one.
 ROWS: dict[str, tuple[str, str, Optional[float], Optional[float]]] = {
@@ -66,15 +71,33 @@ def instances(fleet: Fleet) -> dict[str, Any]:
 
 
 def watch(fleet: Fleet, pids: list[int], seconds: int, crashing: Optional[str] = None) -> tuple[dict[int, float], dict[str, int]]:
-    """The CPU seconds of processes and the bytes of workers, at rest or with a crash each second."""
+    """The CPU seconds of processes and the bytes of workers, at rest or while instances of one worker crash."""
     received, times = fleet.received(), {pid: thread_times_ns(pid) for pid in pids}
     start = time.monotonic()
-    for second in range(seconds):
+    for tick in range(seconds * CRASHES_PER_S):
         if crashing:
             fleet.crash(crashing)
-        time.sleep(max(0, start + second + 1 - time.monotonic()))
+        time.sleep(max(0, start + (tick + 1) / CRASHES_PER_S - time.monotonic()))
     cpu = {pid: sum(ns - times[pid].get(thread, 0) for thread, ns in thread_times_ns(pid).items()) / 1e9 for pid in pids}
     return cpu, {name: count - received[name] for name, count in fleet.received().items()}
+
+
+def restart_costs(fleet: Fleet, leader_pid: int, worker: str, seconds: int) -> dict[str, float]:
+    """Windows with and without crashes take turns, so that a machine whose speed drifts affects both alike."""
+    extra_cpu, extra_bytes = 0.0, dict.fromkeys(fleet.workers, 0)
+    for crashing in [None, worker, worker, None] * (WINDOWS // 2):
+        cpu, received = watch(fleet, [leader_pid], seconds, crashing)
+        sign = 1 if crashing else -1
+        extra_cpu += sign * cpu[leader_pid]
+        for name, count in received.items():
+            extra_bytes[name] += sign * count
+    crashes = WINDOWS * seconds * CRASHES_PER_S
+    return {
+        "restart_cpu": extra_cpu / crashes * 1000,
+        "restart_own": extra_bytes.pop(worker) / crashes,
+        # One heartbeat more or less in each window is two bytes for each crash.
+        "restart_other": max(0, round(max(extra_bytes.values()) / crashes, -1)),
+    }
 
 
 def costs(fleet: Fleet, seconds: int) -> dict[str, float]:
@@ -84,20 +107,14 @@ def costs(fleet: Fleet, seconds: int) -> dict[str, float]:
     # The leader also carries the reports of this one, if it has a worker.
     sessions = fleet.sessions()
     worker = max(sessions, key=lambda name: sessions[name][0] == leader)
-    time.sleep(seconds)
-    rest_cpu, rest_bytes = watch(fleet, [*agents.values(), *members.values()], seconds)
+    time.sleep(2 * seconds)
+    rest_cpu, _ = watch(fleet, [*agents.values(), *members.values()], WINDOWS * seconds)
     figures = {
-        "rest_cpu": sum(rest_cpu.values()) / seconds,
-        "rest_agents": sum(rest_cpu[pid] for pid in agents.values()) / seconds,
+        "rest_cpu": sum(rest_cpu.values()) / (WINDOWS * seconds),
+        "rest_agents": sum(rest_cpu[pid] for pid in agents.values()) / (WINDOWS * seconds),
         "memory": max(memory_mb(agents[name]) + memory_mb(members[name]) for name in CONTROL),
         "agent_memory": max(map(memory_mb, agents.values())),
-    }
-    cpu, received = watch(fleet, [agents[leader]], seconds, worker)
-    extra = {name: (count - rest_bytes[name]) / seconds for name, count in received.items()}
-    figures["restart_cpu"] = (cpu[agents[leader]] - rest_cpu[agents[leader]]) / seconds * 1000
-    figures["restart_own"] = extra.pop(worker)
-    # One heartbeat more or less is two bytes a second.
-    figures["restart_other"] = max(0, round(max(extra.values()), -1))
+    } | restart_costs(fleet, agents[leader], worker, seconds)
     if isinstance(fleet, Real):
         pid, before = instances(fleet)["web-0"]["pid"], fleet.received()
         os.kill(pid, signal.SIGKILL)
@@ -150,7 +167,7 @@ def compare(title: str, kind: type[Fleet], sizes: tuple[int, int], seconds: int)
 
 
 def section(quick: bool) -> str:
-    seconds = 3 if quick else 30
+    seconds = 1 if quick else WINDOW_S
     simulated = compare("simulated workers", Simulated, (3, 10) if quick else (100, 1000), seconds)
     real = compare("real agents, each with the proxy", Real, (3, 4) if quick else (4, 40), seconds)
     return f"{version('etcd', '--version')}. All nodes share the cores.\n\n{simulated}\n\n{real}"
