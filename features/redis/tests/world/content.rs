@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use regrow_redis_client::address::Address;
-use regrow_redis_client::connection::{Connection, Dialer};
+use regrow_redis_client::connection::Connection;
 use regrow_redis_client::resp::{Command, Value};
 use regrow_sys::clock::now_ms;
 
@@ -40,7 +40,7 @@ fn expiry(content: &str) -> Option<u64> {
 async fn read_all(servers: &[Address], databases: &[u32], old: bool) -> Result<Contents> {
     let mut all = Contents::new();
     for server in servers {
-        let mut link = Dialer::default().connect(server).await?;
+        let mut link = super::dialer().connect(server).await?;
         for db in databases {
             if *db != 0 {
                 link.ok(&Command::new("SELECT").number(*db)).await?;

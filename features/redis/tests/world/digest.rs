@@ -2,27 +2,21 @@
 //! state that the digest leaves out. For data sets that are too large to be held as text.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use regrow_redis_client::address::Address;
-use regrow_redis_client::connection::{Connection, Dialer};
+use regrow_redis_client::connection::Connection;
 use regrow_redis_client::resp::{Command, Value};
 
-use super::Patience;
 use super::content::stream;
+use super::{Patience, dialer};
 
 /// A key's digest with its expiry, behind it what its stream's groups are.
 type Digests = HashMap<Bytes, String>;
 
 /// Keys read at once.
 const SOME: usize = 1000;
-
-/// A digest of half a gigabyte takes its time.
-fn dialer() -> Dialer {
-    Dialer { timeout: Duration::from_secs(300), ..Dialer::default() }
-}
 
 async fn digests(servers: &[Address]) -> Result<Digests> {
     let mut all = Digests::new();

@@ -253,6 +253,11 @@ pub(crate) async fn open(server: &Server) -> Result<Connection> {
     Ok(Dialer::default().connect(&server.address).await?)
 }
 
+/// For comparisons, which read or digest values of up to half a gigabyte in one call.
+fn dialer() -> Dialer {
+    Dialer { timeout: Duration::from_secs(300), ..Dialer::default() }
+}
+
 /// Sends commands, none of which may be refused.
 pub(crate) async fn send(link: &mut Connection, commands: &[resp::Command]) -> Result<()> {
     for chunk in commands.chunks(1000) {
