@@ -187,7 +187,8 @@ class Serf(Fleet):
     kinds = {b"Join": "join", b"Failed": "failed"}
 
     def command(self, name, address):
-        join = [] if name == "n1" else ["-join", f"{self.members['n1']}:{PORT}"]
+        # With `-join`, an agent exits if it is up before the first one.
+        join = [] if name == "n1" else ["-retry-interval", "1s", "-retry-join", f"{self.members['n1']}:{PORT}"]
         return ["serf", "agent", "-node", name, "-bind", f"{address}:{PORT}", "-rpc-addr", f"{address}:7373", *join]
 
 
