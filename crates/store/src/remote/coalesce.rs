@@ -12,19 +12,19 @@ use tokio::task::yield_now;
 const YIELDS_MAX: u8 = 3;
 
 /// A connection that lets the tasks which are ready run before it flushes new bytes. It waits for no timer.
-pub(super) struct Coalescing<T> {
+pub(super) struct CoalescingStream<T> {
     stream: BufWriter<T>,
     has_new_bytes: bool,
     yields: u8,
 }
 
-impl<T: AsyncWrite> Coalescing<T> {
-    pub(super) fn new(stream: T) -> Coalescing<T> {
-        Coalescing { stream: BufWriter::new(stream), has_new_bytes: false, yields: 0 }
+impl<T: AsyncWrite> CoalescingStream<T> {
+    pub(super) fn new(stream: T) -> CoalescingStream<T> {
+        CoalescingStream { stream: BufWriter::new(stream), has_new_bytes: false, yields: 0 }
     }
 }
 
-impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for Coalescing<T> {
+impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for CoalescingStream<T> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -34,7 +34,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for Coalescing<T> {
     }
 }
 
-impl<T: AsyncWrite + Unpin> AsyncWrite for Coalescing<T> {
+impl<T: AsyncWrite + Unpin> AsyncWrite for CoalescingStream<T> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.has_new_bytes = true;
         Pin::new(&mut self.stream).poll_write(context, bytes)
@@ -65,7 +65,7 @@ mod tests {
 
     #[tokio::test]
     async fn frames_go_together_and_none_stays_behind() {
-        let mut connection = Coalescing::new(Vec::new());
+        let mut connection = CoalescingStream::new(Vec::new());
         for sent in [0, 0, 0, 4, 4] {
             connection.write_all(b"x").await.unwrap();
             connection.flush().now_or_never();

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use super::coalesce::Coalescing;
+use super::coalesce::CoalescingStream;
 use hyper_util::rt::TokioIo;
 use regrow_text::pem::{self, PemError};
 use rustls::{
@@ -130,7 +130,7 @@ pub(super) struct Connector {
 }
 
 impl Service<Uri> for Connector {
-    type Response = TokioIo<Coalescing<TlsStream<TcpStream>>>;
+    type Response = TokioIo<CoalescingStream<TlsStream<TcpStream>>>;
     type Error = io::Error;
     type Future = Pin<Box<dyn Future<Output = io::Result<Self::Response>> + Send>>;
 
@@ -143,7 +143,7 @@ impl Service<Uri> for Connector {
         Box::pin(async move {
             let host = uri.host().unwrap_or_default();
             let connecting = tls.connect(host, uri.port_u16().unwrap_or(443), &[b"h2"]);
-            Ok(TokioIo::new(Coalescing::new(tokio::time::timeout(timeout, connecting).await??)))
+            Ok(TokioIo::new(CoalescingStream::new(tokio::time::timeout(timeout, connecting).await??)))
         })
     }
 }
