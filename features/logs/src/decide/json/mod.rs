@@ -5,9 +5,16 @@ mod members;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// The value at a dotted path: a string unescaped, anything else as written. `a.b` is `{"a":{"b":…}}` or `{"a.b":…}`.
-pub(crate) fn field<'a>(line: &'a str, path: &str) -> Option<Cow<'a, str>> {
-    text_of(find(without_mark(line), path)?)
+/// The values at dotted paths, as written, from one pass over the line. `a.b` is `{"a":{"b":…}}` or `{"a.b":…}`.
+pub(crate) fn fields<'a, const N: usize>(line: &'a str, paths: [Option<&str>; N]) -> [Option<&'a str>; N] {
+    let mut values = [None; N];
+    let is_json = for_each_member(line, |key, value| {
+        for (path, found) in paths.iter().zip(&mut values) {
+            // Of a key that occurs twice the last value counts, as in jq.
+            *found = path.and_then(|path| in_member(key, value, path)).or(*found);
+        }
+    });
+    if is_json { values } else { [None; N] }
 }
 
 /// Visits the keys of a line, with their values as written. Returns whether it was JSON to its end.
@@ -15,6 +22,7 @@ pub(crate) fn for_each_member<'a>(line: &'a str, visit: impl FnMut(&str, &'a str
     members::for_each(without_mark(line), visit).is_some()
 }
 
+/// A string unescaped, any other value as written.
 pub(crate) fn text_of(value: &str) -> Option<Cow<'_, str>> {
     if value.starts_with('"') { members::unescape(value) } else { Some(value.into()) }
 }
@@ -66,18 +74,14 @@ fn without_mark(line: &str) -> &str {
     line.trim_start_matches('\u{feff}')
 }
 
-fn find<'a>(object: &'a str, path: &str) -> Option<&'a str> {
-    let mut found = None;
-    members::for_each(object, |key, value| {
-        let here = match path.as_bytes().get(key.len()) {
-            None if path == key => Some(value),
-            Some(b'.') if path.starts_with(key) => find(value, &path[key.len() + 1..]),
-            _ => None,
-        };
-        // Of a key that occurs twice the last value counts, as in jq.
-        found = here.or(found);
-    })?;
-    found
+/// The value at a path, if the path leads to this member or into it.
+#[inline(always)]
+fn in_member<'a>(key: &str, value: &'a str, path: &str) -> Option<&'a str> {
+    match path.as_bytes().get(key.len()) {
+        None if path == key => Some(value),
+        Some(b'.') if path.starts_with(key) => fields(value, [Some(&path[key.len() + 1..])])[0],
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -87,6 +91,14 @@ mod tests {
     #[test]
     fn marks_and_repeated_keys() {
         let line = "\u{feff}{\"a\":2,\"a\":1}";
-        assert_eq!((field(line, "a").as_deref(), object(line).is_some()), (Some("1"), true));
+        assert_eq!((fields(line, [Some("a")]), object(line).is_some()), ([Some("1")], true));
+    }
+
+    #[test]
+    fn each_path_gets_its_own_value() {
+        let line = r#"{"a":{"b":1,"c":"x"},"a.d":2,"e":3}"#;
+        let paths = [Some("e"), None, Some("a.c"), Some("a.d"), Some("a.e"), Some("e")];
+        assert_eq!(fields(line, paths), [Some("3"), None, Some(r#""x""#), Some("2"), None, Some("3")]);
+        assert_eq!(fields(line.trim_end_matches('}'), paths), [None; 6], "a line that is cut short has no fields");
     }
 }

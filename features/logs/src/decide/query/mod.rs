@@ -14,7 +14,11 @@ use super::json;
 use crate::decide::line::Line;
 use prefilter::Prefilter;
 use regex::Regex;
+use std::cell::LazyCell;
 use std::cmp::Ordering;
+
+/// So many terms share one pass over a line's JSON.
+const TERMS_PER_PASS: usize = 4;
 
 /// Terms that must all hold, such as `status>=500 path~"^/api" !timeout`. The empty query matches every line.
 #[derive(Clone, Debug, Default)]
@@ -68,7 +72,11 @@ impl Query {
 
     /// Whether a line is wanted.
     pub fn matches(&self, line: &Line<'_>) -> bool {
-        self.terms.iter().all(|term| term.holds(line))
+        self.terms.chunks(TERMS_PER_PASS).all(|terms| {
+            let paths = || std::array::from_fn::<_, TERMS_PER_PASS, _>(|index| terms.get(index)?.path());
+            let values = LazyCell::new(|| json::fields(line.text, paths()));
+            terms.iter().enumerate().all(|(index, term)| term.holds(line, || values[index]))
+        })
     }
 
     /// Whether a chunk can have a match.
@@ -105,13 +113,21 @@ impl Query {
 }
 
 impl Term {
-    fn holds(&self, line: &Line<'_>) -> bool {
+    fn path(&self) -> Option<&str> {
+        match &self.subject {
+            Subject::Field(path) => Some(path),
+            Subject::Text | Subject::Stream | Subject::Run | Subject::Host => None,
+        }
+    }
+
+    /// `field`: gives the value at the term's path, as written.
+    fn holds<'a>(&self, line: &Line<'a>, field: impl FnOnce() -> Option<&'a str>) -> bool {
         let value = match &self.subject {
             Subject::Text => Some(line.text.into()),
             Subject::Stream => Some(line.stream.as_str().into()),
             Subject::Run => Some(line.run.into()),
             Subject::Host => Some(line.host.into()),
-            Subject::Field(path) => json::field(line.text, path),
+            Subject::Field(_) => field().and_then(json::text_of),
         };
         self.holds_for(value.as_deref())
     }
@@ -136,6 +152,19 @@ impl Comparison {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_term_judges_its_own_field() {
+        let line = Line { text: r#"{"a":1,"b":2,"c":3,"d":4,"e":5,"f":"six"}"#, ..Line::default() };
+        let terms = ["e=5", "six", "b>1", "!c=4", "a=1", "f~^s", "_stream=stdout", "d<=4", "!g=1"];
+        let matches = |terms: &[&str]| Query::parse(&terms.join(" "), None).unwrap().matches(&line);
+        assert!(matches(&terms));
+        for position in 0..terms.len() {
+            let mut terms = terms;
+            terms[position] = "d=5";
+            assert!(!matches(&terms), "{terms:?}");
+        }
+    }
 
     #[test]
     fn escaped_letters_and_digits_are_found() {
