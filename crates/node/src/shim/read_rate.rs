@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 /// How late a line is read at most. Its timestamp is late by as much.
-pub(super) const PAUSE: Duration = Duration::from_millis(20);
+pub(super) const PAUSE: Duration = Duration::from_millis(40);
 /// Reads are counted for so long.
 const WINDOW: Duration = Duration::from_millis(100);
 /// So many reads in a window are made at once.
