@@ -63,7 +63,7 @@ const ENVIRONMENT: [(&str, &str); 2] = [
     // etcd 3.4 refuses to run on other processors without it.
     ("ETCD_UNSUPPORTED_ARCH", "arm64"),
     // By default its heap grows to twice what it uses.
-    ("GOGC", "65"),
+    ("GOGC", "50"),
 ];
 
 /// The etcd process. Only nodes of the cluster can connect: both ports require their certificates.
