@@ -11,6 +11,7 @@ import time
 import traceback
 from pathlib import Path
 
+import nomad
 from cluster import REGROW, ROOT
 from figures import version
 
@@ -43,9 +44,12 @@ def main() -> None:
         raise SystemExit(f"bench.py: no section {', '.join(unknown)}: there are {', '.join(SECTIONS + PARTS)}")
     for name in asked:
         print(f"-- {name}", flush=True)
+        # The section before may have left gigabytes to write or to free, and a sync of this one would wait for them.
+        os.sync()
         start = time.monotonic()
         try:
-            body = importlib.import_module(name).section(quick)
+            with nomad.removing_cgroups():
+                body = importlib.import_module(name).section(quick)
         except (Exception, SystemExit):
             # An hour of other sections should not be lost with it.
             traceback.print_exc()

@@ -9,6 +9,7 @@ import socket
 import subprocess
 import tempfile
 import time
+from contextlib import closing, suppress
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -31,6 +32,15 @@ def until(what, look, every=0.02):
             return found
         time.sleep(every)
     raise SystemExit(f"not so after {WAIT_S} s: {what}")
+
+
+def get(port: int, path: str) -> bytes:
+    """Empty unless the answer is 200."""
+    with suppress(OSError), closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as connection:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.read() if response.status == 200 else b""
+    return b""
 
 
 class Local(http.client.HTTPConnection):

@@ -1,26 +1,24 @@
 """One node beside Nomad: deaths of instances under load, an idle agent, a scrape, and the start."""
 
-import http.client
 import json
 import os
 import random
 import signal
 import subprocess
-import sys
-import tempfile
 import time
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
 import nomad
 import proc
-from cluster import ROOT, Cluster, in_rotation, until, web
+import trial
+from cluster import ROOT, Cluster, get, in_rotation, until, web
 from figures import PeerTable, version
+from trial import Figures
 
 TITLE = "One node, beside Nomad"
-Figures = dict[str, list[float]]
 # The label of each figure, its form, and Regrow's limit.
 ROWS = {
     "out": ("SIGKILL of an instance under load → HAProxy sends it nothing more, ms", "{:,.0f}", 100),
@@ -37,33 +35,7 @@ while True: s.accept()[0].close()"""]
 SCRAPES = 50
 
 
-@contextmanager
-def nomad_node(groups: list[dict[str, Any]]) -> Iterator[int]:
-    """Returns the agent's process id. Its tasks end with the namespace of the trial."""
-    with open("nomad.log", "wb") as log, subprocess.Popen(nomad.agent(Path.cwd(), "n1"), stdout=log, stderr=log) as agent:
-        try:
-            nomad.submit(groups)
-            yield agent.pid
-        finally:
-            agent.kill()
-
-
-def prepare_nomad() -> None:
-    """At its very first start, the client asks before the server has its keys, and then waits for half a minute."""
-    with nomad_node([]):
-        until("Nomad has keys", lambda: "initialized keyring" in Path("nomad.log").read_text())
-
-
-def get(port: int, path: str) -> bytes:
-    """Empty unless the answer is 200."""
-    with suppress(OSError), closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as connection:
-        connection.request("GET", path)
-        response = connection.getresponse()
-        return response.read() if response.status == 200 else b""
-    return b""
-
-
-def kills(admin: Path, script: str, count: int, leaves: bool = True) -> Figures:
+def kills(admin: Path, script: str, count: int, leaves: bool = True, is_loaded: bool = True) -> Figures:
     """`leaves`: a killed instance is always taken out of rotation."""
     def is_listed(name: str) -> Any:
         # `None` during a reload.
@@ -72,7 +44,9 @@ def kills(admin: Path, script: str, count: int, leaves: bool = True) -> Figures:
 
     figures: Figures = {"out": [], "back": []}
     until("HAProxy answers", lambda: len(proc.with_argument(script)) == 3 and get(8080, "/"))
-    load = subprocess.Popen(["wrk", "-t1", "-c4", "-d10m", "http://127.0.0.1:8080/"], stdout=subprocess.DEVNULL)
+    if is_loaded:
+        # It ends with the trial.
+        subprocess.Popen(["wrk", "-t1", "-c4", "-d10m", "http://127.0.0.1:8080/"], stdout=subprocess.DEVNULL)
     for _ in range(count):
         time.sleep(1)
         pid = random.choice(proc.with_argument(script))
@@ -85,7 +59,6 @@ def kills(admin: Path, script: str, count: int, leaves: bool = True) -> Figures:
         figures["out"].append((time.monotonic() - start) * 1000)
         until("it is back", lambda: is_listed(name) and get(port, "/"), 0.002)
         figures["back"].append((time.monotonic() - start) * 1000)
-    load.kill()
     return figures
 
 
@@ -110,13 +83,13 @@ def regrow_kills(count: int) -> Figures:
         return kills(cluster.folder / "run/haproxy.sock", "server.py", count)
 
 
-def nomad_kills(count: int, restart_ms: int) -> Figures:
+def nomad_kills(count: int, restart_ms: int, routes: int = 1, is_loaded: bool = True) -> Figures:
     """A task that restarts at once may never leave the rotation, so each figure needs its own delay."""
-    prepare_nomad()
+    nomad.prepare()
     admin, script, leaves = Path("admin").resolve(), str(ROOT / "examples/template/server.py"), restart_ms > 1
-    with nomad_node([nomad.web(3, ["python3", script], {"Type": "http", "Path": "/"}, restart_ms), nomad.proxy(admin)]):
+    with nomad.node([nomad.web(3, ["python3", script], {"Type": "http", "Path": "/"}, restart_ms), nomad.proxy(admin, routes)]):
         key = "out" if leaves else "back"
-        return {key: kills(admin, script, count, leaves)[key]}
+        return {key: kills(admin, script, count, leaves, is_loaded)[key]}
 
 
 def regrow_rest(size: int) -> Figures:
@@ -126,48 +99,40 @@ def regrow_rest(size: int) -> Figures:
 
 
 def nomad_rest(size: int) -> Figures:
-    prepare_nomad()
-    with nomad_node([nomad.web(size, LISTENER, {"Type": "tcp"})]) as agent:
+    nomad.prepare()
+    with nomad.node([nomad.web(size, LISTENER, {"Type": "tcp"})]) as agent:
         return rest(agent, size, ["executor", "logmon"], lambda: get(4646, "/v1/metrics?format=prometheus"))
 
 
 def first_start(is_ours: bool) -> Figures:
     if not is_ours:
-        prepare_nomad()
+        nomad.prepare()
     mark, start = Path("started").resolve(), time.monotonic()
     command = ["sh", "-c", f">{mark}; exec sleep 600"]
     spec = json.dumps({"cluster": "first", "groups": {"first": {"command": command}}})
-    with closing(Cluster(spec)) if is_ours else nomad_node([nomad.group("first", 1, command)]):
+    with closing(Cluster(spec)) if is_ours else nomad.node([nomad.group("first", 1, command)]):
         until("it runs", mark.exists, 0.002)
         return {"start": [(time.monotonic() - start) * 1000]}
 
 
-def trial(figures: Figures, measure: Callable[..., Figures], *numbers: int) -> None:
-    """Adds the figures of a function. It gets a folder, a network and processes of its own, which end with it."""
-    with tempfile.TemporaryDirectory(prefix="regrow-bench-") as folder:
-        command = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc", "sh", "-c", 'ip link set lo up && "$@"; exit', "sh",
-                   sys.executable, "-B", __file__, measure.__name__, json.dumps(numbers)]
-        for key, values in json.loads(subprocess.check_output(command, cwd=folder)).items():
-            figures.setdefault(key, []).extend(values)
+def add(figures: Figures, measure: Callable[..., Figures], *numbers: int) -> None:
+    for key, values in trial.run(measure, *numbers).items():
+        figures.setdefault(key, []).extend(values)
 
 
 def section(quick: bool) -> str:
     count, size, starts = (3, 10, 1) if quick else (15, 100, 3)
     ours: Figures = {}
     theirs: Figures = {}
-    trial(ours, regrow_kills, count)
-    trial(theirs, nomad_kills, count, 1000)
-    trial(theirs, nomad_kills, count, 1)
-    trial(ours, regrow_rest, size)
-    trial(theirs, nomad_rest, size)
+    add(ours, regrow_kills, count)
+    add(theirs, nomad_kills, count, 1000)
+    add(theirs, nomad_kills, count, 1)
+    add(ours, regrow_rest, size)
+    add(theirs, nomad_rest, size)
     for _ in range(starts):
-        trial(ours, first_start, True)
-        trial(theirs, first_start, False)
+        add(ours, first_start, True)
+        add(theirs, first_start, False)
     table = PeerTable(f"{count} kills; {size} instances at rest", "Nomad")
     for key, (label, form, limit) in ROWS.items():
         table.compare(label, form, ours[key], theirs[key], limit)
-    return f"{version(nomad.NOMAD, 'version')}, HAProxy {version('haproxy', '-v').split()[2]}.\n\n{table}"
-
-
-if __name__ == "__main__":
-    print(json.dumps(globals()[sys.argv[1]](*json.loads(sys.argv[2]))))
+    return f"{nomad.release()}, HAProxy {version('haproxy', '-v').split()[2]}.\n\n{table}"

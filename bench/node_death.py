@@ -18,7 +18,7 @@ from pathlib import Path
 
 import nomad
 from cluster import REGROW, ROOT
-from figures import PeerTable, version
+from figures import PeerTable
 
 TITLE = "A failed node"
 WAIT_S = 90
@@ -208,7 +208,7 @@ def measure_nomad() -> list[tuple[float, float]]:
         for n in (4, 1, 2, 3):
             # `ip netns exec` would hide the cgroups.
             within = ["nsenter", f"--net=/run/netns/{hosts.names[n - 1]}", "unshare", "--mount"]
-            subprocess.Popen([*within, *nomad.agent(folder, f"n{n}", Hosts.address(n), server)], stdout=subprocess.DEVNULL)
+            subprocess.Popen([*within, *nomad.agent(folder, f"n{n}", Hosts.address(n), [server])], stdout=subprocess.DEVNULL)
         nodes = [*within, nomad.NOMAD, "node", "status", f"-address=http://{server}:4646"]
         until("three nodes", lambda: subprocess.run(nodes, capture_output=True, check=False).stdout.count(b"ready") == 3, 1)
         instances = nomad.web(3, ["python3", ROOT / "examples/web/server.py"], {"Type": "http", "Path": "/"})
@@ -248,7 +248,7 @@ def section(quick):
     table = PeerTable("SIGKILL of all of a node", "Nomad")
     table.compare("→ HAProxy on another sends it nothing more, ms", "{:,.0f}", out, their_out, 2000)
     table.compare("→ its slot is in rotation again elsewhere, ms", "{:,.0f}", again, their_again, 4000)
-    return f"{version(nomad.NOMAD, 'version')}. Both have their default heartbeats.\n\n{table}"
+    return f"{nomad.release()}. Both have their default heartbeats.\n\n{table}"
 
 
 def web(status):

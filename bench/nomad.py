@@ -2,11 +2,13 @@
 
 import json
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from cluster import until
+from figures import version
 
 NOMAD = "/usr/local/lib/regrow-tests/nomad/bin/nomad"
 AGENT = """
@@ -16,15 +18,16 @@ bind_addr = "{address}"
 advertise {{ http = "{address}" rpc = "{address}" serf = "{address}" }}
 disable_update_check = true
 consul {{ auto_advertise = false server_auto_join = false client_auto_join = false }}
-server {{ enabled = {is_server} bootstrap_expect = 1 }}
+server {{ enabled = {is_server} bootstrap_expect = {quorum} server_join {{ retry_join = {others} retry_interval = "1s" }} }}
 client {{
   enabled = {is_client}
-  servers = ["{server}"]
+  servers = {servers}
   network_interface = "{interface}"
-  cpu_total_compute = 10000
-  gc_max_allocs = 1000
+  cpu_total_compute = 100000
+  memory_total_mb = 100000
+  gc_max_allocs = 2000
   options = {{
-    "driver.allowlist" = "raw_exec"
+    "driver.allowlist" = "raw_exec,mock_driver"
     "fingerprint.denylist" = "consul,vault,env_aws,env_azure,env_digitalocean,env_gce"
   }}
 }}
@@ -52,18 +55,66 @@ trap reload USR2; reload; sleep infinity & while :; do wait; done"""
 MS = 1_000_000
 
 
-def agent(folder: Path, name: str, address: str = "127.0.0.1", server: str = "127.0.0.1") -> list[str]:
+def release() -> str:
+    return str(version(NOMAD, "version"))
+
+
+def agent(folder: Path, name: str, address: str = "127.0.0.1", servers: Sequence[str] = ("127.0.0.1",)) -> list[str]:
     """The command of an agent. On loopback it is both server and client."""
-    is_alone, path = address == "127.0.0.1", folder / f"{name}.hcl"
-    path.write_text(AGENT.format(name=name, folder=folder, address=address, server=server, interface="lo" if is_alone else "eth0",
-                                 is_server=json.dumps(address == server), is_client=json.dumps(is_alone or address != server)))
-    return [NOMAD, "agent", f"-config={path}"]
+    is_alone, is_server, path = address == "127.0.0.1", address in servers, folder / f"{name}.hcl"
+    others = [it for it in servers if is_server and it != address]
+    path.write_text(AGENT.format(name=name, folder=folder, address=address, interface="lo" if is_alone else "eth0",
+                                 servers=json.dumps(servers), others=json.dumps(others), quorum=len(servers),
+                                 is_server=json.dumps(is_server), is_client=json.dumps(is_alone or not is_server)))
+    return ["env", f"TMPDIR={folder}", NOMAD, "agent", f"-config={path}"]
+
+
+@contextmanager
+def node(groups: list[dict[str, Any]]) -> Iterator[int]:
+    """One agent in the folder of a trial. Returns its process id. Its tasks end with the trial."""
+    with open("nomad.log", "wb") as log, subprocess.Popen(agent(Path.cwd(), "n1"), stdout=log, stderr=log) as process:
+        try:
+            submit(groups)
+            yield process.pid
+        finally:
+            process.kill()
+
+
+@contextmanager
+def removing_cgroups() -> Iterator[None]:
+    """A killed agent leaves a cgroup for each task. This removes the new ones, if they are empty."""
+    def cgroups() -> set[Path]:
+        return {it for pattern in ("nomad*/**/", "*/nomad*/**/") for it in Path("/sys/fs/cgroup").glob(pattern)}
+
+    before = cgroups()
+    try:
+        yield
+    finally:
+        for cgroup in sorted(cgroups() - before, reverse=True):
+            with suppress(OSError):
+                cgroup.rmdir()
+
+
+def prepare() -> None:
+    """At its very first start, the client asks before the server has its keys, and then waits for half a minute."""
+    with node([]):
+        until("Nomad has keys", lambda: "initialized keyring" in Path("nomad.log").read_text())
 
 
 def group(name: str, size: int, command: Sequence[object], **task: Any) -> dict[str, Any]:
     config = {"command": command[0], "args": list(map(str, command[1:]))}
     return {"Name": name, "Count": size, "EphemeralDisk": {"SizeMB": 110},
             "Tasks": [{"Name": name, "Driver": "raw_exec", "Config": config, "Resources": {"CPU": 50, "MemoryMB": 64}, **task}]}
+
+
+def pretended(name: str, size: int, **task: Any) -> dict[str, Any]:
+    """Tasks of Nomad's mock driver, which start no process. Beside a real task run 50 MB of Nomad's own."""
+    mock = {"Driver": "mock_driver", "Config": {"run_for": "1h"}, "LogConfig": {"Disabled": True, "MaxFiles": 1, "MaxFileSizeMB": 1}}
+    return group(name, size, ["true"], **mock, **task) | {"EphemeralDisk": {"SizeMB": 10}}
+
+
+def on_node(name: str, operand: str = "=") -> dict[str, Any]:
+    return {"Constraints": [{"LTarget": "${node.unique.name}", "Operand": operand, "RTarget": name}]}
 
 
 def restarts(delay_ms: int) -> dict[str, int]:
@@ -82,14 +133,15 @@ def web(size: int, command: Sequence[object], check: dict[str, str], restart_ms:
     }
 
 
-def proxy(admin: Path) -> dict[str, Any]:
-    """HAProxy for `web` on the node `n1`, reloaded without any wait."""
-    template = {"EmbeddedTmpl": HAPROXY.replace("ADMIN", str(admin)), "DestPath": "local/haproxy.cfg", "ChangeMode": "signal",
-                "ChangeSignal": "SIGUSR2", "Splay": 0, "Wait": {"Min": 0, "Max": 0}}
-    command = ["sh", "-c", RELOADER]
-    constraint = {"LTarget": "${node.unique.name}", "Operand": "=", "RTarget": "n1"}
+def proxy(admin: Path, routes: int = 1) -> dict[str, Any]:
+    """HAProxy for `web` on the node `n1`, reloaded without any wait. Each other route has one fixed server."""
+    rules = "".join(f"    use_backend r{n} if {{ req.hdr(host) r{n}.test }}\n" for n in range(1, routes))
+    backends = "".join(f"backend r{n}\n    server only 127.0.0.1:1\n" for n in range(1, routes))
+    text = HAPROXY.replace("ADMIN", str(admin)) + rules + backends
+    template = {"EmbeddedTmpl": text, "DestPath": "local/haproxy.cfg", "ChangeMode": "signal", "ChangeSignal": "SIGUSR2", "Splay": 0,
+                "Wait": {"Min": 0, "Max": 0}}
     # A signal during its start ends it.
-    return group("proxy", 1, command, Templates=[template]) | {"Constraints": [constraint], "RestartPolicy": restarts(1000)}
+    return group("proxy", 1, ["sh", "-c", RELOADER], Templates=[template]) | on_node("n1") | {"RestartPolicy": restarts(1000)}
 
 
 def submit(groups: list[dict[str, Any]], server: str = "127.0.0.1", within: Sequence[str] = ()) -> None:

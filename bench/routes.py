@@ -16,6 +16,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+import loop
+import nomad
+import trial
 from cluster import Cluster, free_port, until
 from figures import Table, spread, version
 from proc import cpu_ms_since, thread_times_ns
@@ -185,8 +188,9 @@ def kill(cluster: Cluster, admin: str, number: int) -> tuple[float, float]:
 
 def kills(folder: Path, sizes: list[int], count: int) -> Table:
     """A cluster for each number of routes. They run at the same time, and take turns."""
-    table = Table("SIGKILL of an instance", "ms until out of rotation", "÷ the first row", "wanted", "met", "agent's CPU ms until back",
+    table = Table("SIGKILL of an instance", "ms until out of rotation", "Nomad", "ratio", "wanted", "met", "agent's CPU ms until back",
                   "idle, CPU ms a second")
+    theirs = [trial.run(loop.nomad_kills, max(2, count // 5), 1000, routes, False)["out"] for routes in sizes]
     with ExitStack() as stack:
         clusters = []
         for index, routes in enumerate(sizes):
@@ -200,9 +204,9 @@ def kills(folder: Path, sizes: list[int], count: int) -> Table:
         for index, (cluster, _) in enumerate(clusters):
             times, cpu_ms = zip(*(turn[index] for turn in turns), strict=True)
             idle_ms = cpu_ms_since(cluster.agent.pid, before[index]) / TRAFFIC_PERIOD_S
-            ratio = statistics.median(times) / statistics.median(turn[0][0] for turn in turns)
-            table.row(f"{sizes[index]:,} routes", spread(times, "{:.1f}"), f"{ratio:.2f}", "≤ 20", statistics.median(times) <= 20,
-                      spread(cpu_ms, "{:.1f}"), f"{idle_ms:.1f}")
+            ratio = statistics.median(times) / statistics.median(theirs[index])
+            table.row(f"{sizes[index]:,} routes", spread(times, "{:.1f}"), spread(theirs[index], "{:.0f}"), f"{ratio:.3f}", "≤ 20",
+                      statistics.median(times) <= 20, spread(cpu_ms, "{:.1f}"), f"{idle_ms:.1f}")
     return table
 
 
@@ -211,4 +215,4 @@ def section(quick: bool) -> str:
         speed = throughput(Path(name), 1 if quick else 6)
         table = kills(Path(name), [10, 100 if quick else 1000], 5 if quick else 50)
     haproxy, traefik = version("haproxy", "-v").split()[2], version(TRAEFIK, "version").split()[-1]
-    return f"HAProxy {haproxy}, Caddy {version('caddy', 'version')}, Traefik {traefik}.\n\n{speed}\n\n{table}\n"
+    return f"HAProxy {haproxy}, Caddy {version('caddy', 'version')}, Traefik {traefik}, {nomad.release()}.\n\n{speed}\n\n{table}\n"

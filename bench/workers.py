@@ -1,4 +1,4 @@
-"""What a fleet of workers costs its control nodes and each worker, at two sizes. See bench/README.md."""
+"""What a fleet of workers costs its control nodes and each worker, at two sizes, and beside Nomad. See bench/README.md."""
 
 import json
 import os
@@ -10,11 +10,14 @@ import time
 from contextlib import ExitStack
 from typing import Any, Optional
 
+import nomad
 from cluster import until
 from figures import Table, version
+from hosts import CONTROL, Hosts
+from nomad_fleet import NomadFleet
 from proc import memory_mb, thread_times_ns
 from routes import APP
-from worker_fleet import CONTROL, Fleet, Real, Simulated
+from worker_fleet import Fleet, Real, Simulated
 
 TITLE = "A fleet of workers"
 PER_WORKER = 20
@@ -59,7 +62,11 @@ def place(fleet: Fleet) -> dict[str, float]:
     (fleet.folder / "regrow.yaml").write_text(json.dumps(spec, indent=1))
     start = time.monotonic()
     fleet.regrow("apply")
-    while (healthy := fleet.healthy()) < sum(group["size"] for group in groups.values()):
+    return until_placed(fleet, sum(group["size"] for group in groups.values()), start)
+
+
+def until_placed(fleet: Hosts, count: int, start: float) -> dict[str, float]:
+    while (healthy := fleet.healthy()) < count:
         if time.monotonic() > start + PLACEMENT_MAX_S:
             raise SystemExit(f"only {healthy} instances are healthy after {PLACEMENT_MAX_S} s")
         time.sleep(0.5)
@@ -70,7 +77,7 @@ def instances(fleet: Fleet) -> dict[str, Any]:
     return {it["id"]: it for group in fleet.status()["groups"] for it in group["instances"]}
 
 
-def watch(fleet: Fleet, pids: list[int], seconds: int, crashing: Optional[str] = None) -> tuple[dict[int, float], dict[str, int]]:
+def watch(fleet: Hosts, pids: list[int], seconds: int, crashing: Optional[str] = None) -> tuple[dict[int, float], dict[str, int]]:
     """The CPU seconds of processes and the bytes of workers, at rest or while instances of one worker crash."""
     received, times = fleet.received(), {pid: thread_times_ns(pid) for pid in pids}
     start = time.monotonic()
@@ -82,7 +89,7 @@ def watch(fleet: Fleet, pids: list[int], seconds: int, crashing: Optional[str] =
     return cpu, {name: count - received[name] for name, count in fleet.received().items()}
 
 
-def restart_costs(fleet: Fleet, leader_pid: int, worker: str, seconds: int) -> dict[str, float]:
+def restart_costs(fleet: Hosts, leader_pid: int, worker: str, seconds: int) -> dict[str, float]:
     """Windows with and without crashes take turns, so that a machine whose speed drifts affects both alike."""
     extra_cpu, extra_bytes = 0.0, dict.fromkeys(fleet.workers, 0)
     for crashing in [None, worker, worker, None] * (WINDOWS // 2):
@@ -116,11 +123,15 @@ def costs(fleet: Fleet, seconds: int) -> dict[str, float]:
         "agent_memory": max(map(memory_mb, agents.values())),
     } | restart_costs(fleet, agents[leader], worker, seconds)
     if isinstance(fleet, Real):
-        pid, before = instances(fleet)["web-0"]["pid"], fleet.received()
-        os.kill(pid, signal.SIGKILL)
-        time.sleep(3)
-        figures["routed"] = min(count - before[name] for name, count in fleet.received().items())
+        figures["routed"] = routed_bytes(fleet, instances(fleet)["web-0"]["pid"])
     return figures
+
+
+def routed_bytes(fleet: Hosts, pid: int) -> int:
+    before = fleet.received()
+    os.kill(pid, signal.SIGKILL)
+    time.sleep(3)
+    return min(count - before[name] for name, count in fleet.received().items())
 
 
 def lose_control_node(fleet: Fleet) -> dict[str, float]:
@@ -153,21 +164,46 @@ def measure(kind: type[Fleet], size: int, seconds: int) -> dict[str, float]:
         return place(fleet) | costs(fleet, seconds) | lose_control_node(fleet)
 
 
-def compare(title: str, kind: type[Fleet], sizes: tuple[int, int], seconds: int) -> str:
+def measure_nomad(size: int, seconds: int) -> dict[str, float]:
+    with ExitStack() as stack:
+        fleet = NomadFleet(stack, size)
+        start = time.monotonic()
+        figures = until_placed(fleet, fleet.submit(PER_WORKER), start)
+        servers, leader = [fleet.agents[name].pid for name in CONTROL], fleet.leader()
+        # Its deployments should have ended.
+        time.sleep(max(15, 2 * seconds))
+        rest_cpu, _ = watch(fleet, servers, WINDOWS * seconds)
+        figures |= {"rest_cpu": sum(rest_cpu.values()) / (WINDOWS * seconds), "memory": max(map(memory_mb, servers))}
+        figures |= restart_costs(fleet, fleet.agents[leader].pid, fleet.REAL, seconds) | {"routed": routed_bytes(fleet, fleet.routed_pid())}
+        before, start = fleet.starts(), time.monotonic()
+        fleet.asked = next(name for name in CONTROL if name != leader)
+        fleet.kill(leader)
+        until("all have moved", lambda: all(map(fleet.has_server, fleet.workers)), 0.2)
+        figures["moved"] = time.monotonic() - start
+        time.sleep(AFTER_KILL_S)
+        return figures | {"replaced": len(fleet.starts() - before)}
+
+
+def compare(title: str, kind: type[Fleet], sizes: tuple[int, int], seconds: int, peer: Optional[dict[str, float]] = None) -> str:
+    """`peer`: Nomad's figures for the larger size."""
     small, large = (measure(kind, size, seconds) for size in sizes)
-    table = Table(title, *(f"{size:,}" for size in sizes), "ratio", "wanted", "met")
+    table = Table(title, *(f"{size:,}" for size in sizes), "growth", *([f"Nomad, {sizes[1]}", "ratio"] if peer else []), "wanted", "met")
     for key, (label, form, limit, growth) in ROWS.items():
         if key not in large:
             continue
         goals = {} if limit is None else {f"≤ {limit}": max(small[key], large[key]) <= limit}
-        goals |= {} if growth is None else {f"ratio ≤ {growth}": large[key] <= growth * small[key]}
-        ratio = f"{large[key] / small[key]:.1f}" if small[key] else ""
-        table.row(label, form.format(small[key]), form.format(large[key]), ratio, ", ".join(goals), all(goals.values()) if goals else "")
+        goals |= {} if growth is None else {f"growth ≤ {growth}": large[key] <= growth * small[key]}
+        cells = [form.format(small[key]), form.format(large[key]), f"{large[key] / small[key]:.1f}" if small[key] else ""]
+        if peer:
+            cells += [form.format(peer[key]) if key in peer else "", f"{large[key] / peer[key]:.2f}" if peer.get(key) else ""]
+        table.row(label, *cells, ", ".join(goals), all(goals.values()) if goals else "")
     return str(table)
 
 
 def section(quick: bool) -> str:
     seconds = 1 if quick else WINDOW_S
     simulated = compare("simulated workers", Simulated, (3, 10) if quick else (100, 1000), seconds)
-    real = compare("real agents, each with the proxy", Real, (3, 4) if quick else (4, 40), seconds)
-    return f"{version('etcd', '--version')}. All nodes share the cores.\n\n{simulated}\n\n{real}"
+    sizes = (3, 4) if quick else (4, 40)
+    # Nomad has no waves of renewals, so shorter windows do.
+    real = compare("real agents, each with the proxy", Real, sizes, seconds, measure_nomad(sizes[1], max(1, seconds // 2)))
+    return f"{version('etcd', '--version')}, {nomad.release()}. All nodes share the cores.\n\n{simulated}\n\n{real}"
