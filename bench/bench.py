@@ -7,6 +7,7 @@ import importlib
 import os
 import platform
 import sys
+import tempfile
 import time
 import traceback
 from pathlib import Path
@@ -20,6 +21,9 @@ SECTIONS = ["loop", "routes", "deploy", "readers", "containers", "page", "node_d
             "inventory", "logs", "registry", "redis_proxy", "redis_migrate"]
 # These do not measure the packaged program. They run only when they are named.
 PARTS = ["first_run", "planners", "engine"]
+# The disk is quiet when no sync has taken so long, for so long.
+SLOW_SYNC_S, QUIET_S = 0.03, 3
+QUIET_WAIT_MAX_S = 90
 
 
 def machine():
@@ -27,6 +31,22 @@ def machine():
     cpu = next((line.split(":")[1].strip() for line in cpuinfo if line.startswith("model name")), platform.machine())
     return (f"{time.strftime('%Y-%m-%d')}, {os.cpu_count()} cores ({cpu}), Linux {platform.release()}, "
             f"Regrow {version(REGROW, '--version').split(maxsplit=1)[-1]}.")
+
+
+def wait_for_quiet_disk() -> None:
+    """A section may delete gigabytes. While the disk discards their blocks, a sync can take a hundred times as long."""
+    os.sync()
+    with tempfile.TemporaryFile(buffering=0) as file:
+        start = quiet_since = time.monotonic()
+        while (before := time.monotonic()) < quiet_since + QUIET_S:
+            if before > start + QUIET_WAIT_MAX_S:
+                print(f"-- the disk is still busy after {QUIET_WAIT_MAX_S} s", flush=True)
+                return
+            file.write(b"probe")
+            os.fdatasync(file.fileno())
+            if time.monotonic() - before > SLOW_SYNC_S:
+                quiet_since = time.monotonic()
+            time.sleep(0.05)
 
 
 def publish(name: str, body: str) -> None:
@@ -44,8 +64,7 @@ def main() -> None:
         raise SystemExit(f"bench.py: no section {', '.join(unknown)}: there are {', '.join(SECTIONS + PARTS)}")
     for name in asked:
         print(f"-- {name}", flush=True)
-        # The section before may have left gigabytes to write or to free, and a sync of this one would wait for them.
-        os.sync()
+        wait_for_quiet_disk()
         start = time.monotonic()
         try:
             with nomad.removing_cgroups():
