@@ -1,7 +1,7 @@
 //! Sends transactions that wait for a remote store as one. etcd takes little longer for thirty of them than for one.
 //!
 //! The result is that of one after the other, except that they share a revision. If the store refuses the group, each is
-//! sent by itself. A transaction that finds a free lane does not wait for others.
+//! sent by itself. A transaction that finds a free lane does not wait for others, unless they have been coming fast.
 
 use crate::staged_commits::{BYTES_MAX, OP_BYTES};
 use crate::task::spawn;
@@ -14,21 +14,39 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 /// Groups that are at the store at a time.
 const LANES: usize = 2;
 /// A group frees its lane after this time, so that one whose answer is lost holds up no other.
 const LANE_TIME_MAX: Duration = Duration::from_millis(250);
+/// Transactions come fast when there are [`BURST`] more of them than one in this time.
+const SLOW_INTERVAL: Duration = Duration::from_millis(10);
+const BURST: u32 = 100;
+/// Then each waits up to so long for a full group.
+const GATHER_MAX: Duration = Duration::from_millis(100);
 
 /// The revision; `None`: a comparison has failed.
 type Committed = Result<Option<Revision>, Error>;
 
 pub(crate) struct GroupCommit {
     store: Arc<dyn Store>,
-    /// Each entry has a caller that waits.
-    queue: Mutex<VecDeque<(TxnRequest, oneshot::Sender<Committed>)>>,
+    queue: Mutex<Queue>,
     lanes: Semaphore,
+}
+
+#[derive(Default)]
+struct Queue {
+    waiting: VecDeque<Waiting>,
+    /// A leaky bucket: each transaction adds a [`SLOW_INTERVAL`] to the time at which it is empty.
+    empty_at: Option<Instant>,
+}
+
+struct Waiting {
+    request: TxnRequest,
+    caller: oneshot::Sender<Committed>,
+    /// From then on it goes without a full group.
+    due: Instant,
 }
 
 #[derive(Default)]
@@ -49,16 +67,19 @@ impl GroupCommit {
     /// A transaction whose future is dropped is not sent any more.
     pub(crate) async fn commit(self: &Arc<Self>, request: TxnRequest, ops_max: usize) -> Committed {
         let (sender, result) = oneshot::channel();
-        lock(&self.queue).push_back((request, sender));
+        lock(&self.queue).push(request, sender, Instant::now());
         spawn(self.clone().send_next(ops_max));
         result.await.unwrap_or_else(|_| Err(Error::Unavailable { reason: "the agent is ending".to_owned() }))
     }
 
     async fn send_next(self: Arc<Self>, ops_max: usize) {
         let lane = self.lanes.acquire().await;
+        while lock(&self.queue).is_gathering(ops_max, Instant::now()) {
+            sleep(SLOW_INTERVAL).await;
+        }
         let (mut group, mut requests, mut callers) = (Group::default(), Vec::new(), Vec::new());
-        while let Some((request, caller)) =
-            lock(&self.queue).pop_front_if(|(it, caller)| caller.is_closed() || group.add(it, ops_max))
+        while let Some(Waiting { request, caller, .. }) =
+            lock(&self.queue).waiting.pop_front_if(|it| it.caller.is_closed() || group.add(&it.request, ops_max))
         {
             if !caller.is_closed() {
                 requests.push(request);
@@ -91,6 +112,21 @@ impl GroupCommit {
                 }
             });
         }
+    }
+}
+
+impl Queue {
+    fn push(&mut self, request: TxnRequest, caller: oneshot::Sender<Committed>, now: Instant) {
+        let level = self.empty_at.map_or(Duration::ZERO, |at| at.saturating_duration_since(now)) + SLOW_INTERVAL;
+        self.empty_at = Some(now + level.min(2 * BURST * SLOW_INTERVAL));
+        let due = if level > BURST * SLOW_INTERVAL { now + GATHER_MAX } else { now };
+        self.waiting.push_back(Waiting { request, caller, due });
+    }
+
+    /// Whether the next group should wait for more transactions.
+    fn is_gathering(&self, ops_max: usize, now: Instant) -> bool {
+        let ops = || self.waiting.iter().take(ops_max).map(|it| it.request.success.len()).sum::<usize>();
+        self.waiting.front().is_some_and(|first| now < first.due) && ops() < ops_max
     }
 }
 
@@ -150,6 +186,37 @@ mod tests {
             assert_eq!(BTreeSet::from_iter(results.into_iter().map(|it| it.unwrap().unwrap())).len(), groups);
             assert_eq!(last, "d");
         }
+    }
+
+    fn push(queue: &mut Queue, now: Instant) {
+        let success = vec![Op::Put(PutRequest::new("key", ""))];
+        queue.push(TxnRequest { success, ..TxnRequest::default() }, oneshot::channel().0, now);
+    }
+
+    /// Whether a transaction waits that is alone in the queue.
+    fn waits(queue: &mut Queue, now: Instant) -> bool {
+        queue.waiting.clear();
+        push(queue, now);
+        queue.is_gathering(128, now)
+    }
+
+    #[test]
+    fn only_transactions_that_keep_coming_fast_wait() {
+        let (mut queue, start) = (Queue::default(), Instant::now());
+        assert!((0..1_000).all(|count| !waits(&mut queue, start + count * SLOW_INTERVAL)));
+        let later = start + Duration::from_secs(60);
+        assert_eq!((0..10_000).filter(|_| !waits(&mut queue, later)).count(), BURST as usize);
+        assert!(!waits(&mut queue, later + Duration::from_millis(1_100)), "however long the load was");
+    }
+
+    #[test]
+    fn the_wait_ends_in_time_or_with_a_full_group() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        while !waits(&mut queue, now) {}
+        push(&mut queue, now + GATHER_MAX / 2);
+        assert!(queue.is_gathering(3, now + GATHER_MAX / 2));
+        assert!(!queue.is_gathering(2, now + GATHER_MAX / 2));
+        assert!(!queue.is_gathering(3, now + GATHER_MAX));
     }
 
     #[tokio::test]
