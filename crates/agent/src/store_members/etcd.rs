@@ -109,9 +109,12 @@ pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Resul
     }
     // Otherwise a member of etcd 3.4 that was away deposes the leader when it returns.
     add("pre-vote", "true");
-    // Heartbeats are most of what an idle member does. Elections begin after 0.9 to 2 s, as with etcd's defaults.
-    add("heartbeat-interval", "150");
-    add("election-timeout", "1050");
+    // Heartbeats are most of what an idle member does. Elections begin after 0.8 to 1.8 s, and with etcd's defaults after 0.9 to 1.9.
+    add("heartbeat-interval", "200");
+    add("election-timeout", "1000");
+    // etcd 3.4 copies its read buffer for each read and each renewal, and that never shrinks. Its first size is 512 writes,
+    // which this limit and one more transaction stay below.
+    add("backend-batch-limit", "380");
     add("auto-compaction-mode", "revision");
     add("auto-compaction-retention", &HISTORY.to_string());
     add("quota-backend-bytes", &quota.0.to_string());
