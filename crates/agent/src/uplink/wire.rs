@@ -52,6 +52,8 @@ pub struct Hello {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum ToControl {
     Ping,
+    /// A heartbeat that gets no answer.
+    Beat,
     /// Renews its lease.
     Renew,
     Call(u64, Call),
@@ -91,6 +93,9 @@ pub(crate) enum ToWorker {
         etcd: Option<String>,
         /// `None`: at least as long as that of a control node.
         lease_seconds: Option<u16>,
+        /// Every other heartbeat should be a [`ToControl::Beat`].
+        #[serde(default)]
+        wants_beats: bool,
     },
     Snapshot(Vec<KeyChange>, Revision),
     Changes(Vec<KeyChange>, Revision),

@@ -85,7 +85,8 @@ async fn serve(
     };
     let has_long_lease = lease.seconds > LEASE_SECONDS;
     let (lease, lease_seconds) = (lease.id, lease.seconds.try_into().ok());
-    send(outbox, ToWorker::Welcome { control: workers.agent.node.clone(), etcd: workers.etcd.clone(), lease_seconds })?;
+    let (control, etcd) = (workers.agent.node.clone(), workers.etcd.clone());
+    send(outbox, ToWorker::Welcome { control, etcd, lease_seconds, wants_beats: has_long_lease })?;
     let (context, (end, ended)) = (context.clone(), oneshot::channel());
     let session = Arc::new(Session {
         workers,
@@ -147,6 +148,7 @@ impl Session {
             }
             match message? {
                 ToControl::Ping => send(&self.outbox, ToWorker::Pong)?,
+                ToControl::Beat => {}
                 _ if calls.len() > CALLS_MAX => return Err(CallError::Denied("it has too many open calls".to_owned())),
                 ToControl::Renew => drop(calls.spawn(self.clone().renew())),
                 // This ends the feed, and still gets its reply.
