@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 from contextlib import ExitStack
@@ -10,6 +11,7 @@ from typing import Any
 import nomad
 from cluster import until
 from hosts import CONTROL, Hosts, namespace
+from routes import APP
 
 RPC_PORT = 4647
 
@@ -44,10 +46,12 @@ class NomadFleet(Hosts):
 
         spread = {"Spreads": [{"Attribute": "${node.unique.name}", "Weight": 100}]}
         template = {"EmbeddedTmpl": nomad.HAPROXY, "DestPath": "local/haproxy.cfg", "ChangeMode": "noop"}
+        (self.folder / "app.cfg").write_text(APP)
+        listener = {"ADDRESS": "${NOMAD_IP_main}", "PORT": "${NOMAD_PORT_main}"}
         groups = [
             with_service(nomad.group("g0", per_worker, ["sleep", 3600])) | nomad.on_node(self.REAL),
             *(with_service(nomad.pretended(f"g{n}", per_worker)) | nomad.on_node(self.REAL, "!=") | spread for n in range(1, len(self.workers))),
-            with_service(nomad.group("web", 2, ["tail", "-f", "/dev/null"])) | nomad.on_node(self.REAL),
+            with_service(nomad.group("web", 2, ["haproxy", "-db", "-f", self.folder / "app.cfg"], Env=listener)) | nomad.on_node(self.REAL),
             nomad.pretended("proxy", len(self.workers), Templates=[template]) | {"Constraints": [{"Operand": "distinct_hosts"}]},
         ]
         nomad.submit(groups, CONTROL[self.asked], self.within("hub"))
@@ -60,15 +64,25 @@ class NomadFleet(Hosts):
         leader = self.get("status/leader")
         return next(name for name, address in CONTROL.items() if leader == f"{address}:{RPC_PORT}")
 
-    def has_server(self, worker: str) -> bool:
-        return bool(self.run(worker, "ss", "-Htn", "state", "established", f"dport = {RPC_PORT}"))
+    def connections(self, worker: str) -> dict[tuple[str, str], int]:
+        """The bytes that a client has got on each connection, by its own port and the server's name."""
+        servers = {address: name for name, address in CONTROL.items()}
+        sockets = self.run(worker, "ss", "-HOtin", "state", "established", f"dport = {RPC_PORT}")
+        rows = re.findall(rf":(\d+) +(\S+):{RPC_PORT} .*bytes_received:(\d+)", sockets)
+        return {(port, servers[address]): int(count) for port, address, count in rows}
+
+    def start_proxy(self, worker: str) -> str:
+        """Runs HAProxy on the file that the client has rendered. Returns its URL."""
+        [config] = (self.folder / worker).glob("alloc/*/proxy/local/haproxy.cfg")
+        self.run(worker, "haproxy", "-D", "-n", 100, "-f", config)
+        return "http://localhost:8080/"
 
     def starts(self) -> set[tuple[str, str]]:
         """Each task with the time of its last start."""
         return {(it["ID"], state["StartedAt"]) for it in self.get("allocations") for state in it["TaskStates"].values()}
 
     def routed_pid(self) -> int:
-        return self.pids_of(self.REAL, "tail")[0]
+        return self.pids_of(self.REAL, "haproxy")[0]
 
     def healthy(self) -> int:
         return sum(group["Running"] for job in self.get("jobs") for group in job["JobSummary"]["Summary"].values())

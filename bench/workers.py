@@ -29,6 +29,8 @@ WINDOW_S = 13
 WINDOWS = 4
 # At rest the leader's processor time varies from second to second by about as much as one restart takes.
 CRASHES_PER_S = 2
+# The most that an unused connection of Nomad gets during a change of the server.
+KEEP_ALIVE_BYTES = 48
 
 # The label of each figure, its form, its limit, and the limit of its growth from the small fleet to the large one.
 ROWS: dict[str, tuple[str, str, Optional[float], Optional[float]]] = {
@@ -37,10 +39,8 @@ ROWS: dict[str, tuple[str, str, Optional[float], Optional[float]]] = {
     "restart_own": ("a restart: bytes to its worker", "{:,.0f}", None, 2),
     "restart_other": ("a restart: bytes to a worker that is not involved", "{:,.0f}", 0, None),
     "routed": ("a restart behind a route: bytes to each proxy", "{:,.0f}", None, 2),
-    "rest_cpu": ("at rest: cores of the control nodes together, with etcd", "{:.3f}", 0.2, None),
-    "rest_agents": ("the same without etcd", "{:.3f}", None, None),
-    "memory": ("at rest: the largest control node with its etcd, MB", "{:.0f}", 500, None),
-    "agent_memory": ("the same without etcd", "{:.0f}", None, None),
+    "rest_cpu": ("at rest: cores of the control nodes together (without etcd)", "{:.3f}", 0.2, None),
+    "memory": ("at rest: the largest control node (without etcd), MB", "{:.0f}", 500, None),
     "moved": ("a control node is killed → its workers have another, s", "{:.1f}", None, None),
     "sessions": ("new sessions of all workers ÷ its workers", "{:.2f}", 1.5, None),
     "replaced": ("instances that were restarted meanwhile", "{:.0f}", 0, None),
@@ -118,9 +118,9 @@ def costs(fleet: Fleet, seconds: int) -> dict[str, float]:
     rest_cpu, _ = watch(fleet, [*agents.values(), *members.values()], WINDOWS * seconds)
     figures = {
         "rest_cpu": sum(rest_cpu.values()) / (WINDOWS * seconds),
-        "rest_agents": sum(rest_cpu[pid] for pid in agents.values()) / (WINDOWS * seconds),
+        "rest_cpu_of_agents": sum(rest_cpu[pid] for pid in agents.values()) / (WINDOWS * seconds),
         "memory": max(memory_mb(agents[name]) + memory_mb(members[name]) for name in CONTROL),
-        "agent_memory": max(map(memory_mb, agents.values())),
+        "memory_of_agents": max(map(memory_mb, agents.values())),
     } | restart_costs(fleet, agents[leader], worker, seconds)
     if isinstance(fleet, Real):
         figures["routed"] = routed_bytes(fleet, instances(fleet)["web-0"]["pid"])
@@ -134,17 +134,29 @@ def routed_bytes(fleet: Hosts, pid: int) -> int:
     return min(count - before[name] for name, count in fleet.received().items())
 
 
+def start_loads(fleet: Hosts, urls: dict[str, str]) -> list[subprocess.Popen[str]]:
+    """Each of these workers asks its own proxy."""
+    (fleet.folder / "pace.lua").write_text("function delay() return 20 end")
+    wrk = ["wrk", "-t1", "-c2", f"-d{AFTER_KILL_S + 2}s", "-s", "pace.lua"]
+    loads = [subprocess.Popen(fleet.within(name, *wrk, url), cwd=fleet.folder, stdout=subprocess.PIPE, text=True)
+             for name, url in urls.items()]
+    time.sleep(2)
+    return loads
+
+
+def count_requests(loads: list[subprocess.Popen[str]]) -> dict[str, float]:
+    report = "".join(load.communicate()[0] for load in loads)
+    patterns = {"requests": r"(\d+) requests in", "lost": r"(?:connect|read|write|timeout|responses:) (\d+)"}
+    return {key: sum(map(int, re.findall(pattern, report))) for key, pattern in patterns.items() if loads}
+
+
 def lose_control_node(fleet: Fleet) -> dict[str, float]:
     before, sessions, leader = instances(fleet), fleet.sessions(), fleet.leader()
     controls = [control for control, _ in sessions.values()]
     lost = leader if leader in controls else statistics.mode(controls)
     orphans = [name for name, (control, _) in sessions.items() if control == lost]
     fleet.asked = next(name for name in CONTROL if name != lost)
-    (fleet.folder / "pace.lua").write_text("function delay() return 20 end")
-    wrk = ["wrk", "-t1", "-c2", f"-d{AFTER_KILL_S + 2}s", "-s", "pace.lua", "https://localhost/"]
-    loads = [subprocess.Popen(fleet.within(name, *wrk), cwd=fleet.folder, stdout=subprocess.PIPE, text=True)
-             for name in orphans if isinstance(fleet, Real)]
-    time.sleep(2)
+    loads = start_loads(fleet, {name: "https://localhost/" for name in orphans if isinstance(fleet, Real)})
     start = time.monotonic()
     fleet.kill(lost)
     until("all have moved", lambda: sum(control != lost for control, _ in fleet.sessions().values()) == len(sessions), 0.2)
@@ -152,10 +164,31 @@ def lose_control_node(fleet: Fleet) -> dict[str, float]:
     time.sleep(AFTER_KILL_S)
     figures["sessions"] = sum(abs(count - sessions[name][1]) for name, (_, count) in fleet.sessions().items()) / len(orphans)
     figures["replaced"] = sum(it["incarnation"] != before[name]["incarnation"] for name, it in instances(fleet).items())
-    if report := "".join(load.communicate()[0] for load in loads):
-        figures["requests"] = sum(map(int, re.findall(r"(\d+) requests in", report)))
-        figures["lost"] = sum(map(int, re.findall(r"(?:connect|read|write|timeout|responses:) (\d+)", report)))
-    return figures
+    return figures | count_requests(loads)
+
+
+def lose_nomad_server(fleet: NomadFleet) -> dict[str, float]:
+    """A client keeps connections to all servers. Its own server is the one that sends it the most."""
+    before, leader = fleet.starts(), fleet.leader()
+    connections = {name: fleet.connections(name) for name in fleet.workers}
+    servers = {name: max(own, key=own.__getitem__)[1] for name, own in connections.items()}
+    lost = leader if leader in servers.values() else statistics.mode(servers.values())
+    orphans = [name for name, server in servers.items() if server == lost]
+    fleet.asked = next(name for name in CONTROL if name != lost)
+    loads = start_loads(fleet, {name: fleet.start_proxy(name) for name in orphans})
+    known = {name: fleet.connections(name) for name in orphans}
+
+    def has_moved(name: str) -> bool:
+        return any(count > known[name].get(it, 0) + KEEP_ALIVE_BYTES for it, count in fleet.connections(name).items())
+
+    start = time.monotonic()
+    fleet.kill(lost)
+    until("all have moved", lambda: all(map(has_moved, orphans)), 0.2)
+    figures = {"moved": time.monotonic() - start}
+    time.sleep(AFTER_KILL_S)
+    figures["sessions"] = sum(len(fleet.connections(name).keys() - own) for name, own in connections.items()) / len(orphans)
+    figures["replaced"] = len(fleet.starts() - before)
+    return figures | count_requests(loads)
 
 
 def measure(kind: type[Fleet], size: int, seconds: int) -> dict[str, float]:
@@ -175,35 +208,34 @@ def measure_nomad(size: int, seconds: int) -> dict[str, float]:
         rest_cpu, _ = watch(fleet, servers, WINDOWS * seconds)
         figures |= {"rest_cpu": sum(rest_cpu.values()) / (WINDOWS * seconds), "memory": max(map(memory_mb, servers))}
         figures |= restart_costs(fleet, fleet.agents[leader].pid, fleet.REAL, seconds) | {"routed": routed_bytes(fleet, fleet.routed_pid())}
-        before, start = fleet.starts(), time.monotonic()
-        fleet.asked = next(name for name in CONTROL if name != leader)
-        fleet.kill(leader)
-        until("all have moved", lambda: all(map(fleet.has_server, fleet.workers)), 0.2)
-        figures["moved"] = time.monotonic() - start
-        time.sleep(AFTER_KILL_S)
-        return figures | {"replaced": len(fleet.starts() - before)}
+        return figures | lose_nomad_server(fleet)
 
 
-def compare(title: str, kind: type[Fleet], sizes: tuple[int, int], seconds: int, peer: Optional[dict[str, float]] = None) -> str:
-    """`peer`: Nomad's figures for the larger size."""
+def cell(figures: dict[str, float], key: str, form: str) -> str:
+    part = figures.get(f"{key}_of_agents")
+    return form.format(figures[key]) + ("" if part is None else f" ({form.format(part)})")
+
+
+def compare(title: str, kind: type[Fleet], sizes: tuple[int, int], seconds: int, clients: int, peer: dict[str, float]) -> str:
+    """`peer`: Nomad's figures with so many `clients`."""
     small, large = (measure(kind, size, seconds) for size in sizes)
-    table = Table(title, *(f"{size:,}" for size in sizes), "growth", *([f"Nomad, {sizes[1]}", "ratio"] if peer else []), "wanted", "met")
+    table = Table(title, *(f"{size:,}" for size in sizes), "growth", f"Nomad, {clients}", "ratio", "wanted", "met")
     for key, (label, form, limit, growth) in ROWS.items():
         if key not in large:
             continue
         goals = {} if limit is None else {f"≤ {limit}": max(small[key], large[key]) <= limit}
         goals |= {} if growth is None else {f"growth ≤ {growth}": large[key] <= growth * small[key]}
-        cells = [form.format(small[key]), form.format(large[key]), f"{large[key] / small[key]:.1f}" if small[key] else ""]
-        if peer:
-            cells += [form.format(peer[key]) if key in peer else "", f"{large[key] / peer[key]:.2f}" if peer.get(key) else ""]
+        cells = [cell(small, key, form), cell(large, key, form), f"{large[key] / small[key]:.1f}" if small[key] else ""]
+        cells += [cell(peer, key, form), f"{large[key] / peer[key]:.2f}" if peer[key] else ""]
         table.row(label, *cells, ", ".join(goals), all(goals.values()) if goals else "")
     return str(table)
 
 
 def section(quick: bool) -> str:
     seconds = 1 if quick else WINDOW_S
-    simulated = compare("simulated workers", Simulated, (3, 10) if quick else (100, 1000), seconds)
     sizes = (3, 4) if quick else (4, 40)
     # Nomad has no waves of renewals, so shorter windows do.
-    real = compare("real agents, each with the proxy", Real, sizes, seconds, measure_nomad(sizes[1], max(1, seconds // 2)))
+    peer = measure_nomad(sizes[1], max(1, seconds // 2))
+    simulated = compare("simulated workers", Simulated, (3, 10) if quick else (100, 1000), seconds, sizes[1], peer)
+    real = compare("real agents, each with the proxy", Real, sizes, seconds, sizes[1], peer)
     return f"{version('etcd', '--version')}, {nomad.release()}. All nodes share the cores.\n\n{simulated}\n\n{real}"
