@@ -28,6 +28,8 @@ soon has 'remaining\([0-9]s\)' time_to_live
 is "$first" pids 2 single
 soon has 'remaining\(1[0-9]s\)' time_to_live
 is "$first" pids 2 single
+# It bears heartbeats without an answer. A busy machine may cost it one session.
+has '"Version" : [12]\b' etcd_as 1 2379 get /regrow/observed/session/n2 -w fields
 
 on 2 ip link set eth0 down
 soon is 1 count 1 single
