@@ -32,7 +32,9 @@ pub async fn start(setup: &mut Setup) -> Feature {
     let _ = agent.set_unsaved(registry.unsaved.lock().await.clone()).await;
     registry.until_listed().await;
     let mut tasks = vec![
-        Task::new("registered-checks", registry.clone(), tasks::checks::run),
+        Task::new("registered-checks", registry.clone(), tasks::checks::run)
+            .every(Duration::from_secs(10))
+            .on_change(tasks::checks::LIST_PAUSE),
         Task::new("service-files", registry.clone(), tasks::files::follow),
         Task::new("unsaved-registrations", registry.clone(), unsaved::save),
         Task::new("consul-sessions", registry.clone(), reap_sessions).on_leader(),

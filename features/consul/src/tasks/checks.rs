@@ -15,7 +15,7 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// Least time between two looks at the list of checks.
-const LIST_PAUSE: Duration = Duration::from_millis(20);
+pub(crate) const LIST_PAUSE: Duration = Duration::from_millis(20);
 /// Time until a result is offered to the store again.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -25,6 +25,7 @@ pub(crate) async fn run(registry: Arc<RegistryApi>, mut ticker: Ticker) {
     let (prober, mut catalogs, mut tasks) = (Arc::new(prober), registry.catalogs(), TaskSet::new());
     let mut running: BTreeMap<CheckRef, (Definition, AbortHandle)> = BTreeMap::new();
     let mut known = None;
+    ticker.ignore_instances(true);
     loop {
         let looked = registry.agent.inspect(move |it| {
             // The versions do not cover what a node changes while it is cut off.
@@ -48,9 +49,13 @@ pub(crate) async fn run(registry: Arc<RegistryApi>, mut ticker: Ticker) {
                 });
             }
         }
-        ticker.tick_within(LIST_PAUSE).await;
+        // The ticker leaves out restarts, and the catalog the results of checks. The list depends on neither.
+        let outdated = async {
+            ticker.tick().await;
+            catalogs.changed().await
+        };
         tokio::select! {
-            _ = catalogs.changed() => {}
+            _ = outdated => {}
             never = tasks.propagate_panics() => match never {},
         }
     }
