@@ -14,9 +14,12 @@ const UPKEEP: Duration = Duration::from_secs(10);
 
 pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
     let (mut catalogs, mut upkeep_at) = (proxy.agent.published.catalogs.clone(), Instant::now());
+    let mut attached = proxy.sockets.subscribe();
     loop {
+        let has_haproxy = attached.borrow_and_update().is_some();
         let is_upkeep = tokio::select! {
-            Ok(()) = catalogs.changed() => false,
+            Ok(()) = catalogs.changed(), if has_haproxy => false,
+            Ok(()) = attached.changed(), if !has_haproxy => false,
             () = proxy.resolver.changed.notified() => true,
             () = ticker.tick_within(upkeep_at - Instant::now()) => true,
         };
