@@ -16,6 +16,7 @@
 
 use std::{
     io,
+    mem::MaybeUninit,
     pin::Pin,
     task::{Context, Poll, ready},
 };
@@ -53,9 +54,12 @@ impl<T> RepairAuthority<T> {
 impl<T: AsyncRead + Unpin> AsyncRead for RepairAuthority<T> {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = &mut *self;
-        let mut bytes = [0; READ_BYTES];
+        if this.repairer.other && !this.repairer.has_output() {
+            return Pin::new(&mut this.stream).poll_read(context, buf);
+        }
+        let mut bytes = [MaybeUninit::uninit(); READ_BYTES];
         while !this.repairer.has_output() {
-            let mut read = ReadBuf::new(&mut bytes);
+            let mut read = ReadBuf::uninit(&mut bytes);
             ready!(Pin::new(&mut this.stream).poll_read(context, &mut read))?;
             if read.filled().is_empty() {
                 // The end. An incomplete frame may be left, which is of no use.
