@@ -173,10 +173,6 @@ impl CallError {
 }
 
 impl KeyChange {
-    pub(crate) fn key(&self) -> &str {
-        &self.0
-    }
-
     /// Of a feed, whose records are JSON on one line.
     pub(crate) fn of_feed(change: StoreChange) -> KeyChange {
         let json = change.value.as_ref().filter(|_| change.key.starts_with(ROOT));

@@ -1,18 +1,10 @@
 //! The loop's end of the sessions: it puts the updates of their feeds into their outboxes.
 
-use crate::uplink::wire::ToWorker;
-use regrow_control::reconcile::StoreChange;
+use super::queue::{Outgoing, Queue};
 use regrow_control::workers::{Feeds, Interests, Lookup, Update};
 use regrow_model::{Name, Revision, View};
 use std::collections::BTreeMap;
-use tokio::sync::{mpsc, oneshot};
-
-/// A message that waits to be sent to a worker.
-pub(crate) enum Outgoing {
-    Snapshot(Vec<StoreChange>, Revision),
-    Changes(Vec<StoreChange>, Revision),
-    Message(ToWorker),
-}
+use tokio::sync::oneshot;
 
 /// A session's request to the loop.
 pub(crate) enum FeedRequest {
@@ -25,7 +17,7 @@ pub(crate) enum FeedRequest {
 /// The way to one worker.
 pub(crate) struct Outbox {
     pub(super) session: Revision,
-    pub(super) messages: mpsc::Sender<Outgoing>,
+    pub(super) messages: Queue,
     /// Ends the session, with a reason.
     pub(super) end: oneshot::Sender<&'static str>,
 }
@@ -63,7 +55,7 @@ impl Outboxes {
                     continue;
                 }
             };
-            if self.outboxes.get(&worker).is_some_and(|outbox| outbox.messages.try_send(message).is_err()) {
+            if self.outboxes.get(&worker).is_some_and(|outbox| outbox.messages.push(message).is_err()) {
                 self.end(&worker, "this worker reads its changes too slowly");
             }
         }

@@ -1,8 +1,9 @@
 //! The session of one worker: `PUT /api/uplink`.
 
 use super::Workers;
-use super::encoder::{Encoder, OpenCommits};
-use super::outboxes::{FeedRequest, Outbox, Outgoing};
+use super::encoder::Encoder;
+use super::outboxes::{FeedRequest, Outbox};
+use super::queue::Queue;
 use crate::inbox::Message;
 use crate::store_contact::LEASE_SECONDS;
 use crate::task::{TaskSet, spawn};
@@ -22,13 +23,11 @@ use regrow_sys::lock;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 /// Longest message of a worker.
 const LINE_BYTES_MAX: usize = 2 << 20;
-/// Messages that wait for one worker.
-const OUTBOX: usize = 4_096;
 /// The connection of a silent worker is closed after this time.
 const IDLE_MAX: Duration = Duration::from_secs(15);
 /// A worker whose connection has closed is probed after this time, unless it has a new one.
@@ -45,7 +44,7 @@ pub(super) struct Session {
     /// That of its record, which identifies it.
     pub(super) revision: Revision,
     pub(super) context: RequestContext,
-    outbox: mpsc::Sender<Outgoing>,
+    outbox: Queue,
 }
 
 pub(super) async fn open(
@@ -57,18 +56,19 @@ pub(super) async fn open(
     let mut reader = LineReader::new(body.into_data_stream().map_err(std::io::Error::other), LINE_BYTES_MAX);
     let hello: Hello = reader.next(IDLE_MAX).await.map_err(|error| usage(error.to_string()))?;
     let key = Key::parse(&hello.key).ok_or_else(|| usage("the worker's key cannot be read".to_owned()))?;
-    let (sender, outbox) = mpsc::channel(OUTBOX);
-    let commits = OpenCommits::default();
-    let encoder = Encoder::new(workers.agent.clone(), outbox, key, commits.clone());
+    let (sender, outbox) = Queue::new();
+    let encoder = Encoder::new(workers.agent.clone(), outbox, key);
     spawn(async move {
         let worker = Target::Named(format!("node/{}", hello.node));
-        let Err(error) = serve(workers, (&context, peer), hello, reader, &sender, commits).await else { return };
+        let Err(error) = serve(workers, (&context, peer), hello, reader, &sender).await else { return };
         if let CallError::Denied(why) = &error {
             context.record("connect", worker, Outcome::Refused(why.clone()));
         }
-        let _ = sender.try_send(Outgoing::Message(ToWorker::Closed(error)));
+        let _ = sender.send(ToWorker::Closed(error));
     });
-    Ok(Body::from_stream(stream::unfold(encoder, async |mut it| Some((Ok::<_, Infallible>(it.lines().await?), it)))))
+    Ok(Body::from_stream(stream::unfold(encoder, async |mut it| {
+        Some((Ok::<_, Infallible>(it.next_line().await?), it))
+    })))
 }
 
 async fn serve(
@@ -76,8 +76,7 @@ async fn serve(
     (context, peer): (&RequestContext, Peer),
     hello: Hello,
     mut reader: LineReader,
-    outbox: &mpsc::Sender<Outgoing>,
-    commits: OpenCommits,
+    outbox: &Queue,
 ) -> Result<(), CallError> {
     let (lease, revision) = tokio::select! {
         registered = workers.register(&hello, peer.certificate.as_deref()) => registered?,
@@ -86,7 +85,7 @@ async fn serve(
     let has_long_lease = lease.seconds > LEASE_SECONDS;
     let (lease, lease_seconds) = (lease.id, lease.seconds.try_into().ok());
     let (control, etcd) = (workers.agent.node.clone(), workers.etcd.clone());
-    send(outbox, ToWorker::Welcome { control, etcd, lease_seconds, wants_beats: has_long_lease })?;
+    outbox.send(ToWorker::Welcome { control, etcd, lease_seconds, wants_beats: has_long_lease })?;
     let (context, (end, ended)) = (context.clone(), oneshot::channel());
     let session = Arc::new(Session {
         workers,
@@ -100,14 +99,14 @@ async fn serve(
     session
         .ask_loop(FeedRequest::Open(Outbox { session: revision, messages: outbox.clone(), end }, hello.interests))
         .await;
-    let result = session.clone().converse(reader, ended, commits).await;
+    let result = session.clone().converse(reader, ended).await;
     session.ask_loop(FeedRequest::Close(revision)).await;
     result
 }
 
-async fn answer_pings(reader: &mut LineReader, outbox: &mpsc::Sender<Outgoing>) -> Result<Infallible, CallError> {
+async fn answer_pings(reader: &mut LineReader, outbox: &Queue) -> Result<Infallible, CallError> {
     while let ToControl::Ping = reader.next(IDLE_MAX).await? {
-        send(outbox, ToWorker::Pong)?;
+        outbox.send(ToWorker::Pong)?;
     }
     Err(CallError::Denied("a worker must wait for its welcome".to_owned()))
 }
@@ -117,7 +116,6 @@ impl Session {
         self: Arc<Self>,
         mut reader: LineReader,
         mut ended: oneshot::Receiver<&'static str>,
-        commits: OpenCommits,
     ) -> Result<(), CallError> {
         let (mut calls, mut revocations) = (TaskSet::<ToWorker>::new(), self.workers.revocations.subscribe());
         revocations.mark_changed();
@@ -128,15 +126,12 @@ impl Session {
                 biased;
                 why = &mut ended => return Err(CallError::unavailable(why.unwrap_or("its agent is ending"))),
                 Some(answer) = calls.join_next() => {
-                    if let Ok(ToWorker::Reply(id, ..)) = &answer {
-                        lock(&commits).remove(id);
-                    }
-                    send(&self.outbox, answer.map_err(CallError::unavailable)?)?;
+                    self.outbox.send(answer.map_err(CallError::unavailable)?)?;
                     continue;
                 }
                 Ok(()) = revocations.changed() => {
                     let list = revocations.borrow_and_update().clone();
-                    list.map_or(Ok(()), |list| send(&self.outbox, ToWorker::Revocations(list)))?;
+                    list.map_or(Ok(()), |list| self.outbox.send(ToWorker::Revocations(list)))?;
                     continue;
                 }
                 message = reader.next(IDLE_MAX) => message,
@@ -147,20 +142,22 @@ impl Session {
                 *at = Instant::now() + if message.is_ok() { SILENCE_MAX } else { RECONNECT_MAX };
             }
             match message? {
-                ToControl::Ping => send(&self.outbox, ToWorker::Pong)?,
+                ToControl::Ping => self.outbox.send(ToWorker::Pong)?,
                 ToControl::Beat => {}
                 _ if calls.len() > CALLS_MAX => return Err(CallError::Denied("it has too many open calls".to_owned())),
                 ToControl::Renew => drop(calls.spawn(self.clone().renew())),
                 // This ends the feed, and still gets its reply.
                 ToControl::Call(id, call @ Call::Depart(_)) => {
-                    return send(&self.outbox, self.clone().reply(id, call).await);
+                    return self.outbox.send(self.clone().reply(id, call).await);
                 }
                 ToControl::Call(id, call) => {
                     if let Call::Follow(lookup) = &call {
                         self.ask_loop(FeedRequest::Follow(lookup.clone())).await;
                     }
-                    if let Call::Commit { changes, .. } = &call {
-                        lock(&commits).extend(changes.first().map(|(key, _)| (id, key.clone())));
+                    if let Call::Commit { changes, .. } = &call
+                        && let Some((key, _)) = changes.first()
+                    {
+                        self.outbox.expect_reply(id, key.clone());
                     }
                     let reply = self.clone().reply(id, call).boxed();
                     // One call at a time runs on the loop's threads, so that a flood cannot take both.
@@ -185,8 +182,4 @@ impl Session {
         // A loop that has ended drops the request, and with it the outbox.
         let _ = self.workers.agent.inbox.send(Message::Feed(self.worker.clone(), Box::new(request))).await;
     }
-}
-
-fn send(outbox: &mpsc::Sender<Outgoing>, message: ToWorker) -> Result<(), CallError> {
-    outbox.try_send(Outgoing::Message(message)).map_err(|_| CallError::unavailable("the worker does not read"))
 }
