@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 const LANES: usize = 2;
 /// A group frees its lane after this time, so that one whose answer is lost holds up no other.
 const LANE_TIME_MAX: Duration = Duration::from_millis(250);
-/// Transactions come fast when there are [`BURST`] more of them than one in this time.
+/// One transaction in this time is slow. They come fast once they are [`BURST`] ahead of that rate.
 const SLOW_INTERVAL: Duration = Duration::from_millis(10);
 const BURST: u32 = 100;
 /// Then each waits up to so long for a full group.
@@ -31,18 +31,18 @@ type Committed = Result<Option<Revision>, Error>;
 
 pub(crate) struct GroupCommit {
     store: Arc<dyn Store>,
-    queue: Mutex<Queue>,
+    backlog: Mutex<Backlog>,
     lanes: Semaphore,
 }
 
 #[derive(Default)]
-struct Queue {
-    waiting: VecDeque<Waiting>,
+struct Backlog {
+    waiting: VecDeque<PendingTransaction>,
     /// A leaky bucket: each transaction adds a [`SLOW_INTERVAL`] to the time at which it is empty.
     empty_at: Option<Instant>,
 }
 
-struct Waiting {
+struct PendingTransaction {
     request: TxnRequest,
     caller: oneshot::Sender<Committed>,
     /// From then on it goes without a full group.
@@ -60,26 +60,26 @@ struct Group {
 
 impl GroupCommit {
     pub(crate) fn new(store: Arc<dyn Store>) -> Arc<GroupCommit> {
-        Arc::new(GroupCommit { store, queue: Mutex::default(), lanes: Semaphore::new(LANES) })
+        Arc::new(GroupCommit { store, backlog: Mutex::default(), lanes: Semaphore::new(LANES) })
     }
 
     /// Commits puts and deletions of single keys, if comparisons of single keys hold. `ops_max`: the store's limit.
     /// A transaction whose future is dropped is not sent any more.
     pub(crate) async fn commit(self: &Arc<Self>, request: TxnRequest, ops_max: usize) -> Committed {
         let (sender, result) = oneshot::channel();
-        lock(&self.queue).push(request, sender, Instant::now());
+        lock(&self.backlog).push(request, sender, Instant::now());
         spawn(self.clone().send_next(ops_max));
         result.await.unwrap_or_else(|_| Err(Error::Unavailable { reason: "the agent is ending".to_owned() }))
     }
 
     async fn send_next(self: Arc<Self>, ops_max: usize) {
         let lane = self.lanes.acquire().await;
-        while lock(&self.queue).is_gathering(ops_max, Instant::now()) {
+        while lock(&self.backlog).is_gathering(ops_max, Instant::now()) {
             sleep(SLOW_INTERVAL).await;
         }
         let (mut group, mut requests, mut callers) = (Group::default(), Vec::new(), Vec::new());
-        while let Some(Waiting { request, caller, .. }) =
-            lock(&self.queue).waiting.pop_front_if(|it| it.caller.is_closed() || group.add(&it.request, ops_max))
+        while let Some(PendingTransaction { request, caller, .. }) =
+            lock(&self.backlog).waiting.pop_front_if(|it| it.caller.is_closed() || group.add(&it.request, ops_max))
         {
             if !caller.is_closed() {
                 requests.push(request);
@@ -115,12 +115,12 @@ impl GroupCommit {
     }
 }
 
-impl Queue {
+impl Backlog {
     fn push(&mut self, request: TxnRequest, caller: oneshot::Sender<Committed>, now: Instant) {
         let level = self.empty_at.map_or(Duration::ZERO, |at| at.saturating_duration_since(now)) + SLOW_INTERVAL;
         self.empty_at = Some(now + level.min(2 * BURST * SLOW_INTERVAL));
         let due = if level > BURST * SLOW_INTERVAL { now + GATHER_MAX } else { now };
-        self.waiting.push_back(Waiting { request, caller, due });
+        self.waiting.push_back(PendingTransaction { request, caller, due });
     }
 
     /// Whether the next group should wait for more transactions.
@@ -188,35 +188,35 @@ mod tests {
         }
     }
 
-    fn push(queue: &mut Queue, now: Instant) {
+    fn push(backlog: &mut Backlog, now: Instant) {
         let success = vec![Op::Put(PutRequest::new("key", ""))];
-        queue.push(TxnRequest { success, ..TxnRequest::default() }, oneshot::channel().0, now);
+        backlog.push(TxnRequest { success, ..TxnRequest::default() }, oneshot::channel().0, now);
     }
 
-    /// Whether a transaction waits that is alone in the queue.
-    fn waits(queue: &mut Queue, now: Instant) -> bool {
-        queue.waiting.clear();
-        push(queue, now);
-        queue.is_gathering(128, now)
+    /// Whether a transaction waits that is alone in the backlog.
+    fn waits(backlog: &mut Backlog, now: Instant) -> bool {
+        backlog.waiting.clear();
+        push(backlog, now);
+        backlog.is_gathering(128, now)
     }
 
     #[test]
     fn only_transactions_that_keep_coming_fast_wait() {
-        let (mut queue, start) = (Queue::default(), Instant::now());
-        assert!((0..1_000).all(|count| !waits(&mut queue, start + count * SLOW_INTERVAL)));
+        let (mut backlog, start) = (Backlog::default(), Instant::now());
+        assert!((0..1_000).all(|count| !waits(&mut backlog, start + count * SLOW_INTERVAL)));
         let later = start + Duration::from_secs(60);
-        assert_eq!((0..10_000).filter(|_| !waits(&mut queue, later)).count(), BURST as usize);
-        assert!(!waits(&mut queue, later + Duration::from_millis(1_100)), "however long the load was");
+        assert_eq!((0..10_000).filter(|_| !waits(&mut backlog, later)).count(), BURST as usize);
+        assert!(!waits(&mut backlog, later + Duration::from_millis(1_100)), "however long the load was");
     }
 
     #[test]
     fn the_wait_ends_in_time_or_with_a_full_group() {
-        let (mut queue, now) = (Queue::default(), Instant::now());
-        while !waits(&mut queue, now) {}
-        push(&mut queue, now + GATHER_MAX / 2);
-        assert!(queue.is_gathering(3, now + GATHER_MAX / 2));
-        assert!(!queue.is_gathering(2, now + GATHER_MAX / 2));
-        assert!(!queue.is_gathering(3, now + GATHER_MAX));
+        let (mut backlog, now) = (Backlog::default(), Instant::now());
+        while !waits(&mut backlog, now) {}
+        push(&mut backlog, now + GATHER_MAX / 2);
+        assert!(backlog.is_gathering(3, now + GATHER_MAX / 2));
+        assert!(!backlog.is_gathering(2, now + GATHER_MAX / 2));
+        assert!(!backlog.is_gathering(3, now + GATHER_MAX));
     }
 
     #[tokio::test]

@@ -48,24 +48,26 @@ struct LeaseTimes {
     /// When the renewal was sent that has no answer yet. The hello counts as one.
     asked: Option<Instant>,
     error: Option<String>,
-    may_beat: bool,
+    may_ping_one_way: bool,
 }
 
 impl LeaseTimes {
     /// The next heartbeat, when so much of the lease is `left`. Never are two in a row without an answer.
     ///
-    /// The one before a renewal is a beat. So the longer silence that beats need takes no time from the search for another
+    /// The one before a renewal is one-way. So the longer silence that this needs takes no time from the search for another
     /// control node.
-    fn heartbeat(&self, left: Duration, was_beat: bool) -> ToControl {
+    fn heartbeat(&self, left: Duration, was_one_way: bool) -> ToControl {
         match left.checked_sub(RENEW_BEFORE + HEARTBEAT / 2) {
             None if self.asked.is_none() => ToControl::Renew,
-            Some(until_due) if self.may_beat && !was_beat && until_due.as_secs() % 2 == 0 => ToControl::Beat,
+            Some(until_due) if self.may_ping_one_way && !was_one_way && until_due.as_secs() % 2 == 0 => {
+                ToControl::OneWayPing
+            }
             None | Some(_) => ToControl::Ping,
         }
     }
 
     fn silence_max(&self) -> Duration {
-        if self.may_beat { SILENCE_MAX + HEARTBEAT } else { SILENCE_MAX }
+        if self.may_ping_one_way { SILENCE_MAX + HEARTBEAT } else { SILENCE_MAX }
     }
 }
 
@@ -77,8 +79,13 @@ pub(super) async fn run(shared: &Shared, url: &str, recipient: &mut impl Recipie
     let body = stream::iter([hello]).chain(stream::poll_fn(move |context| unsent.poll_recv(context)));
     let late = |_| CallError::unavailable(format!("no answer in {} s", SILENCE_MAX.as_secs()));
     let response = timeout(SILENCE_MAX, client.converse(UPLINK, body.map(Ok))).await.map_err(late)?.map_err(refusal)?;
-    let lease =
-        Mutex::new(LeaseTimes { length: LEASE, renewed: begun, asked: Some(begun), error: None, may_beat: false });
+    let lease = Mutex::new(LeaseTimes {
+        length: LEASE,
+        renewed: begun,
+        asked: Some(begun),
+        error: None,
+        may_ping_one_way: false,
+    });
     let (session, (calls, called)) = (Session { shared, lines, waiting: Mutex::default(), lease }, mpsc::channel(1));
     tokio::select! {
         // An agent that was held up reads the answers that wait before it judges the control node.
@@ -102,8 +109,8 @@ impl Session<'_> {
             let silence_max = lock(&self.lease).silence_max();
             match reader.next(silence_max).await? {
                 ToWorker::Pong => {}
-                ToWorker::Welcome { control, etcd: url, lease_seconds, wants_beats } => {
-                    lock(&self.lease).may_beat = wants_beats;
+                ToWorker::Welcome { control, etcd: url, lease_seconds, wants_one_way_pings } => {
+                    lock(&self.lease).may_ping_one_way = wants_one_way_pings;
                     lock(&self.lease).length = lease_seconds.map_or(LEASE, |it| Duration::from_secs(it.into()));
                     (etcd, lock(&self.shared.hello).is_first) = (url, false);
                     recipient.take(UplinkEvent::Connected(control)).await;
@@ -148,7 +155,7 @@ impl Session<'_> {
     }
 
     async fn send_heartbeats(&self) -> CallError {
-        let mut was_beat = false;
+        let mut was_one_way = false;
         loop {
             // All workers beat at the same moment: a burst costs a control node and etcd far less than single wake-ups.
             sleep(HEARTBEAT - Duration::from_millis(now().0 % HEARTBEAT.as_millis() as u64)).await;
@@ -158,8 +165,8 @@ impl Session<'_> {
                 let why = lease.error.as_deref().unwrap_or("the store does not answer");
                 return CallError::unavailable(format!("it cannot renew this worker's lease: {why}"));
             }
-            let heartbeat = lease.heartbeat(left, was_beat);
-            was_beat = matches!(heartbeat, ToControl::Beat);
+            let heartbeat = lease.heartbeat(left, was_one_way);
+            was_one_way = matches!(heartbeat, ToControl::OneWayPing);
             // A full queue means that the connection is stuck, which the reader notices.
             if self.lines.try_send(line(&heartbeat)).is_ok() && matches!(heartbeat, ToControl::Renew) {
                 lease.asked = Some(Instant::now());
@@ -197,31 +204,32 @@ mod tests {
     use super::*;
 
     /// The first letters of the heartbeats at which so many milliseconds are left, if no renewal is answered.
-    fn heartbeats(may_beat: bool, left: impl IntoIterator<Item = u64>) -> String {
-        let mut lease = LeaseTimes { length: LEASE, renewed: Instant::now(), asked: None, error: None, may_beat };
+    fn heartbeats(may_ping_one_way: bool, left: impl IntoIterator<Item = u64>) -> String {
+        let mut lease =
+            LeaseTimes { length: LEASE, renewed: Instant::now(), asked: None, error: None, may_ping_one_way };
         let mut letters = String::new();
         for left in left.into_iter().map(Duration::from_millis) {
-            letters.push(line(&lease.heartbeat(left, letters.ends_with('b')))[1].into());
+            letters.push(line(&lease.heartbeat(left, letters.ends_with('o')))[1].into());
             lease.asked = letters.contains('r').then(Instant::now);
         }
         letters
     }
 
     #[test]
-    fn every_other_heartbeat_is_a_beat_until_the_renewal() {
+    fn every_other_heartbeat_is_one_way_until_the_renewal() {
         let left = (4..20).rev().map(|seconds| seconds * 1_000);
-        assert_eq!(heartbeats(true, left.clone()), "pbpbpbpbpbpbrppp");
+        assert_eq!(heartbeats(true, left.clone()), "popopopopoporppp");
         assert_eq!(heartbeats(false, left), "pppppppppppprppp");
     }
 
     #[test]
-    fn a_late_timer_causes_no_two_beats_in_a_row() {
-        assert_eq!(heartbeats(true, [11_170, 10_160, 9_170, 8_160]), "bpbp");
+    fn a_late_timer_causes_no_two_one_way_pings_in_a_row() {
+        assert_eq!(heartbeats(true, [11_170, 10_160, 9_170, 8_160]), "opop");
     }
 
     #[test]
-    fn an_earlier_release_asks_for_no_beats() {
+    fn an_earlier_release_asks_for_no_one_way_pings() {
         let welcome = serde_json::from_str(r#"{"welcome": {"control": "c1", "etcd": null, "lease_seconds": 20}}"#);
-        assert!(matches!(welcome, Ok(ToWorker::Welcome { wants_beats: false, .. })));
+        assert!(matches!(welcome, Ok(ToWorker::Welcome { wants_one_way_pings: false, .. })));
     }
 }

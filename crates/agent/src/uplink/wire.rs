@@ -53,7 +53,7 @@ pub struct Hello {
 pub(crate) enum ToControl {
     Ping,
     /// A heartbeat that gets no answer.
-    Beat,
+    OneWayPing,
     /// Renews its lease.
     Renew,
     Call(u64, Call),
@@ -93,9 +93,9 @@ pub(crate) enum ToWorker {
         etcd: Option<String>,
         /// `None`: at least as long as that of a control node.
         lease_seconds: Option<u16>,
-        /// Every other heartbeat should be a [`ToControl::Beat`].
+        /// Every other heartbeat should be a [`ToControl::OneWayPing`].
         #[serde(default)]
-        wants_beats: bool,
+        wants_one_way_pings: bool,
     },
     Snapshot(Vec<KeyChange>, Revision),
     Changes(Vec<KeyChange>, Revision),

@@ -1,7 +1,7 @@
 //! Turns the outbox of a session into the lines of its response.
 
-use super::queue::Outgoing;
 use super::resealed::reseal;
+use super::send_queue::QueuedMessage;
 use crate::Agent;
 use crate::uplink::wire::{CallError, KeyChange, ToWorker, line};
 use bytes::Bytes;
@@ -17,13 +17,13 @@ const WITHOUT_SECRET_MAX: Duration = Duration::from_secs(15);
 /// Encodes the messages for one worker, with their secrets sealed for its key.
 pub(super) struct Encoder {
     agent: Agent,
-    outbox: mpsc::Receiver<Outgoing>,
+    outbox: mpsc::Receiver<QueuedMessage>,
     key: Key,
     unopened: Option<(Instant, String)>,
 }
 
 impl Encoder {
-    pub(super) fn new(agent: Agent, outbox: mpsc::Receiver<Outgoing>, key: Key) -> Encoder {
+    pub(super) fn new(agent: Agent, outbox: mpsc::Receiver<QueuedMessage>, key: Key) -> Encoder {
         Encoder { agent, outbox, key, unopened: None }
     }
 
@@ -37,9 +37,9 @@ impl Encoder {
             return Some(ToWorker::Closed(CallError::Unavailable(why)));
         }
         Some(match self.outbox.recv().await? {
-            Outgoing::Snapshot(records, revision) => ToWorker::Snapshot(self.encode(records).await, revision),
-            Outgoing::Changes(changes, revision) => ToWorker::Changes(self.encode(changes).await, revision),
-            Outgoing::Message(message) => message,
+            QueuedMessage::Snapshot(records, revision) => ToWorker::Snapshot(self.encode(records).await, revision),
+            QueuedMessage::Changes(changes, revision) => ToWorker::Changes(self.encode(changes).await, revision),
+            QueuedMessage::Message(message) => message,
         })
     }
 

@@ -1,6 +1,6 @@
 //! A control node's side of its workers. `regrow_control::workers` decides, and [`crate::uplink`] is the other side.
 //!
-//! **Flow.** A `session` begins with the worker's `registration`. The loop then sends its records through the `outboxes` and its `queue`, with
+//! **Flow.** A `session` begins with the worker's `registration`. The loop then sends its records through the `outboxes` and its `send_queue`, with
 //! their secrets `resealed`, and its `calls` go to the store. `liveness` probes the workers that fall silent.
 //!
 //! **Guarantees.** A slow worker holds up nobody: its session ends when its outbox is full.
@@ -9,9 +9,9 @@ mod calls;
 mod encoder;
 mod liveness;
 mod outboxes;
-mod queue;
 mod registration;
 mod resealed;
+mod send_queue;
 mod session;
 
 pub(crate) use outboxes::{FeedRequest, Outboxes};

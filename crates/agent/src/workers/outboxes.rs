@@ -1,6 +1,6 @@
 //! The loop's end of the sessions: it puts the updates of their feeds into their outboxes.
 
-use super::queue::{Outgoing, Queue};
+use super::send_queue::{QueuedMessage, SendQueue};
 use regrow_control::workers::{Feeds, Interests, Lookup, Update};
 use regrow_model::{Name, Revision, View};
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ pub(crate) enum FeedRequest {
 /// The way to one worker.
 pub(crate) struct Outbox {
     pub(super) session: Revision,
-    pub(super) messages: Queue,
+    pub(super) messages: SendQueue,
     /// Ends the session, with a reason.
     pub(super) end: oneshot::Sender<&'static str>,
 }
@@ -48,8 +48,8 @@ impl Outboxes {
     pub(crate) fn flush(&mut self, view: &View) {
         for (worker, update) in self.feeds.flush(view) {
             let message = match update {
-                Update::Snapshot(records) => Outgoing::Snapshot(records, view.revision),
-                Update::Changes(changes) => Outgoing::Changes(changes, view.revision),
+                Update::Snapshot(records) => QueuedMessage::Snapshot(records, view.revision),
+                Update::Changes(changes) => QueuedMessage::Changes(changes, view.revision),
                 Update::Ended => {
                     self.end(&worker, "the cluster no longer counts this worker as connected");
                     continue;

@@ -3,7 +3,7 @@
 use super::Workers;
 use super::encoder::Encoder;
 use super::outboxes::{FeedRequest, Outbox};
-use super::queue::Queue;
+use super::send_queue::SendQueue;
 use crate::inbox::Message;
 use crate::store_contact::LEASE_SECONDS;
 use crate::task::{TaskSet, spawn};
@@ -44,7 +44,7 @@ pub(super) struct Session {
     /// That of its record, which identifies it.
     pub(super) revision: Revision,
     pub(super) context: RequestContext,
-    outbox: Queue,
+    outbox: SendQueue,
 }
 
 pub(super) async fn open(
@@ -56,7 +56,7 @@ pub(super) async fn open(
     let mut reader = LineReader::new(body.into_data_stream().map_err(std::io::Error::other), LINE_BYTES_MAX);
     let hello: Hello = reader.next(IDLE_MAX).await.map_err(|error| usage(error.to_string()))?;
     let key = Key::parse(&hello.key).ok_or_else(|| usage("the worker's key cannot be read".to_owned()))?;
-    let (sender, outbox) = Queue::new();
+    let (sender, outbox) = SendQueue::new();
     let encoder = Encoder::new(workers.agent.clone(), outbox, key);
     spawn(async move {
         let worker = Target::Named(format!("node/{}", hello.node));
@@ -76,7 +76,7 @@ async fn serve(
     (context, peer): (&RequestContext, Peer),
     hello: Hello,
     mut reader: LineReader,
-    outbox: &Queue,
+    outbox: &SendQueue,
 ) -> Result<(), CallError> {
     let (lease, revision) = tokio::select! {
         registered = workers.register(&hello, peer.certificate.as_deref()) => registered?,
@@ -85,7 +85,7 @@ async fn serve(
     let has_long_lease = lease.seconds > LEASE_SECONDS;
     let (lease, lease_seconds) = (lease.id, lease.seconds.try_into().ok());
     let (control, etcd) = (workers.agent.node.clone(), workers.etcd.clone());
-    outbox.send(ToWorker::Welcome { control, etcd, lease_seconds, wants_beats: has_long_lease })?;
+    outbox.send(ToWorker::Welcome { control, etcd, lease_seconds, wants_one_way_pings: has_long_lease })?;
     let (context, (end, ended)) = (context.clone(), oneshot::channel());
     let session = Arc::new(Session {
         workers,
@@ -104,7 +104,7 @@ async fn serve(
     result
 }
 
-async fn answer_pings(reader: &mut LineReader, outbox: &Queue) -> Result<Infallible, CallError> {
+async fn answer_pings(reader: &mut LineReader, outbox: &SendQueue) -> Result<Infallible, CallError> {
     while let ToControl::Ping = reader.next(IDLE_MAX).await? {
         outbox.send(ToWorker::Pong)?;
     }
@@ -143,7 +143,7 @@ impl Session {
             }
             match message? {
                 ToControl::Ping => self.outbox.send(ToWorker::Pong)?,
-                ToControl::Beat => {}
+                ToControl::OneWayPing => {}
                 _ if calls.len() > CALLS_MAX => return Err(CallError::Denied("it has too many open calls".to_owned())),
                 ToControl::Renew => drop(calls.spawn(self.clone().renew())),
                 // This ends the feed, and still gets its reply.

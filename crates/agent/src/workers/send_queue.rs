@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 const MESSAGES_MAX: usize = 4_096;
 
 /// A message that waits to be sent to a worker.
-pub(super) enum Outgoing {
+pub(super) enum QueuedMessage {
     Snapshot(Vec<StoreChange>, Revision),
     Changes(Vec<StoreChange>, Revision),
     Message(ToWorker),
@@ -23,19 +23,19 @@ pub(super) enum Outgoing {
 
 /// The sending end. Messages arrive in the order in which they were pushed.
 #[derive(Clone)]
-pub(super) struct Queue(Arc<Mutex<Shared>>);
+pub(super) struct SendQueue(Arc<Mutex<SendQueueState>>);
 
-struct Shared {
-    sender: mpsc::Sender<Outgoing>,
+struct SendQueueState {
+    sender: mpsc::Sender<QueuedMessage>,
     /// The first key of each commit that has no reply yet, by the id of its call.
     commits: BTreeMap<u64, String>,
-    held: Option<Outgoing>,
+    held: Option<QueuedMessage>,
 }
 
-impl Queue {
-    pub(super) fn new() -> (Queue, mpsc::Receiver<Outgoing>) {
+impl SendQueue {
+    pub(super) fn new() -> (SendQueue, mpsc::Receiver<QueuedMessage>) {
         let (sender, receiver) = mpsc::channel(MESSAGES_MAX);
-        (Queue(Arc::new(Mutex::new(Shared { sender, commits: BTreeMap::new(), held: None }))), receiver)
+        (SendQueue(Arc::new(Mutex::new(SendQueueState { sender, commits: BTreeMap::new(), held: None }))), receiver)
     }
 
     /// Notes that the call `id` writes this key.
@@ -44,17 +44,17 @@ impl Queue {
     }
 
     pub(super) fn send(&self, message: ToWorker) -> Result<(), CallError> {
-        self.push(Outgoing::Message(message))
+        self.push(QueuedMessage::Message(message))
     }
 
     /// Fails if the queue is full, or its connection closed.
-    pub(super) fn push(&self, message: Outgoing) -> Result<(), CallError> {
-        let Shared { sender, commits, held } = &mut *lock(&self.0);
-        if let Outgoing::Message(ToWorker::Reply(id, ..)) = &message {
+    pub(super) fn push(&self, message: QueuedMessage) -> Result<(), CallError> {
+        let SendQueueState { sender, commits, held } = &mut *lock(&self.0);
+        if let QueuedMessage::Message(ToWorker::Reply(id, ..)) = &message {
             commits.remove(id);
         }
         let is_awaited = |change: &StoreChange| commits.values().any(|key| change.key == *key);
-        if held.is_none() && matches!(&message, Outgoing::Changes(changes, _) if changes.iter().any(is_awaited)) {
+        if held.is_none() && matches!(&message, QueuedMessage::Changes(changes, _) if changes.iter().any(is_awaited)) {
             *held = Some(message);
             return Ok(());
         }
@@ -70,20 +70,20 @@ impl Queue {
 mod tests {
     use super::*;
 
-    fn change(key: &str, revision: i64) -> Outgoing {
+    fn change(key: &str, revision: i64) -> QueuedMessage {
         let revision = Revision(revision);
-        Outgoing::Changes(vec![StoreChange { key: key.to_owned(), value: None, revision }], revision)
+        QueuedMessage::Changes(vec![StoreChange { key: key.to_owned(), value: None, revision }], revision)
     }
 
     /// The revisions of the changes that have arrived, and 0 for each other message.
-    fn arrived(receiver: &mut mpsc::Receiver<Outgoing>) -> Vec<i64> {
-        let revision = |message| if let Outgoing::Changes(_, revision) = message { revision.0 } else { 0 };
+    fn arrived(receiver: &mut mpsc::Receiver<QueuedMessage>) -> Vec<i64> {
+        let revision = |message| if let QueuedMessage::Changes(_, revision) = message { revision.0 } else { 0 };
         std::iter::from_fn(|| receiver.try_recv().ok()).map(revision).collect()
     }
 
     #[test]
     fn only_the_change_of_an_open_commit_waits() {
-        let (queue, mut receiver) = Queue::new();
+        let (queue, mut receiver) = SendQueue::new();
         queue.expect_reply(7, "own".to_owned());
         queue.push(change("other", 1)).and(queue.push(change("own", 2))).unwrap();
         assert_eq!(arrived(&mut receiver), [1]);
@@ -94,9 +94,9 @@ mod tests {
 
     #[test]
     fn without_a_reply_it_goes_before_the_next_message() {
-        let (queue, mut receiver) = Queue::new();
+        let (queue, mut receiver) = SendQueue::new();
         queue.expect_reply(7, "own".to_owned());
-        for (next, expected) in [(Outgoing::Message(ToWorker::Pong), [1, 0]), (change("own", 2), [1, 2])] {
+        for (next, expected) in [(QueuedMessage::Message(ToWorker::Pong), [1, 0]), (change("own", 2), [1, 2])] {
             queue.push(change("own", 1)).and(queue.push(next)).unwrap();
             assert_eq!(arrived(&mut receiver), expected);
         }
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn a_full_queue_lets_nothing_overtake_it() {
-        let (queue, mut receiver) = Queue::new();
+        let (queue, mut receiver) = SendQueue::new();
         (1..MESSAGES_MAX).for_each(|_| queue.send(ToWorker::Pong).unwrap());
         queue.expect_reply(7, "own".to_owned());
         queue.push(change("own", 1)).unwrap();
