@@ -146,6 +146,8 @@ def start_loads(fleet: Hosts, urls: dict[str, str]) -> list[subprocess.Popen[str
 
 def count_requests(loads: list[subprocess.Popen[str]]) -> dict[str, float]:
     report = "".join(load.communicate()[0] for load in loads)
+    if any(load.returncode for load in loads):
+        raise SystemExit(f"wrk has failed, so lost requests cannot be counted:\n{report}")
     patterns = {"requests": r"(\d+) requests in", "lost": r"(?:connect|read|write|timeout|responses:) (\d+)"}
     return {key: sum(map(int, re.findall(pattern, report))) for key, pattern in patterns.items() if loads}
 
