@@ -75,6 +75,17 @@ has 'cache.*db.*web' at 2 --token-file reader.token group ls
 is fast at 2 --token-file reader.token kv get /app/mode
 has '"Service": *"db"' curl -sS --cacert n1/keys/ca.pem -H "token: $(<reader.token)" https://10.77.0.2:8500/v1/health/service/db
 
+echo "--- a restart that fails"
+cp /bin/sleep nap
+sed -i "s|^groups:|&\n  nap: {command: [$PWD/nap, '600'], placement: {nodes: [n3]}}|" regrow.yaml
+regrow apply --wait 1m
+mv nap nap.away
+kill -KILL "$(pids 3 nap)"
+soon has 'nap-0.*failed.*/nap' regrow events
+mv nap.away nap
+soon is 1 count 3 nap
+regrow status --wait 1m
+
 echo "--- without a control node"
 stop TERM n1
 crashed=$(pids 2 sleep)

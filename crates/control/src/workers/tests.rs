@@ -2,11 +2,12 @@ use super::*;
 use crate::reconcile::Transaction;
 use crate::world::{Fate, World, id, name};
 use regrow_model::desired::NodeGoal;
+use regrow_model::event::EventKind;
 use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::{Data, Endpoint, EndpointState, Instance, Node};
+use regrow_model::observed::{Data, Endpoint, EndpointState, Instance, Node, WorldErrorKind};
 use regrow_model::registry::Id;
-use regrow_model::{Key, Name, Recorded, Revision, Standing, View};
+use regrow_model::{Action, Key, Name, Recorded, Revision, Standing, View};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -153,6 +154,70 @@ fn the_work_of_others_costs_nothing() {
     connect(&mut world, "n4");
     world.pass(Duration::from_secs(60));
     assert_eq!(worker.follow(&world.view), []);
+}
+
+/// Whether the leader writes the intent of `web-0` with its next assignment.
+fn leader_writes_intent(world: &mut World) -> bool {
+    let (web, before) = (id("web-0"), world.view.assignments[&id("web-0")].incarnation);
+    world.round(|planned| if planned.action.assigned_node().is_some() { Fate::Done } else { Fate::Left });
+    assert_eq!(world.view.assignments[&web].incarnation, before + 1);
+    world.view.instances[&web].incarnation == before + 1
+}
+
+#[test]
+fn a_crashed_process_starts_without_a_write_of_its_worker() {
+    let mut world = cluster(2);
+    let (web, node) = (id("web-0"), world.view.assignments[&id("web-0")].node.clone());
+    world.kill(&web);
+    assert!(leader_writes_intent(&mut world));
+    assert_eq!(world.view.endpoints[&name("web")][&web].state, EndpointState::Starting);
+    let start = crate::features::instance::plan(&world.view, &node, world.now).actions.remove(0);
+    assert!(matches!(start.action, Action::Start { incarnation: 2, .. }) && start.intent.is_empty());
+    world.settle();
+    assert!(world.serves(&web));
+
+    // The second crash in a row has a backoff.
+    world.kill(&web);
+    assert!(!leader_writes_intent(&mut world));
+    world.settle();
+    assert!(!world.processes.contains_key(&web));
+}
+
+#[test]
+fn a_worker_writes_the_intent_of_other_starts() {
+    for spec in [
+        json!({"at_most_one": true}),
+        json!({"data": ["files"]}),
+        json!({"provider": "docker", "image": "web:1"}),
+        json!({"placement": {"nodes": ["n1"]}}),
+    ] {
+        let mut world = World::new();
+        world.put(Record::Node(name("n1"), node("n1")));
+        connect(&mut world, "n2");
+        let mut group = json!({"size": 1, "service": null, "placement": {"nodes": ["n2"]}});
+        group.as_object_mut().unwrap().extend(spec.as_object().unwrap().clone());
+        world.group("web", group);
+        world.pass(Duration::from_secs(60));
+        world.kill(&id("web-0"));
+        assert!(!leader_writes_intent(&mut world), "{spec}");
+    }
+
+    let mut world = cluster(2);
+    world.kill(&id("web-0"));
+    world.group("web", json!({"size": 2, "command": ["v2"], "placement": {"nodes": ["n2", "n3"]}}));
+    assert!(!leader_writes_intent(&mut world), "another version");
+}
+
+#[test]
+fn a_restart_that_fails_on_a_worker_is_reported_and_tried_again() {
+    let mut world = cluster(2);
+    world.refused.insert("v1".to_owned(), WorldErrorKind::NotFound);
+    world.kill(&id("db-0"));
+    world.settle();
+    assert_eq!(world.told(EventKind::StartFailed), ["instance/db-0: v1: NotFound"]);
+    world.refused.clear();
+    world.pass(Duration::from_secs(60));
+    assert!(world.serves(&id("db-0")));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use super::placement::{Demand, Placement};
 use super::target::Target;
 use super::{at_most_one, home, leave, once, ready, status, trial};
 use crate::features::service::endpoint;
-use crate::features::{Member, condition, ending, image, record, span};
+use crate::features::{Member, condition, ending, image, instance, record, span};
 use regrow_model::desired::{self, Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
@@ -434,7 +434,9 @@ impl<'t, 'a> Turn<'t, 'a> {
             false => format!("assigned to node {} port {}, incarnation {}", next.node, next.port, next.incarnation),
         };
         let service = self.target.group.spec.service.as_ref();
+        let intent = earlier.map(|ended| instance::restart_intent(view, ended, &next, now)).unwrap_or_default();
         let mut changes = vec![Change::Put(Record::Assignment(id.clone(), Box::new(next)))];
+        changes.extend(intent);
         for (_, other, _) in self.cluster.roster.endpoints_of(id) {
             // The version before was in another service.
             if Some(*other) != service {

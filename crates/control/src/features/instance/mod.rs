@@ -24,7 +24,7 @@ pub(crate) use cache::Cache;
 pub(crate) use data::remember as remember_data;
 pub use hooks::{Hooked, Wanted, has_hooks, hooked, wanted, wanted_on_workers};
 pub use outcome::{ending, exited, found_restarted, outcome};
-pub(crate) use start::{endpoint_address, of_version, restart_alone};
+pub(crate) use start::{endpoint_address, of_version, restart_alone, restart_intent};
 pub(crate) use stop::superseded;
 
 use super::service::checks::has_checks;

@@ -1,5 +1,6 @@
 //! Starting a life.
 
+use crate::features::deploy::records::awaited_by_instance;
 use crate::features::group::{at_most_one, once, uses_port};
 use crate::features::service::endpoint;
 use crate::features::{Member, Roster};
@@ -16,42 +17,13 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
     let group = of_version(view, &id.group, assignment)?;
     let cause = &assignment.cause;
     let data_is_new = data_is_new(view, member);
-    let address = endpoint_address(group, assignment);
     let mut intent = Vec::new();
     if member.life().is_none() {
-        let record = Instance {
-            node: assignment.node.clone(),
-            incarnation: assignment.incarnation,
-            phase: Phase::Starting,
-            version: assignment.version,
-            handle: None,
-            exit: None,
-            error: None,
-            hooks: group.spec.hooks.on_boot.iter().map(|_| (Moment::OnBoot, HookState::Waits)).collect(),
-            since: now,
-            cause: cause.clone(),
-        };
-        intent.push(Change::Put(Record::Instance(id.clone(), Box::new(record))));
+        intent = starting(group, id, assignment, now);
         // From here on there may be data.
-        let has_data = view.groups.get(&id.group).is_some_and(|group| group.spec.has_data());
-        if has_data && data_is_new {
+        if has_data(view, id) && data_is_new {
             let data = Data { node: assignment.node.clone(), since: now, cause: cause.clone(), claimed: false };
             intent.push(Change::Put(Record::Data(id.clone(), data)));
-        }
-        if let Some(service) = &group.spec.service {
-            let record = Endpoint {
-                node: assignment.node.clone(),
-                instance: id.clone(),
-                incarnation: assignment.incarnation,
-                address: address.clone(),
-                port: assignment.port,
-                canary: assignment.canary.map(|share| (share, assignment.version)),
-                state: EndpointState::Starting,
-                checks: BTreeMap::new(),
-                since: now,
-                cause: cause.clone(),
-            };
-            endpoint::put(&mut intent, service, id, record, now);
         }
     }
     let mut workload = assignment.workload.clone();
@@ -66,7 +38,7 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
             instance: id.clone(),
             incarnation: assignment.incarnation,
             workload: Box::new(workload),
-            listen: listens.then_some((address, assignment.port)),
+            listen: listens.then(|| (endpoint_address(group, assignment), assignment.port)),
         },
         why: match (assignment.incarnation, member.life()) {
             (_, Some(_)) => format!("{id} is starting"),
@@ -80,6 +52,56 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
         intent,
         events: Vec::new(),
     })
+}
+
+/// The intent that the leader writes with the assignment `next`, if that restarts a process on its worker at once. The worker
+/// then starts it without a write through its control node.
+///
+/// Empty if the worker must decide itself. That includes containers and a life after a failed start: when a start with a
+/// written intent fails, the instance has to be stopped before it can move, and that needs a working node.
+pub(crate) fn restart_intent(view: &View, ended: &Member<'_>, next: &desired::Assignment, now: Time) -> Vec<Change> {
+    let (id, before) = (ended.id, ended.assignment);
+    let has_exited = ended.life().is_some_and(|life| life.phase == Phase::Exited && life.error.is_none());
+    let has_crashed = has_exited && before.goal == desired::Goal::Run;
+    let stays = next.node == before.node && next.version == before.version && !ended.lost && !ended.unreachable;
+    let is_plain = next.workload.image().is_none() && !has_data(view, id) && !must_not_double(view, id);
+    let is_due = next.not_before <= now && awaited_by_instance(view, id, next).is_none();
+    let may_start = has_crashed && stays && is_plain && is_due && view.is_worker(&next.node);
+    let group = of_version(view, &id.group, next).filter(|_| may_start);
+    group.map(|group| starting(group, id, next, now)).unwrap_or_default()
+}
+
+/// The records of a life that is starting: its own, and its endpoint.
+fn starting(group: &desired::Group, id: &InstanceId, assignment: &desired::Assignment, now: Time) -> Vec<Change> {
+    let instance = Instance {
+        node: assignment.node.clone(),
+        incarnation: assignment.incarnation,
+        phase: Phase::Starting,
+        version: assignment.version,
+        handle: None,
+        exit: None,
+        error: None,
+        hooks: group.spec.hooks.on_boot.iter().map(|_| (Moment::OnBoot, HookState::Waits)).collect(),
+        since: now,
+        cause: assignment.cause.clone(),
+    };
+    let mut changes = vec![Change::Put(Record::Instance(id.clone(), Box::new(instance)))];
+    if let Some(service) = &group.spec.service {
+        let record = Endpoint {
+            node: assignment.node.clone(),
+            instance: id.clone(),
+            incarnation: assignment.incarnation,
+            address: endpoint_address(group, assignment),
+            port: assignment.port,
+            canary: assignment.canary.map(|share| (share, assignment.version)),
+            state: EndpointState::Starting,
+            checks: BTreeMap::new(),
+            since: now,
+            cause: assignment.cause.clone(),
+        };
+        endpoint::put(&mut changes, service, id, record, now);
+    }
+    changes
 }
 
 /// Starts the same incarnation again after its exit could not be recorded. This needs no write: the store has the intent.
@@ -102,6 +124,10 @@ pub(crate) fn restart_alone(view: &View, node: &Name, id: &InstanceId, why: Stri
 pub(crate) fn endpoint_address(group: &desired::Group, assignment: &desired::Assignment) -> String {
     let address = group.spec.host_address.filter(|address| !address.is_unspecified());
     address.map_or_else(|| assignment.address.clone(), |address| address.to_string())
+}
+
+fn has_data(view: &View, id: &InstanceId) -> bool {
+    view.groups.get(&id.group).is_some_and(|group| group.spec.has_data())
 }
 
 fn must_not_double(view: &View, id: &InstanceId) -> bool {
