@@ -90,10 +90,12 @@ class Real(Fleet):
     """Agents. Their bytes are those of their connections to control nodes."""
 
     def start_workers(self) -> None:
+        # By chance, the leader of a small fleet may get no worker. So the first one knows only the leader, until it is connected.
+        urls = {"w0": f"https://{CONTROL[self.leader()]}:8500"}
         for name, address in self.workers.items():
             self.add_host(name, address)
             self.sign(name, address, f"{name}/keys", "--worker")
-            self.start(name, address, "--control", URLS, "--tag", "role=worker")
+            self.start(name, address, "--control", urls.get(name, URLS), "--tag", "role=worker")
 
     def healthy(self) -> int:
         return sum(group["healthy"] for group in self.status()["groups"])

@@ -111,9 +111,10 @@ def costs(fleet: Fleet, seconds: int) -> dict[str, float]:
     agents = {name: fleet.agents[name].pid for name in CONTROL}
     members = {name: fleet.pids_of(name, "etcd")[0] for name in CONTROL}
     leader = fleet.leader()
-    # The leader also carries the reports of this one, if it has a worker.
-    sessions = fleet.sessions()
-    worker = max(sessions, key=lambda name: sessions[name][0] == leader)
+    # The leader also carries the reports of this one, which doubles its cost.
+    worker = next((name for name, (control, _) in fleet.sessions().items() if control == leader), None)
+    if worker is None:
+        raise SystemExit(f"the leader {leader} has no worker, so a restart would seem to cost less than it can")
     time.sleep(2 * seconds)
     rest_cpu, _ = watch(fleet, [*agents.values(), *members.values()], WINDOWS * seconds)
     figures = {
@@ -153,9 +154,7 @@ def count_requests(loads: list[subprocess.Popen[str]]) -> dict[str, float]:
 
 
 def lose_control_node(fleet: Fleet) -> dict[str, float]:
-    before, sessions, leader = instances(fleet), fleet.sessions(), fleet.leader()
-    controls = [control for control, _ in sessions.values()]
-    lost = leader if leader in controls else statistics.mode(controls)
+    before, sessions, lost = instances(fleet), fleet.sessions(), fleet.leader()
     orphans = [name for name, (control, _) in sessions.items() if control == lost]
     fleet.asked = next(name for name in CONTROL if name != lost)
     loads = start_loads(fleet, {name: "https://localhost/" for name in orphans if isinstance(fleet, Real)})
@@ -238,6 +237,6 @@ def section(quick: bool) -> str:
     sizes = (3, 4) if quick else (4, 40)
     # Nomad has no waves of renewals, so shorter windows do.
     peer = measure_nomad(sizes[1], max(1, seconds // 2))
-    simulated = compare("simulated workers", Simulated, (3, 10) if quick else (100, 1000), seconds, sizes[1], peer)
+    simulated = compare("simulated workers", Simulated, (30, 60) if quick else (100, 1000), seconds, sizes[1], peer)
     real = compare("real agents, each with the proxy", Real, sizes, seconds, sizes[1], peer)
     return f"{version('etcd', '--version')}, {nomad.release()}. All nodes share the cores.\n\n{simulated}\n\n{real}"
