@@ -144,17 +144,23 @@ fn doubled_or_missing(hosts: &[String]) -> Vec<String> {
     let mut seen: BTreeMap<String, &String> = BTreeMap::new();
     let mut wrong = Vec::new();
     for host in hosts {
-        let instances: BTreeSet<String> = pids(host).into_iter().filter_map(instance).collect();
+        let instances = running(host);
         if !instances.iter().any(|id| id.starts_with("proxy-")) {
             wrong.push(format!("{host} has no HAProxy"));
         }
         for id in instances {
-            if let Some(other) = seen.insert(id.clone(), host) {
+            // The hosts are read one after the other. An instance that has moved meanwhile is gone from the first by now.
+            if let Some(other) = seen.insert(id.clone(), host).filter(|other| running(other).contains(&id)) {
                 wrong.push(format!("{id} runs on {other} and {host}"));
             }
         }
     }
     wrong
+}
+
+/// The instances that have a process on a host.
+fn running(host: &str) -> BTreeSet<String> {
+    pids(host).into_iter().filter_map(instance).collect()
 }
 
 /// The instance that a process belongs to, from its environment.
