@@ -104,7 +104,8 @@ fn keys(view: &View) -> BTreeSet<Key> {
     let endpoints =
         view.endpoints.iter().flat_map(|(of, all)| all.keys().map(|id| Key::Endpoint(of.clone(), id.clone())));
     let of_slots = ids.flat_map(|id| [Key::Assignment, Key::Instance].map(|key| key(id.clone())));
-    names.flat_map(|name| named.map(|key| key(name.clone()))).chain(of_slots).chain(endpoints).collect()
+    let reports = view.template_status.keys().map(|(template, node)| Key::Template(template.clone(), node.clone()));
+    names.flat_map(|name| named.map(|key| key(name.clone()))).chain(of_slots).chain(endpoints).chain(reports).collect()
 }
 
 /// After every round of many changes, a worker has what a new snapshot would have. It plans from that as from the whole view.
@@ -154,6 +155,20 @@ fn the_work_of_others_costs_nothing() {
     connect(&mut world, "n4");
     world.pass(Duration::from_secs(60));
     assert_eq!(worker.follow(&world.view), []);
+}
+
+#[test]
+fn a_worker_gets_only_its_own_reports_of_a_template() {
+    let mut world = cluster(2);
+    world.template("list", &["web"]);
+    let mut worker = Subscriber::new(&world.view, &[]);
+    let report = |world: &mut World, node| world.put(Record::Template(name("list"), name(node), Box::default()));
+    report(&mut world, "n1");
+    report(&mut world, "n3");
+    assert_eq!(worker.follow(&world.view), []);
+    report(&mut world, "n2");
+    worker.follow(&world.view);
+    assert!(worker.has("template/list/n2") && !worker.has("template/list/n3"));
 }
 
 /// Whether the leader writes the intent of `web-0` with its next assignment.
