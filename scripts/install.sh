@@ -27,6 +27,7 @@ for_test() {
         lsof mariadb-server openssh-client openssh-server openssl pebble postgresql procps prometheus python3 python3-pip
         python3-selenium python3-venv redis-server redis-tools rpm rsync rsyslog rsyslog-openssl serf shellcheck skopeo slapd
         sqlite3 sudo systemd unbound unzip wrk
+        catatonit containernetworking-plugins crun podman
         # For packaging/try.sh.
         debootstrap systemd-container
     )

@@ -37,14 +37,14 @@ services:
     ports: ["8000:3000"]
     command: [busybox, sh, -c, 'busybox wget -qO /db.txt db:5432/log; exec busybox httpd -f -p 3000']
     depends_on: {migrate: {condition: service_completed_successfully}}
-    cap_add: [NET_ADMIN]
+    security_opt: [no-new-privileges]
     init: true
 volumes: {data: }
 END
 deploy() { regrow deploy -C shop "$@"; }
 get() { curl -sS --cacert ca.pem "https://$1"; }
 
-has 'services.web.cap_add' deploy -f compose.yaml --domain shop.localhost
+has 'services.web.security_opt' deploy -f compose.yaml --domain shop.localhost
 regrow proxy ca >ca.pem
 is pass-of-production get shop.localhost/db.txt
 exits 1 grep -r pass-of-production n1/uploads n1.log <(regrow events) <(deploy -f compose.yaml --print)

@@ -15,7 +15,7 @@ services:
     environment:
       - DATABASE=${DATABASE}
     networks: [front, back]
-    cap_add: [NET_ADMIN]
+    security_opt: [no-new-privileges]
     depends_on:
       db: {condition: service_healthy}
   db:
@@ -52,7 +52,7 @@ fn web_database_volume_and_network() {
     cluster.write("app/count.py", COUNT);
     cluster.write("docker-compose.yml", COMPOSE);
     cluster.write(".env", "\u{feff}DATABASE=db\r\n");
-    assert_has(&cluster.fails(3, &["import", "compose", "--strict"]), "cap_add");
+    assert_has(&cluster.fails(3, &["import", "compose", "--strict"]), "security_opt");
     cluster.ok(&["import", "compose", "docker-compose.yml", "--node", "n1", "--output", "regrow.yaml"]);
     engine.sh("docker run -d --name shop-db-1 -v shop_data:/data python:3-slim sleep 999");
     cluster.ok(&["apply"]);

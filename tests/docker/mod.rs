@@ -63,3 +63,9 @@ fn containers(status: &Value, group: &str, node: &str) -> Vec<String> {
 fn assert_has(text: &str, part: &str) {
     assert!(text.contains(part), "no {part:?} in:\n{text}");
 }
+
+#[test]
+fn a_group_runs_on_podman() {
+    regrow_testing::needs!(crate::support::needs::SCRIPT, "podman", "busybox", "catatonit", "iptables");
+    crate::support::script::run("docker/podman.sh", 1, &[], &[]);
+}

@@ -132,3 +132,48 @@ groups:
     node.cluster.until_shown(&["logs", "app-0"], "got *** and ***");
     assert!(!node.engine.sh(&format!("docker inspect {}", node.container("app"))).contains("second-value"));
 }
+
+/// Memory, files, rights and host names arrive in the container, and checks do not ask Docker for its version.
+#[test]
+fn settings_of_real_stacks() {
+    needs!(DOCKER);
+    let node = Node::start();
+    node.apply(
+        "cluster: shop
+groups:
+  vpn:
+    provider: docker
+    image: python:3-slim
+    init: true
+    command: [sleep, '600']
+    check: {exec: [test, -c, /dev/null-too], interval: 1s}
+    extra_ports: ['5353:53/udp']
+    shm_size: 256m
+    tmpfs: ['/scratch:size=1m']
+    read_only: true
+    cap_drop: [ALL]
+    cap_add: [NET_ADMIN]
+    devices: ['/dev/null:/dev/null-too']
+    sysctls: {net.ipv4.ip_default_ttl: 77}
+    extra_hosts: {mail.example: 192.0.2.7}
+",
+    );
+    let (container, asked) = (node.container("vpn"), node.engine.requests("/version"));
+    let checks = node.engine.requests("/exec/");
+    until("two more checks have run", || (node.engine.requests("/exec/") >= checks + 4).then_some(()));
+    assert_eq!(node.engine.requests("/version"), asked);
+    let files = "/proc/mounts /proc/self/status /proc/sys/net/ipv4/ip_default_ttl /etc/hosts";
+    let seen = node.engine.sh(&format!("docker exec {container} cat {files}; docker port {container}"));
+    let expected = [
+        "size=262144k",
+        "size=1024k",
+        "CapBnd:\t0000000000001000",
+        "\n77\n",
+        "192.0.2.7\tmail.example",
+        "53/udp -> 127.0.0.1:5353",
+    ];
+    expected.into_iter().for_each(|text| assert_has(&seen, text));
+    assert!(
+        node.engine.try_sh(&format!("docker exec {container} touch /file")).is_err_and(|why| why.contains("Read-only"))
+    );
+}

@@ -2,7 +2,7 @@
 
 use crate::process::{LogKeep, ProcessId};
 use crate::secret::SecretVariable;
-use crate::spec::{ExtraPort, Limits};
+use crate::spec::{ContainerSettings, ExtraPort, Limits};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -55,6 +55,9 @@ pub struct Container {
     /// Labels for people and their tools, in addition to Regrow's own.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
+    /// Its memory, files, rights and host names.
+    #[serde(default, skip_serializing_if = "ContainerSettings::is_default")]
+    pub settings: ContainerSettings,
     /// Resource limits.
     pub limits: Limits,
     /// Output kept.
@@ -74,6 +77,9 @@ pub struct Publish {
     pub address: String,
     /// The node's port.
     pub port: u16,
+    /// The port is for UDP.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub udp: bool,
     /// More ports at the same address.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub extra: Vec<ExtraPort>,

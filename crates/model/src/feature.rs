@@ -56,10 +56,12 @@ pub enum Feature {
     Workers,
     /// Renewing the lease at once after a wrong verdict, so that others may revoke one that is not renewed.
     QuickFailover,
+    /// The keys of [`spec::ContainerSettings`], and ports that are only UDP.
+    ContainerSettings,
 }
 
 impl Feature {
-    const ALL: [Feature; 23] = [
+    const ALL: [Feature; 24] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -83,6 +85,7 @@ impl Feature {
         Feature::Previews,
         Feature::Workers,
         Feature::QuickFailover,
+        Feature::ContainerSettings,
     ];
 
     /// Its name in records and messages.
@@ -102,6 +105,9 @@ impl Feature {
             Feature::Once => "once",
             Feature::Workers => "workers",
             Feature::QuickFailover => "quick failover",
+            Feature::ContainerSettings => {
+                "shm_size, tmpfs, read_only, cap_add, cap_drop, devices, sysctls, extra_hosts, UDP"
+            }
             Feature::InlineSecrets => "${secret.NAME}",
             Feature::Uploads => "deploy from a folder",
             Feature::Canary => "update.canary",
@@ -137,6 +143,7 @@ impl Feature {
             | Feature::Previews
             | Feature::Workers
             | Feature::QuickFailover
+            | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
             Feature::NodeGoal | Feature::ReplicatedStore => !is_of_first_release(node),
@@ -216,7 +223,9 @@ impl Feature {
 
     fn of_group(group: &spec::Group) -> BTreeSet<Feature> {
         let is_other_image = |path: &String| BuiltImage::is_file(path) && *path != BuiltImage::file("");
+        let has_settings = !group.container_settings().is_default() || group.first_udp_port().is_some();
         let used = [
+            has_settings.then_some(Feature::ContainerSettings),
             group.watch.iter().flatten().any(is_other_image).then_some(Feature::ImageFolders),
             (!group.needs.is_empty()).then_some(Feature::Needs),
             group.at_most_one.then_some(Feature::AtMostOne),

@@ -135,6 +135,15 @@ impl desired::Group {
             service,
             logs,
             once,
+            // These are its `container_settings`.
+            shm_size: _,
+            tmpfs: _,
+            read_only: _,
+            cap_add: _,
+            cap_drop: _,
+            devices: _,
+            sysctls: _,
+            extra_hosts: _,
             size: _,
             placement: _,
             needs: _,
@@ -167,6 +176,8 @@ impl desired::Group {
             )),
         };
         let version = if *once { Digest::of_json(&(version, once)) } else { version };
+        let settings = self.spec.container_settings();
+        let version = if settings.is_default() { version } else { Digest::of_json(&(version, settings)) };
         if self.secrets.is_empty() { version } else { Digest::of_json(&(version, &self.secrets)) }
     }
 
@@ -200,6 +211,14 @@ impl desired::Group {
             service: kept.service,
             logs: kept.logs,
             once: kept.once,
+            shm_size: kept.shm_size,
+            tmpfs: kept.tmpfs,
+            read_only: kept.read_only,
+            cap_add: kept.cap_add,
+            cap_drop: kept.cap_drop,
+            devices: kept.devices,
+            sysctls: kept.sysctls,
+            extra_hosts: kept.extra_hosts,
             size: newest.size,
             placement: newest.placement,
             needs: newest.needs,

@@ -9,7 +9,7 @@ use regrow_model::{Kind, Name, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The keys of a group that the release command takes over.
-const INHERITED: [&str; 13] = [
+const INHERITED: [&str; 21] = [
     "provider",
     "image",
     "registry",
@@ -23,6 +23,14 @@ const INHERITED: [&str; 13] = [
     "volumes",
     "data",
     "after",
+    "shm_size",
+    "tmpfs",
+    "read_only",
+    "cap_add",
+    "cap_drop",
+    "devices",
+    "sysctls",
+    "extra_hosts",
 ];
 
 pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {

@@ -15,6 +15,9 @@ const VISIBLE: [&str; 4] = ["command", "entrypoint", "healthcheck.test", "labels
 /// Ports that speak no plain HTTP: SSH, HTTPS, MySQL, PostgreSQL, AMQP, Redis, memcached and MongoDB.
 const NOT_HTTP: [u64; 8] = [22, 443, 3306, 5432, 5672, 6379, 11211, 27017];
 
+const LESS_OPEN: &str = "This is published only at the node's address, which is 127.0.0.1 on a single machine and the private \
+                         one in a private network. To open it to everybody, write `0.0.0.0:HOST:INSIDE`.";
+
 /// The settings of an app that a Compose file cannot have.
 pub struct App<'a> {
     /// For the service `web`, or the only one with a port for HTTP.
@@ -75,6 +78,10 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
         // With a free port, a new instance can start before the old one stops.
         if port.is_some() || app.is_copy {
             ["host_port", "host_address", "extra_ports"].into_iter().for_each(|key| group[key] = Value::Null);
+        }
+        let is_narrowed = !group["host_port"].is_null() || group["extra_ports"].get(0).is_some();
+        if let Some(ports) = service.get("ports").filter(|_| is_narrowed && group["host_address"].is_null()) {
+            ports.note(Severity::Lost, LESS_OPEN);
         }
         if project.services.len() == 1 {
             group["placement"]["nodes"] = Value::Null;

@@ -3,14 +3,16 @@
 use crate::node::Node;
 use crate::note::{self, Note, Severity};
 use crate::project::{Project, is_not_in_names, slug};
-use crate::{App, Error, FILE_NAMES, Input, Translation, Variables, app, health, service, variables, write, yaml};
+use crate::{
+    App, Error, FILE_NAMES, Input, Translation, Variables, app, first_format, health, service, variables, write, yaml,
+};
 use regrow_model::limits::GROUP_NAME_LENGTH_MAX;
 use serde_json::{Value, json};
 
 /// While the spec is JSON, null and empty collections stand for defaults.
 pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Translation, Error> {
     let mut notes = Vec::new();
-    let document = yaml::parse(input.text)?;
+    let document = first_format::upgrade(yaml::parse(input.text)?);
     let mut variables = variables(input, &mut notes)?;
     let name = name(input, &document, &variables)?;
     variables.insert("COMPOSE_PROJECT_NAME".to_owned(), name.clone());

@@ -72,7 +72,7 @@ fn read_file(project: &Project<'_>, node: &Node, all: &mut Variables) -> Result<
 }
 
 /// The names and values of a map, or of a list of `NAME=value` and `NAME`.
-fn pairs<'a>(service: &'a Node, key: &str) -> impl Iterator<Item = (&'a str, Option<&'a str>, &'a Node)> {
+pub(crate) fn pairs<'a>(service: &'a Node, key: &str) -> impl Iterator<Item = (&'a str, Option<&'a str>, &'a Node)> {
     service.names(key).into_iter().map(|(text, node)| match text.split_once('=') {
         _ if !node.key.is_empty() => (text, node.as_text(), node),
         Some((name, value)) => (name, Some(value), node),

@@ -1,6 +1,7 @@
 //! Limits of memory, CPU, processes and open files.
 
 use crate::node::Node;
+use regrow_model::spec::ByteSize;
 use serde_json::{Value, json};
 
 pub(crate) fn translate(service: &Node) -> Value {
@@ -25,11 +26,6 @@ fn number(text: &str) -> Option<f64> {
     text.trim().parse().ok().filter(|number: &f64| number.is_finite())
 }
 
-/// `512m`, `1.5GB`, or bytes. All units are binary. Source: docker/go-units, `RAMInBytes`.
 fn mebibytes(text: &str) -> Option<f64> {
-    let text = text.to_ascii_lowercase();
-    let (count, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-    let unit = unit.strip_suffix("ib").or(unit.strip_suffix('b')).unwrap_or(unit);
-    let (_, power) = ["", "k", "m", "g", "t"].into_iter().zip(-2..).find(|(known, _)| *known == unit)?;
-    Some(number(count)? * 1024_f64.powi(power))
+    text.parse::<ByteSize>().ok().map(|size| size.0 as f64).or(number(text)).map(|bytes| bytes / f64::from(1 << 20))
 }

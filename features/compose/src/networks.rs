@@ -46,12 +46,23 @@ pub(crate) fn translate(project: &Project<'_>, service: &Node) -> Vec<String> {
 }
 
 /// The names by which other containers have reached a service, apart from the name of its group.
-pub(crate) fn aliases<'a>(group: &str, service: &'a Node) -> BTreeSet<&'a str> {
+pub(crate) fn aliases<'a>(project: &Project<'a>, group: &str, service: &'a Node) -> BTreeSet<&'a str> {
     let names = ["container_name", "hostname"].into_iter().filter_map(|key| service.get(key));
     let names = names.inspect(|node| {
         node.differs("This is only an alias in the networks. The container's own name and host name are Regrow's.");
     });
     let listed = service.names("networks").into_iter().flat_map(|(_, network)| network.list("aliases"));
-    let all = names.chain(listed).filter_map(Node::as_text).chain([service.key.as_str()]);
+    let linked = project.services.iter().flat_map(|(_, other)| links(other)).filter(|(to, ..)| *to == service.key);
+    let all = names.chain(listed).filter_map(Node::as_text).chain(linked.map(|(_, alias, _)| alias));
+    let all = all.chain([service.key.as_str()]);
     all.filter(|name| !name.is_empty() && *name != group).collect()
+}
+
+/// The entries of `links`: the service, and the name by which this one calls it.
+pub(crate) fn links(service: &Node) -> impl Iterator<Item = (&str, &str, &Node)> {
+    service.list("links").iter().filter_map(|node| {
+        let text = node.as_text()?;
+        let (other, alias) = text.split_once(':').unwrap_or((text, text));
+        Some((other, alias, node))
+    })
 }

@@ -5,7 +5,7 @@
 pub struct Note {
     /// Whether something is missing from the spec.
     pub severity: Severity,
-    /// The keys or files that it applies to, such as `services.web.cap_add`.
+    /// The keys or files that it applies to, such as `services.web.privileged`.
     pub places: Vec<String>,
     /// The difference and the action to take, in sentences.
     pub advice: String,
@@ -58,13 +58,13 @@ pub(crate) fn add(notes: &mut Vec<Note>, severity: Severity, place: &str, advice
 pub(crate) fn advice(key: &str) -> &'static str {
     match key {
         "extends" | "include" => OTHER_FILE,
-        "container_name" | "hostname" | "aliases" | "links" | "external_links" | "ipv4_address" | "ipv6_address" => {
+        "container_name" | "hostname" | "aliases" | "external_links" | "ipv4_address" | "ipv6_address" => {
             "Containers reach each other by the names of their groups. Use these instead of other names or addresses."
         }
-        "cap_add" | "privileged" | "devices" | "gpus" | "sysctls" | "group_add" | "pid" | "ipc" => {
-            "The container gets Docker's default privileges. If it needs more, run the program as a process."
+        "privileged" | "gpus" | "group_add" | "pid" | "ipc" => {
+            "The container gets Docker's default privileges. If it needs more, write `cap_add` or `devices`, or run the program as a process."
         }
-        "cap_drop" | "read_only" | "security_opt" => {
+        "security_opt" => {
             "The container gets Docker's default restrictions instead. Check that these are right for it."
         }
         "driver_opts" | "ipam" | "internal" | "enable_ipv6" => {

@@ -39,22 +39,26 @@ pub(crate) fn translate(service: &Node, group: &mut Value) {
         }
     }
     // A fixed port goes first, because `extra_ports` needs one.
-    let Some(main) = (0..all.len()).filter(|at| !all[*at].udp).min_by_key(|at| all[*at].fixed().is_none()) else {
-        let advice = "A group cannot publish only UDP ports. Add a TCP port, or use `networks: [host]`.";
+    let tcp = (0..all.len()).filter(|at| !all[*at].udp).min_by_key(|at| all[*at].fixed().is_none());
+    let Some(main) = tcp.or_else(|| all.iter().position(|mapping| mapping.fixed().is_some())) else {
+        let advice = "A UDP port needs a fixed port of the node. Write `HOST:INSIDE/udp`.";
         return all.iter().for_each(|mapping| mapping.node.lose(advice));
     };
     let main = all.remove(main);
-    group["port"] = json!(main.inside);
-    group["host_port"] = json!(main.host);
+    if !main.udp {
+        group["port"] = json!(main.inside);
+        group["host_port"] = json!(main.host);
+    }
     group["host_address"] = json!(main.address);
-    group["extra_ports"] = json!(all.iter().filter_map(|other| extra(&main, other)).collect::<Vec<_>>());
+    let extra_ports = main.udp.then_some(&main).into_iter().chain(&all).filter_map(|other| extra(&main, other));
+    group["extra_ports"] = json!(Vec::from_iter(extra_ports));
     if main.address.is_none() {
         ports.differs(
-            "Regrow publishes ports at the node's address only. To publish at all addresses, as Compose does, \
-             add `host_address: 0.0.0.0`.",
+            "This is less open than with Compose: Regrow publishes ports only at the node's address, which is 127.0.0.1 \
+             on a single machine and the private one in a private network. For all addresses, add `host_address: 0.0.0.0`.",
         );
     }
-    if all.iter().any(|other| other.inside != main.inside) && group["environment"].get("PORT").is_none() {
+    if !main.udp && all.iter().any(|other| other.inside != main.inside) && group["environment"].get("PORT").is_none() {
         ports.differs(
             "Regrow sets `PORT` to the group's `port`. If the program needs another, set it in `environment`.",
         );

@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use crate::project::Project;
-use crate::{Error, Severity, app, command, environment, limits, networks, ports, volumes};
+use crate::{Error, Severity, app, command, environment, limits, networks, ports, settings, volumes};
 use regrow_model::duration::Span;
 use regrow_model::spec::Stop;
 use serde_json::{Value, json};
@@ -32,10 +32,11 @@ pub(crate) fn translate(project: &Project<'_>, name: &str, service: &Node) -> Re
     let networks = networks::translate(project, service);
     group["networks"] = json!(networks);
     if !networks.is_empty() && networks != ["host"] {
-        group["aliases"] = json!(networks::aliases(name, service));
+        group["aliases"] = json!(networks::aliases(project, name, service));
     }
     group["labels"] = environment::labels(service);
     group["limits"] = limits::translate(service);
+    settings::translate(service, &mut group);
     group["after"] = json!(after(project, service));
     group["stop"] = stop(service);
     Ok(group)
@@ -111,7 +112,19 @@ fn restarts_always(service: &Node) -> Option<bool> {
 
 fn after(project: &Project<'_>, service: &Node) -> Vec<String> {
     let mut after = Vec::new();
-    for (name, node) in service.names("depends_on") {
+    let mut needed = service.names("depends_on");
+    for (name, _, node) in networks::links(service) {
+        if project.services.iter().any(|(_, other)| other.key == name && other.text("network_mode") == Some("host")) {
+            node.note(
+                Severity::Lost,
+                "A service on the host's network has no name. Add one to `extra_hosts`, with `host-gateway`.",
+            );
+        }
+        if needed.iter().all(|(other, _)| *other != name) {
+            needed.push((name, node));
+        }
+    }
+    for (name, node) in needed {
         node.accept("restart", "false");
         let is_required = node.flag("required") != Some(false);
         match project.services.iter().find(|(_, other)| other.key == name) {

@@ -19,7 +19,7 @@ pub(crate) fn translate(project: &Project<'_>, group: &str, service: &Node) -> V
         }
         None => node.lose(advice),
     };
-    for node in service.list("volumes") {
+    for node in service.list("volumes").iter().filter(|node| !crate::settings::is_tmpfs(node)) {
         let advice = "Regrow mounts whole volumes and paths only. Add `NAME:/path` or `./folder:/path` to `volumes`.";
         add(node, volume(project, group, node), advice);
     }

@@ -68,6 +68,20 @@ fn keys_that_are_carried_over() {
         ("deploy: {mode: global}", "/placement/per_node", json!(1)),
         ("deploy: {resources: {limits: {cpus: 0.5, pids: 9}}}", "/limits", json!({"cpu": 0.5, "processes": 9})),
         ("mem_limit: 1.5G\n    ulimits: {nofile: 9}", "/limits", json!({"memory_mib": 1536, "open_files": 9})),
+        ("ports: [53:53/udp, 54:54/udp]", "/extra_ports", json!(["53:53/udp", "54:54/udp"])),
+        ("shm_size: 1073741824", "/shm_size", json!("1g")),
+        ("tmpfs: /a:noexec", "/tmpfs", json!(["/a:noexec"])),
+        (
+            "volumes: [{type: tmpfs, target: /a, tmpfs: {size: 1mb, mode: 0755}}]",
+            "/tmpfs",
+            json!(["/a:size=1m,mode=755"]),
+        ),
+        ("cap_drop: [ALL]\n    cap_add: [cap_chown]\n    read_only: true", "/cap_drop", json!(["ALL"])),
+        ("devices: [/a:/b:r, {source: /c, target: /c}]", "/devices", json!(["/a:/b:r", "/c"])),
+        ("sysctls: [net.core.somaxconn=9]", "/sysctls", json!({"net.core.somaxconn": "9"})),
+        ("extra_hosts: ['a=[::1]', 'b:::2']", "/extra_hosts", json!({"a": "::1", "b": "::2"})),
+        ("extra_hosts: {a: host-gateway}", "/extra_hosts", json!({"a": "host-gateway"})),
+        ("\n  b: {image: b, links: ['a:other']}", "/aliases", json!(["other"])),
         ("restart: on-failure\n    ports: [80]", "/size", json!(1)),
     ] {
         let (group, lost) = group(&input(&service(keys)));
@@ -86,8 +100,12 @@ fn nothing_is_dropped_silently() {
         ("user: [a]\n    command: {a: b}\n    deploy: a", "a.user a.command a.deploy"),
         ("environment: {A: [b], 1B: c}", "a.environment.A a.environment.1B"),
         ("ports: [80:80, 127.0.0.1:81:81, 82, 1-2:1-3]", "a.ports[1] a.ports[2] a.ports[3]"),
-        ("ports: [53:53/udp]", "a.ports[0]"),
-        ("volumes: [./a:/a:z, {type: tmpfs, target: /t}]", "a.volumes[0] a.volumes[1]"),
+        ("ports: [53/udp]", "a.ports[0]"),
+        ("volumes: [./a:/a:z, {type: npipe, target: /t}]", "a.volumes[0] a.volumes[1]"),
+        (
+            "devices: [nvidia.com/gpu=all]\n    extra_hosts: [a, 'b:1.1.1.1', 'b:::1']",
+            "a.devices[0] a.extra_hosts[0] a.extra_hosts[2]",
+        ),
         ("secrets: [s]\nsecrets: {s: {environment: V}}", "a.secrets[0]"),
         ("network_mode: none", "a.network_mode"),
         ("depends_on: [b]", "a.depends_on[0]"),
@@ -97,6 +115,14 @@ fn nothing_is_dropped_silently() {
     }
     let read = &|path: &str| Ok((path == "compose.override.yml").then(String::new));
     assert_eq!(group(&Input { read, ..input(&service("")) }).1, "compose.override.yml");
+}
+
+#[test]
+fn the_first_format_has_its_services_at_the_top() {
+    let (a, lost) = group(&input("a: {image: a, net: bridge, links: [b], volumes: [data:/data]}\nb: {image: b}"));
+    let found = json!([a["networks"], a["after"], a["volumes"], lost]);
+    assert_eq!(found, json!([["myshop_default"], ["group/b"], ["data:/data"], ""]));
+    assert_eq!(group(&input("a: {image: a, net: host}")).0["networks"], json!(["host"]));
 }
 
 #[test]
@@ -125,6 +151,10 @@ fn errors() {
         ("env_file: open.env", "open.env, line 2: a quote is not closed"),
         ("profiles: [p]", "no active service"),
         ("\n  A: {image: a}", "also becomes the group `a`"),
+        ("cap_add: [NET_ADMN]", "is not a capability"),
+        ("sysctls: {vm.max_map_count: 1}", "a setting of the whole node"),
+        ("tmpfs: [/a]\n    volumes: [a:/a/]", "mounted twice"),
+        ("extra_hosts: ['a:b']", "not an IP address"),
         ("working_dir: app", "groups.a.directory"),
         (&format!("user: &a0 {}{doubling}", "a".repeat(1000)), "too large"),
     ] {
@@ -197,7 +227,7 @@ fn an_app_shares_its_builds_and_its_domain_leads_to_http() {
             .unwrap();
     assert_eq!(
         notes.iter().flat_map(|note| &note.places).collect::<Vec<_>>(),
-        ["services.api.ports", "services.debug"]
+        ["services.api.ports", "services.db.ports", "services.debug"]
     );
     let spec = json!(regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap());
     let (api, worker) = (&spec["groups"]["myshop-api"], &spec["groups"]["myshop-worker"]);

@@ -1,6 +1,6 @@
 //! `groups:` — instances kept at a size.
 
-use super::{EnvironmentValue, ExtraPort, Needs, Placement, Secret, Volume};
+use super::{ByteSize, Device, EnvironmentValue, ExtraPort, Needs, Placement, Secret, Volume};
 use crate::duration::Span;
 use crate::workload::Provider;
 use crate::{Name, Ref, limits};
@@ -90,7 +90,8 @@ pub struct Group {
     /// Docker's published ports bypass the rules of most firewalls.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host_address: Option<IpAddr>,
-    /// With `provider: docker` and a fixed `host_port`, more ports to publish: `443:8443`, `53:53/udp`.
+    /// With `provider: docker` and a fixed `host_port`, more ports to publish: `443:8443`, `53:53/udp`. Ports that are only
+    /// UDP need neither `port` nor `host_port`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub extra_ports: Vec<ExtraPort>,
     /// With `provider: docker`, runs the program under a small init process, which passes on signals and reaps orphans.
@@ -114,6 +115,30 @@ pub struct Group {
     /// With `provider: docker`, labels of its containers.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
+    /// With `provider: docker`, the size of `/dev/shm`, such as `256m`. Default: Docker's, which is 64 MiB.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shm_size: Option<ByteSize>,
+    /// With `provider: docker`, folders in memory: `/tmp`, or with options for the mount, `/run:size=16m,mode=755`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tmpfs: Vec<String>,
+    /// With `provider: docker`, its containers can write only to `volumes` and `tmpfs`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub read_only: bool,
+    /// With `provider: docker`, capabilities in addition to Docker's default ones, such as `NET_ADMIN`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cap_add: Vec<String>,
+    /// With `provider: docker`, capabilities that are taken away, or `ALL`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cap_drop: Vec<String>,
+    /// With `provider: docker`, devices of the node that its containers may use, such as `/dev/net/tun`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub devices: Vec<Device>,
+    /// With `provider: docker`, settings of the kernel inside its containers, such as `net.core.somaxconn: 1024`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sysctls: BTreeMap<String, String>,
+    /// With `provider: docker`, host names and their IP addresses for `/etc/hosts`. `host-gateway` is the node.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub extra_hosts: BTreeMap<String, String>,
     /// Objects that must be ready before the first instance starts: a template that is written, a group at its size.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<Ref>,
@@ -199,8 +224,16 @@ impl Group {
     pub fn node_ports(&self) -> Ports {
         match self.provider {
             Provider::Process => self.port,
-            Provider::Docker => self.host_port.unwrap_or_default(),
+            Provider::Docker => match self.first_udp_port() {
+                Some(port) => Ports { first: port.host, last: port.host },
+                None => self.host_port.unwrap_or_default(),
+            },
         }
+    }
+
+    /// The first port of containers that publish only UDP. It takes the place of `port` and `host_port`.
+    pub fn first_udp_port(&self) -> Option<ExtraPort> {
+        self.extra_ports.first().copied().filter(|port| port.udp && self.port.fixed().is_none())
     }
 
     /// Whether each of its instances has data that ties it to a node.

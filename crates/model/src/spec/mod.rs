@@ -11,6 +11,7 @@ mod canary;
 mod chat;
 mod check;
 pub mod command;
+mod container;
 mod deploy;
 mod extra_port;
 mod governor;
@@ -45,6 +46,7 @@ pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_p
 pub use canary::{Canary, Share};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
+pub use container::{ByteSize, ContainerSettings, Device, is_host_name};
 pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Previews, Signers, is_spec_file};
 pub use extra_port::ExtraPort;
 pub use governor::{Budget, Freeze, Governor};

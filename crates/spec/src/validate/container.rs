@@ -9,7 +9,7 @@ use regrow_model::spec::quoted::quoted;
 use regrow_model::spec::{Check, CheckKind, Group, Ports, Provider, Spec};
 
 /// Keys that say nothing of a process.
-const KEYS: [&str; 12] = [
+const KEYS: [&str; 20] = [
     "image",
     "registry",
     "entrypoint",
@@ -22,6 +22,14 @@ const KEYS: [&str; 12] = [
     "networks",
     "aliases",
     "labels",
+    "shm_size",
+    "tmpfs",
+    "read_only",
+    "cap_add",
+    "cap_drop",
+    "devices",
+    "sysctls",
+    "extra_hosts",
 ];
 
 /// Of a group of processes: none of the keys that only containers have.
@@ -49,6 +57,7 @@ pub(super) fn group(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
     ports(group, at, wrong);
     networks(group, at, wrong);
     volumes(group, at, wrong);
+    super::container_settings::check(group, at, wrong);
     for (index, word) in group.entrypoint.iter().enumerate() {
         placeholders(word, Some(&group.environment), &at.get("entrypoint").index(index), wrong);
     }
@@ -106,6 +115,7 @@ pub(super) fn checks(spec: &Spec, written: &Written<'_>, wrong: &mut Wrongs) {
 pub(super) fn node_ports(group: &Group) -> (&'static str, Ports) {
     let key = match group.provider {
         Provider::Process => "port",
+        Provider::Docker if group.first_udp_port().is_some() => "extra_ports",
         Provider::Docker => "host_port",
     };
     (key, group.node_ports())
@@ -121,12 +131,15 @@ fn ports(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
         let message = format!("`port` is the port inside the container, and {} is a range", group.port);
         wrong.value(&port, message, "write the node's ports as `host_port: 21000-21999`");
     } else if !port.is_written() && !is_on_host {
-        for key in ["host_port", "host_address"].into_iter().filter(|key| at.get(key).is_written()) {
+        let keys = ["host_port"].into_iter().chain(group.extra_ports.is_empty().then_some("host_address"));
+        for key in keys.filter(|key| at.get(key).is_written()) {
             let message = format!("`{key}` needs `port`, the port that the program listens on inside the container");
             wrong.key(&at.get(key), message, "for example `port: 8080`");
         }
     }
-    if !group.extra_ports.is_empty() && (is_on_host || group.node_ports().fixed().is_none()) {
+    let is_only_udp = !port.is_written() && group.extra_ports.iter().all(|port| port.udp);
+    if !group.extra_ports.is_empty() && (is_on_host || !is_only_udp && group.host_port.and_then(Ports::fixed).is_none())
+    {
         let message = "`extra_ports` needs `port` and a fixed `host_port`";
         wrong.key(&at.get("extra_ports"), message, "write the first port as `port: 80` and `host_port: 80`");
     }

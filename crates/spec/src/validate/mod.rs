@@ -5,6 +5,7 @@ mod app;
 mod build;
 mod chat;
 mod container;
+mod container_settings;
 mod deploy;
 mod field;
 mod group;

@@ -24,7 +24,7 @@ const TAIL_BYTES_MAX: usize = 1_200;
 /// A larger file is not taken for one of sops or Git LFS.
 const INSPECTED_BYTES_MAX: usize = 1 << 20;
 /// The variables of the agent that a build gets, beside `PATH` and `HOME`.
-const PASSED: [&str; 2] = ["DOCKER_HOST", "DOCKER_CONFIG"];
+const PASSED: [&str; 3] = ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG"];
 
 /// A folder in which one commit is built at a time.
 pub(crate) struct BuildFolder {

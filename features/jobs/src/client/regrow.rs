@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 /// Variables of the worker's own environment that builds go by.
-const PASSED: [&str; 3] = ["DOCKER_HOST", "DOCKER_CONFIG", "REGROW_REMOTE_CACHE"];
+const PASSED: [&str; 4] = ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "REGROW_REMOTE_CACHE"];
 
 impl Try<'_> {
     pub(super) async fn regrow(&self, task: &ExecTask) -> TaskResult {

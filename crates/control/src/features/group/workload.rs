@@ -52,11 +52,13 @@ fn process(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Process {
 fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Container {
     let group = &target.group;
     let spec = &group.spec;
-    let publish = spec.port.fixed().filter(|_| !spec.is_on_host_network()).map(|inside| Publish {
+    let udp = spec.first_udp_port().map(|port| port.inside);
+    let publish = spec.port.fixed().or(udp).filter(|_| !spec.is_on_host_network()).map(|inside| Publish {
         inside,
         address: spec.host_address.map_or_else(|| place.address.clone(), |address| address.to_string()),
         port: place.port,
-        extra: spec.extra_ports.clone(),
+        udp: udp.is_some(),
+        extra: spec.extra_ports[usize::from(udp.is_some())..].to_vec(),
     });
     let mut given = match &publish {
         // Inside there is no other address that stays the same.
@@ -80,7 +82,7 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
     let mounts = spec.volumes.iter().map(mount).collect();
     environment.insert("REGROW_NODE".to_owned(), place.node.to_string());
     // Many programs read `PORT`: it must not move them to a port that nobody uses.
-    match given.remove("PORT").filter(|_| publish.is_some() || spec.is_on_host_network()) {
+    match given.remove("PORT").filter(|_| publish.is_some() && udp.is_none() || spec.is_on_host_network()) {
         Some(port) => drop(environment.entry("PORT".to_owned()).or_insert(port)),
         None => drop(given.remove("ADDRESS")),
     }
@@ -102,6 +104,7 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
         networks: spec.networks.clone(),
         aliases: spec.aliases.clone(),
         labels: spec.labels.clone(),
+        settings: spec.container_settings(),
         limits: spec.limits.clone(),
         logs: (&spec.logs).into(),
         data_is_new: false,

@@ -52,7 +52,7 @@ impl SavedImage {
     ///
     /// Errors: `NoImage`, this machine has no image with this tag; `DiskFull`; those of Docker.
     pub async fn save(name: &str, mut progress: impl FnMut(u64, u64)) -> Result<SavedImage, WorldError> {
-        let client = Engine::of_environment().client().await?.with_timeout(image::TRANSFER_MAX);
+        let client = Engine::default().client().await?.with_timeout(image::TRANSFER_MAX);
         let absent =
             || error(WorldErrorKind::NoImage, format!("this machine has no image {name}: `docker images` lists them"));
         let image = image::inspect(&client, name).await?.ok_or_else(absent)?;

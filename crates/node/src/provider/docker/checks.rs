@@ -52,7 +52,7 @@ impl Containers {
     /// The result of the image's `HEALTHCHECK`, as Docker reports it.
     pub async fn health(&self, instance: &InstanceId, incarnation: u64) -> CheckResult {
         let id = self.container(instance, incarnation)?.id.to_string();
-        let health = match self.engine.client().await.ok()?.inspect_container(&id, None).await {
+        let health = match engine::inspect(&self.engine.client().await.ok()?, &id).await {
             Ok(container) => container.state?.health.unwrap_or_default(),
             Err(source) => return refusal("cannot inspect its container", &source),
         };

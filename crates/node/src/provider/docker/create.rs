@@ -1,11 +1,11 @@
 //! A container in the words of Docker's API.
 
 use bollard::models::{
-    ContainerCreateBody, EndpointSettings, HostConfig, HostConfigLogConfig, Mount, MountType, NetworkingConfig,
-    PortBinding, PortMap, ResourcesUlimits, RestartPolicy, RestartPolicyNameEnum,
+    ContainerCreateBody, DeviceMapping, EndpointSettings, HostConfig, HostConfigLogConfig, Mount, MountType,
+    NetworkingConfig, PortBinding, PortMap, ResourcesUlimits, RestartPolicy, RestartPolicyNameEnum,
 };
 use regrow_model::container::{Container, Publish};
-use regrow_model::spec::{ExtraPort, Limits};
+use regrow_model::spec::{ContainerSettings, Device, ExtraPort, Limits};
 use regrow_model::{Digest, InstanceId};
 use std::collections::HashMap;
 use std::path::Path;
@@ -86,7 +86,7 @@ pub(super) fn endpoint(instance: &InstanceId, container: &Container) -> Endpoint
 }
 
 fn ports(publish: &Publish) -> PortMap {
-    let first = ExtraPort { host: publish.port, inside: publish.inside, udp: false };
+    let first = ExtraPort { host: publish.port, inside: publish.inside, udp: publish.udp };
     let mut ports = PortMap::new();
     for port in [&first].into_iter().chain(&publish.extra) {
         let inside = format!("{}/{}", port.inside, if port.udp { "udp" } else { "tcp" });
@@ -125,6 +125,30 @@ pub(super) fn host(container: &Container, port_bindings: Option<PortMap>) -> Hos
             typ: Some("json-file".to_owned()),
             config: Some(LOG.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()),
         }),
+        ..settings(&container.settings)
+    }
+}
+
+fn settings(settings: &ContainerSettings) -> HostConfig {
+    let ContainerSettings { shm_size, tmpfs, read_only, cap_add, cap_drop, devices, sysctls, extra_hosts } = settings;
+    let folder = |text: &String| {
+        let (path, options) = text.split_once(':').unwrap_or((text, ""));
+        (path.to_owned(), options.to_owned())
+    };
+    let device = |Device { path, inside, rights }: &Device| DeviceMapping {
+        path_on_host: Some(path.clone()),
+        path_in_container: Some(inside.clone()),
+        cgroup_permissions: Some(rights.clone()),
+    };
+    HostConfig {
+        shm_size: shm_size.map(|size| size.0),
+        tmpfs: Some(tmpfs.iter().map(folder).collect()),
+        readonly_rootfs: Some(*read_only),
+        cap_add: Some(cap_add.clone()),
+        cap_drop: Some(cap_drop.clone()),
+        devices: Some(devices.iter().map(device).collect()),
+        sysctls: Some(sysctls.clone().into_iter().collect()),
+        extra_hosts: Some(extra_hosts.iter().map(|(name, address)| format!("{name}:{address}")).collect()),
         ..HostConfig::default()
     }
 }

@@ -1,74 +1,103 @@
 //! The connection to the node's Docker, and the names of its refusals.
 
+use super::socket;
 use crate::error::error;
-use bollard::Docker;
 use bollard::errors::Error;
+use bollard::models::{ContainerInspectResponse, ContainerSummary};
+use bollard::query_parameters::ListContainersOptions;
+use bollard::{ClientVersion, Docker};
 use regrow_model::observed::{WorldError, WorldErrorKind};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// Where Docker listens, unless `DOCKER_HOST` says otherwise.
-const SOCKET: &str = "/var/run/docker.sock";
 /// Longest that Docker may take to begin an answer: it is slow while it creates many containers at once.
 const ANSWER_MAX: Duration = Duration::from_secs(120);
 /// A Docker that takes longer to say its version counts as stopped.
 const VERSION_MAX: Duration = Duration::from_secs(10);
+/// Longest wait for a container to be in a known state.
+const SETTLE_MAX: Duration = Duration::from_secs(5);
 /// Time between two attempts to read a stream again.
 pub(super) const RECONNECT_EVERY: Duration = Duration::from_secs(1);
 
 /// The node's Docker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Engine {
-    socket: Result<PathBuf, String>,
+    known: Arc<Mutex<Option<Known>>>,
+}
+
+/// An engine that has said its version.
+#[derive(Clone, Debug)]
+struct Known {
+    socket: PathBuf,
+    /// The inode of the socket and the time of its creation. An engine that is upgraded usually makes a new one.
+    created: (u64, i64, i64),
+    version: ClientVersion,
+    is_podman: bool,
 }
 
 impl Engine {
-    /// The one that the environment names, as Docker's own programs find it.
-    pub(crate) fn of_environment() -> Engine {
-        let socket = match std::env::var("DOCKER_HOST") {
-            Ok(host) if !host.is_empty() => match host.strip_prefix("unix://") {
-                Some(path) => Ok(PathBuf::from(path)),
-                None => Err(host),
-            },
-            _ => Ok(PathBuf::from(SOCKET)),
-        };
-        Engine { socket }
-    }
-
-    fn socket(&self) -> Result<&Path, WorldError> {
-        self.socket.as_deref().map_err(|host| {
-            let text =
-                format!("DOCKER_HOST is {host}: containers run on the agent's own node, so it must be unix://PATH");
-            error(WorldErrorKind::Refused, text)
-        })
-    }
-
-    /// A client that speaks a version of the API that this Docker knows: each time anew, because it may have been upgraded.
+    /// A client that speaks a version of the API that this Docker knows.
     ///
     /// Errors: `Unavailable`, it does not answer now; `NotFound` and `Permission`, there is none that the agent may use.
     pub(crate) async fn client(&self) -> Result<Docker, WorldError> {
-        let socket = self.socket()?;
-        let path = socket.display().to_string();
-        let connect = async {
-            let client = Docker::connect_with_unix(&path, VERSION_MAX.as_secs(), bollard::API_DEFAULT_VERSION)?;
-            client.negotiate_version().await
-        };
-        match connect.await {
-            Ok(client) => {
-                let version = client.client_version();
-                Ok(client.with_timeout(ANSWER_MAX).with_request_modifier(move |request| corrected(request, version)))
+        Ok(self.connect().await?.0)
+    }
+
+    /// Whether it is Podman, which answers the same API.
+    pub(super) async fn is_podman(&self) -> Result<bool, WorldError> {
+        Ok(self.connect().await?.1.is_podman)
+    }
+
+    async fn connect(&self) -> Result<(Docker, Known), WorldError> {
+        let last = self.known.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        // It stays with its engine while that is stopped: another one would not have its containers.
+        let socket = last.as_ref().map_or_else(socket::find, |known| Ok(known.socket.clone()))?;
+        match greet(&socket, last).await {
+            Ok((client, known)) => {
+                *self.known.lock().unwrap_or_else(PoisonError::into_inner) = Some(known.clone());
+                Ok((client.with_timeout(ANSWER_MAX), known))
             }
             Err(source) => {
-                reachable(socket).await?;
-                Err(error(WorldErrorKind::Unavailable, format!("Docker does not answer at {path}: {source}")))
+                reachable(&socket).await?;
+                let text = format!("Docker does not answer at {}: {source}", socket.display());
+                Err(error(WorldErrorKind::Unavailable, text))
             }
         }
     }
 }
 
+/// Asks for the version only if it may have changed: to answer, Docker starts two programs, and Podman the package manager.
+async fn greet(socket: &Path, last: Option<Known>) -> Result<(Docker, Known), Error> {
+    let open =
+        |version: &ClientVersion| Docker::connect_with_unix(&socket.to_string_lossy(), VERSION_MAX.as_secs(), version);
+    let speaking = |version: ClientVersion| {
+        open(&version).map(|it| it.with_request_modifier(move |request| corrected(request, version)))
+    };
+    let created = socket.metadata().map(|it| (it.ino(), it.ctime(), it.ctime_nsec())).unwrap_or_default();
+    if let Some(known) = last.filter(|known| known.created == created) {
+        let client = speaking(known.version)?;
+        match client.ping().await {
+            Ok(_) => return Ok((client, known)),
+            // It has dropped this version. systemd keeps the socket during an upgrade.
+            Err(source) if status(&source).is_some() => {}
+            Err(source) => return Err(source),
+        }
+    }
+    let said = open(bollard::API_DEFAULT_VERSION)?.version().await?;
+    let newest = said.api_version.as_deref().and_then(|text| {
+        let (major, minor) = text.split_once('.')?;
+        Some(ClientVersion { major_version: major.parse().ok()?, minor_version: minor.parse().ok()? })
+    });
+    let version = newest.filter(|it| it < bollard::API_DEFAULT_VERSION).unwrap_or(*bollard::API_DEFAULT_VERSION);
+    let is_podman = said.components.iter().flatten().any(|it| it.name.starts_with("Podman"));
+    Ok((speaking(version)?, Known { socket: socket.to_owned(), created, version, is_podman }))
+}
+
 /// Corrects two faults of bollard 0.21. It drops the negotiated version from the path. And it writes credentials in the wrong
 /// alphabet of base64, so that Docker ignores a password with `>`, `?` or `~`.
-fn corrected<B>(mut request: http::Request<B>, version: bollard::ClientVersion) -> http::Request<B> {
+fn corrected<B>(mut request: http::Request<B>, version: ClientVersion) -> http::Request<B> {
     let mut uri = request.uri().clone().into_parts();
     uri.path_and_query = uri.path_and_query.and_then(|path| format!("/v{version}{path}").parse().ok());
     if let Ok(uri) = uri.try_into() {
@@ -87,7 +116,10 @@ async fn reachable(socket: &Path) -> Result<(), WorldError> {
     let Err(source) = tokio::net::UnixStream::connect(socket).await else { return Ok(()) };
     let path = socket.display();
     let (kind, text) = match source.kind() {
-        std::io::ErrorKind::NotFound if !is_installed() => {
+        std::io::ErrorKind::NotFound if !is_installed("dockerd") && is_installed("podman") => {
+            (WorldErrorKind::NotFound, "Podman's API is off: run `systemctl enable --now podman.socket`".to_owned())
+        }
+        std::io::ErrorKind::NotFound if !is_installed("dockerd") => {
             (WorldErrorKind::NotFound, format!("Docker is not installed: there is no {path}"))
         }
         std::io::ErrorKind::PermissionDenied => (
@@ -102,10 +134,36 @@ async fn reachable(socket: &Path) -> Result<(), WorldError> {
 }
 
 /// One that is installed and stopped has no socket either.
-fn is_installed() -> bool {
+fn is_installed(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders = std::env::split_paths(&path).chain(["/usr/bin", "/usr/sbin", "/usr/local/bin"].map(PathBuf::from));
-    folders.into_iter().any(|folder| folder.join("dockerd").exists())
+    folders.into_iter().any(|folder| folder.join(program).exists())
+}
+
+/// The state of a container.
+pub(super) async fn inspect(client: &Docker, container: &str) -> Result<ContainerInspectResponse, Error> {
+    settled(|| client.inspect_container(container, None)).await
+}
+
+/// The containers that run, unless `options` ask for others.
+pub(super) async fn list(
+    client: &Docker,
+    options: Option<ListContainersOptions>,
+) -> Result<Vec<ContainerSummary>, Error> {
+    settled(|| client.list_containers(options.clone())).await
+}
+
+/// For a moment, Podman's containers can be in states that Docker's API does not have, such as `stopped`.
+async fn settled<T, F: Future<Output = Result<T, Error>>>(ask: impl Fn() -> F) -> Result<T, Error> {
+    let end = tokio::time::Instant::now() + SETTLE_MAX;
+    loop {
+        match ask().await {
+            Err(Error::JsonDataError { .. }) if tokio::time::Instant::now() < end => {
+                tokio::time::sleep(SETTLE_MAX / 100).await
+            }
+            answer => return answer,
+        }
+    }
 }
 
 /// The HTTP status of a refusal.

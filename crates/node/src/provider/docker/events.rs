@@ -4,7 +4,7 @@
 //! somebody has removed meanwhile. Docker keeps only 256 events and none over its own restart, so each connection also asks
 //! for the container's state.
 
-use super::engine::{Engine, RECONNECT_EVERY, status};
+use super::engine::{self, Engine, RECONNECT_EVERY, status};
 use super::record::State;
 use crate::clock::now;
 
@@ -50,7 +50,7 @@ impl Follower {
             [("container", vec![self.container.as_str()]), ("event", vec!["die", "kill", "oom", "pause", "unpause"])];
         let mut options =
             EventsOptionsBuilder::default().filters(&HashMap::from(filters)).since(&seconds(self.last_seen));
-        match client.inspect_container(&self.container, None).await {
+        match engine::inspect(&client, &self.container).await {
             Ok(container) => {
                 let state = container.state?;
                 self.paused.store(state.paused == Some(true), Ordering::Relaxed);

@@ -99,6 +99,10 @@ impl Containers {
     /// How many of an image's layers, from the lowest on, an archive for this node can leave out. Docker identifies a layer
     /// together with all below it.
     pub async fn known_layers(&self, layers: &[String]) -> Result<usize, WorldError> {
+        // Podman reads every layer of an archive.
+        if self.engine.is_podman().await? {
+            return Ok(0);
+        }
         let client = self.engine.client().await?;
         let images = client.list_images(None::<ListImagesOptions>).await;
         let mut most = 0;
@@ -132,8 +136,9 @@ impl Containers {
                 TagImageOptionsBuilder::default().repo(ALIASES).tag(digest.trim_start_matches("sha256:")).build();
             client.tag_image(name, Some(alias)).await.map_err(|source| refused(&cannot, &source))?;
         }
-        if let Some(id) = image.id.filter(|id| Some(id) != before.as_ref()) {
-            self.own_image(&id, name, Some(name));
+        if let Some(id) = image.id {
+            // One that was built here keeps its tag. It is ours to remove when that has moved on to a newer build.
+            self.own_image(&id, name, Some(name).filter(|_| Some(&id) != before.as_ref()));
         }
         let _ = self.seen.send(Observation::ImagePushed).await;
         Ok(())

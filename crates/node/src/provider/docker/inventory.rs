@@ -2,7 +2,7 @@
 //!
 //! Volumes and networks have the agent's label. A label would change an image, so `DATA/images.json` lists those.
 
-use super::engine::{found, refused};
+use super::engine::{self, found, refused};
 use super::{Containers, create, image};
 use crate::durable;
 use bollard::Docker;
@@ -37,7 +37,7 @@ impl Containers {
         let client = self.engine.client().await?;
         let info = client.info().await.map_err(|source| refused("cannot ask Docker about itself", &source))?;
         let root = info.docker_root_dir.unwrap_or_default();
-        let all = client.list_containers(Some(ListContainersOptionsBuilder::default().all(true).build())).await;
+        let all = engine::list(&client, Some(ListContainersOptionsBuilder::default().all(true).build())).await;
         let all = all.map_err(|source| refused("cannot list containers", &source))?;
         let mut idle = self.idle_images(&client, &all).await?;
         idle.extend(self.idle_volumes(&client).await?);

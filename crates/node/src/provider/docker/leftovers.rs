@@ -1,7 +1,7 @@
 //! Containers of this agent that it does not watch: Docker was stopped when they ended, the answer to their start was lost,
 //! or the data folder was emptied.
 
-use super::engine::{refused, status};
+use super::engine::{self, refused, status};
 use super::{Containers, create};
 use bollard::Docker;
 use bollard::query_parameters::{ListContainersOptionsBuilder, RemoveContainerOptionsBuilder};
@@ -44,7 +44,7 @@ impl Containers {
         let mut labels = vec![create::owner_filter(&self.data)];
         labels.extend(slot.map(|instance| format!("{}={instance}", create::INSTANCE)));
         let options = ListContainersOptionsBuilder::default().all(true).filters(&HashMap::from([("label", labels)]));
-        let all = client.list_containers(Some(options.build())).await;
+        let all = engine::list(client, Some(options.build())).await;
         let all = all.map_err(|source| refused("cannot list containers", &source))?;
         let ours = |container: bollard::models::ContainerSummary| {
             let labels = container.labels?;

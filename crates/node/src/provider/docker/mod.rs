@@ -24,6 +24,7 @@ mod one_off;
 mod output;
 mod prepare;
 pub(crate) mod record;
+mod socket;
 mod start;
 mod stop;
 mod watch;
@@ -67,7 +68,7 @@ pub struct Containers {
 impl Containers {
     pub(crate) fn new(data: PathBuf, secrets: SecretReader, seen: mpsc::Sender<Observation>) -> Containers {
         let (watched, slots, networks, own_images) = Default::default();
-        Containers { data, engine: Engine::of_environment(), secrets, seen, watched, slots, networks, own_images }
+        Containers { data, engine: Engine::default(), secrets, seen, watched, slots, networks, own_images }
     }
 
     /// Whether Docker answers. What could not be removed while it did not is removed now.

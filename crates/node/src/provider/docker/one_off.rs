@@ -1,6 +1,6 @@
 //! A one-off command in a container of its own, or inside that of an instance.
 
-use super::engine::{found, refused};
+use super::engine::{self, found, refused};
 use super::{Containers, create, image};
 use crate::error::error;
 use crate::one_off::{Attachment, Control, Input, Output, TerminalSize};
@@ -104,7 +104,7 @@ impl Containers {
         let id = self.container(instance, incarnation).ok_or_else(gone)?.id.to_string();
         let (client, tty) = (self.engine.client().await?, attachment.terminal.is_some());
         let start = async {
-            let config = client.inspect_container(&id, None).await?.config.unwrap_or_default();
+            let config = engine::inspect(&client, &id).await?.config.unwrap_or_default();
             let options = CreateExecOptions {
                 cmd: Some(container.command.clone()),
                 working_dir: directory(container, config.working_dir.as_deref()),
@@ -134,7 +134,7 @@ impl Containers {
         };
         let filters = HashMap::from([("label", vec![create::owner_filter(&self.data)])]);
         let all =
-            client.list_containers(Some(ListContainersOptionsBuilder::default().all(true).filters(&filters).build()));
+            engine::list(&client, Some(ListContainersOptionsBuilder::default().all(true).filters(&filters).build()));
         let mut all = all.await.map_err(|source| refused("cannot list containers", &source))?;
         all.retain(|it| !it.labels.as_ref().is_some_and(|labels| labels.contains_key(create::INSTANCE)));
         let names: Vec<String> =
@@ -176,7 +176,7 @@ impl Handle {
         loop {
             let (runs, code) = match self {
                 Handle::Container(name) => {
-                    let state = client.inspect_container(name, None).await?.state.unwrap_or_default();
+                    let state = engine::inspect(client, name).await?.state.unwrap_or_default();
                     (state.running, state.exit_code)
                 }
                 Handle::Exec(id, _) => client.inspect_exec(id).await.map(|it| (it.running, it.exit_code))?,

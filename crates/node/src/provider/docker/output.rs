@@ -87,6 +87,8 @@ struct Lines {
     stdout: line::Splitter,
     stderr: line::Splitter,
     tail: line::Tail,
+    /// The last error that Docker has sent in place of output. Each new connection gets it again.
+    error: String,
 }
 
 impl Lines {
@@ -99,6 +101,10 @@ impl Lines {
     /// Takes `TIME TEXT`. Docker cuts lines at 16 KiB, and each piece begins with the line's time: as a frame of its own, or
     /// with a terminal in the middle of the text.
     fn add(&mut self, frame: &LogOutput) {
+        // bollard passes a frame of type 3 on with its header. Source: moby, `stdcopy.Systemerr`.
+        if let [3, 0, 0, 0, _, _, _, _, error @ ..] = frame.as_ref() {
+            return self.add_error(String::from_utf8_lossy(error).trim());
+        }
         let bytes = String::from_utf8_lossy(frame.as_ref());
         let Some((stamp, text)) = bytes.split_once(' ') else { return };
         let Ok(time) = stamp.parse::<Timestamp>() else { return };
@@ -116,6 +122,12 @@ impl Lines {
                     tail.add(text, limits::OUTPUT_BYTES_MAX);
                 }
             });
+        }
+    }
+
+    fn add_error(&mut self, error: &str) {
+        if std::mem::replace(&mut self.error, error.to_owned()) != error {
+            self.json.extend(shim::note(&format!("lines are missing, because Docker cannot read them: {error}")));
         }
     }
 
@@ -175,6 +187,15 @@ mod tests {
     #[test]
     fn pieces_are_joined() {
         assert_eq!(copied(&[&[(1, "a"), (1, "b\n"), (2, "c|d\r\n"), (3, "e")]]), ["ab", "cd", "e"]);
+    }
+
+    #[test]
+    fn an_error_of_docker_is_noted_once() {
+        let mut lines = Lines::default();
+        for _ in 0..2 {
+            lines.add(&LogOutput::Console { message: b"\x03\0\0\0\0\0\0\x15invalid character 'x'\n"[..].into() });
+        }
+        assert_eq!(String::from_utf8_lossy(&lines.json).matches("cannot read them: invalid character").count(), 1);
     }
 
     /// Shows that a new connection repeats no line and skips none, also where times are out of order or rotated away.

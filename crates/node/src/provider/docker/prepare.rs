@@ -1,6 +1,6 @@
 //! The prerequisites for creating a container: networks, volumes, an address, and its image's declarations.
 
-use super::engine::{found, refused};
+use super::engine::{self, found, refused};
 use super::record::State;
 use super::{Containers, create};
 use crate::error::{error, io_error};
@@ -43,7 +43,9 @@ impl Containers {
         state.data.get_or_insert_default().extend(data);
         let config = image.config.clone().unwrap_or_default();
         for target in config.volumes.unwrap_or_default() {
-            if !container.mounts.iter().any(|mount| Path::new(&mount.target) == Path::new(&target)) {
+            let in_memory = container.settings.tmpfs.iter().filter_map(|folder| folder.split(':').next());
+            let mut mounted = container.mounts.iter().map(|mount| mount.target.as_str()).chain(in_memory);
+            if !mounted.any(|mounted| Path::new(mounted) == Path::new(&target)) {
                 container.mounts.push(self.image_volume(client, instance, target).await?);
             }
         }
@@ -95,7 +97,7 @@ impl Containers {
 /// Refuses to take over data that somebody else's container still writes to: two databases would damage it. Folders are often
 /// shared on purpose, so for them only Compose's service of the same name counts.
 async fn must_be_unused(client: &Docker, instance: &InstanceId, mount: &Mount) -> Result<(), WorldError> {
-    for other in client.list_containers(None).await.map_err(|source| refused("cannot list containers", &source))? {
+    for other in engine::list(client, None).await.map_err(|source| refused("cannot list containers", &source))? {
         let labels = other.labels.unwrap_or_default();
         let is_predecessor =
             labels.get("com.docker.compose.service").is_some_and(|name| name == instance.group.as_str());
@@ -129,8 +131,13 @@ async fn volume(
         return Err(error(WorldErrorKind::NotFound, text));
     }
     let request = VolumeCreateRequest { name: Some(name.to_owned()), labels: Some(labels), ..Default::default() };
-    let created = client.create_volume(request).await;
-    created.map(drop).map_err(|source| refused(&format!("cannot create the volume {name}"), &source))
+    match client.create_volume(request).await {
+        // Podman refuses one that another instance has just created.
+        Err(source) if client.inspect_volume(name).await.is_err() => {
+            Err(refused(&format!("cannot create the volume {name}"), &source))
+        }
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 fn folder(mount: &Mount, has_had_data: bool, user: Option<&str>) -> Result<(), WorldError> {

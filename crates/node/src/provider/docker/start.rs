@@ -1,6 +1,6 @@
 //! Starting a container.
 
-use super::engine::{refused, status};
+use super::engine::{self, refused, status};
 use super::record::{self, State};
 use super::{Containers, create, image, leftovers, output};
 use crate::clock::now;
@@ -66,7 +66,7 @@ impl Containers {
             logs: container.logs,
             secrets: container.secrets.values().map(|variable| variable.secret.clone()).collect(),
             release: container.mounts.iter().map(|it| &it.source).find(|it| Release::around(it).is_some()).cloned(),
-            port: container.publish.as_ref().map(|publish| publish.inside),
+            port: container.publish.as_ref().filter(|publish| !publish.udp).map(|publish| publish.inside),
             stop_signal: None,
             data: if container.data_is_new { Some(Default::default()) } else { before.and_then(|before| before.data) },
             exit: None,
@@ -123,7 +123,7 @@ impl Containers {
 
 /// A container and its first process; `None`: it does not run.
 pub(super) async fn running(client: &Docker, container: &str) -> Result<Option<RunningContainer>, WorldError> {
-    let found = match client.inspect_container(container, None).await {
+    let found = match engine::inspect(client, container).await {
         Ok(found) => found,
         Err(source) if status(&source) == Some(404) => return Ok(None),
         Err(source) => return Err(refused("cannot inspect its container", &source)),

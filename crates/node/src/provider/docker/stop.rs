@@ -75,7 +75,7 @@ impl Containers {
         let id = container.id.to_string();
         let asked = async {
             let client = self.engine.client().await?.with_timeout(DOCKER_WAIT_MAX);
-            let state = client.inspect_container(&id, None).await.ok().and_then(|container| container.state);
+            let state = engine::inspect(&client, &id).await.ok().and_then(|container| container.state);
             if state.is_some_and(|state| state.paused == Some(true)) {
                 let _ = client.unpause_container(&id).await;
             }
