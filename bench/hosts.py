@@ -12,34 +12,19 @@ from pathlib import Path
 CONTROL = {f"c{n}": f"10.78.0.{n}" for n in (1, 2, 3)}
 
 
-class Hosts(ABC):
-    """All that it starts ends with `stack`."""
+class Lan:
+    """The control nodes on a switch. All that it starts ends with `stack`."""
 
-    def __init__(self, stack: ExitStack, size: int) -> None:
+    def __init__(self, stack: ExitStack) -> None:
         self.stack = stack
         self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="regrow-bench-")))
-        self.workers = {f"w{n}": f"10.78.{1 + n // 250}.{1 + n % 250}" for n in range(size)}
         self.agents: dict[str, subprocess.Popen[bytes]] = {}
-        # The control node that gets the commands.
-        self.asked = "c1"
         self.add_namespace("hub")
         self.ip("hub", "link add lan type bridge", "addr add 10.78.0.100/16 dev lan", "link set lan up")
         # The bridge stands for a switch. Where Docker has loaded its packet filter, that would run on the senders' time.
         self.run("hub", "sysctl", "--ignore", "net.bridge.bridge-nf-call-iptables=0")
         for name, address in CONTROL.items():
             self.add_host(name, address)
-
-    @abstractmethod
-    def healthy(self) -> int:
-        """The number of healthy instances."""
-
-    @abstractmethod
-    def crash(self, worker: str) -> None:
-        """Ends one of its instances."""
-
-    @abstractmethod
-    def received(self) -> dict[str, int]:
-        """The bytes that each worker has got."""
 
     def within(self, host: str, *words: object) -> list[str]:
         return ["ip", "netns", "exec", namespace(host), *map(str, words)]
@@ -49,11 +34,6 @@ class Hosts(ABC):
         if check and done.returncode:
             raise SystemExit(f"{words} on {host}: {done.stderr}")
         return done.stdout
-
-    def received_from(self, port: int) -> dict[str, int]:
-        """The bytes that each worker has got on its connections to a port."""
-        sockets = {name: self.run(name, "ss", "-Htin", f"dport = {port}") for name in self.workers}
-        return {name: sum(map(int, re.findall(r"bytes_received:(\d+)", text))) for name, text in sockets.items()}
 
     def pids(self, host: str) -> list[int]:
         return [int(pid) for pid in subprocess.check_output(["ip", "netns", "pids", namespace(host)]).split()]
@@ -87,6 +67,33 @@ class Hosts(ABC):
 
     def ip(self, host: str, *commands: str) -> None:
         subprocess.run(["ip", "-n", namespace(host), "-batch", "-"], input="\n".join(commands), text=True, check=True)
+
+
+class Hosts(Lan, ABC):
+    """The same with workers."""
+
+    def __init__(self, stack: ExitStack, size: int) -> None:
+        super().__init__(stack)
+        self.workers = {f"w{n}": f"10.78.{1 + n // 250}.{1 + n % 250}" for n in range(size)}
+        # The control node that gets the commands.
+        self.asked = "c1"
+
+    @abstractmethod
+    def healthy(self) -> int:
+        """The number of healthy instances."""
+
+    @abstractmethod
+    def crash(self, worker: str) -> None:
+        """Ends one of its instances."""
+
+    @abstractmethod
+    def received(self) -> dict[str, int]:
+        """The bytes that each worker has got."""
+
+    def received_from(self, port: int) -> dict[str, int]:
+        """The bytes that each worker has got on its connections to a port."""
+        sockets = {name: self.run(name, "ss", "-Htin", f"dport = {port}") for name in self.workers}
+        return {name: sum(map(int, re.findall(r"bytes_received:(\d+)", text))) for name, text in sockets.items()}
 
 
 def namespace(host: str) -> str:

@@ -27,7 +27,8 @@ for_test() {
         lsof mariadb-server openssh-client openssh-server openssl pebble postgresql procps prometheus python3 python3-pip
         python3-selenium python3-venv redis-server redis-tools rpm rsync rsyslog rsyslog-openssl serf shellcheck skopeo slapd
         sqlite3 sudo systemd unbound unzip wrk
-        catatonit containernetworking-plugins crun podman
+        # For Podman and the private network.
+        catatonit containernetworking-plugins crun podman tcpdump wireguard-go wireguard-tools zookeeper
         # For packaging/try.sh.
         debootstrap systemd-container
     )
@@ -66,8 +67,8 @@ soak)
     ;;
 bench)
     packages=(
-        ansible-core bind9 caddy clustershell curl dnsperf docker-compose etcd-client etcd-server haproxy iproute2 jq knot nftables
-        openssh-client openssh-server openssl procps pssh python3 python3-rq redis-server rsync runit serf time wrk
+        ansible-core bind9 caddy clustershell curl dnsperf docker-compose etcd-client etcd-server haproxy iperf3 iproute2 iptables jq knot nftables
+        openssh-client openssh-server openssl procps pssh python3 python3-rq redis-server rsync runit serf time wireguard-go wireguard-tools wrk
     )
     for_docker
     extras=("consul conda consul" "nomad conda nomad" "traefik conda traefik")

@@ -45,6 +45,7 @@ mod log_archive;
 mod logs;
 mod membership;
 mod metrics;
+mod network;
 mod package;
 mod page;
 mod proxy;

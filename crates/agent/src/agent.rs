@@ -1,7 +1,7 @@
 //! The agent as its tasks, its APIs and the features use it.
 
 use crate::background::Statuses;
-use crate::feature::{Phase, Source};
+use crate::feature::{Phase, Source, SpecCheck};
 use crate::gossip::GossipHandle;
 use crate::inbox::Message;
 use crate::metrics::TimedStore;
@@ -73,6 +73,7 @@ pub struct Shared {
     /// How far this node's clock is from the cluster's.
     pub(crate) clock_offset: watch::Sender<Option<Offset>>,
     pub(crate) feature_metrics: OnceLock<Vec<Source<Page>>>,
+    pub(crate) spec_checks: OnceLock<Vec<SpecCheck>>,
 }
 
 impl std::ops::Deref for Agent {

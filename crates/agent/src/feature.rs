@@ -5,13 +5,17 @@
 
 use crate::background::Task;
 use futures_util::FutureExt;
-use regrow_api::BoxFuture;
 use regrow_api::mount::Api;
+use regrow_api::{AgentError, BoxFuture};
 use regrow_control::doctor::Finding;
 use regrow_control::metrics::Page;
+use regrow_model::spec::Spec;
 
 /// Answers a question of the agent.
 pub(crate) type Source<T> = Box<dyn Fn() -> BoxFuture<'static, T> + Send + Sync>;
+
+/// Asks the nodes whether they can do what a spec wants. An error refuses the spec.
+pub type SpecCheck = Box<dyn Fn(&Spec) -> BoxFuture<'static, Result<(), AgentError>> + Send + Sync>;
 
 /// The tasks, routes and hooks of one feature. Most have only tasks and routes.
 #[derive(Default)]
@@ -26,6 +30,8 @@ pub struct Feature {
     pub metrics: Option<Source<Page>>,
     /// Its part of `regrow doctor` for this node.
     pub findings: Option<Source<Vec<Finding>>>,
+    /// Runs before a spec is applied.
+    pub spec_check: Option<SpecCheck>,
     /// Ends when the feature has finished its work, which it does in [`Phase::Draining`]. The agent serves until then.
     pub drained: Option<BoxFuture<'static, ()>>,
     /// Runs after the node's instances were stopped for good, before the tasks end.

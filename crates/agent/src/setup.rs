@@ -52,6 +52,7 @@ impl Setup {
     pub fn serve(mut self, mut features: Vec<Feature>) -> Runtime {
         let apis = self.apis(&mut features);
         let _ = self.agent.feature_metrics.set(features.iter_mut().filter_map(|it| it.metrics.take()).collect());
+        let _ = self.agent.spec_checks.set(features.iter_mut().filter_map(|it| it.spec_check.take()).collect());
         let (mut tasks, mut servers, mut drained, mut flush) = (self.core_tasks(), Vec::new(), Vec::new(), Vec::new());
         for feature in features {
             tasks.extend(feature.tasks);

@@ -110,6 +110,7 @@ impl ListeningAgent {
             host_keys: regrow_node::host_keys::host_keys(),
             capacity: regrow_node::doctor::capacity(),
             worker: direct.is_none(),
+            unprivileged: !regrow_node::links::is_privileged(),
         };
         let data_slots = world.data_slots().unwrap_or_else(|error| {
             tracing::warn!("cannot read which instances have their data on this node: {error}");
@@ -272,6 +273,7 @@ impl ListeningAgent {
             last_usage: Default::default(),
             clock_offset: Default::default(),
             feature_metrics: Default::default(),
+            spec_checks: Default::default(),
         });
         if settings.keys.is_some() {
             tasks.start(renewal::report_task(&agent, self.certificate_problem));

@@ -280,6 +280,7 @@ impl World {
     pub fn plan(&self) -> Plan {
         let mut plan = group::plan(&self.view, self.now);
         plan.merge(deploy::plan(&self.view, self.now));
+        plan.merge(crate::features::network::plan(&self.view, self.now));
         let nodes: BTreeSet<Name> = self.view.nodes.keys().cloned().chain([name("n1")]).collect();
         for node in nodes.iter().filter(|node| !self.view.is_lost(node)) {
             plan.merge(image::plan(&self.view, node, self.now));

@@ -1,5 +1,6 @@
 //! A container, resolved: nothing left to look up or to decide.
 
+use crate::link::Connectivity;
 use crate::process::{LogKeep, ProcessId};
 use crate::secret::SecretVariable;
 use crate::spec::{ContainerSettings, ExtraPort, Limits};
@@ -58,6 +59,9 @@ pub struct Container {
     /// Its memory, files, rights and host names.
     #[serde(default, skip_serializing_if = "ContainerSettings::is_default")]
     pub settings: ContainerSettings,
+    /// The services that it calls, and its own address if that is private.
+    #[serde(default, skip_serializing_if = "Connectivity::is_empty")]
+    pub connectivity: Connectivity,
     /// Resource limits.
     pub limits: Limits,
     /// Output kept.

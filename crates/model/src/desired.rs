@@ -38,6 +38,9 @@ pub struct Cluster {
     /// Where routes are served.
     #[serde(default, skip_serializing_if = "spec::Proxy::is_default")]
     pub proxy: spec::Proxy,
+    /// The private network between the nodes.
+    #[serde(default, skip_serializing_if = "spec::NodeNetwork::is_default")]
+    pub network: spec::NodeNetwork,
     /// The change that wrote it.
     pub cause: CauseId,
     /// When.
@@ -59,6 +62,7 @@ impl Cluster {
             notify: spec.notify.clone(),
             chat: spec.chat.clone(),
             proxy: spec.proxy.clone(),
+            network: spec.network.clone(),
             cause,
             at,
         }
@@ -76,6 +80,7 @@ impl Cluster {
             logs,
             pools,
             proxy,
+            network,
             name: _,
             root: _,
             cause: _,
@@ -85,7 +90,7 @@ impl Cluster {
             governor,
             store,
             {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs, "pools": pools},
-            {"proxy": proxy},
+            {"proxy": proxy, "network": network},
         ])
     }
 }

@@ -74,6 +74,10 @@ pub enum EventKind {
     ProxyFailed,
     /// A node's proxy serves.
     ProxyReady,
+    /// A node cannot set up its part of the private network.
+    NetworkFailed,
+    /// A node has joined the private network, or the network is off again.
+    NetworkChanged,
     /// A domain has a new certificate.
     CertificateIssued,
     /// A certificate could not be obtained or renewed.

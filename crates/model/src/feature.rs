@@ -58,10 +58,14 @@ pub enum Feature {
     QuickFailover,
     /// The keys of [`spec::ContainerSettings`], and ports that are only UDP.
     ContainerSettings,
+    /// `${service.NAME}`, `${instance.NAME}` and `${members.GROUP}`.
+    LinkVariables,
+    /// `network`.
+    PrivateNetwork,
 }
 
 impl Feature {
-    const ALL: [Feature; 24] = [
+    const ALL: [Feature; 26] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -86,6 +90,8 @@ impl Feature {
         Feature::Workers,
         Feature::QuickFailover,
         Feature::ContainerSettings,
+        Feature::LinkVariables,
+        Feature::PrivateNetwork,
     ];
 
     /// Its name in records and messages.
@@ -108,6 +114,8 @@ impl Feature {
             Feature::ContainerSettings => {
                 "shm_size, tmpfs, read_only, cap_add, cap_drop, devices, sysctls, extra_hosts, UDP"
             }
+            Feature::LinkVariables => "${service.NAME}",
+            Feature::PrivateNetwork => "network",
             Feature::InlineSecrets => "${secret.NAME}",
             Feature::Uploads => "deploy from a folder",
             Feature::Canary => "update.canary",
@@ -143,6 +151,8 @@ impl Feature {
             | Feature::Previews
             | Feature::Workers
             | Feature::QuickFailover
+            | Feature::LinkVariables
+            | Feature::PrivateNetwork
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
@@ -164,6 +174,7 @@ impl Feature {
                 let announces = cluster.notify.values().any(|target| target.wants(spec::Topic::Deployed));
                 let used = [
                     (!cluster.proxy.is_default()).then_some(Feature::Routes),
+                    (!cluster.network.is_default()).then_some(Feature::PrivateNetwork),
                     announces.then_some(Feature::DeployTopic),
                 ];
                 used.into_iter().flatten().collect()
@@ -211,6 +222,7 @@ impl Feature {
 
     fn of_job(job: &spec::Job) -> BTreeSet<Feature> {
         let used = [
+            job.link_variables().first().map(|_| Feature::LinkVariables),
             job.group.as_ref().map(|_| Feature::Shell),
             (!job.environment.is_empty()).then_some(Feature::JobEnvironment),
         ];
@@ -229,6 +241,7 @@ impl Feature {
             group.watch.iter().flatten().any(is_other_image).then_some(Feature::ImageFolders),
             (!group.needs.is_empty()).then_some(Feature::Needs),
             group.at_most_one.then_some(Feature::AtMostOne),
+            group.link_variables().first().map(|_| Feature::LinkVariables),
             group.once.then_some(Feature::Once),
             group.update.canary.map(|_| Feature::Canary),
             group.inline_secrets().next().map(|_| Feature::InlineSecrets),

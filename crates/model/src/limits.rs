@@ -138,3 +138,8 @@ pub const SECRET_VERSIONS_KEPT: usize = 10;
 pub fn truncated_output(text: &str) -> String {
     regrow_text::truncated(text, OUTPUT_BYTES_MAX)
 }
+
+/// Instances of one group that have a name and an address of their own.
+pub const NAMED_INSTANCES_MAX: u32 = 64;
+/// Groups that one container reaches by name on any node. Docker's own names, which end at its node, serve the others.
+pub const NAMED_GROUPS_MAX: usize = 256;

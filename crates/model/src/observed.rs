@@ -44,6 +44,9 @@ pub struct Node {
     /// It is a worker, and no control node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub worker: bool,
+    /// Its agent may not change the node's network: it lacks `CAP_NET_ADMIN`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unprivileged: bool,
 }
 
 /// What the cluster takes a member of gossip for: `/regrow/observed/member/<name>`.

@@ -1,6 +1,7 @@
 //! A process, resolved: nothing left to look up or to decide.
 
 use crate::Time;
+use crate::link::Connectivity;
 use crate::secret::SecretVariable;
 use crate::spec::{Limits, Logs};
 use serde::{Deserialize, Serialize};
@@ -23,6 +24,9 @@ pub struct Process {
     /// As that user it may still listen on ports below 1024.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub binds_low_ports: bool,
+    /// The services that it calls, and its own address if that is private.
+    #[serde(default, skip_serializing_if = "Connectivity::is_empty")]
+    pub connectivity: Connectivity,
     /// Resource limits.
     pub limits: Limits,
     /// Output kept.

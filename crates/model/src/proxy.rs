@@ -3,7 +3,7 @@
 use crate::secret::SealedValue;
 use crate::{Digest, InstanceId, Name, Revision, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The name under which HAProxy's output is kept, as if it were a group.
 pub const LOG_NAME: &str = "regrow-proxy";
@@ -26,6 +26,9 @@ pub struct ProxyState {
     /// The draining instances that it sends no new requests to.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub drains: BTreeMap<InstanceId, DrainReport>,
+    /// The services that the node's instances call through it.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub links: BTreeSet<Name>,
 }
 
 /// A proxy's report on a draining instance.
@@ -37,6 +40,9 @@ pub struct DrainReport {
     pub is_busy: bool,
     /// New requests wait for its replacement, because the service has no other endpoint.
     pub is_awaited: bool,
+    /// Instances of the proxy's node have connections to it. These do not count for `is_busy`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_callers: bool,
 }
 
 /// The certificate of a domain, written by the leader: `/regrow/proxy/certificate/<domain>`.

@@ -3,6 +3,7 @@
 
 use crate::container::{Container, RunningContainer};
 use crate::image::ImageName;
+use crate::link::Connectivity;
 use crate::process::{Process, ProcessId};
 use crate::secret::SecretVariable;
 use crate::{Digest, desired, spec};
@@ -63,6 +64,22 @@ impl Workload {
         match self {
             Workload::Process(process) => &process.secrets,
             Workload::Docker(container) => &container.secrets,
+        }
+    }
+
+    /// What it needs from its node's network.
+    pub fn connectivity(&self) -> &Connectivity {
+        match self {
+            Workload::Process(process) => &process.connectivity,
+            Workload::Docker(container) => &container.connectivity,
+        }
+    }
+
+    /// Whether it is a container with a network of its own.
+    pub fn is_bridged(&self) -> bool {
+        match self {
+            Workload::Process(_) => false,
+            Workload::Docker(container) => !container.networks.iter().any(|network| network == "host"),
         }
     }
 

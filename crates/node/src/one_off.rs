@@ -108,6 +108,9 @@ impl Providers {
         terminal: Option<TerminalSize>,
     ) -> Result<RunningCommand, WorldError> {
         let OneOff { instance, inside, mut workload, .. } = one_off;
+        if inside.is_none() {
+            self.links.open_for_command(&instance.group, &mut workload).await?;
+        }
         let name = OneOffName { text: format!("{}{:08x}", *OWN_PREFIX, random() as u32), memory: self.memory.clone() };
         let reader = self.secrets.clone();
         let filled = crate::blocking(move || {

@@ -148,6 +148,11 @@ impl LocalNode {
         &self.inner.providers.containers
     }
 
+    /// The addresses of services on this node.
+    pub fn links(&self) -> &crate::links::Links {
+        &self.inner.providers.links
+    }
+
     async fn load(
         &self,
         template: &Name,

@@ -99,8 +99,9 @@ pub(crate) async fn start_agent(settings: Settings) -> Result<Runtime, Failure> 
 pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
     let agent = &setup.agent.clone();
     let (logs, archive) = regrow_logs::tasks::start(agent)?;
-    let (routes, proxy) = regrow_proxy::start(agent);
-    let mut features = vec![logs, routes];
+    let (network, routing) = regrow_network::start(agent);
+    let (routes, proxy) = regrow_proxy::start(agent, routing);
+    let mut features = vec![logs, network, routes];
     // A worker passes the requests for these on to a control node.
     if let Some(store) = setup.direct.clone() {
         let (access, logins) = regrow_access::start(setup);

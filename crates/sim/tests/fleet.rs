@@ -34,6 +34,7 @@ fn every_rule_holds() {
                 all.fenced += tally.fenced;
                 all.drains += tally.drains;
                 all.crowded += tally.crowded;
+                all.private_starts += tally.private_starts;
             }
             Err(broken) => panic!("{broken}"),
         }
@@ -42,6 +43,7 @@ fn every_rule_holds() {
         [all.verdicts, all.deaths, all.relocations, all.returns, all.superseded, all.frozen, all.fenced, all.drains];
     assert!(each.iter().all(|count| u64::from(*count) > seeds() / 10), "what never happens shows nothing: {all:?}");
     assert!(u64::from(all.revoked) > seeds() / 10, "too few leases were revoked: {all:?}");
+    assert!(all.private_starts > 0, "the private network was never in use: {all:?}");
     assert!(all.crowded > 0, "there was always room: {all:?}");
 }
 

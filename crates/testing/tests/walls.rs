@@ -17,13 +17,14 @@ const CORE: [&[&str]; 8] = [
 ];
 
 /// The features that a feature may depend on. A new edge is a design decision.
-const FEATURE_EDGES: [(&str, &[&str]); 6] = [
+const FEATURE_EDGES: [(&str, &[&str]); 7] = [
     ("delivery", &["ec2"]),
     ("deploy", &["compose", "delivery"]),
     ("ec2", &["cluster", "jobs"]),
     ("jobs", &["hosts", "logs"]),
     ("notify", &["jobs"]),
     ("page", &["access", "jobs", "logs", "proxy"]),
+    ("proxy", &["network"]),
 ];
 
 /// Crates that read no clock, no randomness, no environment, no file and no socket.

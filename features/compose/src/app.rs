@@ -5,7 +5,7 @@ use crate::node::Node;
 use crate::project::Project;
 use crate::{Error, Severity, Variables};
 use regrow_model::deploy::join;
-use regrow_model::spec::ExtraPort;
+use regrow_model::spec::{ExtraPort, Volume};
 use regrow_model::{Domain, Name};
 use serde_json::{Value, json};
 
@@ -24,6 +24,8 @@ pub struct App<'a> {
     pub domains: &'a [Domain],
     /// It runs beside another app from the same file, which has the fixed ports of the node.
     pub is_copy: bool,
+    /// Its containers reach each other on any node, without publishing a port.
+    pub may_spread: bool,
 }
 
 /// `image` for a service with `build`.
@@ -85,9 +87,25 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
         }
         if project.services.len() == 1 {
             group["placement"]["nodes"] = Value::Null;
+        } else if app.may_spread {
+            spread(name, spec);
         }
     }
     Ok(())
+}
+
+/// Lets a group run on any node, unless it mounts something that only one has. Its name leads there because it is a service.
+fn spread(name: &str, spec: &mut Value) {
+    let group = &mut spec["groups"][name];
+    let mut volumes =
+        group["volumes"].as_array().into_iter().flatten().filter_map(|it| it.as_str()?.parse::<Volume>().ok());
+    if volumes.all(|volume| volume.read_only && volume.source.starts_with('.')) {
+        group["placement"]["nodes"] = Value::Null;
+    }
+    if ["service", "domain", "once"].into_iter().all(|key| group[key].is_null()) {
+        group["service"] = json!(name);
+        spec["services"][name] = json!({"checks": [{"process": true}]});
+    }
 }
 
 /// The group that gets the domain, and its port.

@@ -27,8 +27,8 @@ pub(crate) fn translate(project: &Project<'_>, service: &Node) -> Vec<String> {
         project.root.get("services").filter(|_| project.services.len() > 1 && project.input.node.is_none())
     {
         services.differs(
-            "Containers reach each other by name on one node only. In a cluster, give their groups the same \
-             node in `placement.nodes`.",
+            "On other nodes, a name reaches only a group with a `check`, and only its `port` unless the cluster has a private \
+             network. Otherwise give the groups the same node in `placement.nodes`.",
         );
     }
     let listed = service.names("networks");

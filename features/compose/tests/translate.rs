@@ -189,7 +189,7 @@ fn an_app_has_its_images_built_and_its_passwords_in_secrets() {
       db: {image: db, command: [serve, '${V}']}";
     let domains = ["shop.test".parse().unwrap()];
     let Translation { spec, secrets, .. } =
-        translate_app(&input(text), &App { domains: &domains, is_copy: false }).unwrap();
+        translate_app(&input(text), &App { domains: &domains, is_copy: false, may_spread: false }).unwrap();
     assert!(!spec.contains("hunter2"), "{spec}");
     assert_eq!(json!(secrets), json!({"myshop-api-url": "pg://a:hunter2@db", "myshop-api-v": "v"}));
     let spec = json!(regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap());
@@ -209,7 +209,9 @@ fn an_app_has_its_images_built_and_its_passwords_in_secrets() {
         ("image: a, expose: [80], env_file: cut.env", "Line 1 uses a variable"),
     ] {
         let text = format!("services: {{web: {{{service}}}}}");
-        let why = translate_app(&input(&text), &App { domains: &domains, is_copy: false }).unwrap_err().to_string();
+        let why = translate_app(&input(&text), &App { domains: &domains, is_copy: false, may_spread: false })
+            .unwrap_err()
+            .to_string();
         assert!(why.contains(expected) && !why.contains("hunter2"), "{why}");
     }
 }
@@ -222,9 +224,11 @@ fn an_app_shares_its_builds_and_its_domain_leads_to_http() {
       db: {image: db, ports: ['5432:5432']}
       debug: {image: '${UNSET}', profiles: [debug]}";
     let (domains, env_files) = (["shop.test".parse().unwrap()], ["web.env".to_owned()]);
-    let Translation { spec, notes, .. } =
-        translate_app(&Input { env_files: &env_files, ..input(text) }, &App { domains: &domains, is_copy: false })
-            .unwrap();
+    let Translation { spec, notes, .. } = translate_app(
+        &Input { env_files: &env_files, ..input(text) },
+        &App { domains: &domains, is_copy: false, may_spread: false },
+    )
+    .unwrap();
     assert_eq!(
         notes.iter().flat_map(|note| &note.places).collect::<Vec<_>>(),
         ["services.api.ports", "services.db.ports", "services.debug"]
@@ -232,6 +236,21 @@ fn an_app_shares_its_builds_and_its_domain_leads_to_http() {
     let spec = json!(regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap());
     let (api, worker) = (&spec["groups"]["myshop-api"], &spec["groups"]["myshop-worker"]);
     assert_eq!(json!([api["port"], api["environment"], worker["image"]]), json!([80, {"MODE": "production"}, "."]));
+}
+
+#[test]
+fn in_a_private_network_only_groups_with_data_stay_on_one_node() {
+    let text = "services:
+      web: {image: web, expose: [80], volumes: ['./site:/site:ro']}
+      cache: {image: redis}
+      db: {image: db, volumes: ['data:/data']}
+      backup: {image: backup, volumes: ['data:/data:ro']}";
+    let app = App { domains: &["shop.test".parse().unwrap()], is_copy: false, may_spread: true };
+    let text = translate_app(&Input { node: Some("n1"), ..input(text) }, &app).unwrap().spec;
+    let groups = regrow_spec::load(&[SourceFile { name: String::new(), text }]).unwrap().groups;
+    let pinned = groups.iter().filter(|(_, group)| !group.placement.nodes.is_empty()).map(|(name, _)| name.as_str());
+    assert_eq!(Vec::from_iter(pinned), ["myshop-backup", "myshop-db"]);
+    assert!(groups.values().all(|group| group.service.is_some()));
 }
 
 fn input(text: &str) -> Input<'_> {

@@ -46,7 +46,7 @@ pub async fn start(setup: &Setup, logs: LogArchive) -> Result<Feature, Failure> 
     let drained = (room > 0).then(|| {
         let settings = worker::Settings { node: agent.node.clone(), labels, room, drain };
         let (queue, runner) =
-            (agent.queue().clone(), Arc::new(JobRunner::new(runs, agent.secrets.clone(), Some(logs))));
+            (agent.queue().clone(), Arc::new(JobRunner::new(runs, agent.secrets.clone(), Some((agent.clone(), logs)))));
         let start = move || Worker::start(&queue, settings.clone(), runner.clone());
         regrow_agent::task::spawn(hold.clone().work(start, agent.phases())).map(drop).boxed()
     });

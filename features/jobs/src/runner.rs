@@ -1,6 +1,7 @@
 //! Has runs carried out for the worker: with their secrets, and from the step where an earlier try was.
 
 use crate::client::{Runs, app_variables};
+use regrow_agent::Agent;
 use regrow_agent::secrets::Secrets;
 use regrow_control::features::job::policy::End;
 use regrow_logs::tasks::LogArchive;
@@ -14,14 +15,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub(crate) struct JobRunner {
     runs: Runs,
     secrets: Secrets,
-    /// `None` on a worker without an agent.
+    /// These two are `None` on a worker without an agent.
     logs: Option<LogArchive>,
+    agent: Option<Agent>,
     under_way: Mutex<BTreeMap<RunId, Name>>,
 }
 
 impl JobRunner {
-    pub(crate) fn new(runs: Runs, secrets: Secrets, logs: Option<LogArchive>) -> JobRunner {
-        JobRunner { runs, secrets, logs, under_way: Mutex::default() }
+    pub(crate) fn new(runs: Runs, secrets: Secrets, of_agent: Option<(Agent, LogArchive)>) -> JobRunner {
+        let (agent, logs) = of_agent.unzip();
+        JobRunner { runs, secrets, logs, agent, under_way: Mutex::default() }
     }
 
     /// Runs that are being carried out, and their jobs.
@@ -34,9 +37,13 @@ impl JobRunner {
     }
 
     async fn carry_out(&self, run: &Run, history: &[Line], output: Output, stop: Stop) -> End {
-        match self.secrets.all(&app_variables::with_secrets(&run.order), &run.order.root).await {
-            Ok(secrets) => {
-                self.runs.run(run, &secrets, &done(&run.order.task, history), output, stop.halt, stop.beat).await
+        let prepared = async {
+            let secrets = self.secrets.all(&app_variables::with_secrets(&run.order), &run.order.root).await?;
+            Ok((app_variables::with_addresses(run, self.agent.as_ref()).await?, secrets))
+        };
+        match prepared.await {
+            Ok((run, secrets)) => {
+                self.runs.run(&run, &secrets, &done(&run.order.task, history), output, stop.halt, stop.beat).await
             }
             Err(why) => End { state: State::Failed, why, result: RunResult::default() },
         }

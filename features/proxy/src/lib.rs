@@ -1,6 +1,7 @@
-//! Domains and HTTPS.
+//! Domains and HTTPS, and the calls of instances to services.
 //!
-//! **Flow.** On each node of `proxy`, the supervisor runs HAProxy and reloads it when routes change. Endpoints and certificates go
+//! **Flow.** On each node of `proxy`, and on each whose instances call services, the supervisor runs HAProxy. It reloads
+//! it when routes or these services change. Endpoints and certificates go
 //! through its runtime socket. The node reports its problems and its draining instances to the store. The leader obtains the
 //! certificates. Design: `docs/design/0067-proxy.md`.
 //!
@@ -25,6 +26,7 @@ use regrow_agent::{Agent, Feature, Task, source};
 use regrow_control::features::route::Request;
 use regrow_control::reconcile::Command;
 use regrow_model::proxy::ProxyState;
+use regrow_network::RoutingWatch;
 use std::sync::Arc;
 use std::time::Duration;
 use tasks::supervisor::Supervisor;
@@ -33,6 +35,7 @@ use tokio::sync::{Mutex, Notify, watch};
 /// The proxy of a node: the state that its tasks share.
 pub struct Proxy {
     agent: Agent,
+    routing: RoutingWatch,
     /// `None`: HAProxy does not run.
     sockets: watch::Sender<Option<Sockets>>,
     /// The servers that HAProxy has; `None`: unknown. The supervisor holds the lock during a reload.
@@ -45,10 +48,11 @@ pub struct Proxy {
     traffic: Mutex<Recorder>,
 }
 
-/// Starts the proxy's tasks. They do nothing until there is a route.
-pub fn start(agent: &Agent) -> (Feature, Arc<Proxy>) {
+/// Starts the proxy's tasks. They do nothing until there is a route, or a call to a service.
+pub fn start(agent: &Agent, routing: RoutingWatch) -> (Feature, Arc<Proxy>) {
     let proxy = Arc::new(Proxy {
         agent: agent.clone(),
+        routing,
         sockets: Default::default(),
         rotation: Default::default(),
         lost_track: Notify::new(),

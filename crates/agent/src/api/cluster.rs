@@ -204,6 +204,9 @@ async fn preview(State(agent): State<Agent>, context: Extension<RequestContext>,
 async fn apply_bundle(State(agent): State<Agent>, context: Extension<RequestContext>, body: Bytes) -> Changed {
     let resolved = resolve(body, SizeLimit::FULL).await?;
     may_apply(&context, &agent, &resolved).await?;
+    for check in agent.spec_checks.get().into_iter().flatten() {
+        check(&resolved.spec).await?;
+    }
     command(&agent, Command::Apply(Box::new(resolved))).await
 }
 

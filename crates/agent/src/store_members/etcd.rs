@@ -129,6 +129,7 @@ pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Resul
         logs: LogKeep { bytes: 10 << 20, files: 3 },
         data: Vec::new(),
         data_is_new: false,
+        connectivity: Default::default(),
         binds_low_ports: false,
         secrets: Default::default(),
     })

@@ -21,6 +21,9 @@ pub enum OrderError {
     /// It does not fit the routes or certificates.
     #[error(transparent)]
     Route(#[from] crate::features::route::RouteError),
+    /// It does not fit the network.
+    #[error(transparent)]
+    Network(#[from] crate::features::network::NetworkError),
     /// There is no canary to decide on.
     #[error(transparent)]
     Canary(#[from] crate::features::canary::CanaryError),

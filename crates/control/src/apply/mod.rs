@@ -32,7 +32,7 @@ pub use resolve::{ResolveErrors, SizeLimit, resolve, resolve_within, with_source
 pub use store::{Replication, change_members, end_replication, members, replicate};
 pub(crate) use unknown::understood;
 
-use crate::features::{deploy, route, secret};
+use crate::features::{deploy, network, route, secret};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::{CauseId, Kind, Ref, Time, View};
 
@@ -51,10 +51,11 @@ pub fn same_cluster(view: &View, resolved: &Resolved) -> Result<(), OrderError> 
     }
 }
 
-/// Refuses a spec that does not fit the deploys, routes and secrets of the cluster.
+/// Refuses a spec that does not fit the deploys, routes, network and secrets of the cluster.
 pub fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
     deploy::settings::check(view, resolved)?;
     route::check_spec(view, resolved)?;
+    network::check_spec(view, resolved)?;
     Ok(secret::check(view, resolved)?)
 }
 

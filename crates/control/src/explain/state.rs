@@ -384,6 +384,13 @@ fn node(view: &View, name: &Name, now: Time) -> Option<State> {
     }
     lines.extend(condition::problems(view, name, now));
     lines.extend(view.proxies.get(name).and_then(|it| Some(format!("proxy: {}", it.problem.as_ref()?))));
+    lines.extend(crate::features::network::TunnelStatus::of(view, name, now).map(|it| {
+        let state = it.problem.unwrap_or_else(|| it.state.as_str().to_owned());
+        format!("private network: {state}{}", it.address.map(|address| format!(" ({address})")).unwrap_or_default())
+    }));
+    lines.extend(view.proxies.get(name).filter(|it| !it.links.is_empty()).map(|it| {
+        format!("its instances call by name: {}", Vec::from_iter(it.links.iter().map(Name::as_str)).join(", "))
+    }));
     lines.extend(backup::on_node(view, name, now));
     let parts = mine.iter().map(|(id, _)| Ref::instance(id)).collect();
     let known = member(view, name, now);

@@ -14,6 +14,7 @@ pub mod instance;
 pub mod job;
 pub mod machines;
 pub mod member;
+pub mod network;
 pub mod pool;
 pub mod registry;
 mod roster;

@@ -1,7 +1,7 @@
 //! What can be asked of a reconciler.
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
-use crate::features::{deploy, machines, pool, registry, route, secret};
+use crate::features::{deploy, machines, network, pool, registry, route, secret};
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
 use serde::Serialize;
@@ -69,6 +69,8 @@ pub enum Command {
     Pool(Name, Box<pool::Request>),
     /// Change the records of proxies and certificates.
     Route(Box<route::Request>),
+    /// Report on the tunnel of a node; `None`: it has none.
+    Tunnel(Name, Option<regrow_model::tunnel::TunnelState>),
     /// Change secrets or their keys.
     Secret(Box<secret::Request>),
     /// Hold planned changes back.
@@ -171,6 +173,7 @@ impl Command {
             Command::Machines(request) => plain(request.work_out(view)?),
             Command::Pool(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Route(request) => plain(request.work_out(view, cause)?),
+            Command::Tunnel(node, state) => plain(network::report(view, node, state.as_ref(), cause)),
             Command::Secret(request) => plain(request.work_out(view, cause, now)?),
             Command::Pause { why, length } => plain(apply::pause(view, why, *length, cause, now)),
             Command::Resume => plain(apply::resume(view, cause)?),

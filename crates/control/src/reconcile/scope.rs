@@ -40,12 +40,13 @@ pub(super) struct Place {
     delays_leave: bool,
 }
 
-/// What the placement of other groups reads of a group's spec.
+/// What the placement and the names of other groups read of a group's spec.
 #[derive(Debug, PartialEq)]
 pub(super) struct Footprint {
     reserved: Resources,
     expected: Resources,
     is_per_node: bool,
+    names: regrow_model::Digest,
 }
 
 impl Scope {
@@ -72,9 +73,12 @@ impl Scope {
             | Key::Machines(name) => Scope::Group(name.clone(), Footprint::of(view, name)),
             // Without any node, no instance counts as misplaced.
             Key::Node(_) if view.nodes.is_empty() => Scope::Everything,
-            Key::Node(node) | Key::Member(node) | Key::DesiredNode(node) | Key::Condition(node) | Key::Images(node) => {
-                Scope::Node(node.clone())
-            }
+            Key::Node(node)
+            | Key::Member(node)
+            | Key::DesiredNode(node)
+            | Key::Condition(node)
+            | Key::Images(node)
+            | Key::Tunnel(node) => Scope::Node(node.clone()),
             Key::Template(..) | Key::Proxy(_) => Scope::Topic(Topic::Pools),
             Key::Registration(..) | Key::RegisteredNode(_) => Scope::Topic(Topic::Registry),
             Key::DesiredDeploy(_) | Key::Deploy(_) | Key::Release(..) => Scope::Topic(Topic::Deploys),
@@ -91,7 +95,9 @@ impl Scope {
             | Key::DesiredWorker(_)
             | Key::Session(_)
             | Key::NodeKeys(_) => Scope::NoGroup,
-            Key::Cluster
+            // The first active one changes the names in all containers.
+            Key::DesiredTunnel(_)
+            | Key::Cluster
             | Key::Pause
             | Key::Halt
             | Key::DesiredService(_)
@@ -128,6 +134,7 @@ impl Footprint {
             reserved: spec.reserved(),
             expected: spec.expected(),
             is_per_node: spec.placement.per_node.is_some(),
+            names: crate::features::network::footprint(spec),
         })
     }
 }

@@ -171,6 +171,7 @@ mod tests {
         let mut status = Status {
             routes: Vec::new(),
             proxies: Vec::new(),
+            network: Vec::new(),
             cluster: Some(name("shop")),
             revision: Revision(7),
             at: Time(15_120_000),

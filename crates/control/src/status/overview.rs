@@ -8,6 +8,7 @@ use crate::features::canary::CanaryStatus;
 use crate::features::deploy::{Deploy, DeployStatus, Progress};
 use crate::features::instance::status::{InstanceStatus, instance};
 use crate::features::machines::{self, MachineGroupStatus};
+use crate::features::network::{self, TunnelHealth, TunnelStatus};
 use crate::features::pool::{self, PoolStatus};
 use crate::features::route::{self, ProxyStatus, RouteState, RouteStatus};
 use crate::features::secret::{self, KeyProblem};
@@ -65,6 +66,9 @@ pub struct Status {
     /// The nodes that serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub proxies: Vec<ProxyStatus>,
+    /// The nodes of the private network.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub network: Vec<TunnelStatus>,
     /// Templates, by node.
     pub templates: Vec<TemplateStatus>,
     /// Backups of the store on the nodes that write them; empty if the spec orders none.
@@ -254,10 +258,18 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
     let machine_groups = machines::statuses(view, now);
     let (routes, proxies) = (route::statuses(view), route::proxies(view));
     let has_route = |state| routes.iter().any(|route| route.state == state);
+    let network = network::statuses(view, now);
     let health = match overall(view, &groups, &templates) {
         _ if view.unknown.keys().any(Key::is_of_spec) => Overall::Degraded,
         _ if machine_groups.iter().any(MachineGroupStatus::is_degraded) => Overall::Degraded,
         _ if has_route(RouteState::Failing) || proxies.iter().any(|it| it.problem.is_some()) => Overall::Degraded,
+        _ if network.iter().any(|it| it.state == TunnelHealth::Failing) => Overall::Degraded,
+        Overall::Healthy | Overall::Empty if network.iter().any(|it| it.state != TunnelHealth::Connected) => {
+            Overall::Changing
+        }
+        Overall::Healthy if view.active_assignments().any(|(_, it)| network::has_old_address(view, it)) => {
+            Overall::Changing
+        }
         Overall::Healthy if has_route(RouteState::Starting) || proxies.iter().any(|it| !it.is_current) => {
             Overall::Changing
         }
@@ -283,6 +295,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         pools: pool::statuses(view),
         routes,
         proxies,
+        network,
         templates,
         backups: backups::backups(view, now),
         store_members: store_members::store_members(view),

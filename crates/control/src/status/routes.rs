@@ -1,4 +1,4 @@
-//! Routes and proxies in the status.
+//! Routes, proxies and the private network in the status.
 
 use super::overview::Status;
 use super::terminal::{Paint, indent};
@@ -6,6 +6,14 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 pub(super) fn lines(out: &mut String, status: &Status, paint: &Paint) {
+    routes(out, status, paint);
+    let proxies = status.proxies.iter().map(|it| (it.state(), &it.problem, it.node.as_str()));
+    by_state(out, "proxy", proxies, paint);
+    let tunnels = status.network.iter().map(|it| (it.state.as_str(), &it.problem, it.node.as_str()));
+    by_state(out, "private network", tunnels, paint);
+}
+
+fn routes(out: &mut String, status: &Status, paint: &Paint) {
     let Some(width) = status.routes.iter().map(|route| route.name.as_str().len().max(8)).max() else { return };
     let _ = writeln!(out, "\n{}", paint.paint("1", "routes"));
     for route in &status.routes {
@@ -13,12 +21,21 @@ pub(super) fn lines(out: &mut String, status: &Status, paint: &Paint) {
         let _ = writeln!(out, "  {name:<width$}  {state}{} -> {}", route.urls.join(" "), route.destination());
         out.extend(route.problems.iter().map(|problem| indent(problem, width + 4) + "\n"));
     }
+}
+
+/// One line for the nodes that have the same state and problem.
+fn by_state<'a>(
+    out: &mut String,
+    title: &str,
+    nodes: impl Iterator<Item = (&'a str, &'a Option<String>, &'a str)>,
+    paint: &Paint,
+) {
     let mut alike: BTreeMap<_, Vec<&str>> = BTreeMap::new();
-    for proxy in &status.proxies {
-        alike.entry((proxy.state(), &proxy.problem)).or_default().push(proxy.node.as_str());
+    for (state, problem, node) in nodes {
+        alike.entry((state, problem)).or_default().push(node);
     }
     for ((state, problem), nodes) in alike {
-        let _ = writeln!(out, "\n{}  {} on {}", paint.paint("1", "proxy"), paint.state(state, 0), nodes.join(", "));
+        let _ = writeln!(out, "\n{}  {} on {}", paint.paint("1", title), paint.state(state, 0), nodes.join(", "));
         out.extend(problem.iter().map(|problem| indent(problem, 2) + "\n"));
     }
 }

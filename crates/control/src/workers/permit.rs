@@ -97,14 +97,22 @@ impl<'a> Rights<'a> {
         let is_own = |node: &Id| node.as_str() == worker.as_str();
         let record = match change {
             Change::Put(record) => record,
-            Change::Delete(Key::Condition(node) | Key::Images(node) | Key::Proxy(node) | Key::Template(_, node)) => {
+            Change::Delete(
+                Key::Condition(node)
+                | Key::Images(node)
+                | Key::Proxy(node)
+                | Key::Tunnel(node)
+                | Key::Template(_, node),
+            ) => {
                 return node == worker;
             }
             Change::Delete(Key::Registration(node, _) | Key::RegisteredNode(node)) => return is_own(node),
             Change::Delete(_) => return false,
         };
         match record {
-            Record::Condition(node, _) | Record::Images(node, _) | Record::Proxy(node, _) => node == worker,
+            Record::Condition(node, _) | Record::Images(node, _) | Record::Proxy(node, _) | Record::Tunnel(node, _) => {
+                node == worker
+            }
             Record::Template(name, node, _) => {
                 node == worker
                     && (view.templates.contains_key(name) || view.revision_of(&record.key()) != Revision::ZERO)

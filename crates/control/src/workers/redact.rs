@@ -20,6 +20,8 @@ pub(super) fn json(view: &View, key: &Key, with_checks: bool) -> Option<Arc<[u8]
         Key::Condition(node) => whole(view.conditions.get(node)),
         Key::Images(node) => whole(view.images.get(node)),
         Key::Proxy(node) => whole(view.proxies.get(node)),
+        Key::DesiredTunnel(node) => whole(view.tunnels.get(node)),
+        Key::Tunnel(node) => whole(view.tunnel_states.get(node)),
         Key::Checkout(deploy, node) => whole(view.checkouts.get(deploy)?.get(node)),
         Key::Template(name, node) => whole(view.template_status.get(&(name.clone(), node.clone()))),
         Key::Assignment(id) => whole(view.assignments.get(id)),
@@ -58,6 +60,7 @@ fn for_workers(cluster: &mut desired::Cluster) {
         governor: _,
         logs: _,
         proxy: _,
+        network: _,
         cause: _,
         at: _,
     } = cluster;

@@ -21,6 +21,7 @@ pub(super) fn topics(view: &View, worker: &Name, interests: &Interests, shared: 
     }
     for (_, assignment) in view.assignments.on(worker) {
         topics.extend(assignment.workload.secrets().values().map(|it| Topic::Secret(it.secret.name.clone())));
+        topics.extend(assignment.workload.connectivity().links.values().map(|it| Topic::service(it.service.as_str())));
     }
     topics.extend(credentials(view, worker).filter_map(|it| it.secret.clone()).map(Topic::Secret));
     topics.extend(deploys(view, worker).map(|deploy| Topic::Deploy(deploy.name.clone())));
@@ -104,7 +105,8 @@ pub(super) fn reshaped_by_assignment(
         Some((old, new))
             if old.node == new.node
                 && old.version == new.version
-                && old.workload.secrets() == new.workload.secrets() =>
+                && old.workload.secrets() == new.workload.secrets()
+                && old.workload.connectivity() == new.workload.connectivity() =>
         {
             Vec::new()
         }

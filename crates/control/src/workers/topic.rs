@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 /// A set of records.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Topic {
-    /// The cluster's settings, the templates, the prepared queries and the control nodes.
+    /// The cluster's settings, the templates, the prepared queries, the tunnels and the control nodes.
     Cluster,
     /// The goal and the reports of a node.
     Reports(Name),
@@ -45,7 +45,9 @@ impl Topic {
     /// The topics that have a record. One without a topic goes to no worker.
     pub(super) fn of(view: &View, key: &Key) -> Vec<Topic> {
         let mut topics = match key {
-            Key::Cluster | Key::Halt | Key::DesiredTemplate(_) | Key::Query(_) => vec![Topic::Cluster],
+            Key::Cluster | Key::Halt | Key::DesiredTemplate(_) | Key::Query(_) | Key::DesiredTunnel(_) => {
+                vec![Topic::Cluster]
+            }
             Key::Node(node) | Key::Member(node) => {
                 let of_control = is_of_control_node(view, key).then_some(Topic::Cluster);
                 [Topic::Host(node.into()), Topic::AllNodes].into_iter().chain(of_control).collect()
@@ -55,6 +57,7 @@ impl Topic {
             | Key::Condition(node)
             | Key::Images(node)
             | Key::Proxy(node)
+            | Key::Tunnel(node)
             | Key::Checkout(_, node) => vec![Topic::Reports(node.clone())],
             Key::Template(name, node) => vec![Topic::Reports(node.clone()), Topic::Wave(name.clone())],
             Key::Assignment(id) | Key::Instance(id) => vec![Topic::Instance(id.clone())],
@@ -111,13 +114,14 @@ impl Topic {
             Topic::Cluster => {
                 keys.extend([Key::Cluster, Key::Halt]);
                 keys.extend(view.templates.keys().cloned().map(Key::DesiredTemplate));
+                keys.extend(view.tunnels.keys().cloned().map(Key::DesiredTunnel));
                 keys.extend(view.queries.keys().cloned().map(Key::Query));
                 keys.extend(view.control_nodes().map(|(name, _)| Key::Node(name.clone())));
                 let members = view.members.iter().filter(|(_, member)| member.agent && !member.worker);
                 keys.extend(members.map(|(name, _)| Key::Member(name.clone())));
             }
             Topic::Reports(node) => {
-                let own = [Key::DesiredNode, Key::Session, Key::Condition, Key::Images, Key::Proxy];
+                let own = [Key::DesiredNode, Key::Session, Key::Condition, Key::Images, Key::Proxy, Key::Tunnel];
                 keys.extend(own.map(|key| key(node.clone())));
                 keys.extend(view.checkouts.keys().map(|deploy| Key::Checkout(deploy.clone(), node.clone())));
                 keys.extend(reports.filter(|(_, at)| at == node).map(report));

@@ -26,6 +26,7 @@ use crate::pool::PoolState;
 use crate::proxy::{Certificate, ProxyKeys, ProxyState};
 use crate::registry::{Id, PreparedQuery, RegisteredNode, Registration, Registrations};
 use crate::secret::{Keyring, NodeKeys, StoredSecret};
+use crate::tunnel::{Tunnel, TunnelState};
 use crate::view::{Entry, Local, TableVersion, UserKey};
 use crate::worker::{Session, WorkerSettings};
 use crate::{Digest, Domain, Event, EventId, InstanceId, Name, Revision, desired, observed};
@@ -156,6 +157,10 @@ records! {
         checkouts: BTreeMap<Name, BTreeMap<Name, Entry<Checkout>>>;
     /// The proxy on a node.
     Proxy(node: Name) = "observed/proxy", ProxyState, proxies: BTreeMap<Name, Entry<ProxyState>>;
+    /// A node's place in the private network.
+    DesiredTunnel(node: Name) = "desired/tunnel", Tunnel, tunnels: BTreeMap<Name, Entry<Tunnel>>;
+    /// A node's report on its tunnel.
+    Tunnel(node: Name) = "observed/tunnel", TunnelState, tunnel_states: BTreeMap<Name, Entry<TunnelState>>;
     /// The certificate of a domain.
     Certificate(domain: Domain) = "proxy/certificate", Box<Certificate>,
         certificates: BTreeMap<Domain, Entry<Certificate>>;

@@ -69,7 +69,7 @@ pub struct Group {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch: Option<Vec<String>>,
     /// Environment variables in addition to `PATH`, `HOME`, `LANG` and those that Regrow sets: text, or `{secret: NAME}`.
-    /// A text can have `${secret.NAME}` in it.
+    /// A text can have `${secret.NAME}` in it, and, as `command` can, `${service.NAME}`, `${instance.NAME}` and `${members.GROUP}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, EnvironmentValue>,
     /// User to run as, by name; Regrow itself must run as root for it. Default: Regrow's own user. With `provider: docker`, a
@@ -106,7 +106,7 @@ pub struct Group {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<Volume>,
     /// With `provider: docker`, the Docker networks of its containers, which are created where they are missing. Containers
-    /// of one node reach each other there by the names of their groups. `host`: the node's own network.
+    /// in one of them reach each other by the names of their groups. `host`: the node's own network.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub networks: Vec<String>,
     /// With `provider: docker`, more host names of its containers in their `networks`.
@@ -249,6 +249,11 @@ impl Group {
     /// Whether its image is built from a Dockerfile of the app.
     pub fn has_own_image(&self) -> bool {
         self.image_folder().is_some()
+    }
+
+    /// Whether its instances are containers with a network of their own.
+    pub fn is_bridged(&self) -> bool {
+        self.provider == Provider::Docker && !self.is_on_host_network()
     }
 
     /// Whether its containers use the node's own network.

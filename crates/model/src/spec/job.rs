@@ -488,7 +488,9 @@ impl Job {
                 EnvironmentValue::Secret(secret) if secret.as_file => continue,
                 EnvironmentValue::Secret(secret) => format!("${{secret.{}}}", secret.secret),
             };
-            if expand(&text, |name| inline_secret::named(name).map(|_| "")).is_ok() {
+            let is_known =
+                |name: &str| inline_secret::named(name).is_some() || super::LinkVariable::named(name).is_some();
+            if expand(&text, |name| is_known(name).then_some("")).is_ok() {
                 self.environment.entry(name.clone()).or_insert(text);
             }
         }

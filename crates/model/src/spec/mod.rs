@@ -18,9 +18,11 @@ mod governor;
 mod group;
 pub mod inline_secret;
 mod job;
+mod link_variable;
 mod logs;
 mod machines;
 mod needs;
+mod network;
 mod notify;
 mod placement;
 mod pool;
@@ -55,9 +57,11 @@ pub use job::{
     Adhoc, Ansible, Checkout, Concurrency, Down, Exec, Http, Job, JobKind, OnLoss, Parameter, ParameterType, Retry,
     Ssh, Step, StepKind, Target, When,
 };
+pub use link_variable::LinkVariable;
 pub use logs::{LogProtocol, LogTarget};
 pub use machines::{Capacity, Cloud, Ec2, Join, MachineGroup, MachineHooks, Package, Spot, Strategy};
 pub use needs::Needs;
+pub use network::{AddressRange, NodeNetwork};
 pub use notify::{
     Destination, Email, MattermostChannel, NotifyTarget, SlackChannel, SmtpLogin, SmtpTls, TeamsWorkflow, Topic,
     Webhook,
@@ -112,6 +116,9 @@ pub struct Spec {
     /// Where routes are served, and where their certificates come from.
     #[serde(default, skip_serializing_if = "Proxy::is_default")]
     pub proxy: Proxy,
+    /// The private network between the nodes.
+    #[serde(default, skip_serializing_if = "NodeNetwork::is_default")]
+    pub network: NodeNetwork,
     /// Addresses that have one holder each.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub pools: BTreeMap<Name, Pool>,

@@ -5,6 +5,7 @@ pub mod process;
 mod reload;
 
 use crate::error::{error, failed};
+use crate::links::Links;
 use crate::secrets::{self, MemoryFolder, SecretReader};
 use crate::usage;
 use docker::Containers;
@@ -27,6 +28,7 @@ pub(crate) struct Providers {
     pub(crate) containers: Arc<Containers>,
     pub(crate) secrets: SecretReader,
     pub(crate) memory: MemoryFolder,
+    pub(crate) links: Links,
 }
 
 impl Providers {
@@ -37,7 +39,13 @@ impl Providers {
         seen: mpsc::Sender<Observation>,
     ) -> Providers {
         let containers = Arc::new(Containers::new(data.clone(), secrets.clone(), seen.clone()));
-        Providers { memory: MemoryFolder::of(&data), processes: Instances::new(data, shim, seen), containers, secrets }
+        Providers {
+            memory: MemoryFolder::of(&data),
+            processes: Instances::new(data, shim, seen),
+            containers,
+            secrets,
+            links: Links::default(),
+        }
     }
 
     /// Finds every instance that an earlier agent has started, and watches those that run.
@@ -45,7 +53,7 @@ impl Providers {
     /// Errors: a provider cannot say what it runs, so nothing is said of any.
     pub(crate) async fn adopt(&self) -> Result<Vec<Found>, WorldError> {
         // Every provider is asked.
-        let Providers { processes, containers, secrets: _, memory: _ } = self;
+        let Providers { processes, containers, secrets: _, memory: _, links: _ } = self;
         let mut found = processes.adopt().await?;
         found.extend(containers.adopt().await?);
         // A slot whose group has changed its provider is found twice. What runs comes first.
@@ -63,6 +71,12 @@ impl Providers {
     ) -> Outcome {
         let (mut workload, id, reader, memory) =
             (workload.clone(), instance.clone(), self.secrets.clone(), self.memory.clone());
+        let cannot = |why: WorldError| failed(None, error(why.kind, format!("cannot start {instance}: {why}")));
+        if let Err(why) = self.links.open_for_instance(&mut workload).await
+            && !matches!(self.running(instance, incarnation), Ok(Some(_)))
+        {
+            return cannot(why);
+        }
         let filled = crate::blocking(move || {
             secrets::remove_files(&memory, |other, older| *other == id && older < incarnation);
             secrets::fill_workload(&mut workload, &secrets::folder_of(&id, incarnation), &reader, &memory)
@@ -70,7 +84,7 @@ impl Providers {
         });
         let (workload, values) = match filled.await.flatten() {
             Ok(filled) => filled,
-            Err(why) => return failed(None, error(why.kind, format!("cannot start {instance}: {why}"))),
+            Err(why) => return cannot(why),
         };
         match &workload {
             Workload::Process(process) => self.processes.start(instance, incarnation, process, &values, listen).await,
@@ -98,7 +112,7 @@ impl Providers {
 
     /// The handle that identifies an incarnation, if it runs.
     fn running(&self, instance: &InstanceId, incarnation: u64) -> io::Result<Option<Handle>> {
-        let Providers { processes, containers, secrets: _, memory: _ } = self;
+        let Providers { processes, containers, secrets: _, memory: _, links: _ } = self;
         match processes.process(instance, incarnation)? {
             Some(process) => Ok(Some(Handle::Process(process))),
             None => Ok(containers.container(instance, incarnation).map(Handle::Docker)),

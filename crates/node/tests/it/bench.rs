@@ -184,6 +184,7 @@ pub(crate) fn process(command: &[&str]) -> Process {
         data: Vec::new(),
         data_is_new: false,
         binds_low_ports: false,
+        connectivity: Default::default(),
         secrets: Default::default(),
     }
 }

@@ -96,6 +96,7 @@ async fn requests_ask() {
         (Method::GET, "/api/schedules", Some(Asked::Objects(Read, Kind::Schedule))),
         (Method::POST, "/api/chat/slack", Some(Asked::Signed)),
         (Method::GET, "/api/routes", Some(Asked::Objects(Read, Kind::Route))),
+        (Method::POST, "/api/network/probe", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/routes/retry", Some(Asked::Objects(Write, Kind::Route))),
         (Method::POST, "/api/notify/ops/test", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/hooks/nightly", Some(Asked::Signed)),

@@ -7,6 +7,7 @@ use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::plan::{differences, print_plan};
 use regrow_client::target::Target;
 use regrow_control::features::deploy::Progress;
+use regrow_control::features::network::TunnelHealth;
 use regrow_control::features::route::RouteState;
 use regrow_control::status::{GroupStatus, Overall, Status};
 use regrow_model::{Name, Revision};
@@ -232,8 +233,12 @@ fn unfinished(status: &Status) -> Vec<String> {
     let routes = status.routes.iter().filter(|it| matches!(it.state, RouteState::Starting | RouteState::Failing));
     let routes =
         routes.map(|it| format!("route/{}: {}", it.name, it.problems.first().map_or("starting", String::as_str)));
+    let network = status.network.iter().filter(|it| it.state != TunnelHealth::Connected);
+    let network = network
+        .map(|it| format!("private network on {}: {}", it.node, it.problem.as_deref().unwrap_or(it.state.as_str())));
     let unknown = status.unknown_records.iter().map(|it| format!("cannot read {}: {}", it.key, it.why));
     unknown
+        .chain(network)
         .chain(deploys)
         .chain(machines.map(|it| format!("group/{}: {}", it.name, it.summary())))
         .chain(groups)

@@ -26,7 +26,7 @@ pub enum Rule {
     NoTwins,
     /// An instance with data starts only on the node where it started first.
     Data,
-    /// The process of a `per_node` group is never stopped, however long its node was cut off.
+    /// The process of a `per_node` group is never stopped, however long its node was cut off, unless the network changes.
     Stays,
     /// The `needs` of the instances that are assigned to a node fit into its memory.
     Room,
@@ -41,6 +41,8 @@ pub enum Rule {
     /// In the end every slot that fits has one healthy process, where it is assigned, and nothing else runs; every member is alive
     /// and listed.
     Whole,
+    /// No two nodes have the same private address, and an instance gets one only on the active node that has it.
+    Private,
     /// Planning only what has changed gives the same plan as planning everything.
     Plans,
 }
@@ -85,7 +87,7 @@ impl Fleet<'_> {
     pub(super) fn judge_stop(&mut self, host: usize, id: &InstanceId, incarnation: u64) {
         let host = &self.hosts[host];
         let runs = host.slots.get(id).is_some_and(|slot| slot.alive && slot.incarnation == incarnation);
-        if runs && id.group.as_str() == PER_NODE {
+        if runs && id.group.as_str() == PER_NODE && !self.switches_network {
             let what = format!("{} stops {id}", host.name);
             self.breaks(Rule::Stays, what);
         }
@@ -94,7 +96,11 @@ impl Fleet<'_> {
     /// Looks at a transaction just before it is committed.
     pub(super) fn judge_commit(&mut self, host: usize, transaction: &Transaction) {
         for change in &transaction.changes {
+            if let Change::Put(Record::Assignment(id, next)) = change {
+                self.judge_listener(id, next);
+            }
             match change {
+                Change::Put(Record::DesiredTunnel(node, next)) => self.judge_tunnel(node, next),
                 Change::Delete(Key::Listing(key)) => {
                     let was_there = self.listed.remove(key);
                     if !was_there {
@@ -244,7 +250,7 @@ impl Fleet<'_> {
         }
         match running.keys().next() {
             Some(id) => Err(format!("{id} runs, and nobody wants it")),
-            None => Ok(()),
+            None => self.is_network_whole(),
         }
     }
 }

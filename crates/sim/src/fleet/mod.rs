@@ -3,7 +3,8 @@
 //! Each node runs the real `Reconciler`. Its gossip is a model of one ([`network`]): who gets no answer from a member, direct
 //! or through others, calls it dead after a while of its own; so verdicts come at different times, some are wrong, and
 //! some never come. Leases, the leader and its fence are etcd's. Processes start at once and are healthy,
-//! unless their node is sick. Nodes have different amounts of memory. With odd seeds, each runs a proxy.
+//! unless their node is sick. Nodes have different amounts of memory. With odd seeds, each runs a proxy. With every fifth,
+//! the private network is turned on and off.
 //!
 //! What must hold is in [`Rule`]; a run is its seed.
 
@@ -14,6 +15,7 @@ mod network;
 mod proxy;
 mod sickness;
 mod trouble;
+mod tunnel;
 mod watchdog;
 
 pub use judge::Rule;
@@ -49,7 +51,7 @@ const CHECKS: Duration = Duration::from_millis(300);
 const MEMORY_MIB: [u64; 4] = [512, 512, 1_024, 2_048];
 /// The ticket of orders to drain a node.
 const DRAIN: Ticket = Ticket(2);
-/// The ticket of the proxies' reports.
+/// The ticket of reports, and of other requests that may be lost.
 const REPORT: Ticket = Ticket(3);
 /// Lines of a trace that are shown.
 const TRACE_LINES: usize = 300;
@@ -100,6 +102,8 @@ pub struct Tally {
     pub drains: u32,
     /// Runs that ended with more instances than room.
     pub crowded: u32,
+    /// Instances that were assigned an address of the private network.
+    pub private_starts: u32,
 }
 
 /// Something that is to happen.
@@ -135,6 +139,7 @@ pub(crate) struct Fleet<'s> {
     /// The first node that each instance started on.
     data: BTreeMap<InstanceId, usize>,
     troubled: bool,
+    switches_network: bool,
     tally: Tally,
     seam: &'s mut dyn Seam,
     broken: Option<(Rule, String)>,
@@ -163,6 +168,7 @@ fn attempt(seed: u64, seam: &mut dyn Seam, traced: bool) -> Result<Tally, Broken
     if seed % 2 == 1 {
         fleet.generator.add_route();
     }
+    fleet.switches_network = seed % 5 == 4;
     match fleet.through(trouble) {
         Ok(()) => Ok(fleet.tally),
         Err((rule, what)) => Err(Broken { seed, rule, what, trace: fleet.trace.unwrap_or_default() }),
@@ -189,6 +195,7 @@ impl<'s> Fleet<'s> {
             size,
             data: BTreeMap::new(),
             troubled: true,
+            switches_network: false,
             tally: Tally::default(),
             seam,
             broken: None,

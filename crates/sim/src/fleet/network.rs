@@ -53,6 +53,7 @@ impl Fleet<'_> {
             self.run_failover(host);
             self.run_watchdog(host);
             self.run_proxy(host);
+            self.report_tunnel(host);
         }
         self.judge_singleton();
         for host in 0..self.hosts.len() {

@@ -54,7 +54,7 @@ impl Fleet<'_> {
         one.proxy.rotation = endpoints(EndpointState::Passing).map(|(id, it)| (id.clone(), it.incarnation)).collect();
         let drains = endpoints(EndpointState::Draining).map(|(id, it)| {
             let is_busy = one.proxy.requests.contains_key(&(id.clone(), it.incarnation));
-            (id.clone(), DrainReport { endpoint: it.revision, is_busy, is_awaited: false })
+            (id.clone(), DrainReport { endpoint: it.revision, is_busy, is_awaited: false, has_callers: false })
         });
         let state = ProxyState { drains: drains.collect(), ..ProxyState::default() };
         if self.network.store[host] && view.proxies.get(&one.name).is_none_or(|recorded| **recorded != state) {

@@ -49,6 +49,9 @@ impl Fleet<'_> {
         let count = self.hosts.len();
         let host = usize::try_from(self.rng.between(0, count as u64 - 1)).unwrap_or(0);
         let other = usize::try_from(self.rng.between(0, count as u64 - 1)).unwrap_or(0);
+        if self.switches_network && self.rng.chance(300) {
+            self.switch_network(other);
+        }
         let mut length = self.rng.millis(500, 45_000);
         let trouble = match self.rng.between(0, if self.generator.has_containers() { 22 } else { 16 }) {
             0 => Trouble::Link { from: host, to: other },

@@ -7,7 +7,7 @@ use super::{Written, container, field};
 use regrow_model::limits::{COMMAND_WORDS_MAX, GROUP_NAME_LENGTH_MAX};
 use regrow_model::spec::command::{ExpandError, GIVEN, expand};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{EnvironmentValue, Group, Provider, inline_secret};
+use regrow_model::spec::{EnvironmentValue, Group, LinkVariable, Provider, inline_secret};
 use regrow_model::{Kind, Name};
 use std::collections::BTreeMap;
 
@@ -139,9 +139,10 @@ fn command(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
         }
         // Values know only what Regrow gives: one that knew another would need an order.
         if let Some(EnvironmentValue::Text(text)) = group.environment.get(name) {
-            let expanded =
-                expand(text, |name| (GIVEN.contains(&name) || inline_secret::named(name).is_some()).then_some(""));
-            match expanded {
+            let is_known = |name: &str| {
+                GIVEN.contains(&name) || inline_secret::named(name).is_some() || LinkVariable::named(name).is_some()
+            };
+            match expand(text, |name| is_known(name).then_some("")) {
                 Ok(_) => {}
                 Err(ExpandError::Unknown { name }) => placeholders(&format!("${{{name}}}"), None, &at, wrong),
                 Err(ExpandError::Unclosed) => placeholders("${", None, &at, wrong),
@@ -164,7 +165,9 @@ pub(super) fn placeholders(
         Some(EnvironmentValue::Text(text)) => text.split("$$").any(|part| part.contains("${secret.")),
         None => inline_secret::named(name).is_some(),
     };
-    let lookup = |name: &str| ((GIVEN.contains(&name) || value(name).is_some()) && !is_secret(name)).then_some("");
+    let is_link = |name: &str| own.is_some() && LinkVariable::named(name).is_some();
+    let is_known = |name: &str| GIVEN.contains(&name) || value(name).is_some() || is_link(name);
+    let lookup = |name: &str| (is_known(name) && !is_secret(name)).then_some("");
     let Err(error) = expand(text, lookup) else { return };
     let help = match &error {
         ExpandError::Unknown { name } if is_secret(name) => {
@@ -174,6 +177,9 @@ pub(super) fn placeholders(
         ExpandError::Unclosed => "close it with `}`, or write `$$` for a dollar sign".to_owned(),
         ExpandError::Unknown { name } if name.contains(":-") || name.contains(":=") => {
             "there are no defaults here: set the value in `environment`".to_owned()
+        }
+        ExpandError::Unknown { name } if ["service", "instance", "member"].iter().any(|it| name.starts_with(it)) => {
+            "commands and variables can have `${service.db}`, `${instance.db-0}` and `${members.db}`".to_owned()
         }
         ExpandError::Unknown { name } => match near::nearest(name, known()) {
             Some(near) => format!("did you mean `${{{near}}}`?"),

@@ -17,7 +17,7 @@ pub(crate) struct Machine {
     pub(crate) addresses: Vec<IpAddr>,
     /// Ports on which another program than its agent listens.
     pub(crate) taken_ports: BTreeSet<u16>,
-    /// Those of `etcd`, `haproxy`, `dpkg`, `rpm` and `systemd` that it has.
+    /// Those of `etcd`, `haproxy`, `wg`, `iptables`, `dpkg`, `rpm` and `systemd` that it has.
     pub(crate) programs: BTreeSet<String>,
     /// `regrow --version`, if Regrow is installed.
     pub(crate) version: Option<String>,
@@ -88,6 +88,6 @@ impl Machine {
 
     /// The programs that a node needs and this machine lacks.
     pub(crate) fn missing(&self) -> Vec<&'static str> {
-        ["etcd", "haproxy"].into_iter().filter(|name| !self.programs.contains(*name)).collect()
+        ["etcd", "haproxy", "wg", "iptables"].into_iter().filter(|name| !self.programs.contains(*name)).collect()
     }
 }

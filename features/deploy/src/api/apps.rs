@@ -19,7 +19,7 @@ use regrow_api::mount::{Api, Permission, name, read, usage};
 use regrow_api::wire::{BODY_BYTES_MAX, Refusal};
 use regrow_control::access::{Access, Asked, Identity};
 use regrow_control::features::deploy::{Deploy, DeployError, Request, Upload, owner};
-use regrow_control::features::route;
+use regrow_control::features::{network, route};
 use regrow_control::reconcile::Command;
 use regrow_model::deploy::{CommitId, CommitInfo};
 use regrow_model::key::Record;
@@ -197,6 +197,7 @@ pub(crate) fn running(view: &View, app: &Name, this_node: Name) -> App {
     });
     found.settings.node = Some(node.unwrap_or(this_node));
     found.settings.has_networks = groups.iter().any(|(_, group)| !group.spec.networks.is_empty());
+    found.settings.is_private = network::is_in_use(view);
     found.settings.env_file = view.deploys.get(app).and_then(|deploy| deploy.env_file.clone());
     found.settings.sizes = groups.iter().map(|(name, group)| (in_spec(name), group.spec.size)).collect();
     for route in route::statuses(view).into_iter().filter(|route| is_own(Kind::Route, &route.name)) {

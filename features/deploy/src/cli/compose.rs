@@ -27,7 +27,7 @@ pub(super) fn translate(
         read: &|path| read_if_present(&folder.join(path)),
     };
     let kept = current.domains.values().next().map_or(&[][..], Vec::as_slice);
-    let app = App { domains: if domains.is_empty() { kept } else { domains }, is_copy };
+    let app = App { domains: if domains.is_empty() { kept } else { domains }, is_copy, may_spread: current.is_private };
     let translation = regrow_compose::translate_app(&input, &app).map_err(|error| {
         let why: Vec<String> = error.to_string().lines().map(plain).collect();
         Failure::usage(format!("cannot deploy {file}: {}", why.join("\n")))

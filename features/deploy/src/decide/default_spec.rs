@@ -23,6 +23,9 @@ pub struct Settings {
     /// Whether it has Docker networks, as an app from a Compose file does.
     #[serde(default)]
     pub has_networks: bool,
+    /// The cluster has a private network, through which containers reach each other on any node.
+    #[serde(default)]
+    pub is_private: bool,
     /// The `--env-file` with which its Compose file was last deployed.
     #[serde(default)]
     pub env_file: Option<String>,

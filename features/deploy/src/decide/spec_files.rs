@@ -29,6 +29,7 @@ pub(super) fn take(
         copy::make(deploy, &load(None)?, &mut spec)?;
     }
     add_variables(&deploy.spec, &mut spec)?;
+    deploy.spec.copy.iter().for_each(|name| copy::use_own_addresses(&mut spec, name));
     let mut sources = BTreeMap::new();
     for (name, template) in &spec.templates {
         for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {

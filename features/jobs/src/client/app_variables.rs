@@ -1,10 +1,13 @@
 //! The variables that a job has from its app. Their secrets are read and masked with the job's own.
 
-use regrow_model::run::Order;
+use regrow_agent::Agent;
+use regrow_control::features::network::Addresses;
+use regrow_model::run::{Order, Run};
 use regrow_model::spec::command::expand;
-use regrow_model::spec::{self, inline_secret};
+use regrow_model::spec::{self, LinkVariable, inline_secret};
 use regrow_node::secrets::encoded;
 use regrow_text::Secret;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// The order's own secrets, and those in its variables as `secret.NAME`.
@@ -13,6 +16,25 @@ pub(crate) fn with_secrets(order: &Order) -> BTreeMap<String, spec::Secret> {
         (format!("secret.{name}"), spec::Secret { secret: Some(name), file: None, env: None, key: None })
     });
     inline.chain(order.secrets.clone()).collect()
+}
+
+/// The run with the addresses of services in its variables. This node serves them when it returns.
+pub(crate) async fn with_addresses<'a>(run: &'a Run, agent: Option<&Agent>) -> Result<Cow<'a, Run>, String> {
+    let variables = LinkVariable::all(run.order.environment.values());
+    let Some(first) = variables.first() else { return Ok(Cow::Borrowed(run)) };
+    let agent = agent.ok_or_else(|| format!("`{first}` needs a node, and this worker has no agent"))?;
+    let mut run = run.clone();
+    let filled = agent.inspect(move |it| {
+        let addresses = Addresses::on(it.view(), it.node());
+        std::sync::Arc::make_mut(&mut run.order)
+            .environment
+            .values_mut()
+            .for_each(|text| *text = LinkVariable::replace(text, |it| addresses.value(&it)));
+        (run, addresses.links(variables))
+    });
+    let (run, links) = filled.await.map_err(|error| error.to_string())?;
+    agent.world.links().open_for_job(links).await.map_err(|error| error.text)?;
+    Ok(Cow::Owned(run))
 }
 
 /// Whether one of [`with_secrets`] is no variable of its own.

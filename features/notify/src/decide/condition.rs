@@ -114,6 +114,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
             view.backups.get(name).is_some_and(|backup| backup.failure.is_some())
                 || view.conditions.get(name).is_some_and(|it| it.disk.is_some() || it.certificate.is_some())
                 || view.nodes.contains_key(name) && view.proxies.get(name).is_some_and(|it| it.problem.is_some())
+                || view.nodes.contains_key(name) && view.tunnel_states.get(name).is_some_and(|it| it.problem.is_some())
                 || docker.is_some_and(|error| error.kind != WorldErrorKind::NotFound)
                 || view.registered_nodes.iter().any(|(id, node)| id.to_name() == *name && fail(&node.checks))
         }

@@ -1,5 +1,6 @@
 //! Turns the counters of the proxies into the figures of a canary.
 
+use super::backend_id::BackendId;
 use super::rotation::{CANARY, canary_suffix, endpoint_of};
 use super::stat::{Stat, Subject};
 use regrow_model::canary::Sample;
@@ -34,7 +35,10 @@ pub(crate) struct Meter(BTreeMap<Name, Reading>);
 impl Reading {
     pub(crate) fn of(worker: u32, group: &Name, stats: Vec<Stat>) -> Reading {
         let servers = stats.into_iter().filter_map(|stat| {
-            let Stat { route, of: Subject::Server(name), requests, active, response_ms, .. } = stat else {
+            let Stat {
+                backend: BackendId::Route(route), of: Subject::Server(name), requests, active, response_ms, ..
+            } = stat
+            else {
                 return None;
             };
             let is_own = endpoint_of(&name).parse::<InstanceId>().is_ok_and(|id| id.group == *group);
@@ -92,7 +96,7 @@ mod tests {
             let servers =
                 [(&*canary, of_canary), ("web-0:10.0.0.1:81", of_others), (&stale, 9), ("api-0:10.0.0.1:82", 9)];
             let stats = servers.map(|(server, requests)| Stat {
-                route: name("web"),
+                backend: BackendId::Route(name("web")),
                 of: Subject::Server(server.to_owned()),
                 weight: Some(1),
                 active: 0,

@@ -1,5 +1,6 @@
 //! The pure parts: HAProxy's configuration and commands, its figures, and when a certificate is due.
 
+pub(crate) mod backend_id;
 pub(crate) mod canary;
 pub(crate) mod config;
 pub(crate) mod renewal;

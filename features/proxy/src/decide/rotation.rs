@@ -1,14 +1,16 @@
 //! The commands that keep HAProxy's servers in step with the endpoints of the catalog.
 
-use super::config::{BACKEND_PREFIX, Config};
+use super::backend_id::BackendId;
+use super::config::Config;
 use super::stat::{Stat, Subject};
 use regrow_control::features::registry::{Catalog, Endpoint, Origin};
 use regrow_model::proxy::DrainReport;
 use regrow_model::registry::Health;
 use regrow_model::spec::RouteProtocol;
-use regrow_model::{Digest, Name, Revision, Time};
+use regrow_model::{Digest, InstanceId, Name, Revision, Time};
+use regrow_network::Routing;
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,17 +36,26 @@ pub(crate) type Resolve<'a> = &'a dyn Fn(&str) -> Vec<IpAddr>;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Server {
+    /// With port 0, it gets the port that the client has called.
     address: SocketAddr,
     weight: u16,
+}
+
+/// All that servers follow from.
+pub(crate) struct Sources<'a> {
+    pub(crate) catalog: Arc<Catalog>,
+    pub(crate) routing: Arc<Routing>,
+    pub(crate) resolve: Resolve<'a>,
 }
 
 /// The servers of one worker.
 pub(crate) struct Rotation {
     pub(crate) worker: u32,
-    backends: BTreeMap<Name, Backend>,
-    routes_by_service: BTreeMap<Name, Vec<Name>>,
+    backends: BTreeMap<BackendId, Backend>,
+    by_service: BTreeMap<Name, Vec<BackendId>>,
     /// The catalog that the servers are from; `None`: every backend must be compared.
     catalog: Option<Arc<Catalog>>,
+    routing: Arc<Routing>,
 }
 
 struct Backend {
@@ -61,6 +72,10 @@ enum State {
 impl Server {
     /// The words after its name, in a file and in `add server`. HAProxy 2.6 gives an added server no connection pool by default.
     pub(crate) fn settings(&self, protocol: RouteProtocol) -> String {
+        // One closed port says nothing about the others.
+        if self.address.port() == 0 {
+            return format!("{} weight {}", self.address.ip(), self.weight);
+        }
         format!(
             "{} weight {} pool-max-conn -1 pool-purge-delay 5s {MARK_DOWN}{}",
             self.address,
@@ -73,39 +88,43 @@ impl Server {
 impl Rotation {
     /// The servers that a worker with this configuration has reported.
     pub(crate) fn new(worker: u32, config: &Config, stats: &[Stat], now: Time) -> Rotation {
-        let (mut backends, mut routes_by_service) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
-        for (name, route) in &config.routes {
-            let Some(service) = &route.spec.service else { continue };
-            backends.insert(name.clone(), Backend { protocol: route.spec.protocol, servers: BTreeMap::new() });
-            routes_by_service.entry(service.clone()).or_default().push(name.clone());
+        let (mut backends, mut by_service) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
+        let routes = config.routes.iter();
+        let routes = routes.filter_map(|(name, it)| {
+            Some((BackendId::Route(name.clone()), it.spec.service.as_ref()?, it.spec.protocol))
+        });
+        let links = config.links.backends().into_iter().map(|(id, service)| (id, service, RouteProtocol::Http));
+        for (id, service, protocol) in routes.chain(links) {
+            backends.insert(id.clone(), Backend { protocol, servers: BTreeMap::new() });
+            by_service.entry(service.clone()).or_default().push(id);
         }
         for stat in stats {
-            if let (Some(backend), Subject::Server(name)) = (backends.get_mut(&stat.route), &stat.of) {
+            if let (Some(backend), Subject::Server(name)) = (backends.get_mut(&stat.backend), &stat.of) {
                 let state = stat.weight.map_or(State::Parked { since: now }, |weight| State::InRotation { weight });
                 backend.servers.insert(name.clone(), state);
             }
         }
-        Rotation { worker, backends, routes_by_service, catalog: None }
+        Rotation { worker, backends, by_service, catalog: None, routing: Arc::default() }
     }
 
     /// The commands for the services that have changed. They count as done: after a failure, start with [`Rotation::new`].
-    pub(crate) fn follow(&mut self, catalog: Arc<Catalog>, resolve: Resolve<'_>, now: Time) -> Vec<String> {
-        let changed: Vec<_> = match &self.catalog {
+    pub(crate) fn follow(&mut self, sources: Sources<'_>, now: Time) -> Vec<String> {
+        let catalog = &sources.catalog;
+        let changed: Vec<_> = match self.catalog.as_ref().filter(|_| Arc::ptr_eq(&self.routing, &sources.routing)) {
             Some(old) => {
                 let services = catalog.services.changed_since(&old.services).into_iter();
-                services.filter_map(|service| self.routes_by_service.get_key_value(&Name::new(service).ok()?)).collect()
+                services.filter_map(|service| self.by_service.get_key_value(&Name::new(service).ok()?)).collect()
             }
-            None => self.routes_by_service.iter().collect(),
+            None => self.by_service.iter().collect(),
         };
         let mut commands = Vec::new();
-        for (service, routes) in changed {
-            let wanted = servers(&catalog, service, resolve);
-            for route in routes {
-                let backend = self.backends.get_mut(route).expect("each route with a service has a backend");
-                backend.follow(route, &wanted, now, &mut commands);
+        for (service, ids) in changed {
+            for id in ids {
+                let backend = self.backends.get_mut(id).expect("each backend of a service is known");
+                backend.follow(id, &sources.servers(id, service), now, &mut commands);
             }
         }
-        self.catalog = Some(catalog);
+        (self.catalog, self.routing) = (Some(sources.catalog), sources.routing);
         commands
     }
 
@@ -114,46 +133,54 @@ impl Rotation {
         self.catalog = None;
     }
 
-    /// The servers that may be deleted, with their routes.
-    pub(crate) fn expired(&self, now: Time) -> Vec<(Name, String)> {
+    /// The servers that may be deleted, with their backends.
+    pub(crate) fn expired(&self, now: Time) -> Vec<(BackendId, String)> {
         let old =
             self.all().filter(|(.., state)| matches!(state, State::Parked { since } if now.since(*since) > PARKED_FOR));
         old.map(|(route, server, _)| (route.clone(), server.clone())).collect()
     }
 
-    pub(crate) fn forget(&mut self, route: &Name, server: &str) {
+    pub(crate) fn forget(&mut self, route: &BackendId, server: &str) {
         self.backends.get_mut(route).map(|backend| backend.servers.remove(server));
     }
 
-    /// The loaded routes that have a server of this endpoint, or are among `wanted`.
-    pub(crate) fn routes_of<'a>(&'a self, endpoint: &'a str, wanted: &'a [Name]) -> impl Iterator<Item = &'a Name> {
-        let own = self.all().filter(move |(_, server, _)| endpoint_of(server) == endpoint).map(|(route, ..)| route);
-        own.chain(self.loaded(wanted))
+    /// The backends that have a server of this endpoint, or lead to its service.
+    pub(crate) fn backends_of<'a>(
+        &'a self,
+        endpoint: &'a str,
+        service: &Name,
+    ) -> impl Iterator<Item = &'a BackendId> + use<'a> {
+        let own = self.all().filter(move |(_, server, _)| endpoint_of(server) == endpoint).map(|(id, ..)| id);
+        own.chain(self.by_service.get(service).into_iter().flatten())
     }
 
     /// Those of these routes that the worker has.
-    pub(crate) fn loaded<'a>(&'a self, routes: &'a [Name]) -> impl Iterator<Item = &'a Name> {
-        routes.iter().filter(|route| self.backends.contains_key(*route))
+    pub(crate) fn loaded(&self, routes: &[Name]) -> Vec<BackendId> {
+        routes.iter().cloned().map(BackendId::Route).filter(|id| self.backends.contains_key(id)).collect()
     }
 
-    fn all(&self) -> impl Iterator<Item = (&Name, &String, State)> {
+    fn all(&self) -> impl Iterator<Item = (&BackendId, &String, State)> {
         self.backends.iter().flat_map(|(route, it)| it.servers.iter().map(move |(name, state)| (route, name, *state)))
     }
 }
 
 impl Backend {
-    fn follow(&mut self, route: &Name, wanted: &Servers, now: Time, commands: &mut Vec<String>) {
+    fn follow(&mut self, backend: &BackendId, wanted: &Servers, now: Time, commands: &mut Vec<String>) {
         // Weights rise first and fall last, so that a canary does not exceed its share in between.
         let (mut added, mut lowered) = (Vec::new(), Vec::new());
         for (name, server @ &Server { weight, .. }) in wanted {
-            let (id, new) = (server_id(route, name), State::InRotation { weight });
+            let (id, new) = (server_id(backend, name), State::InRotation { weight });
             let reweigh = || format!("set weight {id} {weight}");
             let (turn, change) = match self.servers.insert(name.clone(), new) {
                 Some(old) if old == new => continue,
                 Some(State::InRotation { weight: old }) if old < weight => (&mut *commands, reweigh()),
                 Some(State::InRotation { .. }) => (&mut lowered, reweigh()),
                 Some(State::Parked { .. }) => (&mut added, reweigh()),
-                None => (&mut added, format!("add server {id} {}; enable health {id}", server.settings(self.protocol))),
+                None => {
+                    let check =
+                        if server.address.port() == 0 { String::new() } else { format!("; enable health {id}") };
+                    (&mut added, format!("add server {id} {}{check}", server.settings(self.protocol)))
+                }
             };
             turn.push(format!("{change}; set server {id} state ready"));
         }
@@ -161,7 +188,7 @@ impl Backend {
         for (name, state) in &mut self.servers {
             if matches!(state, State::InRotation { .. }) && !wanted.contains_key(name) {
                 // Its requests go on.
-                commands.push(format!("set server {} state maint", server_id(route, name)));
+                commands.push(format!("set server {} state maint", server_id(backend, name)));
                 *state = State::Parked { since: now };
             }
         }
@@ -169,8 +196,29 @@ impl Backend {
     }
 }
 
+impl Sources<'_> {
+    /// The servers of a backend that leads to this service.
+    pub(crate) fn servers(&self, backend: &BackendId, service: &Name) -> Servers {
+        match backend {
+            BackendId::Route(_) | BackendId::Service(_) => servers(&self.catalog, service, self.resolve),
+            BackendId::Containers(_) => self.containers(service),
+        }
+    }
+
+    /// A container has the weight of its endpoint.
+    fn containers(&self, service: &Name) -> Servers {
+        let endpoints = servers(&self.catalog, service, self.resolve);
+        let weights: BTreeMap<&str, u16> = endpoints.iter().map(|(name, it)| (endpoint_of(name), it.weight)).collect();
+        let server = |(id, ip): (&InstanceId, &Ipv4Addr)| {
+            let weight = *weights.get(id.to_string().as_str())?;
+            Some((format!("{id}:{ip}"), Server { address: (*ip, 0).into(), weight }))
+        };
+        self.routing.containers.get(service).into_iter().flatten().filter_map(server).collect()
+    }
+}
+
 /// The servers for the endpoints of a service that are in rotation.
-pub(crate) fn servers(catalog: &Catalog, service: &Name, resolve: Resolve<'_>) -> Servers {
+fn servers(catalog: &Catalog, service: &Name, resolve: Resolve<'_>) -> Servers {
     let weight = |endpoint: &Endpoint| match endpoint.health() {
         Health::Passing => u32::from(endpoint.record.weights.passing),
         Health::Warning => u32::from(endpoint.record.weights.warning),
@@ -214,18 +262,19 @@ pub(crate) fn drain_progress(
     if current.iter().filter(is_own).any(|stat| stat.weight.is_some()) {
         return None;
     }
-    let has_endpoint = |route: &Name| {
-        current.iter().any(|it| it.route == *route && matches!(it.of, Subject::Server(_)) && it.weight.is_some())
+    let has_endpoint = |backend: &BackendId| {
+        current.iter().any(|it| it.backend == *backend && matches!(it.of, Subject::Server(_)) && it.weight.is_some())
     };
     let own = || current.iter().chain(old).filter(is_own);
     let mut waiting =
-        current.iter().filter(|it| it.of == Subject::WaitingRoom && it.active > 0 && !has_endpoint(&it.route));
-    let is_awaited = waiting.any(|room| own().any(|it| it.route == room.route));
-    Some(DrainReport { endpoint: revision, is_busy: own().any(|it| it.active > 0), is_awaited })
+        current.iter().filter(|it| it.of == Subject::WaitingRoom && it.active > 0 && !has_endpoint(&it.backend));
+    let is_awaited = waiting.any(|room| own().any(|it| it.backend == room.backend));
+    let is_active = |of_route| own().any(|it| it.active > 0 && it.backend.route().is_some() == of_route);
+    Some(DrainReport { endpoint: revision, is_busy: is_active(true), is_awaited, has_callers: is_active(false) })
 }
 
-pub(crate) fn server_id(route: &Name, server: &str) -> String {
-    format!("{BACKEND_PREFIX}{route}/{server}")
+pub(crate) fn server_id(backend: &BackendId, server: &str) -> String {
+    format!("{backend}/{server}")
 }
 
 pub(crate) fn endpoint_of(server: &str) -> &str {

@@ -1,12 +1,12 @@
 //! The answer to `show stat`. Source: HAProxy management guide, section 9.1.
 
-use super::config::{BACKEND_PREFIX, HANDOVER, ONCE, WAITING_ROOM};
-use regrow_model::Name;
+use super::backend_id::BackendId;
+use super::config::{HANDOVER, ONCE, WAITING_ROOM};
 
-/// The figures of a route's backend, or of one of its servers, since the worker started.
+/// The figures of a backend, or of one of its servers, since the worker started.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Stat {
-    pub(crate) route: Name,
+    pub(crate) backend: BackendId,
     pub(crate) of: Subject,
     /// `None`: it is out of rotation.
     pub(crate) weight: Option<u16>,
@@ -41,7 +41,8 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
     let (last, mut fields) = (columns.into_iter().flatten().fold(1, Ord::max), Vec::new());
     let row = |line| {
         fields.clear();
-        fields.extend(str::strip_prefix(line, BACKEND_PREFIX)?.split([',']).take(last + 1));
+        fields.extend(str::split(line, [',']).take(last + 1));
+        let backend = BackendId::parse(fields.first()?)?;
         let [status, numbers @ ..] = columns.map(|column| fields.get(column?).copied());
         let [numbers @ .., of_1xx, of_2xx, of_3xx, of_4xx] = numbers.map(|text| text?.parse::<u64>().ok());
         let [weight, active, requests, answered_5xx, unreached, unanswered, response_ms] =
@@ -57,7 +58,7 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
             server => (Subject::Server(server.to_owned()), answered_5xx + unreached + unanswered),
         };
         let weight = u16::try_from(weight).ok().filter(|_| !status.is_some_and(|it| it.starts_with("MAINT")));
-        Some(Stat { route: Name::new(fields[0]).ok()?, of, weight, active, requests, errors, answered, response_ms })
+        Some(Stat { backend, of, weight, active, requests, errors, answered, response_ms })
     };
     Some(lines.filter_map(row).collect())
 }

@@ -135,8 +135,8 @@ impl Recorder {
         self.forget_old(stats, now);
         // The rows of a backend's servers come before its own.
         let (mut counted_twice, mut response_ms) = ((Counts::default(), 0), 0);
-        for stat in stats {
-            let (key, counters) = ((stat.route.clone(), stat.of.clone()), (stat.requests, stat.errors));
+        for (name, stat) in of_routes(stats) {
+            let (key, counters) = ((name.clone(), stat.of.clone()), (stat.requests, stat.errors));
             let (requests, errors) = match last_worker {
                 None => counters,
                 Some(last) => {
@@ -146,7 +146,7 @@ impl Recorder {
             self.counters.insert(key, counters);
             let (requests, errors) = (stat.requests - requests, stat.errors.saturating_sub(errors));
             let new = Counts { requests, errors, response_ms: requests * stat.response_ms };
-            let route = self.traffic.routes.entry(stat.route.clone()).or_default();
+            let route = self.traffic.routes.entry(name.clone()).or_default();
             match &stat.of {
                 Subject::WaitingRoom | Subject::Once => {
                     counted_twice.0 += new;
@@ -169,8 +169,8 @@ impl Recorder {
 
     fn forget_old(&mut self, stats: &[Stat], now: Time) {
         let mut known: BTreeMap<&Name, BTreeSet<&str>> = BTreeMap::new();
-        for stat in stats {
-            let endpoints = known.entry(&stat.route).or_default();
+        for (name, stat) in of_routes(stats) {
+            let endpoints = known.entry(name).or_default();
             if let Subject::Server(name) = &stat.of {
                 endpoints.insert(endpoint_of(name));
             }
@@ -185,4 +185,8 @@ impl Recorder {
                 .retain(|endpoint, series| known[name].contains(endpoint.as_str()) || !series.minutes.is_empty());
         }
     }
+}
+
+fn of_routes(stats: &[Stat]) -> impl Iterator<Item = (&Name, &Stat)> {
+    stats.iter().filter_map(|stat| Some((stat.backend.route()?, stat)))
 }

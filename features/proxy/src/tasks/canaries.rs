@@ -50,7 +50,7 @@ impl Proxy {
         let read = async {
             let sockets = self.sockets.borrow().clone().ok_or_else(|| "its HAProxy does not run".to_owned())?;
             let (worker, mut stats) = (sockets.worker().await?.pid, Vec::new());
-            let loaded = self.rotation.lock().await.as_ref().map(|it| it.loaded(&routes).cloned().collect::<Vec<_>>());
+            let loaded = self.rotation.lock().await.as_ref().map(|it| it.loaded(&routes));
             for route in loaded.ok_or_else(|| "its HAProxy is being reloaded".to_owned())? {
                 stats.extend(sockets.stats(Some(&route)).await?);
             }

@@ -2,7 +2,7 @@
 
 use crate::Proxy;
 use crate::client::haproxy::Sockets;
-use crate::decide::rotation::{Rotation, server_id};
+use crate::decide::rotation::{Resolve, Rotation, Sources, server_id};
 use regrow_agent::Ticker;
 use regrow_node::clock::now;
 use std::sync::Arc;
@@ -14,11 +14,12 @@ const UPKEEP: Duration = Duration::from_secs(10);
 
 pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
     let (mut catalogs, mut upkeep_at) = (proxy.agent.published.catalogs.clone(), Instant::now());
-    let mut attached = proxy.sockets.subscribe();
+    let (mut attached, mut routing) = (proxy.sockets.subscribe(), proxy.routing.clone());
     loop {
         let has_haproxy = attached.borrow_and_update().is_some();
         let is_upkeep = tokio::select! {
             Ok(()) = catalogs.changed(), if has_haproxy => false,
+            Ok(()) = routing.changed(), if has_haproxy => false,
             Ok(()) = attached.changed(), if !has_haproxy => false,
             () = proxy.resolver.changed.notified() => true,
             () = ticker.tick_within(upkeep_at - Instant::now()) => true,
@@ -44,9 +45,13 @@ pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
 
 impl Proxy {
     pub(super) async fn follow_catalog(&self, rotation: &mut Rotation, sockets: &Sockets) -> Result<(), String> {
-        let catalog = self.agent.published.catalogs.borrow().clone();
-        let commands = rotation.follow(catalog, &|host| self.resolver.addresses(host), now());
+        let commands = rotation.follow(self.sources(&|host| self.resolver.addresses(host)), now());
         sockets.tell(&commands).await
+    }
+
+    pub(super) fn sources<'a>(&self, resolve: Resolve<'a>) -> Sources<'a> {
+        let catalog = self.agent.published.catalogs.borrow().clone();
+        Sources { catalog, routing: self.routing.borrow().clone().unwrap_or_default(), resolve }
     }
 }
 

@@ -16,20 +16,24 @@ const POLL: Duration = Duration::from_millis(200);
 
 struct Draining {
     instance: InstanceId,
+    service: Name,
     endpoint: Revision,
-    /// The routes to its service.
-    routes: Vec<Name>,
+    /// The leader waits for this node's report.
+    is_expected: bool,
 }
 
 pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
     let mut states = proxy.state.subscribe();
     loop {
-        let facts = proxy.agent.inspect(|it| {
+        let (state, routing) = (states.borrow_and_update().clone(), proxy.routing.borrow().clone());
+        let facts = proxy.agent.inspect(move |it| {
             let (view, node) = (it.view(), it.node());
-            (view.proxies.get(node).map(|it| it.value.clone()), runs_proxy(view, node).then(|| draining(view)))
+            let (recorded, serves_routes) = (view.proxies.get(node).map(|it| it.value.clone()), runs_proxy(view, node));
+            let is_needed = serves_routes || routing.is_none_or(|routing| !routing.links.is_empty());
+            let draining = is_needed.then(|| draining(view, serves_routes, recorded.as_deref()));
+            (recorded, draining)
         });
         let Ok((recorded, draining)) = facts.await else { return };
-        let state = states.borrow_and_update().clone();
         let result = match (&draining, state) {
             (None, _) if recorded.is_some() => write(&proxy, None).await,
             (Some(draining), Some(state)) => report(&proxy, state, recorded.as_deref(), draining).await,
@@ -55,9 +59,9 @@ async fn report(
     let known = recorded.map(|it| it.drains.clone()).unwrap_or_default();
     // While HAProxy does not answer, the instances wait.
     let mut drains = progress(proxy, draining).await.unwrap_or_else(|| known.clone());
-    // Nobody waits for the report on an idle instance without a route.
-    for it in draining.iter().filter(|it| it.routes.is_empty() && !known.contains_key(&it.instance)) {
-        if drains.get(&it.instance).is_some_and(|drain| !drain.is_busy) {
+    // Nobody waits for the report on an idle instance that this node sends nothing to.
+    for it in draining.iter().filter(|it| !it.is_expected && !known.contains_key(&it.instance)) {
+        if drains.get(&it.instance).is_some_and(|drain| !drain.is_busy && !drain.has_callers) {
             drains.remove(&it.instance);
         }
     }
@@ -73,14 +77,14 @@ async fn write(proxy: &Proxy, state: Option<ProxyState>) -> Result<(), String> {
 async fn progress(proxy: &Proxy, draining: &[Draining]) -> Option<BTreeMap<InstanceId, DrainReport>> {
     let (mut current, mut old, sockets) = (Vec::new(), Vec::new(), proxy.sockets.borrow().clone());
     if let Some(sockets) = sockets.filter(|_| !draining.is_empty()) {
-        let mut routes = BTreeSet::new();
+        let mut backends = BTreeSet::new();
         let known = proxy.rotation.lock().await;
         for it in draining {
-            routes.extend(known.as_ref()?.routes_of(&it.instance.to_string(), &it.routes).cloned());
+            backends.extend(known.as_ref()?.backends_of(&it.instance.to_string(), &it.service).cloned());
         }
         drop(known);
-        for route in &routes {
-            current.extend(sockets.stats(Some(route)).await.ok()?);
+        for backend in &backends {
+            current.extend(sockets.stats(Some(backend)).await.ok()?);
         }
         old = sockets.old_stats().await.ok()?;
     }
@@ -90,15 +94,19 @@ async fn progress(proxy: &Proxy, draining: &[Draining]) -> Option<BTreeMap<Insta
     Some(drains.collect())
 }
 
-fn draining(view: &View) -> Vec<Draining> {
+fn draining(view: &View, serves_routes: bool, recorded: Option<&ProxyState>) -> Vec<Draining> {
     let mut all = Vec::new();
     for (service, endpoints) in view.endpoints.iter() {
-        for (id, endpoint) in endpoints.iter().filter(|(_, it)| it.state == EndpointState::Draining) {
-            let routes = view.routes.iter().filter(|(_, route)| route.spec.service.as_ref() == Some(service));
+        let is_called = recorded.is_some_and(|it| it.links.contains(service));
+        let in_reach = endpoints.iter().filter(|_| serves_routes || is_called);
+        for (id, endpoint) in in_reach.filter(|(_, it)| it.state == EndpointState::Draining) {
+            let is_expected =
+                is_called || view.routes.values().any(|route| route.spec.service.as_ref() == Some(service));
             all.push(Draining {
                 instance: id.clone(),
+                service: service.clone(),
                 endpoint: endpoint.revision,
-                routes: routes.map(|(name, _)| name.clone()).collect(),
+                is_expected,
             });
         }
     }

@@ -53,6 +53,7 @@ impl Deploy<'_> {
             return Err(format!("{object} exists already; give the group that runs once another name"));
         }
         crate::features::route::check_release(self.view, self.name, release).map_err(|error| error.to_string())?;
+        crate::features::network::check_release(self.view, self.name, release).map_err(|error| error.to_string())?;
         release.all().try_for_each(|(object, _)| match owner(self.view, object) {
             Some(other) if other != self.name => {
                 Err(format!("{object} belongs to deploy/{other}; rename one of the two"))

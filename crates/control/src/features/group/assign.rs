@@ -6,7 +6,7 @@ use super::workload::workload;
 use regrow_model::desired::{Assignment, Goal};
 use regrow_model::observed::{Instance, WorldErrorKind};
 use regrow_model::spec::{Backoff, Ports};
-use regrow_model::{CauseId, Digest, InstanceId, Time};
+use regrow_model::{CauseId, Digest, InstanceId, Time, View};
 use std::time::Duration;
 
 /// What a slot's next life takes over.
@@ -18,9 +18,16 @@ pub(super) struct Life {
 }
 
 /// The assignment of a slot at a place.
-pub(super) fn assignment(target: &Target<'_>, id: &InstanceId, place: Placement, life: Life, now: Time) -> Assignment {
+pub(super) fn assignment(
+    view: &View,
+    target: &Target<'_>,
+    id: &InstanceId,
+    place: Placement,
+    life: Life,
+    now: Time,
+) -> Assignment {
     Assignment {
-        workload: workload(target, id, &place),
+        workload: workload(view, target, id, &place),
         node: place.node,
         incarnation: life.incarnation,
         goal: Goal::Run,

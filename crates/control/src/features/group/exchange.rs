@@ -3,7 +3,7 @@
 use super::balance::{Balance, Mobility};
 use super::turn::Turn;
 use super::{home, leave, status};
-use crate::features::{Member, condition, image, span};
+use crate::features::{Member, condition, image, network, span};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::EndpointState;
 use regrow_model::plan::{Held, Rule};
@@ -26,7 +26,7 @@ impl<'a> Turn<'_, 'a> {
         if self.cluster.paused { surge.min(there) } else { surge }
     }
 
-    /// Whether it runs, and is to run on another node.
+    /// Whether it runs, and is to run on another node or at another address.
     pub(super) fn is_displaced(&self, member: &Member<'a>) -> bool {
         let node = &member.assignment.node;
         if member.assignment.goal != Goal::Run || !member.is_live() {
@@ -36,7 +36,8 @@ impl<'a> Turn<'_, 'a> {
             Some(home) => home != node || self.cluster.view.node_goals.contains_key(home),
             None => !self.cluster.places.allows(&self.wanted.spec, node),
         };
-        must_move && self.cluster.view.nodes.contains_key(node)
+        (must_move || network::has_old_address(self.cluster.view, member.assignment))
+            && self.cluster.view.nodes.contains_key(node)
     }
 
     /// Takes away live instances that must not stay: those whose checks have failed for too long, and those of another
@@ -176,6 +177,12 @@ impl<'a> Turn<'_, 'a> {
         let why = match wanted.map(|wanted| wanted.goal) {
             Some(NodeGoal::Drain) => format!("node {node} is drained"),
             Some(NodeGoal::Leave | NodeGoal::Stop) => format!("node {node} leaves the cluster"),
+            None if network::has_old_address(self.cluster.view, member.assignment) => {
+                format!(
+                    "the instances of node {node} listen on {} now",
+                    network::instance_address(self.cluster.view, node)
+                )
+            }
             None => format!("group {} is not to run on node {node}", self.name),
         };
         self.retire(member, &why, wanted.map(|wanted| &wanted.value.cause));

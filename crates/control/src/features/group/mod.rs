@@ -30,6 +30,7 @@ mod halt;
 mod home;
 mod keep;
 mod leave;
+mod names;
 mod nodes;
 pub(crate) mod once;
 pub mod one_off;

@@ -51,9 +51,11 @@ impl NodeSummary {
     }
 }
 
-/// How many instances a node has. `None`: it gets no more, because gossip reports it as failed or its agent has stopped.
+/// How many instances a node has. `None`: it gets no more, because gossip reports it as failed or its agent has stopped, or it
+/// waits for the private network.
 pub(super) fn load(view: &View, node: &Name) -> Option<u32> {
-    let is_reachable = !view.nodes.get(node)?.away && !view.is_unreachable(node);
+    let is_reachable =
+        !view.nodes.get(node)?.away && !view.is_unreachable(node) && !crate::features::network::holds_back(view, node);
     is_reachable.then(|| u32::try_from(view.assignments.ids_on(node).len()).unwrap_or(u32::MAX))
 }
 

@@ -142,8 +142,8 @@ fn anywhere(view: &View, group: &Name, wanted: &desired::Group, own: &Name) -> O
     // The slots of a group with data differ, so the choice must not depend on who asks.
     let places = of_instances.chain(others).filter(|(_, node, _)| answers(node));
     let (instance, node, port) = places.min_by_key(|(_, node, _)| !wanted.spec.has_data() && *node != own)?;
-    let place = Placement { node: node.clone(), address: view.nodes.get(node)?.address.clone(), port };
-    Some(OneOff { workload: workload(&target, &instance, &place), node: place.node, instance, inside: None })
+    let place = Placement { node: node.clone(), address: crate::features::network::instance_address(view, node), port };
+    Some(OneOff { workload: workload(view, &target, &instance, &place), node: place.node, instance, inside: None })
 }
 
 fn within(folder: Option<&str>, path: &str) -> String {

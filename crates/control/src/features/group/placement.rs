@@ -9,7 +9,7 @@ use super::ports::TakenPorts;
 use super::room::Bookings;
 use super::target::Target;
 use crate::features::condition::Fitness;
-use crate::features::{Member, image};
+use crate::features::{Member, image, network};
 use regrow_model::desired::{Assignment, NodeGoal};
 use regrow_model::spec::{self, Ports};
 use regrow_model::{Digest, Name, Time, View};
@@ -252,7 +252,10 @@ impl<'a> Placements<'a> {
         let allows = |node: &&&Name| placement.allows(node, self.view.tags(node).unwrap_or(&BTreeMap::new()));
         let no_docker = self.loads().keys().filter(allows).map(|node| self.no_docker(group, node));
         let no_docker: Option<Vec<&str>> = no_docker.collect();
-        if self.loads().is_empty() {
+        let mut nodes = self.view.nodes.keys();
+        if let Some(node) = nodes.find(|node| allows(&node) && network::holds_back(self.view, node)) {
+            format!("node {node} is not in the private network yet: see `regrow explain node/{node}`")
+        } else if self.loads().is_empty() {
             "there is no node".to_owned()
         } else if let Some(why) = no_docker.as_ref().and_then(|why| why.first()) {
             format!("no node can run containers: {why}")
@@ -322,10 +325,12 @@ impl<'a> Placements<'a> {
         members: &[Member<'a>],
     ) -> Result<Placement, String> {
         self.room.remove(&ended.node, demand.group);
-        self.ports.release(&ended.address, ended.port);
+        let is_private = ended.workload.connectivity().private_address.is_some();
+        let machine = if is_private { address(self.view, &ended.node) } else { &ended.address };
+        self.ports.release(machine, ended.port);
         let place = self.draw(demand, members);
         if place.is_err() {
-            self.ports.take(&ended.address, ended.port);
+            self.ports.take(machine, ended.port);
         }
         // Other slots get the room only when the move is recorded: it may fail, or be held back.
         if !place.as_ref().is_ok_and(|place| place.node == ended.node) {
@@ -337,11 +342,11 @@ impl<'a> Placements<'a> {
     fn take(&mut self, node: &'a Name, port: u16) -> Placement {
         let address = address(self.view, node);
         self.ports.take(address, port);
-        Placement { node: node.clone(), address: address.to_owned(), port }
+        Placement { node: node.clone(), address: network::instance_address(self.view, node), port }
     }
 }
 
-/// The address that the instances of a node serve on.
+/// The address of a node's machine, by which its ports are counted.
 fn address<'a>(view: &'a View, node: &Name) -> &'a str {
     view.nodes.get(node).map_or("", |node| &node.value.address)
 }

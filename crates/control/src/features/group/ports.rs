@@ -1,8 +1,9 @@
 //! The ports that are taken at each address. Agents that share a machine share its ports.
 
-use regrow_model::View;
 use regrow_model::spec::Ports;
-use std::cell::RefCell;
+use regrow_model::tunnel::Tunnel;
+use regrow_model::{Entry, View};
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The ports of the view's assignments, with the changes of one plan.
@@ -13,11 +14,13 @@ pub(super) struct TakenPorts<'a> {
     /// Where the search for a free port of a range goes on: below it everything is taken. Without it, a group of
     /// ten thousand would look at fifty million ports.
     searched: RefCell<BTreeMap<(&'a str, u16), u16>>,
+    /// The private address of each machine. A program can listen on all addresses, so its port is taken at both.
+    private: OnceCell<BTreeMap<&'a str, String>>,
 }
 
 impl<'a> TakenPorts<'a> {
     pub(super) fn of(view: &'a View) -> TakenPorts<'a> {
-        TakenPorts { view, changed: BTreeSet::new(), searched: RefCell::default() }
+        TakenPorts { view, changed: BTreeSet::new(), searched: RefCell::default(), private: OnceCell::new() }
     }
 
     pub(super) fn has_changed(&self) -> bool {
@@ -60,8 +63,16 @@ impl<'a> TakenPorts<'a> {
     }
 
     fn is_free_in_view(&self, address: &str, port: u16) -> bool {
-        let assignments = &self.view.assignments;
-        assignments.ids_at(address, port).iter().all(|id| self.view.is_parked(id, &assignments[id]))
+        let (view, assignments) = (self.view, &self.view.assignments);
+        let private = self.private.get_or_init(|| {
+            let pair = |(node, it): (_, &Entry<Tunnel>)| {
+                Some((view.nodes.get(node)?.value.address.as_str(), it.address.to_string()))
+            };
+            view.tunnels.iter().filter_map(pair).collect()
+        });
+        let is_free =
+            |address: &str| assignments.ids_at(address, port).iter().all(|id| view.is_parked(id, &assignments[id]));
+        is_free(address) && private.get(address).is_none_or(|private| is_free(private))
     }
 }
 

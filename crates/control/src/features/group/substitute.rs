@@ -35,10 +35,10 @@ pub(super) fn substitute(text: &str, lookup: impl Fn(&str) -> Option<String>) ->
 }
 
 /// A group's text variables, with what Regrow gives in their values, and with placeholders for secrets.
-pub(super) fn variables(group: &desired::Group, given: &BTreeMap<&'static str, String>) -> BTreeMap<String, String> {
+pub(super) fn variables(group: &desired::Group, given: impl Fn(&str) -> Option<String>) -> BTreeMap<String, String> {
     let placeholder =
         |name, encoding| Placeholder { secret: SecretVersion::pinned(&name, &group.secrets), encoding }.to_string();
-    let value = |text| substitute(&inline_secret::replace(text, placeholder), |name| given.get(name).cloned());
+    let value = |text| substitute(&inline_secret::replace(text, placeholder), &given);
     group.spec.text_variables().map(|(name, text)| (name.clone(), value(text))).collect()
 }
 

@@ -101,7 +101,9 @@ impl<'t, 'a> Turn<'t, 'a> {
         let created = self.create(missing);
         let replaced_first = kept.len() + created > self.wanted.spec.size as usize;
         let retired = self.exchange(&kept, changing, replaced_first);
-        for member in steady.into_iter().filter(|member| !retired.contains(member.id)) {
+        steady.retain(|member| !retired.contains(member.id));
+        self.update_names(&steady);
+        for member in steady {
             self.forgive(member);
             let data = home::remember(self.cluster.view, &self.wanted.spec, member, self.cluster.now);
             self.cluster.plan.actions.extend(data);
@@ -428,7 +430,7 @@ impl<'t, 'a> Turn<'t, 'a> {
         self.cluster.new_slots -= usize::from(first);
         let now = self.cluster.now;
         let cause = life.cause.clone();
-        let next = Assignment { canary: self.share, ..assignment(&self.target, id, place, life, now) };
+        let next = Assignment { canary: self.share, ..assignment(view, &self.target, id, place, life, now) };
         let message = match first {
             true => format!("assigned to node {} port {}", next.node, next.port),
             false => format!("assigned to node {} port {}, incarnation {}", next.node, next.port, next.incarnation),

@@ -3,30 +3,32 @@
 use super::placement::Placement;
 use super::substitute::{substitute, variables};
 use super::target::Target;
+use crate::features::network::Addresses;
 use regrow_model::container::{Container, Mount, Publish};
 use regrow_model::process::Process;
 use regrow_model::secret::{Placeholder, SecretVariable, SecretVersion};
-use regrow_model::spec::{Provider, Volume};
-use regrow_model::{InstanceId, Workload, desired};
+use regrow_model::spec::{LinkVariable, Provider, Volume};
+use regrow_model::{InstanceId, View, Workload, desired};
 use regrow_render::absolute;
 use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The workload of a slot at a place.
-pub(super) fn workload(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Workload {
+pub(super) fn workload(view: &View, target: &Target<'_>, id: &InstanceId, place: &Placement) -> Workload {
+    let addresses = Addresses::on(view, &place.node);
     match target.group.spec.provider {
-        Provider::Process => Workload::Process(process(target, id, place)),
-        Provider::Docker => Workload::Docker(Box::new(container(target, id, place))),
+        Provider::Process => Workload::Process(process(target, id, place, addresses)),
+        Provider::Docker => Workload::Docker(Box::new(container(target, id, place, addresses))),
     }
 }
 
-fn process(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Process {
+fn process(target: &Target<'_>, id: &InstanceId, place: &Placement, addresses: Addresses<'_>) -> Process {
     let group = &target.group;
     let spec = &group.spec;
     let given = given(id, place.port, &place.address);
-    let mut environment = variables(group, &given);
+    let mut environment = variables(group, |name| given.get(name).cloned().or_else(|| address(addresses, name)));
     environment.extend(given.into_iter().map(|(name, value)| (name.to_owned(), value)));
-    let lookup = |name: &str| environment.get(name).cloned();
+    let lookup = |name: &str| environment.get(name).cloned().or_else(|| address(addresses, name));
     let command = spec.command.iter().map(|word| substitute(word, lookup)).collect();
     let data: Vec<String> = spec.data.iter().map(|folder| substitute(folder, lookup)).collect();
     environment.insert("REGROW_NODE".to_owned(), place.node.to_string());
@@ -44,12 +46,13 @@ fn process(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Process {
         environment,
         secrets: secrets(group),
         user: spec.user.clone(),
+        connectivity: addresses.connectivity(&id.group, spec),
         limits: spec.limits.clone(),
         logs: (&spec.logs).into(),
     }
 }
 
-fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Container {
+fn container(target: &Target<'_>, id: &InstanceId, place: &Placement, addresses: Addresses<'_>) -> Container {
     let group = &target.group;
     let spec = &group.spec;
     let udp = spec.first_udp_port().map(|port| port.inside);
@@ -66,8 +69,8 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
         None => given(id, place.port, &place.address),
     };
     let own = |value: &String| substitute(value, |name| given.get(name).cloned());
-    let mut environment = variables(group, &given);
-    let lookup = |name: &str| environment.get(name).or(given.get(name)).cloned();
+    let mut environment = variables(group, |name| given.get(name).cloned().or_else(|| address(addresses, name)));
+    let lookup = |name: &str| environment.get(name).or(given.get(name)).cloned().or_else(|| address(addresses, name));
     let words = |words: &[String]| words.iter().map(|word| substitute(word, lookup)).collect();
     let (entrypoint, command) = (words(&spec.entrypoint), words(&spec.command));
     let mount = |volume: &Volume| {
@@ -105,10 +108,15 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement) -> Contain
         aliases: spec.aliases.clone(),
         labels: spec.labels.clone(),
         settings: spec.container_settings(),
+        connectivity: addresses.connectivity(&id.group, spec),
         limits: spec.limits.clone(),
         logs: (&spec.logs).into(),
         data_is_new: false,
     }
+}
+
+fn address(addresses: Addresses<'_>, variable: &str) -> Option<String> {
+    addresses.value(&LinkVariable::named(variable)?)
 }
 
 fn secrets(group: &desired::Group) -> BTreeMap<String, SecretVariable> {

@@ -20,13 +20,13 @@ pub(crate) use outcome::start_failed;
 pub use outcome::{outcome, pushed};
 
 use super::group::target::Target;
-use super::record;
+use super::{deploy, record};
 use regrow_backoff::Backoff;
 use regrow_model::image::ImageName;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{ImageFailure, Images, WorldErrorKind};
 use regrow_model::spec::{Provider, Registry};
-use regrow_model::{Action, CauseId, Name, Plan, Planned, Ref, Revision, Time, View, desired};
+use regrow_model::{Action, CauseId, Kind, Name, Plan, Planned, Ref, Revision, Time, View, desired};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -42,6 +42,8 @@ struct Needed<'a> {
     cause: &'a CauseId,
     /// The last change of a group that has it.
     changed: Revision,
+    /// The release that may bring it along is not on the node yet. A worker gets that only with its first instance.
+    awaits_release: bool,
 }
 
 /// What a node does about images.
@@ -68,8 +70,9 @@ pub fn plan(view: &View, node: &Name, now: Time) -> Plan {
             &first.cause,
         ));
     }
-    for (image, Needed { name, registry, cause, changed }) in needed {
+    for (image, Needed { name, registry, cause, changed, awaits_release }) in needed {
         match known.images.get(&image).map(|image| &image.failure) {
+            None if awaits_release => {}
             Some(None) if is_checked(view, node, &image, changed) => {}
             Some(Some(failure)) if failure.cause == *cause && retry_at(failure) > now => {
                 plan.recheck(retry_at(failure))
@@ -162,10 +165,12 @@ fn needed<'a>(view: &'a View, node: &Name, known: &Images) -> BTreeMap<String, N
             continue;
         }
         let target = Target::of(wanted, view.group_status.get(name).map(|status| &*status.value));
+        let awaits_release = deploy::records::awaited(view, &Ref::new(Kind::Group, name), node).is_some();
         let mut need = |group: &desired::Group, is_needed: &dyn Fn(&str) -> bool| {
             if let Some(image) = group.image().filter(|image| is_needed(image) || has_failed(image)) {
                 let name = group.spec.image.clone().unwrap_or_default();
-                let next = Needed { name, registry: group.registry(), cause: &wanted.cause, changed: wanted.revision };
+                let (cause, changed) = (&wanted.cause, wanted.revision);
+                let next = Needed { name, registry: group.registry(), cause, changed, awaits_release };
                 if needed.get(image).is_none_or(|other: &Needed<'_>| other.changed <= next.changed) {
                     needed.insert(image.to_owned(), next);
                 }

@@ -41,9 +41,18 @@ pub(crate) fn serving<'a>(
 
 /// The records of a node that nobody needs once it has left the cluster.
 pub(crate) fn leftovers(view: &View, node: &Name) -> Vec<Key> {
-    let own =
-        [Key::DesiredNode, Key::DesiredWorker, Key::Notice, Key::NodeKeys, Key::Images, Key::Backup, Key::Condition]
-            .map(|key| key(node.clone()));
+    let own = [
+        Key::DesiredNode,
+        Key::DesiredWorker,
+        Key::Notice,
+        Key::NodeKeys,
+        Key::Images,
+        Key::Backup,
+        Key::Condition,
+        Key::DesiredTunnel,
+        Key::Tunnel,
+    ]
+    .map(|key| key(node.clone()));
     let templates = view.template_status.keys().filter(|(_, at)| at == node);
     let templates = templates.map(|(template, _)| Key::Template(template.clone(), node.clone()));
     let checkouts = view.checkouts.keys().map(|deploy| Key::Checkout(deploy.clone(), node.clone()));

@@ -33,6 +33,11 @@ pub(crate) fn may_run_proxy(view: &View, node: &Name) -> bool {
     Placement { nodes, ..Placement::default() }.allows(node, view.tags(node).unwrap_or(&BTreeMap::new()))
 }
 
+/// Whether a node's proxy has reported that it carries calls to a service from the node's instances.
+pub(crate) fn has_links(view: &View, node: &Name) -> bool {
+    view.proxies.get(node).is_some_and(|proxy| !proxy.links.is_empty())
+}
+
 /// The nodes that should run the proxy, and have not failed.
 pub fn proxy_nodes(view: &View) -> impl Iterator<Item = &Name> {
     view.nodes.keys().filter(|node| runs_proxy(view, node) && (!view.is_unreachable(node) || view.is_restarting(node)))

@@ -1,6 +1,6 @@
 //! Routes, certificates and proxies as `status`, `explain` and the page show them.
 
-use super::{issuers, proxy_nodes, settings, version};
+use super::{has_links, issuers, proxy_nodes, runs_proxy, settings, version};
 use crate::features::registry::in_rotation;
 use regrow_model::proxy::Issuer;
 use regrow_model::spec::{Proxy, Route};
@@ -127,7 +127,9 @@ pub fn proxies(view: &View) -> Vec<ProxyStatus> {
         let problem = state.and_then(|it| it.problem.clone());
         ProxyStatus { node: node.clone(), is_current: state.is_some_and(|it| it.version == version), problem }
     };
-    proxy_nodes(view).map(status).collect()
+    // One without routes has nothing to load, and is listed only with a problem.
+    let others = view.nodes.keys().filter(|node| has_links(view, node) && !runs_proxy(view, node)).map(status);
+    proxy_nodes(view).map(status).chain(others.filter(|it| it.problem.is_some())).collect()
 }
 
 /// All routes, by name.

@@ -3,7 +3,7 @@
 use super::plans::Plans;
 use super::scope::Scope;
 use crate::features::group::{self, Topic};
-use crate::features::{deploy, image, instance, machines, member, pool, template, unknown};
+use crate::features::{deploy, image, instance, machines, member, network, pool, template, unknown};
 use crate::governor;
 use regrow_model::deploy::DeployState;
 use regrow_model::{Name, Plan, Standing, Time, View};
@@ -16,6 +16,7 @@ pub(super) struct PlanCache {
     images: LastPlan,
     deploys: LastPlan,
     pools: LastPlan,
+    tunnels: LastPlan,
     groups: Option<group::Cache>,
     instances: instance::Cache,
     planned_at: Time,
@@ -59,6 +60,11 @@ impl PlanCache {
             cluster.merge(unknown::spare(view, self.deploys.or_plan(now, || deploy::plan(view, now))));
             cluster.merge(machines::plan(view, now));
             cluster.merge(unknown::spare(view, self.pools.or_plan(now, || pool::plan(view, now))));
+            // A network that is turned off waits for instances.
+            if network::settings(view).is_none() {
+                self.tunnels.clear();
+            }
+            cluster.merge(unknown::spare(view, self.tunnels.or_plan(now, || network::plan(view, now))));
         }
         governor::admit(view, now, cluster)
     }

@@ -20,6 +20,7 @@ mod image;
 mod inventory;
 mod leftovers;
 mod login;
+mod network;
 mod one_off;
 mod output;
 mod prepare;
@@ -32,6 +33,7 @@ mod watch;
 pub use archive::SavedImage;
 pub use image::LocalImage;
 pub use login::Login;
+pub use network::ContainerAddress;
 
 use super::process::record::Folder;
 use crate::error::io_error;
@@ -63,12 +65,25 @@ pub struct Containers {
     networks: tokio::sync::Mutex<()>,
     /// Held while the list of our images is rewritten.
     own_images: Mutex<()>,
+    is_rootless: tokio::sync::OnceCell<bool>,
+    changes: tokio::sync::watch::Sender<()>,
 }
 
 impl Containers {
     pub(crate) fn new(data: PathBuf, secrets: SecretReader, seen: mpsc::Sender<Observation>) -> Containers {
-        let (watched, slots, networks, own_images) = Default::default();
-        Containers { data, engine: Engine::default(), secrets, seen, watched, slots, networks, own_images }
+        let (watched, slots, networks, own_images, is_rootless, changes) = Default::default();
+        Containers {
+            data,
+            engine: Engine::default(),
+            secrets,
+            seen,
+            watched,
+            slots,
+            networks,
+            own_images,
+            is_rootless,
+            changes,
+        }
     }
 
     /// Whether Docker answers. What could not be removed while it did not is removed now.

@@ -47,6 +47,10 @@ impl Containers {
         let missing = || error(WorldErrorKind::NoImage, format!("image {} is not on this node", container.image_name));
         let image = image::inspect_pinned(&client, &container.image).await?.ok_or_else(missing)?;
         self.prepare_one_off(&client, container).await?;
+        let mut container = container.clone();
+        let hosts = self.usable_hosts(&client, &container).await?;
+        container.settings.extra_hosts.extend(super::network::entries(hosts));
+        let container = &container;
 
         let config = image.config.clone().unwrap_or_default();
         let is_set = |name: &str| config.env.iter().flatten().any(|it| it.split('=').next() == Some(name));
@@ -83,7 +87,12 @@ impl Containers {
         };
         match start.await {
             Ok(attached) => {
-                tokio::spawn(attend(client, Handle::Container(name), attached.output, attachment));
+                let changes = self.changes.clone();
+                changes.send_replace(());
+                tokio::spawn(async move {
+                    attend(client, Handle::Container(name), attached.output, attachment).await;
+                    changes.send_replace(());
+                });
                 Ok(attached.input)
             }
             Err(source) => {

@@ -44,6 +44,7 @@ impl Containers {
         let (paused, stopping) = Default::default();
         let watched = Arc::new(Watched { state, container, paused, exit: channel::Sender::new(None), stopping });
         self.watched.lock().unwrap_or_else(PoisonError::into_inner).insert(instance.clone(), watched.clone());
+        self.changes.send_replace(());
         tokio::spawn(self.clone().report_end(instance.clone(), watched));
     }
 
@@ -61,6 +62,7 @@ impl Containers {
         let _ = self.seen.send(Observation::Ending { instance: instance.clone(), incarnation }).await;
         let exit = self.finish(&instance, &watched.state, streams).await;
         self.watched.lock().unwrap_or_else(PoisonError::into_inner).remove(&instance);
+        self.changes.send_replace(());
         // Under the lock, so that either a stop or this task reports the end.
         let is_stopped = {
             let stopping = watched.stopping.lock().unwrap_or_else(PoisonError::into_inner);

@@ -52,6 +52,7 @@ mod tests {
             data: vec![data.clone()],
             data_is_new: false,
             binds_low_ports: false,
+            connectivity: Default::default(),
             secrets: Default::default(),
         };
         let instance = "db-0".parse().expect("an instance");

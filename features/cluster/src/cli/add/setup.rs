@@ -95,7 +95,7 @@ impl Setup<'_> {
     async fn install(&self, candidate: &Candidate) -> Result<(), Failure> {
         let missing = candidate.remote.machine.missing();
         if !missing.is_empty() {
-            progress(candidate, &format!("installing {}", missing.join(" and ")));
+            progress(candidate, &format!("installing {}", missing.join(", ")));
             if let Err(failure) = candidate.remote.script(PACKAGES, "").await {
                 progress(candidate, &format!("warning: {failure}"));
             }

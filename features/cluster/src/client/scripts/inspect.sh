@@ -14,7 +14,7 @@ ip -o address show scope global | awk '{ sub("/.*", "", $4); print "address", $4
 for address in $(hostname -I); do echo "address $address"; done
 # The states of listening sockets. Source: proc(5).
 cat /proc/net/tcp /proc/net/tcp6 /proc/net/udp /proc/net/udp6 | awk '$4 == "0A" || $4 == "07" { sub(".*:", "", $2); print "port", $2 }'
-for name in etcd haproxy dpkg rpm; do has $name && echo "has $name"; done
+for name in etcd haproxy wg iptables dpkg rpm; do has $name && echo "has $name"; done
 has_systemd && echo "has systemd"
 
 if [ -x "$program" ]; then

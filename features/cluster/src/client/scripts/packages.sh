@@ -1,13 +1,13 @@
 #!/bin/sh
-# Installs etcd and HAProxy from the packages of the system, if they are missing.
+# Installs etcd, HAProxy, WireGuard's tools and iptables from the packages of the system, if they are missing.
 # shellcheck source=features/cluster/src/client/scripts/lib.sh
 . ./lib.sh
 take_turn
 
-install() { # PROGRAM DEBIAN-PACKAGE
+install() { # PACKAGE DEBIAN-PACKAGE
     if has apt-get; then
         # Debian would start the server at once, and etcd's takes the agent's port.
-        if has_systemd; then systemctl --quiet mask "$1"; fi
+        case $1 in etcd | haproxy) if has_systemd; then systemctl --quiet mask "$1"; fi ;; esac
         apt install "$2" || { apt update || true; apt install "$2"; }
     elif has dnf; then
         logged dnf -y install "$1"
@@ -20,9 +20,10 @@ install() { # PROGRAM DEBIAN-PACKAGE
 }
 
 status=0
-for pair in etcd:etcd-server haproxy:haproxy; do
+for pair in etcd:etcd-server haproxy:haproxy wg:wireguard-tools iptables:iptables; do
     name=${pair%:*}
     ! has "$name" || continue
+    [ "$name" != wg ] || name=wireguard-tools
     echo "Installing $name"
     install "$name" "${pair#*:}" && continue
     echo "cannot install $name, so install it yourself: $(tail -n 1 $notes/log)" >&2

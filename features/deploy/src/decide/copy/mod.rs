@@ -8,6 +8,8 @@ mod overlap;
 #[cfg(test)]
 mod tests;
 
+pub(super) use names::use_own_addresses;
+
 use regrow_model::desired;
 use regrow_model::spec::{EnvironmentValue, Spec};
 use std::collections::BTreeMap;

@@ -1,8 +1,8 @@
 //! The names of a copy: of its objects, its secrets, and its volumes and networks in Docker.
 
 use regrow_model::limits::GROUP_NAME_LENGTH_MAX;
-use regrow_model::spec::{EnvironmentValue, Group, Job, Route, Spec, Template, inline_secret};
-use regrow_model::{Kind, Name, Ref};
+use regrow_model::spec::{EnvironmentValue, Group, Job, LinkVariable, Route, Spec, Template, inline_secret};
+use regrow_model::{InstanceId, Kind, Name, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 
 struct Renamer<'a> {
@@ -26,6 +26,29 @@ pub(super) fn add_prefixes(spec: &mut Spec, copy: &Name, stage: &str) -> Result<
     renamer.section(&mut spec.templates, |_, template| renamer.template(template))?;
     renamer.section(&mut spec.jobs, |_, job| renamer.job(job))?;
     renamer.section(&mut spec.schedules, |_, schedule| renamer.reference(Kind::Job, &mut schedule.job))
+}
+
+/// Makes `${service.db}` and the like mean the objects of the copy, which have their prefixes already.
+pub(in crate::decide) fn use_own_addresses(spec: &mut Spec, copy: &Name) {
+    let (services, groups) =
+        (BTreeSet::from_iter(spec.services.keys().cloned()), BTreeSet::from_iter(spec.groups.keys().cloned()));
+    let own = |all: &BTreeSet<Name>, name: Name| all.get(&Name::new(&format!("{copy}-{name}")).ok()?).cloned();
+    let renamed = |variable| {
+        let variable = match variable {
+            LinkVariable::Service(name) => LinkVariable::Service(own(&services, name)?),
+            LinkVariable::Instance(InstanceId { group, slot }) => {
+                LinkVariable::Instance(InstanceId { group: own(&groups, group)?, slot })
+            }
+            LinkVariable::Members(group) => LinkVariable::Members(own(&groups, group)?),
+        };
+        Some(variable.to_string())
+    };
+    let of_jobs = spec.jobs.values_mut().flat_map(|job| job.environment.values_mut());
+    spec.groups
+        .values_mut()
+        .flat_map(Group::texts_mut)
+        .chain(of_jobs)
+        .for_each(|text| *text = LinkVariable::replace(text, renamed));
 }
 
 impl Renamer<'_> {

@@ -87,6 +87,9 @@ fn problems(Snapshot { status, usage, .. }: &Snapshot) -> Vec<Problem> {
     for (node, why) in status.proxies.iter().filter_map(|it| Some((&it.node, it.problem.as_ref()?))) {
         add(Tone::Bad, Kind::Node, node, format!("The proxy on {node} has a problem"), why, None);
     }
+    for (node, why) in status.network.iter().filter_map(|it| Some((&it.node, it.problem.as_ref()?))) {
+        add(Tone::Bad, Kind::Node, node, format!("The private network on {node} has a problem"), why, None);
+    }
     for (route, why) in status.routes.iter().filter_map(|it| Some((&it.name, it.problems.first()?))) {
         add(Tone::Bad, Kind::Route, route, format!("Route {route} has a problem"), why, None);
     }

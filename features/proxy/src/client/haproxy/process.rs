@@ -1,16 +1,14 @@
-//! HAProxy's master process. It runs under a shim, as instances do, and so outlives the agent.
+//! HAProxy's master process.
 
 use super::{Folder, MAIN_FILE};
 use crate::decide::config::MASTER_SOCKET;
-use regrow_model::process::{Process, ProcessId};
+use regrow_agent::daemon::Daemon;
+use regrow_model::process::Process;
 use regrow_model::proxy::{FOLDER, LOG_NAME};
 use regrow_model::spec::{Limits, Logs};
-use regrow_model::{Action, Handle, InstanceId, Name, Observation, Outcome, Workload};
-use regrow_node::{LocalNode, ShimCommand};
 use rustix::process::{Resource, getrlimit};
 use std::path::Path;
 use std::time::Duration;
-use tokio::sync::mpsc;
 
 /// HAProxy takes half as many connections as it may open files, and reserves memory for each in every worker.
 const OPEN_FILES_MAX: u64 = 200_000;
@@ -20,12 +18,7 @@ const HUGE_PAGES: &str = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=4194304";
 const LOAD_MAX: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
 
-pub(crate) struct Master {
-    world: LocalNode,
-    seen: mpsc::Receiver<Observation>,
-    incarnation: u64,
-    process: Option<ProcessId>,
-}
+pub(crate) struct Master(Daemon);
 
 impl Master {
     /// Whether this data folder has ever had one.
@@ -35,24 +28,17 @@ impl Master {
 
     /// Takes over the one that runs, if any.
     pub(crate) async fn open(data: &Path) -> Result<Master, String> {
-        let (sender, seen) = mpsc::channel(16);
-        let shim = ShimCommand { program: regrow_agent::OWN_PROGRAM.into(), arguments: vec!["shim".into()] };
-        let world =
-            LocalNode::open(&data.join(FOLDER), shim, Default::default(), sender).map_err(|error| error.text)?;
-        let found = world.adopt().await.map_err(|error| error.text)?.pop();
-        let (incarnation, process) =
-            found.map_or((0, None), |it| (it.incarnation, it.handle.and_then(Handle::process)));
-        Ok(Master { world, seen, incarnation, process })
+        Daemon::open(&data.join(FOLDER), LOG_NAME).await.map(Master)
     }
 
     pub(crate) fn runs(&self) -> bool {
-        self.process.is_some()
+        self.0.process().is_some()
     }
 
     /// Starts it or reloads it, and waits until the new worker answers.
     pub(crate) async fn load(&mut self, folder: &Folder) -> Result<(), String> {
         let sockets = folder.sockets();
-        let running = self.process;
+        let running = self.0.process();
         if running.is_none() {
             self.start(folder).await?;
         }
@@ -75,28 +61,14 @@ impl Master {
 
     /// Waits until it has ended, and says how.
     pub(crate) async fn exited(&mut self) -> String {
-        while let Some(observation) = self.seen.recv().await {
-            if let Observation::Exited { incarnation, exit, .. } = observation
-                && incarnation == self.incarnation
-                && self.process.take().is_some()
-            {
-                let why = super::alert(&exit.tail).map(|why| format!(": {why}")).unwrap_or_default();
-                return format!("HAProxy {exit}{why}; see `regrow logs {LOG_NAME}`");
-            }
-        }
-        std::future::pending().await
+        let exit = self.0.exited().await;
+        let why = super::alert(&exit.tail).map(|why| format!(": {why}")).unwrap_or_default();
+        format!("HAProxy {exit}{why}; see `regrow logs {LOG_NAME}`")
     }
 
     /// Closes the listeners, and gives open connections `grace`.
     pub(crate) async fn stop(&mut self, grace: Duration) {
-        let stop =
-            Action::Stop { instance: instance(), incarnation: self.incarnation, signal: "USR1".to_owned(), grace };
-        if self.runs() {
-            match self.world.act(&stop).await {
-                Outcome::Failed { error, .. } => tracing::error!("cannot stop HAProxy: {error}"),
-                _ => self.process = None,
-            }
-        }
+        self.0.stop("USR1", grace).await;
     }
 
     async fn start(&mut self, folder: &Folder) -> Result<(), String> {
@@ -109,23 +81,12 @@ impl Master {
             secrets: Default::default(),
             user: folder.owner.map(|(user, _)| user.to_string()),
             binds_low_ports: true,
+            connectivity: Default::default(),
             limits: Limits { open_files: Some(open_files), ..Limits::default() },
             logs: (&Logs::default()).into(),
             data: Vec::new(),
             data_is_new: false,
         };
-        self.incarnation += 1;
-        let workload = Box::new(Workload::Process(process));
-        let start = Action::Start { instance: instance(), incarnation: self.incarnation, workload, listen: None };
-        match self.world.act(&start).await {
-            Outcome::Started { handle, .. } => self.process = handle.process(),
-            Outcome::Failed { error, .. } => return Err(error.text),
-            other => return Err(format!("unexpected outcome of a start: {other:?}")),
-        }
-        Ok(())
+        self.0.start(process).await
     }
-}
-
-fn instance() -> InstanceId {
-    InstanceId { group: Name::new(LOG_NAME).expect("a name"), slot: 0 }
 }

@@ -1,8 +1,8 @@
 //! Commands to the current worker, and through the master to old ones. Source: HAProxy management guide, sections 9.3 and 9.4.
 
-use crate::decide::config::{ACCOUNT_MAP, ADMIN_SOCKET, BACKEND_PREFIX, CERTIFICATE_LIST, MASTER_SOCKET};
+use crate::decide::backend_id::BackendId;
+use crate::decide::config::{ACCOUNT_MAP, ADMIN_SOCKET, CERTIFICATE_LIST, MASTER_SOCKET};
 use crate::decide::stat::{self, Stat};
-use regrow_model::Name;
 use regrow_node::haproxy;
 use regrow_text::Secret;
 use std::path::Path;
@@ -37,9 +37,9 @@ impl Sockets {
         haproxy::tell(&self.admin, commands).await.map_err(|error| error.text)
     }
 
-    /// The current worker's figures of one route, or of all.
-    pub(crate) async fn stats(&self, route: Option<&Name>) -> Result<Vec<Stat>, String> {
-        let backend = route.map_or("-1".to_owned(), |name| format!("{BACKEND_PREFIX}{name}"));
+    /// The current worker's figures of one backend, or of all.
+    pub(crate) async fn stats(&self, backend: Option<&BackendId>) -> Result<Vec<Stat>, String> {
+        let backend = backend.map_or("-1".to_owned(), BackendId::to_string);
         table(&ask(&self.admin, &format!("show stat {backend} 6 -1")).await?)
     }
 

@@ -1,6 +1,6 @@
 //! The section of one route.
 
-use super::{BACKEND_PREFIX, Config, Files, HANDOVER, ONCE, ServedRoute, WAITING_ROOM, frontend};
+use super::{BackendId, Config, Files, HANDOVER, ONCE, ServedRoute, WAITING_ROOM, frontend};
 use crate::decide::rotation::Servers;
 use regrow_model::Name;
 use regrow_model::duration::Span;
@@ -15,7 +15,7 @@ const WAITING_MAX: usize = 256;
 const DETOUR: &str = "pool-max-conn 0 send-proxy-v2 proxy-v2-options unique-id";
 
 pub(super) fn of_route(out: &mut Files, config: &Config, name: &Name, route: &ServedRoute, servers: &Servers) {
-    let (backend, spec) = (format!("{BACKEND_PREFIX}{name}"), &route.spec);
+    let (backend, spec) = (BackendId::Route(name.clone()).to_string(), &route.spec);
     match spec.port {
         Some(_) => tcp(out, config, &backend, route),
         None => {

@@ -1,6 +1,6 @@
 //! The listeners, and the choice of a route. It is a lookup in a tree, so its cost does not grow with the routes.
 
-use super::{ACCOUNT_MAP, BACKEND_PREFIX, CERTIFICATE_LIST, CHALLENGE_PATH, Config, Files};
+use super::{ACCOUNT_MAP, BackendId, CERTIFICATE_LIST, CHALLENGE_PATH, Config, Files};
 use regrow_model::Domain;
 use regrow_model::spec::RouteMatch;
 use std::collections::BTreeMap;
@@ -108,7 +108,7 @@ fn choose_route(out: &mut Files, config: &Config) -> String {
     for (name, route) in &config.routes {
         for claim in route.spec.claims() {
             if let RouteMatch::Path(domain, path) = claim {
-                domains.entry(domain).or_default().insert(path, format!("{BACKEND_PREFIX}{name}"));
+                domains.entry(domain).or_default().insert(path, BackendId::Route(name.clone()).to_string());
             }
         }
     }

@@ -12,7 +12,11 @@ macro_rules! put {
 
 mod backend;
 mod frontend;
+mod links;
 
+pub(crate) use links::Links;
+
+use super::backend_id::BackendId;
 use super::rotation::Servers;
 use regrow_model::spec::{Proxy, Route, RouteMatch};
 use regrow_model::{Digest, Domain, Name};
@@ -29,8 +33,6 @@ pub(crate) const CERTIFICATE_LIST: &str = "certificates.list";
 pub(crate) const ACCOUNT_MAP: &str = "account.map";
 /// The start of the names of the files that a configuration brings along.
 pub(crate) const DATA_PREFIX: &str = "data-";
-/// The start of the name of a route's backend.
-pub(crate) const BACKEND_PREFIX: &str = "route:";
 /// The backup server of each backend, which leads to the frontend in which requests wait.
 pub(crate) const WAITING_ROOM: &str = "waiting";
 /// The server of each backend for requests that must not be repeated.
@@ -52,6 +54,8 @@ pub(crate) struct Config {
     /// For a wildcard, the names below it that have a user's certificate. HAProxy would prefer the wildcard's ECDSA to their RSA.
     #[serde(default)]
     pub(crate) exceptions: BTreeMap<Domain, BTreeSet<Domain>>,
+    #[serde(default)]
+    pub(crate) links: Links,
 }
 
 /// A route with what this node adds to it.
@@ -74,13 +78,13 @@ pub(crate) struct Files {
 
 impl Config {
     /// The files with the current servers. HAProxy reports [`Config::digest`] as its description.
-    pub(crate) fn render(&self, servers: impl Fn(&Name) -> Servers) -> Files {
+    pub(crate) fn render(&self, servers: impl Fn(&BackendId, &Name) -> Servers) -> Files {
         self.render_as(&self.digest(), &servers)
     }
 
     /// Differs exactly when a reload is needed, also after an upgrade of Regrow.
     pub(crate) fn digest(&self) -> String {
-        Digest::of([self.render_as("", &|_| Servers::new()).main.as_bytes()]).to_string()
+        Digest::of([self.render_as("", &|_, _| Servers::new()).main.as_bytes()]).to_string()
     }
 
     pub(crate) fn secure_domains(&self) -> BTreeSet<&Domain> {
@@ -134,7 +138,7 @@ impl Config {
         self.routes.extend(free.map(|route| (name.clone(), route.clone())));
     }
 
-    fn render_as(&self, description: &str, servers: &dyn Fn(&Name) -> Servers) -> Files {
+    fn render_as(&self, description: &str, servers: &dyn Fn(&BackendId, &Name) -> Servers) -> Files {
         let mut out = Files::default();
         let lua = out.file(include_str!("wait.lua").to_owned());
         let longest = self.routes.values().map(|it| it.spec.timeout.0).fold(Route::default().timeout.0, Ord::max);
@@ -151,9 +155,11 @@ impl Config {
         }
         frontend::http(&mut out, self);
         for (name, route) in &self.routes {
-            let servers = route.spec.service.as_ref().map(servers).unwrap_or_default();
+            let servers =
+                route.spec.service.as_ref().map(|it| servers(&BackendId::Route(name.clone()), it)).unwrap_or_default();
             backend::of_route(&mut out, self, name, route, &servers);
         }
+        self.links.render(&mut out, servers);
         out
     }
 

@@ -3,20 +3,23 @@
 //! Each round compares what is wanted with what the worker itself reports, so it can follow a kill of the agent at any point.
 
 mod certificates;
+mod links;
 mod routes;
 
 pub(crate) use certificates::thumbprint;
 
 use crate::Proxy;
 use crate::client::haproxy::{self, Folder, MAIN_FILE, Master, Sockets, Worker};
-use crate::decide::config::{Config, DATA_PREFIX};
-use crate::decide::rotation::{Rotation, servers};
+use crate::decide::config::{Config, DATA_PREFIX, Links};
+use crate::decide::rotation::Rotation;
 use certificates::Certificates;
 use regrow_agent::Ticker;
 use regrow_control::features::route::{self, Inputs};
 use regrow_model::proxy::ProxyState;
 use regrow_model::{Digest, Key, Name, View};
+use regrow_network::Routing;
 use regrow_node::clock::now;
+use regrow_text::counted;
 use routes::RouteChecks;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +40,8 @@ pub(crate) struct Supervisor {
     loaded: Config,
     checks: RouteChecks,
     certificates: Certificates,
+    /// The links of the last round, and whether HAProxy has them.
+    links: Option<(Links, Result<(), String>)>,
     retry_at: Option<Instant>,
     /// Everything stops, so no request can be answered any more.
     is_halting: bool,
@@ -45,22 +50,31 @@ pub(crate) struct Supervisor {
 pub(crate) async fn run(supervisor: Arc<Mutex<Supervisor>>, mut ticker: Ticker) {
     let mut supervisor = supervisor.lock().await;
     let agent = supervisor.proxy.agent.clone();
-    let mut known = None;
+    let (mut known, mut routings) = (None, supervisor.proxy.routing.clone());
+    // A HAProxy that runs may be needed for its links alone.
+    let _ = routings.wait_for(Option::is_some).await;
     ticker.ignore_instances(true);
     while let Ok((version, is_halting)) =
         agent.inspect(move |it| (wanted(it.view(), it.node(), known), it.view().halt.is_some())).await
     {
+        let routing = routings.borrow_and_update().clone().unwrap_or_default();
+        let (routes, links) = (version.map(|(_, version)| version), Links::of(&routing));
+        let is_same = supervisor.links.as_ref().is_some_and(|(tried, _)| *tried == links);
         (known, supervisor.is_halting) = (version, is_halting);
-        match version {
-            Some((_, version)) if supervisor.is_current(version).await => {}
-            Some(_) => supervisor.round(&ticker).await,
-            None => supervisor.stop().await,
+        if routes.is_none() && links.is_empty() {
+            supervisor.stop().await;
+        } else if !is_same || !supervisor.is_current(routes).await {
+            supervisor.round(&ticker, routes.is_some(), &routing).await;
         }
-        supervisor.wait(&mut ticker).await;
+        supervisor.publish_links(&routing);
+        tokio::select! {
+            () = supervisor.wait(&mut ticker) => {}
+            Ok(()) = routings.changed() => {}
+        }
     }
 }
 
-/// The version to serve, with the inputs that it is for; `None`: this node needs no proxy.
+/// The version to serve, with the inputs that it is for; `None`: this node serves no routes.
 fn wanted(view: &View, node: &Name, known: Option<(Inputs, Digest)>) -> Option<(Inputs, Digest)> {
     let may_have_routes = view.routes.is_empty() && view.unknown.keys().any(|key| matches!(key, Key::DesiredRoute(_)));
     let inputs = route::inputs(view);
@@ -71,7 +85,7 @@ fn wanted(view: &View, node: &Name, known: Option<(Inputs, Digest)>) -> Option<(
 impl Supervisor {
     pub(crate) fn new(proxy: Arc<Proxy>) -> Supervisor {
         let (loaded, checks, certificates) = Default::default();
-        Supervisor { proxy, master: None, loaded, checks, certificates, retry_at: None, is_halting: false }
+        Supervisor { proxy, master: None, loaded, checks, certificates, links: None, retry_at: None, is_halting: false }
     }
 
     /// Stops HAProxy if it runs, and removes its files.
@@ -90,15 +104,15 @@ impl Supervisor {
         }
         Folder::remove(&proxy.agent.data);
         *proxy.traffic.lock().await = Default::default();
-        (self.loaded, self.certificates, self.retry_at) = Default::default();
+        (self.loaded, self.certificates, self.links, self.retry_at) = Default::default();
     }
 
     fn runs(&self) -> bool {
         self.master.as_ref().is_some_and(Master::runs)
     }
 
-    async fn is_current(&self, version: Digest) -> bool {
-        let is_same = self.proxy.state.borrow().as_ref().is_some_and(|state| state.version == Some(version));
+    async fn is_current(&self, version: Option<Digest>) -> bool {
+        let is_same = self.proxy.state.borrow().as_ref().is_some_and(|state| state.version == version);
         let (worker, sockets) =
             (self.proxy.rotation.lock().await.as_ref().map(|it| it.worker), self.proxy.sockets.borrow().clone());
         match (self.retry_at, sockets) {
@@ -131,21 +145,31 @@ impl Supervisor {
         self.proxy.sockets.send_replace(None);
     }
 
-    async fn round(&mut self, ticker: &Ticker) {
-        let Ok(view) = self.proxy.agent.inspect(|it| it.view().clone()).await else { return };
-        let mut state = ProxyState { version: Some(route::version(&view)), ..ProxyState::default() };
-        let result = self.converge(&view, &mut state).await;
+    async fn round(&mut self, ticker: &Ticker, serves_routes: bool, routing: &Routing) {
+        let view = self.proxy.agent.inspect(move |it| if serves_routes { it.view().clone() } else { View::default() });
+        let Ok(view) = view.await else { return };
+        let links = routing.links.values().map(|link| link.service.clone()).collect();
+        let mut state =
+            ProxyState { version: serves_routes.then(|| route::version(&view)), links, ..ProxyState::default() };
+        let (links, usable) = (Links::of(routing), links::check_port(routing));
+        let result =
+            self.converge(&view, if usable.is_ok() { &links } else { &self.loaded.links }.clone(), &mut state).await;
+        let served = if self.runs() && self.loaded.links == links { Ok(()) } else { usable.and(result.clone()) };
+        // Containers that can do with Docker's own names are no reason for an alarm.
+        let is_required = routing.links.values().any(|link| link.is_required);
+        let result = if serves_routes { result } else { Ok(()) }.and(if is_required { served.clone() } else { Ok(()) });
         ticker.report(&result);
-        state.problem = result.err().or(state.problem).or(haproxy::too_old().await);
+        state.problem = result.err().or(state.problem).or(haproxy::too_old().await.filter(|_| serves_routes));
         if !self.runs() {
             self.detach().await;
         }
-        self.retry_at = (state.problem.is_some() || !state.refused.is_empty()).then(|| Instant::now() + RETRY);
+        let is_failing = state.problem.is_some() || !state.refused.is_empty() || served.is_err();
+        (self.links, self.retry_at) = (Some((links, served)), is_failing.then(|| Instant::now() + RETRY));
         self.proxy.state.send_replace(Some(state));
     }
 
     /// Errors: the reason why nothing was changed. Problems that leave the rest working go into `state`.
-    async fn converge(&mut self, view: &View, state: &mut ProxyState) -> Result<(), String> {
+    async fn converge(&mut self, view: &View, links: Links, state: &mut ProxyState) -> Result<(), String> {
         let (proxy, folder) = (self.proxy.clone(), self.open().await?);
         let sockets = folder.sockets();
         let worker = if self.runs() { sockets.worker().await.ok() } else { None };
@@ -157,6 +181,7 @@ impl Supervisor {
         let own_ports = if self.runs() { self.loaded.ports() } else { Default::default() };
         self.certificates.write(&proxy.agent, &folder, view, &self.loaded, state).await?;
         let mut config = self.checks.usable(&proxy.agent, &folder, view, (&self.loaded, &own_ports), state).await?;
+        config.links = links;
         self.certificates.list(&folder, &mut config)?;
         let is_loaded = is_attached && worker.is_some_and(|worker| worker.config == config.digest());
         if !is_loaded || !self.certificates.send(&sockets, &config).await {
@@ -200,12 +225,15 @@ impl Supervisor {
 
     async fn load(&mut self, folder: &Folder, config: Config) -> Result<(), String> {
         let (proxy, sockets) = (self.proxy.clone(), folder.sockets());
-        folder.check(&config.render(|_| Default::default())).await?;
+        folder.check(&config.render(|_, _| Default::default())).await?;
         // The old worker's counters end here.
         let _ = proxy.read_traffic().await;
         let mut rotation = proxy.rotation.lock().await;
-        let catalog = proxy.agent.published.catalogs.borrow().clone();
-        let files = config.render(|service| servers(&catalog, service, &|host| proxy.resolver.addresses(host)));
+        let files = {
+            let resolve = |host: &str| proxy.resolver.addresses(host);
+            let sources = proxy.sources(&resolve);
+            config.render(|backend, service| sources.servers(backend, service))
+        };
         folder.write_files(MAIN_FILE, &files)?;
         // Before the reload: an agent that is killed during it must know the new ports as HAProxy's own.
         let before = self.remember(folder, config)?;
@@ -216,7 +244,11 @@ impl Supervisor {
             }
             return self.remember(folder, before).and(Err(why));
         }
-        tracing::info!("HAProxy serves {}", regrow_text::counted(self.loaded.routes.len(), "route"));
+        let (routes, names) = (counted(self.loaded.routes.len(), "route"), self.loaded.links.count());
+        match names {
+            0 => tracing::info!("HAProxy serves {routes}"),
+            _ => tracing::info!("HAProxy serves {routes}, and calls to {}", counted(names, "service")),
+        }
         self.certificates.mark_loaded();
         folder.retain(DATA_PREFIX, |name| files.data.contains_key(name));
         *rotation = None;

@@ -77,7 +77,7 @@ impl RouteChecks {
         let changed: Vec<_> = changed.map(|(name, route)| (name.clone(), route.clone())).collect();
         let only = |routes: &[(Name, ServedRoute)]| {
             let routes = routes.iter().cloned().collect();
-            Config { settings: config.settings.clone(), routes, ..Config::default() }.render(|_| Default::default())
+            Config { settings: config.settings.clone(), routes, ..Config::default() }.render(|_, _| Default::default())
         };
         let mut suspects = vec![changed.as_slice()];
         while let Some(routes) = suspects.pop().filter(|routes| !routes.is_empty()) {

@@ -37,7 +37,12 @@ fn drain_seconds(service: &str, reports: [Option<Report>; 2], fault: Option<Faul
     let endpoint = if fault == Some(Fault::StaleReports) { before } else { revision(&world) };
     for (node, report) in ["n1", "n2"].into_iter().zip(reports) {
         let drains = report
-            .map(|it| (instance.clone(), DrainReport { endpoint, is_busy: it == Busy, is_awaited: it == Awaited }))
+            .map(|it| {
+                (
+                    instance.clone(),
+                    DrainReport { has_callers: false, endpoint, is_busy: it == Busy, is_awaited: it == Awaited },
+                )
+            })
             .into_iter()
             .collect();
         world.put(Record::Proxy(name(node), ProxyState { drains, ..ProxyState::default() }));

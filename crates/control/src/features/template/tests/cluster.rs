@@ -68,6 +68,7 @@ impl Cluster {
     pub(super) fn reader(&mut self, instance: &str, phase: Phase) {
         let (id, cause) = (id(instance), self.cause());
         let process = Process {
+            connectivity: Default::default(),
             command: vec!["haproxy".to_owned()],
             directory: "/srv".to_owned(),
             environment: BTreeMap::new(),

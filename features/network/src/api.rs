@@ -1,0 +1,45 @@
+//! The two steps of [`crate::preflight`], for the agent that applies a spec.
+//!
+//! | route | answer |
+//! |---|---|
+//! | `POST /api/network/listen` | why this node cannot take part; or null, and it answers at WireGuard's port for a moment |
+//! | `POST /api/network/probe` | those of the given nodes that do not answer there |
+
+use crate::{Network, preflight};
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::State;
+use axum::routing::post;
+use regrow_api::mount::{Api, Permission, read};
+use regrow_api::wire::Refusal;
+use regrow_control::access::{Access, Asked};
+use regrow_model::spec::NodeNetwork;
+use regrow_model::{Kind, Name};
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+pub(crate) const LISTEN: &str = "/api/network/listen";
+pub(crate) const PROBE: &str = "/api/network/probe";
+
+/// The caller chooses a port and addresses, so it needs as much as `apply`.
+const PERMISSIONS: &[Permission] = &[("/api/network/*", |_| Asked::Objects(Access::Write, Kind::Cluster))];
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Listen {
+    pub(crate) settings: NodeNetwork,
+    /// Where the others will send their questions.
+    pub(crate) address: Option<IpAddr>,
+}
+
+pub(crate) fn api(network: Arc<Network>) -> Api {
+    Api::new("/api/network", PERMISSIONS).route(LISTEN, post(listen)).route(PROBE, post(probe)).with_state(network)
+}
+
+async fn listen(network: State<Arc<Network>>, body: Bytes) -> Result<Json<Option<String>>, Refusal> {
+    Ok(Json(preflight::listen(&network, read(body)?).await))
+}
+
+async fn probe(body: Bytes) -> Result<Json<Vec<Name>>, Refusal> {
+    Ok(Json(preflight::probe(read(body)?).await))
+}

@@ -1,0 +1,65 @@
+//! Interfaces, addresses and routes. Source: ip(8).
+
+use super::run;
+use ipnet::Ipv4Net;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::net::Ipv4Addr;
+
+#[derive(Deserialize)]
+pub(crate) struct Interface {
+    #[serde(rename = "ifname")]
+    pub(crate) name: String,
+    pub(crate) mtu: u32,
+    flags: Vec<String>,
+    #[serde(default)]
+    addr_info: Vec<Address>,
+}
+
+#[derive(Deserialize)]
+struct Address {
+    #[serde(default)]
+    local: String,
+}
+
+#[derive(Deserialize)]
+struct Route {
+    dst: String,
+    #[serde(default)]
+    dev: String,
+}
+
+impl Interface {
+    pub(crate) fn has(&self, address: &str) -> bool {
+        self.addr_info.iter().any(|it| it.local == address)
+    }
+
+    pub(crate) fn is_up(&self) -> bool {
+        self.flags.iter().any(|flag| flag == "UP")
+    }
+}
+
+pub(crate) async fn interfaces() -> Result<Vec<Interface>, String> {
+    show(&["-json", "address", "show"]).await
+}
+
+/// The IPv4 routes of all tables, with their interfaces.
+pub(crate) async fn routes() -> Result<Vec<(Ipv4Net, String)>, String> {
+    let routes: Vec<Route> = show(&["-json", "-4", "route", "show", "table", "all"]).await?;
+    let network = |text: &str| text.parse().ok().or_else(|| text.parse::<Ipv4Addr>().ok().map(Ipv4Net::from));
+    Ok(routes.into_iter().filter_map(|route| Some((network(&route.dst)?, route.dev))).collect())
+}
+
+/// Makes addresses the node's own. They stay until its next boot: another agent on the machine may use them.
+pub(crate) async fn make_local(addresses: impl IntoIterator<Item = &Ipv4Addr>) -> Result<(), String> {
+    batch(addresses.into_iter().map(|address| format!("route replace local {address} dev lo"))).await
+}
+
+pub(crate) async fn batch(commands: impl IntoIterator<Item = String>) -> Result<(), String> {
+    run("ip", &["-batch", "-"], &String::from_iter(commands.into_iter().map(|command| command + "\n"))).await.map(drop)
+}
+
+async fn show<T: DeserializeOwned>(words: &[&str]) -> Result<T, String> {
+    serde_json::from_str(&run("ip", words, "").await?)
+        .map_err(|error| format!("cannot read the output of `ip`: {error}"))
+}

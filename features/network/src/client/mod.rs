@@ -1,0 +1,32 @@
+//! The programs that change the node's network, and the packets that test it.
+
+pub(crate) mod ip;
+pub(crate) mod iptables;
+pub(crate) mod udp;
+pub(crate) mod wireguard;
+
+use regrow_node::program;
+use std::time::Duration;
+
+const RUN_MAX: Duration = Duration::from_secs(20);
+
+/// The output of a program. Errors: why it failed, and the package if it is missing.
+async fn run(name: &str, words: &[&str], input: &str) -> Result<String, String> {
+    let package = match name {
+        "ip" => "iproute2",
+        "wg" => "wireguard-tools",
+        "iptables-save" | "iptables-restore" => "iptables",
+        other => other,
+    };
+    match program::output(program::command(name).args(words), input.as_bytes(), RUN_MAX).await {
+        Ok(output) => Ok(String::from_utf8_lossy(&output).into_owned()),
+        Err(_) if !is_installed(name) => {
+            Err(format!("the program `{name}` is not installed; install the package {package}"))
+        }
+        Err(why) => Err(format!("`{name}` failed: {why}")),
+    }
+}
+
+fn is_installed(name: &str) -> bool {
+    std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).any(|folder| folder.join(name).is_file())
+}

@@ -1,0 +1,178 @@
+//! WireGuard's interface: of the kernel, or of `wireguard-go` where the kernel has none.
+
+use super::{ip, is_installed, run};
+use crate::decide::wireguard::Config;
+use regrow_agent::daemon::Daemon;
+use regrow_model::link::ROUTED;
+use regrow_model::process::Process;
+use regrow_model::spec::{Limits, Logs};
+use regrow_model::tunnel::PublicKey;
+use regrow_text::Secret;
+use std::collections::BTreeMap;
+use std::io::{ErrorKind, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::time::Duration;
+
+const KEY_FILE: &str = "private.key";
+const USERSPACE: &str = "wireguard-go";
+const START_MAX: Duration = Duration::from_secs(10);
+const POLL: Duration = Duration::from_millis(20);
+const NO_WIREGUARD: &str = "its kernel has no WireGuard; use Linux 5.6 or later, or install the package wireguard-go";
+
+pub(crate) struct WireGuard {
+    /// Has the key, and the records of `wireguard-go`.
+    folder: PathBuf,
+    interface: String,
+    keys: Option<(Secret, PublicKey)>,
+    daemon: Option<Daemon>,
+}
+
+impl WireGuard {
+    pub(crate) fn new(folder: PathBuf, interface: String) -> WireGuard {
+        WireGuard { folder, interface, keys: None, daemon: None }
+    }
+
+    /// The node's keys, which are made at the first call.
+    pub(crate) async fn keys(&mut self) -> Result<&(Secret, PublicKey), String> {
+        let keys = match self.keys.take() {
+            Some(keys) => keys,
+            None => {
+                let private = self.private_key().await?;
+                let public = run("wg", &["pubkey"], private.expose()).await;
+                let public =
+                    public.map_err(|why| format!("cannot use {}: {why}", self.folder.join(KEY_FILE).display()))?;
+                (private, public.trim().parse()?)
+            }
+        };
+        Ok(self.keys.insert(keys))
+    }
+
+    /// Makes the interface as `config` says. `node`: the node's own address. `was_loaded`: it only has to be checked.
+    pub(crate) async fn load(&mut self, config: &Config, node: &str, was_loaded: bool) -> Result<(), String> {
+        let (name, address, all) = (self.interface.clone(), config.address.addr(), ip::interfaces().await?);
+        let mtu = config.mtu(all.iter().find(|it| it.has(node)).and_then(|it| it.mtu.try_into().ok()));
+        let own = all.iter().find(|it| it.name == name);
+        match own {
+            Some(_) => self.adopt().await?,
+            None => self.create().await?,
+        }
+        let has_address = own.is_some_and(|own| own.has(&address.to_string()));
+        let is_up = has_address && own.is_some_and(|own| own.is_up() && own.mtu == u32::from(mtu));
+        if is_up && was_loaded && handshakes(&name).await?.keys().eq(config.peers.keys()) {
+            return Ok(());
+        }
+        let commands = [
+            format!("address replace {} dev {name}", config.address),
+            format!("link set {name} mtu {mtu} up"),
+            format!("route replace {ROUTED} dev {name} src {address}"),
+        ];
+        ip::batch((!has_address).then(|| format!("address flush dev {name}")).into_iter().chain(commands)).await?;
+        let (private, _) = self.keys().await?;
+        let file = format!(
+            "[Interface]\nPrivateKey = {}\nListenPort = {}\n{}",
+            private.expose(),
+            config.port,
+            config.sections
+        );
+        run("wg", &["syncconf", &name, "/dev/stdin"], &file).await.map(drop)
+    }
+
+    /// Waits until `wireguard-go` has ended, and says how.
+    pub(crate) async fn exited(&mut self) -> String {
+        let Some(daemon) = &mut self.daemon else { return std::future::pending().await };
+        let exit = daemon.exited().await;
+        format!("{USERSPACE} {exit}: {}", exit.tail.lines().last().unwrap_or("it gave no reason"))
+    }
+
+    /// Removes the interface. The key stays.
+    pub(crate) async fn remove(&mut self) -> Result<(), String> {
+        self.adopt().await?;
+        if let Some(daemon) = &mut self.daemon {
+            daemon.stop("TERM", START_MAX).await;
+        }
+        let is_there = ip::interfaces().await?.iter().any(|it| it.name == self.interface);
+        if is_there { ip::batch([format!("link delete {}", self.interface)]).await } else { Ok(()) }
+    }
+
+    async fn private_key(&self) -> Result<Secret, String> {
+        let path = self.folder.join(KEY_FILE);
+        let key = match std::fs::read(&path) {
+            Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                let key = run("wg", &["genkey"], "").await?;
+                let written = regrow_sys::file::replace_with(&path, |file| {
+                    file.set_permissions(PermissionsExt::from_mode(0o600))?;
+                    file.write_all(key.as_bytes())
+                });
+                written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+                key
+            }
+            Err(error) => return Err(format!("cannot read {}: {error}", path.display())),
+        };
+        Ok(Secret::new(key.trim().to_owned()))
+    }
+
+    async fn adopt(&mut self) -> Result<(), String> {
+        if self.daemon.is_none() {
+            self.daemon = Some(Daemon::open(&self.folder, USERSPACE).await?);
+        }
+        Ok(())
+    }
+
+    async fn create(&mut self) -> Result<(), String> {
+        let name = self.interface.clone();
+        if ip::batch([format!("link add {name} type wireguard")]).await.is_ok() {
+            return Ok(());
+        }
+        if !is_installed(USERSPACE) {
+            return Err(NO_WIREGUARD.to_owned());
+        }
+        self.adopt().await?;
+        let daemon = self.daemon.as_mut().expect("it was just opened");
+        daemon.stop("TERM", START_MAX).await;
+        daemon.start(userspace(&name)).await?;
+        let answers = async {
+            while handshakes(&name).await.is_err() {
+                tokio::time::sleep(POLL).await;
+            }
+        };
+        tokio::select! {
+            answered = tokio::time::timeout(START_MAX, answers) => answered.map_err(|_| format!("{USERSPACE} does not answer")),
+            why = self.exited() => Err(why),
+        }
+    }
+}
+
+/// Errors: what this node lacks to make an interface. `name`: one that is free.
+pub(crate) async fn check_installed(name: &str) -> Result<(), String> {
+    run("wg", &["--version"], "").await?;
+    let in_kernel = || ip::batch([format!("link add {name} type wireguard"), format!("link delete {name}")]);
+    if is_installed(USERSPACE) || in_kernel().await.is_ok() { Ok(()) } else { Err(NO_WIREGUARD.to_owned()) }
+}
+
+/// The time of the last handshake with each peer, in seconds since 1970; `None`: there was none.
+pub(crate) async fn handshakes(interface: &str) -> Result<BTreeMap<PublicKey, Option<u64>>, String> {
+    let text = run("wg", &["show", interface, "latest-handshakes"], "").await?;
+    let peer = |line: &str| {
+        let (key, time) = line.split_once('\t')?;
+        Some((key.parse().ok()?, time.parse().ok().filter(|time| *time > 0)))
+    };
+    Ok(text.lines().filter_map(peer).collect())
+}
+
+fn userspace(interface: &str) -> Process {
+    Process {
+        command: [USERSPACE, "--foreground", interface].map(str::to_owned).into(),
+        directory: "/".to_owned(),
+        environment: [("LOG_LEVEL".to_owned(), "error".to_owned())].into(),
+        secrets: Default::default(),
+        user: None,
+        binds_low_ports: false,
+        connectivity: Default::default(),
+        limits: Limits::default(),
+        logs: (&Logs::default()).into(),
+        data: Vec::new(),
+        data_is_new: false,
+    }
+}

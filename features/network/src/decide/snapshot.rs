@@ -1,0 +1,67 @@
+//! The records that a node's network follows from.
+
+use regrow_control::features::network;
+use regrow_model::desired::Assignment;
+use regrow_model::observed::Endpoint;
+use regrow_model::spec::NodeNetwork;
+use regrow_model::tunnel::{Tunnel, TunnelState};
+use regrow_model::{Entry, InstanceId, Name, View};
+use regrow_node::links::CommandLinks;
+use std::collections::BTreeMap;
+
+/// It shares the records with the view, so it is cheap enough to be taken inside the agent's loop.
+pub(crate) struct Snapshot {
+    pub(crate) node: Name,
+    /// The node's own address.
+    pub(crate) address: String,
+    /// Those of this node that need the network.
+    pub(crate) assignments: Vec<(InstanceId, Entry<Assignment>)>,
+    pub(crate) commands: CommandLinks,
+    /// Of the services that are called here.
+    pub(crate) endpoints: BTreeMap<Name, Vec<Entry<Endpoint>>>,
+    /// `None`: the spec asks for no private network.
+    pub(crate) settings: Option<NodeNetwork>,
+    pub(crate) tunnels: BTreeMap<Name, Entry<Tunnel>>,
+    pub(crate) reported: Option<Entry<TunnelState>>,
+}
+
+impl Snapshot {
+    pub(crate) fn of(view: &View, node: &Name, mut commands: CommandLinks) -> Snapshot {
+        let has_tunnel = view.tunnels.contains_key(node);
+        let own = view.assignments.on(node).filter(|(_, it)| has_tunnel || !it.workload.connectivity().is_empty());
+        let assignments: Vec<_> = own.map(|(id, it)| (id.clone(), it.clone())).collect();
+        let exists =
+            |name: &Name| view.services.contains_key(name) || view.registrations.of(name.as_str()).next().is_some();
+        commands.retain(|group, links| {
+            links.retain(|_, link| exists(&link.service));
+            !links.is_empty() && group.as_ref().is_none_or(|group| view.groups.contains_key(group))
+        });
+        let mut endpoints = BTreeMap::new();
+        for links in assignments.iter().map(|(_, it)| &it.workload.connectivity().links).chain(commands.values()) {
+            for link in links.values().filter(|link| link.ports.is_some()) {
+                let all =
+                    || view.endpoints.get(&link.service).into_iter().flat_map(BTreeMap::values).cloned().collect();
+                endpoints.entry(link.service.clone()).or_insert_with(all);
+            }
+        }
+        Snapshot {
+            node: node.clone(),
+            address: view.nodes.get(node).map(|node| node.address.clone()).unwrap_or_default(),
+            assignments,
+            commands,
+            endpoints,
+            settings: network::settings(view).cloned(),
+            tunnels: if has_tunnel { view.tunnels.clone() } else { BTreeMap::new() },
+            reported: view.tunnel_states.get(node).cloned(),
+        }
+    }
+
+    /// Whether the addresses of this node's containers matter.
+    pub(crate) fn has_containers(&self) -> bool {
+        self.assignments.iter().any(|(_, it)| it.workload.is_bridged()) || self.commands.keys().any(Option::is_some)
+    }
+
+    pub(crate) fn own_tunnel(&self) -> Option<&Tunnel> {
+        self.tunnels.get(&self.node).map(|it| &**it)
+    }
+}

@@ -1,0 +1,138 @@
+//! Before a spec turns the private network on or gives it another port, every node checks that it can take part.
+//!
+//! A node that cannot be asked is left out. The planner is the second guard: it moves no instance before all handshakes.
+
+use crate::Network;
+use crate::api::{LISTEN, Listen, PROBE};
+use crate::client::{ip, iptables, udp, wireguard};
+use crate::decide::wireguard::collides;
+use crate::tasks::setup::may_change;
+use futures_util::future::join_all;
+use regrow_agent::other_agents::{self, refused};
+use regrow_api::AgentError;
+use regrow_client::connection::Client;
+use regrow_control::features::network::{public_address, settings};
+use regrow_model::spec::NodeNetwork;
+use regrow_model::{Name, View};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::UdpSocket;
+
+/// For each of the two steps.
+const ANSWER_MAX: Duration = Duration::from_secs(4);
+/// Each node tries the way to so many others.
+pub(crate) const PEERS_MAX: usize = 8;
+const PROBLEMS_SHOWN: usize = 10;
+
+type Urls = BTreeMap<Name, Result<String, String>>;
+
+/// Errors: `Refused`, with the problem of each node.
+pub(crate) async fn check(network: Arc<Network>, wanted: NodeNetwork) -> Result<(), AgentError> {
+    if !wanted.private {
+        return Ok(());
+    }
+    let port = wanted.port;
+    let (mut urls, addresses) = network.agent.inspect(move |it| nodes(it.view(), port)).await?;
+    let mut problems = BTreeMap::new();
+    let listen = async |node: Name, client: Option<Client>| {
+        let request = Listen { settings: wanted.clone(), address: addresses.get(&node).copied() };
+        Ok((
+            node,
+            match client {
+                Some(client) => client.post(LISTEN, &request).await.map_err(refused)?,
+                None => listen(&network, request).await,
+            },
+        ))
+    };
+    let note = |(node, problem): (Name, Option<String>)| problems.extend(problem.map(|problem| (node, problem)));
+    let unasked = network.agent.ask_nodes(urls.clone(), ANSWER_MAX, listen, note).await;
+    urls.retain(|node, _| !unasked.contains_key(node) && !problems.contains_key(node));
+
+    let listening = Vec::from_iter(
+        urls.keys().filter_map(|node| Some((node.clone(), SocketAddr::new(*addresses.get(node)?, port)))),
+    );
+    let probe = async |node: Name, client: Option<Client>| {
+        // The ones after it, so that each node is tried too.
+        let next = listening.iter().cycle().skip(listening.partition_point(|(other, _)| *other <= node));
+        let peers: BTreeMap<Name, SocketAddr> =
+            next.take(PEERS_MAX.min(listening.len().saturating_sub(1))).cloned().collect();
+        Ok((
+            node,
+            match client {
+                Some(client) => client.post(PROBE, &peers).await.map_err(refused)?,
+                None => probe(peers).await,
+            },
+        ))
+    };
+    let note = |(node, silent): (Name, Vec<Name>)| {
+        for other in silent {
+            let why = format!(
+                "its UDP port {port} is blocked for {node}; open it for the other nodes, or choose another `network.port`"
+            );
+            problems.entry(other).or_insert(why);
+        }
+    };
+    network.agent.ask_nodes(urls, ANSWER_MAX, probe, note).await;
+    let lines = String::from_iter(problems.iter().take(PROBLEMS_SHOWN).map(|(node, why)| format!("\n  {node}: {why}")));
+    match problems.len() {
+        0 => Ok(()),
+        count => Err(AgentError::Refused(format!(
+            "{} cannot join the private network, so nothing was changed{lines}",
+            regrow_text::counted(count, "node")
+        ))),
+    }
+}
+
+/// The first step on one node. Returns its problem.
+pub(crate) async fn listen(network: &Network, Listen { settings, address }: Listen) -> Option<String> {
+    network.stop_echo().await;
+    let socket = match check_node(network, &settings, address).await {
+        Ok(socket) => socket,
+        Err(why) => return Some(why),
+    };
+    *network.echo.lock().await = Some(regrow_agent::task::spawn(udp::echo(socket, 3 * ANSWER_MAX)));
+    None
+}
+
+/// The second step on one node. Returns those that do not answer.
+pub(crate) async fn probe(peers: BTreeMap<Name, SocketAddr>) -> Vec<Name> {
+    let tries = peers.into_iter().take(PEERS_MAX).map(async |(node, at)| (!udp::answers(at).await).then_some(node));
+    join_all(tries).await.into_iter().flatten().collect()
+}
+
+/// Returns a socket at WireGuard's port. Errors: why this node cannot take part.
+pub(crate) async fn check_node(
+    network: &Network,
+    settings: &NodeNetwork,
+    address: Option<IpAddr>,
+) -> Result<UdpSocket, String> {
+    let (NodeNetwork { range, port, .. }, interface) = (settings, network.interface());
+    may_change()?;
+    wireguard::check_installed(&format!("{interface}-t")).await?;
+    iptables::save().await?;
+    let routes = ip::routes().await?;
+    if let Some((route, device)) =
+        routes.iter().find(|(route, device)| *device != interface && collides(*route, range.0))
+    {
+        return Err(format!(
+            "`network.range` {range} collides with its route to {route} on {device}; choose another range"
+        ));
+    }
+    udp::bind(address.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), *port).await.map_err(|error| {
+        format!(
+            "cannot listen on UDP port {port}: {}; choose another `network.port`",
+            regrow_sys::error::reason(&error)
+        )
+    })
+}
+
+/// The nodes to ask, and their addresses. None if the network runs on this port already.
+fn nodes(view: &View, port: u16) -> (Urls, BTreeMap<Name, IpAddr>) {
+    let is_running =
+        settings(view).is_some_and(|it| it.port == port) || view.tunnels.values().any(|it| it.endpoint.port() == port);
+    let nodes = view.nodes.keys().filter(|_| !is_running);
+    let urls = nodes.clone().map(|node| (node.clone(), other_agents::url(view, node))).collect();
+    (urls, nodes.filter_map(|node| Some((node.clone(), public_address(view, node)?))).collect())
+}

@@ -1,0 +1,4 @@
+//! The background tasks.
+
+pub(crate) mod hosts;
+pub(crate) mod setup;

@@ -1,0 +1,260 @@
+//! Keeps the node's routes, iptables and WireGuard as its records want them, and reports on its tunnel.
+
+use crate::client::wireguard::{self, WireGuard};
+use crate::client::{ip, iptables};
+use crate::decide::firewall::Rules;
+use crate::decide::routing::Routing;
+use crate::decide::snapshot::Snapshot;
+use crate::decide::wireguard::Config;
+use crate::{Network, preflight};
+use regrow_agent::Ticker;
+use regrow_control::reconcile::Command;
+use regrow_model::link::{self, NAMED};
+use regrow_model::tunnel::TunnelState;
+use regrow_node::ContainerAddress;
+use regrow_node::links::{Caller, is_privileged};
+use regrow_node::port::try_bind;
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
+
+/// Interval between two checks that the kernel still has everything.
+pub(crate) const VERIFY: Duration = Duration::from_secs(10);
+/// The same while something is wrong, or the first handshakes are awaited.
+const RETRY: Duration = Duration::from_secs(1);
+/// A Docker or a store that hangs must not hold up the rest.
+const ANSWER_MAX: Duration = Duration::from_secs(3);
+
+/// In the data folder. It is there once the kernel may have something of this agent.
+const FOLDER: &str = "network";
+
+pub(crate) struct NodeSetup {
+    network: Arc<Network>,
+    folder: PathBuf,
+    wireguard: WireGuard,
+    containers: Vec<ContainerAddress>,
+    are_containers_current: bool,
+    local: Loaded<BTreeSet<Ipv4Addr>>,
+    rules: Loaded<Option<Rules>>,
+    tunnel: Loaded<Option<Config>>,
+    /// What keeps the node from joining.
+    fitness: Loaded<regrow_model::spec::NodeNetwork>,
+}
+
+/// The last attempt to bring something into the kernel.
+struct Loaded<T>(Option<(T, Result<(), String>, Instant)>);
+
+pub(crate) async fn run(setup: Arc<Mutex<NodeSetup>>, mut ticker: Ticker) {
+    let mut setup = setup.lock().await;
+    let agent = setup.network.agent.clone();
+    let (mut commands, mut containers) =
+        (agent.world.links().of_commands.subscribe(), agent.world.containers().changes());
+    let mut role = agent.published.role.clone();
+    loop {
+        let links = commands.borrow_and_update().clone();
+        let Ok(snapshot) = agent.inspect(|it| Snapshot::of(it.view(), it.node(), links)).await else { return };
+        let is_settled = setup.round(&snapshot, &ticker).await;
+        tokio::select! {
+            () = ticker.tick_within(if is_settled { VERIFY } else { RETRY }) => {}
+            _ = commands.changed() => {}
+            _ = containers.changed() => setup.are_containers_current = false,
+            // The agent's loop has ended.
+            () = async { while role.changed().await.is_ok() {} } => {}
+            why = setup.wireguard.exited() => {
+                tracing::error!("{why}");
+                setup.tunnel = Loaded(None);
+            }
+        }
+    }
+}
+
+impl NodeSetup {
+    pub(crate) fn new(network: Arc<Network>) -> NodeSetup {
+        let folder = network.agent.data.join(FOLDER);
+        NodeSetup {
+            wireguard: WireGuard::new(folder.clone(), network.interface()),
+            network,
+            folder,
+            containers: Vec::new(),
+            are_containers_current: false,
+            local: Loaded(None),
+            rules: Loaded(None),
+            tunnel: Loaded(None),
+            fitness: Loaded(None),
+        }
+    }
+
+    /// Removes the tunnel and the rules, when the node has stopped for good.
+    pub(crate) async fn remove(&mut self) {
+        for result in [self.load_tunnel(None, "").await, self.load_rules(None).await] {
+            result.unwrap_or_else(|why| tracing::warn!("cannot clean up the node's network: {why}"));
+        }
+    }
+
+    /// Returns whether all is as wanted.
+    async fn round(&mut self, snapshot: &Snapshot, ticker: &Ticker) -> bool {
+        let knows_containers = self.list_containers(snapshot).await;
+        let mut routing = Routing::of(snapshot, &self.containers, link::address_in(NAMED, &self.network.id));
+        let local =
+            self.load_local(routing.local.iter().filter(|address| NAMED.contains(*address)).copied().collect()).await;
+        let rules = self.load_rules(Rules::of(snapshot, &routing, &self.network.interface())).await;
+        let config = Config::of(snapshot, &routing);
+        // Without its rules, the private address would be open to the node's neighbours.
+        let tunnel = match &rules {
+            Err(why) if config.is_some() => Err(why.clone()),
+            Ok(()) | Err(_) => self.load_tunnel(config.clone(), &snapshot.address).await,
+        };
+        for ((address, caller), verdict) in &mut routing.served {
+            let needs_rules = *caller == Caller::Container || !routing.links[address].members.is_empty();
+            *verdict = verdict.clone().and(local.clone()).and(if needs_rules { rules.clone() } else { Ok(()) });
+        }
+        let routing = Some(Arc::new(routing));
+        self.network.routing.send_if_modified(|known| std::mem::replace(known, routing.clone()) != routing);
+
+        let state = self.state(snapshot, config.as_ref(), &tunnel).await;
+        let is_joining = state.is_some() && snapshot.own_tunnel().is_none_or(|own| !own.is_active);
+        let reported = self.report(snapshot, state).await;
+        // The other failures are reported with the instances or the tunnel that they concern.
+        ticker.report(&reported);
+        knows_containers && !is_joining && [local, rules, tunnel, reported].iter().all(Result::is_ok)
+    }
+
+    /// While Docker does not answer, its containers are taken to be where they were.
+    async fn list_containers(&mut self, snapshot: &Snapshot) -> bool {
+        if !snapshot.has_containers() {
+            (self.containers, self.are_containers_current) = (Vec::new(), false);
+            return true;
+        }
+        if !self.are_containers_current
+            && let Ok(Ok(all)) = timeout(ANSWER_MAX, self.network.agent.world.containers().addresses()).await
+        {
+            (self.containers, self.are_containers_current) = (all, true);
+        }
+        self.are_containers_current
+    }
+
+    async fn load_local(&mut self, addresses: BTreeSet<Ipv4Addr>) -> Result<(), String> {
+        let Some(was_loaded) = self.local.is_due(&addresses) else { return self.local.result() };
+        let is_whole = was_loaded && addresses.iter().all(|address| try_bind((*address, 0).into()).is_ok());
+        let result = match may_change() {
+            _ if addresses.is_empty() || is_whole => Ok(()),
+            Ok(()) => ip::make_local(&addresses).await,
+            Err(why) => Err(why),
+        };
+        self.local.set(addresses, result)
+    }
+
+    async fn load_rules(&mut self, rules: Option<Rules>) -> Result<(), String> {
+        let Some(was_loaded) = self.rules.is_due(&rules) else { return self.rules.result() };
+        let load = async {
+            match &rules {
+                Some(rules) => {
+                    self.begin()?;
+                    iptables::load(&self.network.id, rules, was_loaded).await
+                }
+                None if was_loaded || !self.folder.exists() => Ok(()),
+                // If they could not be loaded, they cannot be removed either.
+                None => iptables::remove(&self.network.id).await.or(Ok(())),
+            }
+        };
+        let result = load.await;
+        self.rules.set(rules, result)
+    }
+
+    async fn load_tunnel(&mut self, config: Option<Config>, node: &str) -> Result<(), String> {
+        let Some(was_loaded) = self.tunnel.is_due(&config) else { return self.tunnel.result() };
+        let result = match &config {
+            Some(config) => {
+                self.network.stop_echo().await;
+                self.wireguard.load(config, node, was_loaded).await
+            }
+            None if was_loaded || !self.folder.exists() => Ok(()),
+            None => self.wireguard.remove().await,
+        };
+        self.tunnel.set(config, result)
+    }
+
+    /// `None`: the node takes no part in a private network.
+    async fn state(
+        &mut self,
+        snapshot: &Snapshot,
+        config: Option<&Config>,
+        tunnel: &Result<(), String>,
+    ) -> Option<TunnelState> {
+        let mut state = TunnelState::default();
+        let result = async {
+            match (config, &snapshot.settings) {
+                (None, None) => return Ok(false),
+                (None, Some(settings)) => self.check_fitness(settings).await?,
+                (Some(_), _) => {}
+            }
+            self.begin()?;
+            state.key = Some(self.wireguard.keys().await?.1.clone());
+            tunnel.clone()?;
+            if let Some(config) = config.filter(|_| snapshot.own_tunnel().is_some_and(|own| !own.is_active)) {
+                let handshakes = wireguard::handshakes(&self.network.interface()).await?;
+                let reached = handshakes.iter().filter(|(_, time)| time.is_some());
+                state.reached = reached.filter_map(|(key, _)| config.peers.get(key).cloned()).collect();
+            }
+            Ok(true)
+        };
+        match result.await {
+            Ok(takes_part) => takes_part.then_some(state),
+            Err(why) => Some(TunnelState { problem: Some(why), ..state }),
+        }
+    }
+
+    async fn check_fitness(&mut self, settings: &regrow_model::spec::NodeNetwork) -> Result<(), String> {
+        if self.fitness.is_due(settings).is_none() {
+            return self.fitness.result();
+        }
+        self.network.stop_echo().await;
+        let result = preflight::check_node(&self.network, settings, None).await.map(drop);
+        self.fitness.set(settings.clone(), result)
+    }
+
+    async fn report(&self, snapshot: &Snapshot, state: Option<TunnelState>) -> Result<(), String> {
+        let agent = &self.network.agent;
+        if snapshot.reported.as_deref() == state.as_ref() {
+            return Ok(());
+        }
+        agent.check_store().map_err(|error| error.to_string())?;
+        let answer = timeout(ANSWER_MAX, agent.ask(Command::Tunnel(agent.node.clone(), state))).await;
+        answer.map_err(|_| "the store does not answer".to_owned())?.map(drop).map_err(|error| error.to_string())
+    }
+
+    /// Notes on the disk that the kernel is about to be changed.
+    fn begin(&self) -> Result<(), String> {
+        may_change()?;
+        std::fs::create_dir_all(&self.folder)
+            .map_err(|error| format!("cannot create {}: {error}", self.folder.display()))
+    }
+}
+
+pub(crate) fn may_change() -> Result<(), String> {
+    if is_privileged() { Ok(()) } else { Err("its agent may not change the network; run it as root".to_owned()) }
+}
+
+impl<T: PartialEq> Loaded<T> {
+    /// Whether `wanted` is in the kernel as far as is known; `None`: it is too early to try or check it again.
+    fn is_due(&self, wanted: &T) -> Option<bool> {
+        match &self.0 {
+            Some((known, result, at)) if known == wanted => {
+                (at.elapsed() >= if result.is_ok() { VERIFY } else { RETRY }).then_some(result.is_ok())
+            }
+            Some(_) | None => Some(false),
+        }
+    }
+
+    fn result(&self) -> Result<(), String> {
+        self.0.as_ref().map_or(Ok(()), |(_, result, _)| result.clone())
+    }
+
+    fn set(&mut self, wanted: T, result: Result<(), String>) -> Result<(), String> {
+        self.0.insert((wanted, result, Instant::now())).1.clone()
+    }
+}

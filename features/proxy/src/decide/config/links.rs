@@ -1,0 +1,107 @@
+//! The calls of this node's instances to services. The address and the port that were called choose the backend.
+
+use super::{Files, HANDOVER};
+use crate::decide::backend_id::BackendId;
+use crate::decide::rotation::Servers;
+use regrow_model::Name;
+use regrow_model::link::{LOOPBACK, LinkPorts, NAMED, PORT};
+use regrow_model::spec::RouteProtocol;
+use regrow_network::Routing;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+
+/// Longest wait of a connection for an instance in rotation.
+const WAIT_MS: u32 = 30_000;
+/// A second apart if there is one server. A container without a check is in rotation before it listens.
+const RETRIES: u32 = 15;
+
+/// The part of a [`Routing`] that only a reload can change.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Links {
+    listeners: BTreeSet<Ipv4Addr>,
+    services: BTreeMap<Ipv4Addr, (Name, Option<LinkPorts>)>,
+}
+
+impl Links {
+    pub(crate) fn of(routing: &Routing) -> Links {
+        let services = routing.links.iter().map(|(address, link)| (*address, (link.service.clone(), link.ports)));
+        Links { listeners: routing.listeners.clone(), services: services.collect() }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.services.is_empty()
+    }
+
+    /// How many services are called.
+    pub(crate) fn count(&self) -> usize {
+        BTreeSet::from_iter(self.services.values().map(|(service, _)| service)).len()
+    }
+
+    /// The backends, each with its service.
+    pub(crate) fn backends(&self) -> BTreeMap<BackendId, &Name> {
+        let mut all = BTreeMap::new();
+        for (service, ports) in self.services.values() {
+            all.insert(BackendId::Service(service.clone()), service);
+            all.extend(
+                matches!(ports, Some(LinkPorts::Inside { .. }))
+                    .then(|| (BackendId::Containers(service.clone()), service)),
+            );
+        }
+        all
+    }
+
+    pub(super) fn render(&self, out: &mut Files, servers: &dyn Fn(&BackendId, &Name) -> Servers) {
+        if self.is_empty() {
+            return;
+        }
+        self.frontend(out);
+        for (backend, service) in self.backends() {
+            put!(out, "backend {backend}");
+            put!(out, "  mode tcp");
+            put!(out, "  option srvtcpka");
+            put!(out, "  retries {RETRIES}");
+            put!(out, "  tcp-request inspect-delay {}", 2 * WAIT_MS);
+            put!(out, "  tcp-request content lua.wait {backend} {WAIT_MS} if {{ nbsrv eq 0 }}");
+            // An old worker learns of no new server.
+            put!(out, "  server {HANDOVER} unix@run/links weight 0 send-proxy-v2");
+            put!(out, "  use-server {HANDOVER} if {{ stopping }}");
+            for (name, server) in servers(&backend, service) {
+                put!(out, "  server {name} {}", server.settings(RouteProtocol::Http));
+            }
+            put!(out, "");
+        }
+    }
+
+    fn frontend(&self, out: &mut Files) {
+        let (mut by_address, mut by_port) = (Vec::new(), Vec::new());
+        for (address, (service, ports)) in &self.services {
+            let endpoints = BackendId::Service(service.clone());
+            let (port, others) = match *ports {
+                None => (None, None),
+                Some(LinkPorts::Drawn) => (None, Some(endpoints.clone())),
+                Some(LinkPorts::Fixed(port)) => (Some(port), None),
+                Some(LinkPorts::Inside { published }) => (published, Some(BackendId::Containers(service.clone()))),
+            };
+            by_address.extend(others.map(|backend| format!("{address} {backend}")));
+            by_port.extend(port.into_iter().chain([PORT]).map(|port| format!("{address}:{port} {endpoints}")));
+        }
+        let (by_address, by_port) =
+            (out.list("services by address", by_address), out.list("services by port", by_port));
+        put!(out, "frontend links");
+        put!(out, "  id 5");
+        put!(out, "  mode tcp");
+        put!(out, "  no option idle-close-on-response");
+        put!(out, "  option clitcpka");
+        put!(out, "  timeout client 8d");
+        put!(out, "  timeout client-fin 8d");
+        // It must load also when somebody has removed the routes to these addresses.
+        self.listeners.iter().for_each(|address| put!(out, "  bind {address}:{PORT} transparent"));
+        put!(out, "  bind unix@run/links accept-proxy");
+        put!(out, "  tcp-request session reject unless {{ src {NAMED} {LOOPBACK} 127.0.0.1 }}");
+        put!(out, "  tcp-request session set-var(sess.port) dst_port");
+        put!(out, "  tcp-request session set-var(sess.backend) dst,map_ip({by_address})");
+        put!(out, "  tcp-request session set-var(sess.backend) dst,concat(:,sess.port),map({by_port})");
+        put!(out, "  use_backend %[var(sess.backend)]\n");
+    }
+}
