@@ -28,7 +28,7 @@ for_test() {
         python3-selenium python3-venv redis-server redis-tools rpm rsync rsyslog rsyslog-openssl serf shellcheck skopeo slapd
         sqlite3 sudo systemd unbound unzip wrk
         # For Podman and the private network.
-        catatonit containernetworking-plugins crun podman tcpdump wireguard-go wireguard-tools zookeeper
+        catatonit conntrack containernetworking-plugins crun nftables podman tcpdump wireguard-go wireguard-tools zookeeper
         # For packaging/try.sh.
         debootstrap systemd-container
     )

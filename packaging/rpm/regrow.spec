@@ -4,7 +4,7 @@ Version: %{package_version}
 Release: 1
 Summary: Runs services on plain Linux servers and keeps them running
 License: Apache-2.0
-Suggests: haproxy, iproute, iptables, wireguard-tools
+Suggests: conntrack-tools, haproxy, iproute, iptables, wireguard-tools
 
 %description
 You describe the services in one file. Regrow starts them, checks their health, serves them on domains with HTTPS and

@@ -61,3 +61,13 @@ end_load load
 regrow logs shop-worker --since 1h --limit 10000 --grep '^(ok|failed)' >worker.calls
 has ' ok' cat worker.calls
 exits 1 grep ' failed' worker.calls
+
+echo '--- it comes together on one node, stays there, and then needs no private network'
+echo 'cluster: prod' >open.yaml
+has 'spread=false' exits 3 regrow apply open.yaml
+deploy --file compose.yaml --spread=false
+settled
+deploy --file compose.yaml
+is 1 jq '[.groups[].instances[].node] | unique | length' <(regrow status --json)
+soon is 200 code https://shop.test/
+regrow apply open.yaml --dry-run

@@ -35,6 +35,13 @@ groups:
     command: [python3, /work/caller.py, "http://api:8000/"]
     environment: {API: "${service.api}"}
     after: [group/api]
+  pair:
+    <<: *box
+    size: 2
+    command: [python3, /work/server.py, pair, "0"]
+    port: 8000
+    check: /
+    environment: {FIRST: "${instance.pair-0}"}
   outsider:
     <<: *box
     networks: [outer]
@@ -50,6 +57,10 @@ for target in api:8000 backend:8000 api:9000 api-0:9000 "$(inside front sh -c 'e
 is one datagram api
 is one regrow shell front -- busybox wget -qO- api:9000
 
+echo '--- a member listens on its own name, and reaches its own address'
+inside pair python3 -c 'import socket; socket.socket().bind((socket.gethostname(), 7000))'
+soon is pair fetch pair "$(inside pair sh -c 'echo "$FIRST"'):9000"
+
 echo '--- without the private network, another node has only the published port'
 is far fetch front far:8000
 is far fetch front far-0:8000
@@ -61,12 +72,26 @@ has 'timed out' exits 1 fetch outsider "$api:9000"
 
 echo '--- no call reaches a container that is not ready, and a new name needs no restart'
 front=$(group_pids front)
+inside front python3 -uc '
+import socket, time
+s = socket.socket(type=2); s.settimeout(.2)
+for _ in range(600):
+    try: s.sendto(b"?", ("api", 53)); print(s.recv(9).decode()); time.sleep(.2)
+    except OSError: pass' >datagrams 2>&1 &
+soon has one cat datagrams
 sed -i 's/one, "0"/two, "3"/' regrow.yaml
 printf '  late: {<<: *box, placement: {nodes: [n2]}, command: [python3, /work/server.py, late, "0"], port: 8000, check: /}\n' >>regrow.yaml
 regrow apply --wait 2m
 soon is late fetch front late:8000
 soon has 'ok two' regrow logs front-0
 exits 1 grep failed <(regrow logs front-0)
+soon has two cat datagrams
+
+echo "--- the name of a group that loses its service is Docker's again"
+sed -i '/^  pair:/,/FIRST/{/check:/d; /FIRST/d}' regrow.yaml
+regrow apply --wait 2m
+soon exits 1 inside front busybox grep pair /etc/hosts
+soon is pair fetch front pair:9000
 is "$front" group_pids front
 
 echo '--- rules that are flushed come back'

@@ -16,13 +16,13 @@ fn processes_call_services() {
 
 #[test]
 fn containers_call_their_neighbours() {
-    needs!(NAMES, DOCKER);
+    needs!(NAMES, DOCKER, "conntrack");
     run("network/containers.sh", 2, &[], &[]);
 }
 
 #[test]
 fn a_cluster_changes_over_and_heals() {
-    needs!(PRIVATE, "tcpdump", "wrk");
+    needs!(PRIVATE, "nft", "tcpdump", "wrk");
     run("network/private.sh", 4, &[], &[]);
 }
 

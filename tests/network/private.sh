@@ -49,6 +49,13 @@ stop TERM n2
 own_node 2
 settled
 
+echo '--- a firewall that iptables cannot overrule holds the changeover back'
+on 2 nft 'add table inet own; add chain inet own in { type filter hook input priority 9; }; add rule inet own in iifname "regrow*" ct state new drop'
+echo 'network: {private: true}' | cat regrow.yaml - >held.yaml
+regrow apply held.yaml
+soon has 'n2 does not answer' regrow status
+is '10.77.0.' sh -c "echo '$(endpoints web)' | cut -c 1-8 | sort -u"
+
 echo '--- the changeover'
 capture() { # Prints how often a request's path is on the link of host 1
     start 1 tcpdump tcpdump -i eth0 -Z root --immediate-mode -U -w link.pcap 'not port 443'
@@ -63,8 +70,9 @@ has '^[1-9]' capture
 has 'web-' on 4 curl -sSm 3 "$(endpoints web | head -n 1)"
 start_load 4 load http://shop.test/
 echo 'network: {private: true}' >>regrow.yaml
+on 2 nft delete table inet own
+soon is 'connected connected connected' network
 regrow apply --wait 3m
-is 'connected connected connected' network
 end_load load
 goes_on calls
 is '10.213.0.' sh -c "echo '$(endpoints web)' | cut -c 1-9 | sort -u"
@@ -118,6 +126,17 @@ own_node 2
 is_whole 2
 pids 1 wireguard-go | xargs -r kill -KILL
 soon reaches 1 2
+
+echo '--- without its routes, a node sends nothing in plain text, and gets them back'
+on 1 ip route add default via 10.77.0.4
+start 4 leaks tcpdump -lni eth0 -Z root net 240.0.0.0/5 or net 10.213.0.0/16
+soon grep -q listening leaks.log
+on 1 ip link set "$(interface 1)" down
+for address in 10.213.0.9 244.0.0.9; do exits 28 on 1 curl -sm 0.3 "$address"; done
+on 1 ip link set "$(interface 1)" up
+soon has '244.0.0.0/6' on 1 ip route
+stop INT leaks
+grep -x '0 packets captured' leaks.log
 
 echo '--- a new address'
 reboot 3

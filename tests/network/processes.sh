@@ -39,7 +39,7 @@ address=$(regrow shell front -- printenv API)
 has '^api-0 one' on 1 curl -sS "$address"
 has '^api-0 one' on 2 curl -sS "$address"
 has 'api-0 one' regrow job run call
-has 'reach 1 service by name' exits '0|1' regrow doctor --node n2
+has 'has addresses for 1 service' exits '0|1' regrow doctor --node n2
 
 echo '--- a neighbour of the nodes does not get through'
 on 3 ip route add 240.0.0.0/4 via 10.77.0.1

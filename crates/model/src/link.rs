@@ -3,10 +3,10 @@
 //! An address follows from a name alone, so it is the same on every node and needs no record. All are in `240.0.0.0/5`, which
 //! no network routes (RFC 1112, section 4). Design: `docs/design/0073-network.md`.
 
-use crate::{Digest, InstanceId, Name};
+use crate::{Digest, InstanceId, Name, Workload};
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 /// At the address of a service or an instance, this port leads to the one that it serves on.
@@ -65,6 +65,39 @@ pub enum LinkPorts {
     },
 }
 
+/// From where an address is called.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Caller {
+    /// From the node's own network.
+    Process,
+    /// From a container with a network of its own.
+    Container,
+}
+
+/// For each address that is wanted, whether the node serves it, or why not.
+pub type Served = BTreeMap<(Ipv4Addr, Caller), Result<(), String>>;
+
+/// The links of commands that have no assignment: for containers by their group, and those of all processes.
+pub type CommandLinks = BTreeMap<Option<Name>, BTreeMap<Ipv4Addr, Link>>;
+
+/// A container of an agent that runs.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ContainerAddress {
+    /// Its group.
+    pub group: Name,
+    /// Its slot and incarnation; `None`: it runs a one-off command.
+    pub instance: Option<(InstanceId, u64)>,
+    /// One for each of its networks.
+    pub addresses: BTreeSet<Ipv4Addr>,
+}
+
+impl Caller {
+    /// That of an instance.
+    pub fn of(workload: &Workload) -> Caller {
+        if workload.is_bridged() { Caller::Container } else { Caller::Process }
+    }
+}
+
 impl Connectivity {
     /// Whether it needs nothing.
     pub fn is_empty(&self) -> bool {
@@ -86,6 +119,11 @@ impl Link {
             let known = self.members.entry(group.clone()).or_default();
             *known = (*known).max(*count);
         }
+    }
+
+    /// Its own address, and those of its instances.
+    pub fn addresses(&self, own: Ipv4Addr) -> impl Iterator<Item = Ipv4Addr> {
+        self.instances().map(move |id| instance_address(own, &id)).chain([own])
     }
 
     /// The instances that have addresses.

@@ -36,7 +36,10 @@ pub struct TunnelState {
     /// Why it has no tunnel, and what to do.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
-    /// The nodes that it has had a handshake with. Empty once it is active, so that a new node costs the others no write.
+    /// Which running node does not answer it, and what to do. Either may be at fault, so this keeps no instance away.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub peer_problem: Option<String>,
+    /// The nodes that have answered it through the tunnel. Empty once it is active, so that a new node costs the others no write.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub reached: BTreeSet<Name>,
 }

@@ -1,7 +1,7 @@
 //! An instance starts only when its node serves the addresses that it calls, and has the one that it listens on.
 
 use crate::error::error;
-use regrow_model::link::{Connectivity, Link};
+use regrow_model::link::{Caller, CommandLinks, Connectivity, Link, Served};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::{Name, Workload};
 use rustix::thread::{CapabilitySet, capabilities};
@@ -15,21 +15,6 @@ use tokio::time::{Instant, sleep, timeout};
 const WAIT_MAX: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(50);
 
-/// From where an address is called.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Caller {
-    /// From the node's own network.
-    Process,
-    /// From a container with a network of its own.
-    Container,
-}
-
-/// For each address that is wanted, whether the node serves it, or why not.
-pub type Served = BTreeMap<(Ipv4Addr, Caller), Result<(), String>>;
-
-/// The links of commands that have no assignment: for containers by their group, and those of all processes.
-pub type CommandLinks = BTreeMap<Option<Name>, BTreeMap<Ipv4Addr, Link>>;
-
 /// Between those who start programs, and the tasks that set up the node's network.
 #[derive(Debug, Default)]
 pub struct Links {
@@ -37,13 +22,6 @@ pub struct Links {
     pub served: watch::Sender<Served>,
     /// They stay when a command ends, so that each run of a job does not reload HAProxy.
     pub of_commands: watch::Sender<CommandLinks>,
-}
-
-impl Caller {
-    /// That of an instance.
-    pub fn of(workload: &Workload) -> Caller {
-        if workload.is_bridged() { Caller::Container } else { Caller::Process }
-    }
 }
 
 impl Links {

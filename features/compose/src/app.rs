@@ -87,19 +87,26 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
         }
         if project.services.len() == 1 {
             group["placement"]["nodes"] = Value::Null;
-        } else if app.may_spread {
-            spread(name, spec);
         }
+    }
+    let can_move = |(name, _): &(String, &Node)| can_move(&spec["groups"][name]);
+    if app.may_spread && project.services.len() > 1 && project.services.iter().any(can_move) {
+        project.services.iter().for_each(|(name, _)| spread(name, spec));
     }
     Ok(())
 }
 
-/// Lets a group run on any node, unless it mounts something that only one has. Its name leads there because it is a service.
-fn spread(name: &str, spec: &mut Value) {
-    let group = &mut spec["groups"][name];
+/// Whether a group mounts nothing that only one node has.
+fn can_move(group: &Value) -> bool {
     let mut volumes =
         group["volumes"].as_array().into_iter().flatten().filter_map(|it| it.as_str()?.parse::<Volume>().ok());
-    if volumes.all(|volume| volume.read_only && volume.source.starts_with('.')) {
+    volumes.all(|volume| volume.read_only && volume.source.starts_with('.'))
+}
+
+/// Lets a group run on any node if it can. Its name leads there because it is a service.
+fn spread(name: &str, spec: &mut Value) {
+    let group = &mut spec["groups"][name];
+    if can_move(group) {
         group["placement"]["nodes"] = Value::Null;
     }
     if ["service", "domain", "once"].into_iter().all(|key| group[key].is_null()) {

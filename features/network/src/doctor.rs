@@ -1,16 +1,19 @@
 //! The network's part of `regrow doctor`: the names on this node, its handshakes, and whether the largest packets arrive.
 
 use crate::Network;
-use crate::client::{ip, udp, wireguard};
+use crate::client::{ip, iptables, tcp, udp, wireguard};
+use crate::decide::peers::{PEERS_MAX, Peers, advice};
 use crate::decide::wireguard::OVERHEAD;
-use crate::preflight::PEERS_MAX;
 use futures_util::future::join_all;
 use regrow_control::doctor::Finding;
-use regrow_control::features::network::TunnelStatus;
+use regrow_control::features::network::{Routing, TunnelStatus};
+use regrow_model::observed::{Endpoint, EndpointState};
 use regrow_model::tunnel::Tunnel;
 use regrow_model::{Entry, Name, View};
 use regrow_node::clock::now;
 use regrow_text::counted;
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 /// With traffic, WireGuard makes a handshake every two minutes, and gives up a session after three.
@@ -21,8 +24,10 @@ const SAFE_MTU: u32 = 1_280;
 
 pub(crate) async fn findings(network: Arc<Network>) -> Vec<Finding> {
     let mut findings = Vec::from_iter(names(&network));
-    let facts =
-        network.agent.inspect(|it| Some((TunnelStatus::of(it.view(), it.node(), now())?, peers(it.view(), it.node()))));
+    findings.extend(calls(&network).await);
+    let facts = network
+        .agent
+        .inspect(|it| Some((TunnelStatus::of(it.view(), it.node(), now())?, Peers::of(it.view(), it.node()).running)));
     let Ok(Some((status, peers))) = facts.await else { return findings };
     findings.extend(status.problem.iter().map(|why| Finding::problem(format!("private network: {why}"))));
     if status.address.is_some() {
@@ -47,19 +52,34 @@ fn names(network: &Network) -> Option<Finding> {
             Finding::note(format!("names in containers lead only to this node, and also to what is not ready: {why}"))
         }
         None if served.is_empty() => return None,
-        None => Finding::ok(format!("its instances reach {} by name", counted(routing.links.len(), "service"))),
+        None => Finding::ok(format!("it has addresses for {}", counted(routing.links.len(), "service"))),
     })
 }
 
-/// The nodes that should answer, beginning after this one. A worker does not know how other workers are, and leaves them out.
-fn peers(view: &View, own: &Name) -> Vec<(Name, Entry<Tunnel>)> {
-    let running = view
-        .tunnels
-        .iter()
-        .filter(|(node, _)| *node != own && view.nodes.contains_key(*node) && !view.is_unreachable(node));
-    let mut peers = Vec::from_iter(running.map(|(node, tunnel)| (node.clone(), tunnel.clone())));
-    peers.sort_by_key(|(node, _)| node < own);
-    peers
+/// For each other node, one endpoint there that this node calls.
+fn called(view: &View, own: &Name, routing: &Routing) -> BTreeMap<Name, Entry<Endpoint>> {
+    let all = routing.links.values().filter_map(|link| view.endpoints.get(&link.service)).flat_map(BTreeMap::values);
+    let remote = all.filter(|it| it.state == EndpointState::Passing && it.node != *own && it.port != 0);
+    remote.map(|it| (it.node.clone(), it.clone())).collect()
+}
+
+async fn calls(network: &Network) -> Vec<Finding> {
+    let Some(routing) = network.routing.borrow().clone() else { return Vec::new() };
+    let has_containers = routing.gateway.is_some();
+    let called = network.agent.inspect(move |it| called(it.view(), it.node(), &routing)).await.unwrap_or_default();
+    let tries = called.iter().take(PEERS_MAX).map(async |(node, endpoint)| {
+        let (instance, at) = (&endpoint.instance, (endpoint.address.as_str(), endpoint.port));
+        let why = tcp::connect(at).await.err().filter(|error| error.kind() != ErrorKind::ConnectionRefused)?;
+        let finding = Finding::problem(format!("calls do not reach {instance} at {}:{}: {why}", at.0, at.1));
+        Some(finding.with_fix(format!("let the firewall of {node} accept the ports of instances from the other nodes")))
+    });
+    let mut findings = Vec::from_iter(join_all(tries).await.into_iter().flatten());
+    for table in if has_containers { iptables::other_firewalls().await } else { Default::default() } {
+        let text = format!("the table `{table}` of nftables may turn away calls of containers by name");
+        findings
+            .push(Finding::note(text).with_fix("let it accept connections with `ct status dnat`, in and forwarded"));
+    }
+    findings
 }
 
 async fn tunnel(interface: &str, peers: &[(Name, Entry<Tunnel>)]) -> Result<Vec<Finding>, String> {
@@ -87,11 +107,7 @@ async fn tunnel(interface: &str, peers: &[(Name, Entry<Tunnel>)]) -> Result<Vec<
             )),
             (false, _) => {
                 Finding::problem(format!("private network: {node} does not answer at {}, and {last}", peer.address))
-                    .with_fix(format!(
-                        "open UDP port {} between this node and {}",
-                        peer.endpoint.port(),
-                        peer.endpoint.ip()
-                    ))
+                    .with_fix(advice(node, peer))
             }
         });
     }

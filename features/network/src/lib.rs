@@ -14,12 +14,12 @@ mod doctor;
 mod preflight;
 mod tasks;
 
-pub use decide::routing::Routing;
-
 use regrow_agent::{Agent, Feature, Task, source};
+use regrow_control::features::network::Routing;
 use regrow_model::Digest;
 use std::sync::Arc;
 use std::time::Duration;
+use tasks::probe::Probed;
 use tasks::setup::NodeSetup;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
@@ -33,6 +33,7 @@ struct Network {
     /// In the names of this agent's interface and chains. Agents can share a machine.
     id: String,
     routing: watch::Sender<Option<Arc<Routing>>>,
+    probed: watch::Sender<Probed>,
     /// Answers at WireGuard's port while the nodes test it.
     echo: Mutex<Option<JoinHandle<()>>>,
 }
@@ -41,13 +42,22 @@ struct Network {
 pub fn start(agent: &Agent) -> (Feature, RoutingWatch) {
     let id = Digest::of([agent.data.as_os_str().as_encoded_bytes(), agent.node.as_str().as_bytes()]).to_string();
     let (routing, watch) = watch::channel(None);
-    let network = Arc::new(Network { agent: agent.clone(), id: id[..6].to_owned(), routing, echo: Mutex::default() });
+    let network = Arc::new(Network {
+        agent: agent.clone(),
+        id: id[..6].to_owned(),
+        routing,
+        probed: Default::default(),
+        echo: Mutex::default(),
+    });
     let (setup, checker) = (Arc::new(Mutex::new(NodeSetup::new(network.clone()))), network.clone());
     let feature = Feature {
         tasks: vec![
             Task::new("network", setup.clone(), tasks::setup::run)
                 .every(tasks::setup::VERIFY)
                 .on_change(Duration::from_millis(100)),
+            Task::new("network-probe", network.clone(), tasks::probe::run)
+                .every(tasks::probe::INTERVAL)
+                .on_change(Duration::from_secs(1)),
             Task::new("container-hosts", network.clone(), tasks::hosts::run).every(Duration::from_secs(60)),
         ],
         apis: vec![api::api(network.clone())],

@@ -5,6 +5,7 @@
 use crate::Network;
 use crate::api::{LISTEN, Listen, PROBE};
 use crate::client::{ip, iptables, udp, wireguard};
+use crate::decide::peers::PEERS_MAX;
 use crate::decide::wireguard::collides;
 use crate::tasks::setup::may_change;
 use futures_util::future::join_all;
@@ -22,8 +23,6 @@ use tokio::net::UdpSocket;
 
 /// For each of the two steps.
 const ANSWER_MAX: Duration = Duration::from_secs(4);
-/// Each node tries the way to so many others.
-pub(crate) const PEERS_MAX: usize = 8;
 const PROBLEMS_SHOWN: usize = 10;
 
 type Urls = BTreeMap<Name, Result<String, String>>;

@@ -60,7 +60,7 @@ pub fn docker(view: &View, node: &Name, facts: Result<DockerFacts, WorldError>) 
         findings.push(finding(
             Severity::Note,
             text,
-            Some("give the groups of this network the same `placement.nodes`"),
+            Some("give it a `check`, or give the groups of this network the same `placement.nodes`"),
         ));
     }
     if is_wanted && !facts.live_restore {
@@ -81,11 +81,13 @@ pub fn docker(view: &View, node: &Name, facts: Result<DockerFacts, WorldError>) 
     findings
 }
 
-/// Networks on a node, each with the groups that are in this network only on other nodes.
+/// Networks on a node, each with the groups that are in this network only on other nodes, and have no name.
 fn out_of_reach<'a>(view: &'a View, node: &Name) -> BTreeSet<(&'a String, &'a Name)> {
     let (mut here, mut elsewhere) = (BTreeSet::new(), BTreeSet::new());
     for (id, assignment) in view.active_assignments() {
-        if let Workload::Docker(container) = &assignment.value.workload {
+        let has_name =
+            assignment.node != *node && view.groups.get(&id.group).is_some_and(|it| it.spec.service.is_some());
+        if let (Workload::Docker(container), false) = (&assignment.value.workload, has_name) {
             let networks = container.networks.iter().filter(|network| *network != "host");
             let members = if assignment.node == *node { &mut here } else { &mut elsewhere };
             members.extend(networks.map(|network| (network, &id.group)));

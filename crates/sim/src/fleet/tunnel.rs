@@ -27,8 +27,8 @@ impl Fleet<'_> {
             let reached = others.filter(|_| own.is_some_and(|own| !own.is_active));
             TunnelState {
                 key: format!("{host}{}=", "A".repeat(42)).parse().ok(),
-                problem: None,
                 reached: reached.map(|other| self.hosts[other].name.clone()).collect(),
+                ..TunnelState::default()
             }
         });
         if view.tunnel_states.get(&one.name).map(|recorded| &**recorded) != state.as_ref() {

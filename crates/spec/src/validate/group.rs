@@ -143,7 +143,7 @@ fn command(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
                 GIVEN.contains(&name) || inline_secret::named(name).is_some() || LinkVariable::named(name).is_some()
             };
             match expand(text, |name| is_known(name).then_some("")) {
-                Ok(_) => {}
+                Ok(_) => second_port(text, &at, wrong),
                 Err(ExpandError::Unknown { name }) => placeholders(&format!("${{{name}}}"), None, &at, wrong),
                 Err(ExpandError::Unclosed) => placeholders("${", None, &at, wrong),
             }
@@ -168,7 +168,7 @@ pub(super) fn placeholders(
     let is_link = |name: &str| own.is_some() && LinkVariable::named(name).is_some();
     let is_known = |name: &str| GIVEN.contains(&name) || value(name).is_some() || is_link(name);
     let lookup = |name: &str| (is_known(name) && !is_secret(name)).then_some("");
-    let Err(error) = expand(text, lookup) else { return };
+    let Err(error) = expand(text, lookup) else { return second_port(text, at, wrong) };
     let help = match &error {
         ExpandError::Unknown { name } if is_secret(name) => {
             let message = format!("`{name}` is a secret, and all users of the machine can read a command line");
@@ -191,6 +191,14 @@ pub(super) fn placeholders(
         },
     };
     wrong.value(at, error.to_string(), help);
+}
+
+/// Refuses `${service.db}:5432`.
+fn second_port(text: &str, at: &At<'_>, wrong: &mut Wrongs) {
+    let marked = LinkVariable::replace(text, |it| matches!(it, LinkVariable::Service(_)).then(|| "\0".to_owned()));
+    if marked.split("\0:").skip(1).any(|rest| rest.starts_with(|first: char| first.is_ascii_digit())) {
+        wrong.value(at, "`${service.NAME}` has its port already".to_owned(), "remove the port after it");
+    }
 }
 
 /// The help text for the names that [`is_variable`] accepts.

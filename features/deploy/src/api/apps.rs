@@ -198,6 +198,7 @@ pub(crate) fn running(view: &View, app: &Name, this_node: Name) -> App {
     found.settings.node = Some(node.unwrap_or(this_node));
     found.settings.has_networks = groups.iter().any(|(_, group)| !group.spec.networks.is_empty());
     found.settings.is_private = network::is_in_use(view);
+    found.settings.is_pinned = !groups.is_empty() && groups.iter().all(|(_, it)| !it.spec.placement.nodes.is_empty());
     found.settings.env_file = view.deploys.get(app).and_then(|deploy| deploy.env_file.clone());
     found.settings.sizes = groups.iter().map(|(name, group)| (in_spec(name), group.spec.size)).collect();
     for route in route::statuses(view).into_iter().filter(|route| is_own(Kind::Route, &route.name)) {

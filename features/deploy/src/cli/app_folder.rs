@@ -33,6 +33,9 @@ pub(super) struct AppFlags {
     /// The domain of a copy, or of an app without regrow.yaml; can be repeated. Default: the ones that it has
     #[arg(long, value_name = "DOMAIN")]
     pub(super) domain: Vec<Domain>,
+    /// For a Compose file: whether its services run on any node, or all on one. A service that moves loses the data that is in none of its `volumes`. Default: as it is; a new app is spread if the cluster has a private network
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
+    pub(super) spread: Option<bool>,
     /// Do not install dependencies
     #[arg(long)]
     no_install: bool,
@@ -65,6 +68,9 @@ impl<'a> AppFolder<'a> {
         let path =
             named.canonicalize().map_err(|it| Failure::usage(format!("cannot open {}: {it}", named.display())))?;
         let file = AppFile::read(&path, flags.file.as_deref().map_or_else(|| default_file(&path, is_printed), Ok)?)?;
+        if flags.spread.is_some() && !matches!(file, AppFile::Compose(_)) {
+            return Err(Failure::usage("`--spread` is for Compose files; a spec has `placement`"));
+        }
         let app = app_name(flags, &path, &file)?;
         let deploy = flags.prefixed(&app)?;
         Ok(AppFolder { flags, path, file, app, deploy })
@@ -90,7 +96,7 @@ impl<'a> AppFolder<'a> {
                 default.of_dockerfile(&slug.add_image(&self.deploy, "")?)
             }
             AppFile::Compose(file) => {
-                let translation = compose::translate(&self.path, file, &default, self.flags.copy.is_some(), env_file)?;
+                let translation = compose::translate(&self.path, file, &default, self.flags, env_file)?;
                 let secrets = translation.secrets.into_iter().map(|(name, it)| Ok((self.flags.prefixed(&name)?, it)));
                 return Ok((translation.spec, secrets.collect::<Result<_, Failure>>()?));
             }

@@ -1,5 +1,6 @@
 //! The spec of an app that has a Compose file.
 
+use super::app_folder::AppFlags;
 use crate::decide::default_spec::DefaultSpec;
 use regrow_client::exit::{Failure, plain, say};
 use regrow_client::imported::{absolute, environment, read_if_present};
@@ -12,9 +13,14 @@ pub(super) fn translate(
     folder: &Path,
     file: &str,
     DefaultSpec { app, domains, current }: &DefaultSpec<'_>,
-    is_copy: bool,
+    flags: &AppFlags,
     env_file: Option<&Path>,
 ) -> Result<Translation, Failure> {
+    if flags.spread == Some(true) && !current.is_private {
+        return Err(Failure::usage("`--spread` needs `network: {private: true}` in the cluster's spec"));
+    }
+    // An app that runs moves only when asked: its images may keep data in volumes that the file does not name.
+    let may_spread = flags.spread.unwrap_or(current.is_private && !current.is_pinned);
     let input = Input {
         text: &regrow_text::read(&folder.join(file)).map_err(Failure::usage)?,
         folder: &absolute(folder)?,
@@ -27,7 +33,8 @@ pub(super) fn translate(
         read: &|path| read_if_present(&folder.join(path)),
     };
     let kept = current.domains.values().next().map_or(&[][..], Vec::as_slice);
-    let app = App { domains: if domains.is_empty() { kept } else { domains }, is_copy, may_spread: current.is_private };
+    let app =
+        App { domains: if domains.is_empty() { kept } else { domains }, is_copy: flags.copy.is_some(), may_spread };
     let translation = regrow_compose::translate_app(&input, &app).map_err(|error| {
         let why: Vec<String> = error.to_string().lines().map(plain).collect();
         Failure::usage(format!("cannot deploy {file}: {}", why.join("\n")))

@@ -26,6 +26,9 @@ pub struct Settings {
     /// The cluster has a private network, through which containers reach each other on any node.
     #[serde(default)]
     pub is_private: bool,
+    /// It runs, and all its groups are tied to nodes.
+    #[serde(default)]
+    pub is_pinned: bool,
     /// The `--env-file` with which its Compose file was last deployed.
     #[serde(default)]
     pub env_file: Option<String>,

@@ -11,6 +11,9 @@ pub(crate) struct Interface {
     #[serde(rename = "ifname")]
     pub(crate) name: String,
     pub(crate) mtu: u32,
+    ifindex: u32,
+    /// Its bridge.
+    master: Option<String>,
     flags: Vec<String>,
     #[serde(default)]
     addr_info: Vec<Address>,
@@ -53,6 +56,12 @@ pub(crate) async fn routes() -> Result<Vec<(Ipv4Net, String)>, String> {
 /// Makes addresses the node's own. They stay until its next boot: another agent on the machine may use them.
 pub(crate) async fn make_local(addresses: impl IntoIterator<Item = &Ipv4Addr>) -> Result<(), String> {
     batch(addresses.into_iter().map(|address| format!("route replace local {address} dev lo"))).await
+}
+
+/// Lets these ports of bridges send a packet back to where it came from, as when a container calls its own address.
+pub(crate) async fn hairpin(indexes: &[u32]) -> Result<(), String> {
+    let ports = interfaces().await?.into_iter().filter(|it| it.master.is_some() && indexes.contains(&it.ifindex));
+    batch(ports.map(|port| format!("link set {} type bridge_slave hairpin on", port.name))).await
 }
 
 pub(crate) async fn batch(commands: impl IntoIterator<Item = String>) -> Result<(), String> {

@@ -2,6 +2,7 @@
 
 pub(crate) mod ip;
 pub(crate) mod iptables;
+pub(crate) mod tcp;
 pub(crate) mod udp;
 pub(crate) mod wireguard;
 
@@ -9,6 +10,8 @@ use regrow_node::program;
 use std::time::Duration;
 
 const RUN_MAX: Duration = Duration::from_secs(20);
+/// The discard port (RFC 863).
+const CLOSED_PORT: u16 = 9;
 
 /// The output of a program. Errors: why it failed, and the package if it is missing.
 async fn run(name: &str, words: &[&str], input: &str) -> Result<String, String> {

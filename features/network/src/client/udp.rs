@@ -1,5 +1,6 @@
 //! Datagrams that show whether a way is open.
 
+use super::CLOSED_PORT;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -10,8 +11,6 @@ use tokio::time::timeout;
 const QUESTION: &[u8; 8] = b"regrow ?";
 /// It differs from the question, so that two nodes cannot be made to answer each other for ever.
 const ANSWER: &[u8; 8] = b"regrow !";
-/// The discard port (RFC 863).
-const CLOSED_PORT: u16 = 9;
 /// Linux refuses about one datagram a second for each host.
 const TRIES: usize = 4;
 const TRY_MAX: Duration = Duration::from_millis(700);

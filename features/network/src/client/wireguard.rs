@@ -59,14 +59,13 @@ impl WireGuard {
         }
         let has_address = own.is_some_and(|own| own.has(&address.to_string()));
         let is_up = has_address && own.is_some_and(|own| own.is_up() && own.mtu == u32::from(mtu));
-        if is_up && was_loaded && handshakes(&name).await?.keys().eq(config.peers.keys()) {
-            return Ok(());
+        // An interface that was down for a moment has lost it.
+        let route = format!("route replace {ROUTED} dev {name} src {address}");
+        if is_up && was_loaded && handshakes(&name).await?.keys().eq(&config.peers) {
+            return ip::batch([route]).await;
         }
-        let commands = [
-            format!("address replace {} dev {name}", config.address),
-            format!("link set {name} mtu {mtu} up"),
-            format!("route replace {ROUTED} dev {name} src {address}"),
-        ];
+        let commands =
+            [format!("address replace {} dev {name}", config.address), format!("link set {name} mtu {mtu} up"), route];
         ip::batch((!has_address).then(|| format!("address flush dev {name}")).into_iter().chain(commands)).await?;
         let (private, _) = self.keys().await?;
         let file = format!(
@@ -122,11 +121,9 @@ impl WireGuard {
 
     async fn create(&mut self) -> Result<(), String> {
         let name = self.interface.clone();
-        if ip::batch([format!("link add {name} type wireguard")]).await.is_ok() {
-            return Ok(());
-        }
-        if !is_installed(USERSPACE) {
-            return Err(NO_WIREGUARD.to_owned());
+        let in_kernel = add_in_kernel(&name).await;
+        if in_kernel.is_ok() || !is_installed(USERSPACE) {
+            return in_kernel;
         }
         self.adopt().await?;
         let daemon = self.daemon.as_mut().expect("it was just opened");
@@ -147,8 +144,20 @@ impl WireGuard {
 /// Errors: what this node lacks to make an interface. `name`: one that is free.
 pub(crate) async fn check_installed(name: &str) -> Result<(), String> {
     run("wg", &["--version"], "").await?;
-    let in_kernel = || ip::batch([format!("link add {name} type wireguard"), format!("link delete {name}")]);
-    if is_installed(USERSPACE) || in_kernel().await.is_ok() { Ok(()) } else { Err(NO_WIREGUARD.to_owned()) }
+    if is_installed(USERSPACE) {
+        return Ok(());
+    }
+    let delete = || ip::batch([format!("link delete {name}")]);
+    // An agent that was killed may have left it.
+    let _ = delete().await;
+    add_in_kernel(name).await?;
+    delete().await
+}
+
+async fn add_in_kernel(name: &str) -> Result<(), String> {
+    let is_unknown = |why: &str| why.contains("Unknown device type") || why.contains("not supported");
+    let added = ip::batch([format!("link add {name} type wireguard")]).await;
+    added.map_err(|why| if is_unknown(&why) { NO_WIREGUARD.to_owned() } else { why })
 }
 
 /// The time of the last handshake with each peer, in seconds since 1970; `None`: there was none.

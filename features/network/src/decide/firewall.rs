@@ -2,12 +2,12 @@
 //!
 //! Source: iptables-extensions(8), and Docker's "Packet filtering and firewalls".
 
-use super::routing::Routing;
-use super::snapshot::Snapshot;
+use regrow_control::features::network::{Routing, Snapshot};
 use regrow_model::link::{NAMED, PORT, ROUTED};
 use regrow_model::spec::Ports;
 use std::collections::BTreeSet;
 use std::fmt::Write;
+use std::net::Ipv4Addr;
 
 /// [`NAMED`] and [`ROUTED`] together.
 const ALL: &str = "240.0.0.0/5";
@@ -15,8 +15,9 @@ const ALL: &str = "240.0.0.0/5";
 const CLOSED_PORT: u16 = 1;
 
 /// The chains by table and name, with the chains that jump to each. Docker's own is there only while Docker is.
-const CHAINS: [(&str, &str, &[&str]); 6] = [
+const CHAINS: [(&str, &str, &[&str]); 7] = [
     ("mangle", "GUARD", &["PREROUTING"]),
+    ("mangle", "EXIT", &["POSTROUTING"]),
     ("nat", "TARGET", &["PREROUTING", "OUTPUT"]),
     ("nat", "CALLER", &["INPUT"]),
     ("nat", "SOURCE", &["POSTROUTING"]),
@@ -27,7 +28,7 @@ const DOCKER: &str = "DOCKER-USER";
 
 /// The rules of each of [`CHAINS`].
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Rules([Vec<String>; 6]);
+pub(crate) struct Rules([Vec<String>; 7]);
 
 /// The output of `iptables-save`, as pairs of a table and a line.
 pub(crate) struct Saved<'a>(Vec<(&'a str, &'a str)>);
@@ -43,6 +44,7 @@ impl Rules {
         (routing.translates() || from_peers.is_some()).then(|| {
             Rules([
                 guard(snapshot, routing, interface),
+                exit(snapshot),
                 targets(routing, interface),
                 Vec::from_iter(callers),
                 vec![format!("! -o lo {is_translated} -j MASQUERADE")],
@@ -114,7 +116,7 @@ fn missing_jumps(id: &str, &(table, name, hooks): &(&str, &str, &[&str]), saved:
     let jumps = hooks.iter().filter(exists).map(|hook| ("-I", format!("{hook} -j {}", chain(id, name))));
     // It stands behind the chains of all agents on the machine. A caller that is not known yet repeats its first packet.
     let others = format!("PREROUTING -d {NAMED} ! -i lo -m conntrack ! --ctstate RELATED,ESTABLISHED -j DROP");
-    let all = jumps.chain((table == "mangle").then_some(("-A", others)));
+    let all = jumps.chain((name == "GUARD").then_some(("-A", others)));
     all.filter(|(_, rule)| saved.count(table, &format!("-A {rule}")) == 0)
         .map(|(how, rule)| format!("{how} {rule}"))
         .collect()
@@ -139,6 +141,32 @@ fn guard(snapshot: &Snapshot, routing: &Routing, interface: &str) -> Vec<String>
     let ports: BTreeSet<u16> = drawn.map(|(_, it)| it.port).collect();
     rules.extend(ports.iter().map(|port| format!("-p tcp --dport {port} -m addrtype --dst-type LOCAL -j DROP")));
     rules
+}
+
+/// Without its target or its interface, a packet would take the default route, in plain text.
+fn exit(snapshot: &Snapshot) -> Vec<String> {
+    let inside = ["-o lo -j RETURN", "-o regrow+ -j RETURN"].map(str::to_owned);
+    let ranges = [ALL.to_owned()].into_iter().chain(snapshot.own_tunnel().map(|own| own.range.to_string()));
+    inside.into_iter().chain(ranges.map(|range| format!("-d {range} -j DROP"))).collect()
+}
+
+/// The addresses whose UDP no longer goes where it went.
+pub(crate) fn moved(before: &Routing, after: &Routing) -> BTreeSet<Ipv4Addr> {
+    let targets = |routing: &Routing| {
+        let instances = routing.instances.iter().filter_map(|(address, it)| Some((*address, it.host?)));
+        BTreeSet::from_iter(instances.chain(routing.udp.clone()).chain(routing.hosted.clone()))
+    };
+    targets(before).difference(&targets(after)).map(|(address, _)| *address).collect()
+}
+
+/// Reads the output of `nft list chains`. firewalld accepts by policy, and rejects in its last rule.
+pub(crate) fn closed_tables(chains: &str) -> BTreeSet<String> {
+    let is_closed =
+        |line: &str| line.contains("policy drop") && ["hook input", "hook forward"].iter().any(|it| line.contains(it));
+    let tables = chains.split("table ").filter_map(|table| table.split_once(" {"));
+    let own = tables.filter(|(name, _)| *name != "ip filter" && !name.starts_with("ip6 "));
+    let closed = own.filter(|(name, chains)| name.ends_with(" firewalld") || chains.lines().any(is_closed));
+    closed.map(|(name, _)| name.to_owned()).collect()
 }
 
 fn targets(routing: &Routing, interface: &str) -> Vec<String> {

@@ -1,8 +1,7 @@
-//! The pure parts: where each address leads, the rules of iptables, and WireGuard's configuration.
+//! The pure parts: the rules of iptables, WireGuard's configuration, and whom a node checks.
 
 pub(crate) mod firewall;
-pub(crate) mod routing;
-pub(crate) mod snapshot;
+pub(crate) mod peers;
 #[cfg(test)]
 mod tests;
 pub(crate) mod wireguard;

@@ -1,12 +1,10 @@
 //! Shows what a node sets up for its records. The tests with real kernels are in `tests/network`.
 
-use super::firewall::{Rules, Saved, removal};
-use super::routing::Routing;
-use super::snapshot::Snapshot;
+use super::firewall::{Rules, Saved, closed_tables, moved, removal};
 use super::wireguard::{Config, collides};
-use regrow_model::link::{Link, LinkPorts, instance_address, routed_address};
+use regrow_control::features::network::{Routing, Snapshot};
+use regrow_model::link::{ContainerAddress, Link, LinkPorts, instance_address, routed_address};
 use regrow_model::{InstanceId, Name, Revision, View};
-use regrow_node::ContainerAddress;
 use serde_json::json;
 use std::net::Ipv4Addr;
 
@@ -95,11 +93,29 @@ fn rules_are_loaded_again_when_one_is_missing() {
         !rules.seem_loaded("0", &Saved::parse(&format!("{saved}*filter\n:DOCKER-USER - [0:0]"))),
         "Docker has started"
     );
-    assert_eq!(removal("0", &Saved::parse(&saved)).matches("\n-D ").count(), 7);
+    assert_eq!(removal("0", &Saved::parse(&saved)).matches("\n-D ").count(), 8);
 }
 
 #[test]
 fn routes_that_collide() {
     let collides = |route: &str| collides(route.parse().expect("a route"), "10.213.0.0/16".parse().expect("a range"));
     assert_eq!(["10.0.0.0/8", "10.213.9.1/32", "10.212.0.0/16", "0.0.0.0/1"].map(collides), [true, true, false, false]);
+}
+
+#[test]
+fn datagrams_follow_a_container_that_is_replaced() {
+    let (before, after) = (node(true, 1).1, node(true, 2).1);
+    assert_eq!(moved(&before, &after), [DB, instance_address(DB, &db(0))].into());
+    assert!(moved(&before, &before).is_empty());
+}
+
+#[test]
+fn firewalls_that_iptables_cannot_overrule() {
+    let table = |(name, policy)| {
+        format!(
+            "table {name} {{\n\tchain in {{\n\t\ttype filter hook input priority filter; policy {policy};\n\t}}\n}}\n"
+        )
+    };
+    let all = [("ip filter", "drop"), ("inet filter", "drop"), ("inet open", "accept"), ("inet firewalld", "accept")];
+    assert_eq!(Vec::from_iter(closed_tables(&all.map(table).concat())), ["inet filter", "inet firewalld"]);
 }

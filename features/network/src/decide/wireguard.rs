@@ -1,11 +1,10 @@
 //! WireGuard's configuration for a node. Source: wg(8).
 
-use super::routing::Routing;
-use super::snapshot::Snapshot;
 use ipnet::Ipv4Net;
+use regrow_control::features::network::{Routing, Snapshot};
 use regrow_model::Name;
 use regrow_model::tunnel::PublicKey;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 /// Keeps the way open through NAT, and makes a node that is back say so at once.
@@ -25,7 +24,7 @@ pub(crate) struct Config {
     pub(crate) mtu: Option<u16>,
     /// The sections of the other nodes.
     pub(crate) sections: String,
-    pub(crate) peers: BTreeMap<PublicKey, Name>,
+    pub(crate) peers: BTreeSet<PublicKey>,
 }
 
 impl Config {
@@ -36,7 +35,7 @@ impl Config {
         for (address, node) in &routing.remote {
             let _ = write!(routed.entry(node).or_default(), ", {address}/32");
         }
-        let (mut sections, mut peers) = (String::new(), BTreeMap::new());
+        let (mut sections, mut peers) = (String::new(), BTreeSet::new());
         for (node, peer) in snapshot.tunnels.iter().filter(|(node, _)| **node != snapshot.node) {
             let (key, endpoint, address, routed) =
                 (&peer.key, peer.endpoint, peer.address, routed.remove(node).unwrap_or_default());
@@ -45,7 +44,7 @@ impl Config {
                 "[Peer]\nPublicKey = {key}\nEndpoint = {endpoint}\nAllowedIPs = {address}/32{routed}"
             );
             let _ = writeln!(sections, "PersistentKeepalive = {KEEPALIVE_SECONDS}");
-            peers.insert(key.clone(), node.clone());
+            peers.insert(key.clone());
         }
         let (address, mtu) = (
             Ipv4Net::new_assert(own.address, own.range.0.prefix_len()),

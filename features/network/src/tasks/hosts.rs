@@ -1,10 +1,12 @@
-//! Adds names to containers that run: those of new groups, and those that were not served when they started.
+//! Keeps the names of containers that run up to date: groups come and go, and a name may not be served when a container starts.
 
 use crate::Network;
+use crate::client::ip;
 use regrow_agent::Ticker;
+use regrow_model::container::Container;
 use regrow_model::desired::Assignment;
-use regrow_model::{Entry, InstanceId, Workload};
-use regrow_node::links::Caller;
+use regrow_model::link::Caller;
+use regrow_model::{Digest, Entry, InstanceId, Workload};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -16,18 +18,17 @@ pub(crate) async fn run(network: Arc<Network>, mut ticker: Ticker) {
         let (before, mut result) = (std::mem::take(&mut done), Ok(()));
         for (id, assignment) in named {
             let Workload::Docker(container) = &assignment.workload else { continue };
-            // Names are only added, so their number says whether there are new ones.
             let (connectivity, version) =
-                (&container.connectivity, (assignment.incarnation, container.connectivity.hosts.len()));
+                (&container.connectivity, (assignment.incarnation, Digest::of_json(&container.connectivity.hosts)));
             let is_served = |address: &_| served.borrow().get(&(*address, Caller::Container)) == Some(&Ok(()));
-            let added = match before.get(&id) == Some(&version) {
+            let updated = match before.get(&id) == Some(&version) {
                 true => Ok(()),
                 false if !connectivity.links.keys().all(is_served) => continue,
-                false => agent.world.containers().add_hosts(&id, assignment.incarnation, container).await,
+                false => update(&network, &id, assignment.incarnation, container).await,
             };
-            match added {
+            match updated {
                 Ok(()) => _ = done.insert(id, version),
-                Err(why) => result = Err(format!("{id} lacks new names: {why}")),
+                Err(why) => result = Err(format!("{id} has outdated names: {why}")),
             }
         }
         ticker.report(&result);
@@ -39,12 +40,21 @@ pub(crate) async fn run(network: Arc<Network>, mut ticker: Ticker) {
     }
 }
 
+async fn update(network: &Network, id: &InstanceId, incarnation: u64, container: &Container) -> Result<(), String> {
+    let containers = network.agent.world.containers();
+    let ports = containers.set_hosts(id, incarnation, container).await.map_err(|error| error.text)?;
+    let calls_itself = container.connectivity.links.values().any(|link| link.members.contains_key(&id.group));
+    if calls_itself && !ports.is_empty() { ip::hairpin(&ports).await } else { Ok(()) }
+}
+
 /// The instances of a node that run, and have names.
 fn with_names(view: &regrow_model::View, node: &regrow_model::Name) -> Vec<(InstanceId, Entry<Assignment>)> {
     let runs = |id, it: &Assignment| {
         view.instances.get(id).is_some_and(|seen| seen.incarnation == it.incarnation && seen.handle.is_some())
     };
-    let named =
-        view.assignments.on(node).filter(|(id, it)| !it.workload.connectivity().hosts.is_empty() && runs(*id, it));
+    let named = view
+        .assignments
+        .on(node)
+        .filter(|(id, it)| it.workload.is_bridged() && !it.workload.connectivity().links.is_empty() && runs(*id, it));
     named.map(|(id, it)| (id.clone(), it.clone())).collect()
 }

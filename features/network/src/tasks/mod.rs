@@ -1,4 +1,5 @@
 //! The background tasks.
 
 pub(crate) mod hosts;
+pub(crate) mod probe;
 pub(crate) mod setup;

@@ -1,18 +1,17 @@
 //! Keeps the node's routes, iptables and WireGuard as its records want them, and reports on its tunnel.
 
-use crate::client::wireguard::{self, WireGuard};
+use super::probe::Probed;
+use crate::client::wireguard::WireGuard;
 use crate::client::{ip, iptables};
-use crate::decide::firewall::Rules;
-use crate::decide::routing::Routing;
-use crate::decide::snapshot::Snapshot;
+use crate::decide::firewall::{Rules, moved};
 use crate::decide::wireguard::Config;
 use crate::{Network, preflight};
 use regrow_agent::Ticker;
+use regrow_control::features::network::{Routing, Snapshot};
 use regrow_control::reconcile::Command;
-use regrow_model::link::{self, NAMED};
+use regrow_model::link::{self, Caller, ContainerAddress, NAMED};
 use regrow_model::tunnel::TunnelState;
-use regrow_node::ContainerAddress;
-use regrow_node::links::{Caller, is_privileged};
+use regrow_node::links::is_privileged;
 use regrow_node::port::try_bind;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -24,7 +23,7 @@ use tokio::time::{Instant, timeout};
 
 /// Interval between two checks that the kernel still has everything.
 pub(crate) const VERIFY: Duration = Duration::from_secs(10);
-/// The same while something is wrong, or the first handshakes are awaited.
+/// The same while something is wrong.
 const RETRY: Duration = Duration::from_secs(1);
 /// A Docker or a store that hangs must not hold up the rest.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
@@ -53,7 +52,7 @@ pub(crate) async fn run(setup: Arc<Mutex<NodeSetup>>, mut ticker: Ticker) {
     let agent = setup.network.agent.clone();
     let (mut commands, mut containers) =
         (agent.world.links().of_commands.subscribe(), agent.world.containers().changes());
-    let mut role = agent.published.role.clone();
+    let (mut role, mut probed) = (agent.published.role.clone(), setup.network.probed.subscribe());
     loop {
         let links = commands.borrow_and_update().clone();
         let Ok(snapshot) = agent.inspect(|it| Snapshot::of(it.view(), it.node(), links)).await else { return };
@@ -61,6 +60,7 @@ pub(crate) async fn run(setup: Arc<Mutex<NodeSetup>>, mut ticker: Ticker) {
         tokio::select! {
             () = ticker.tick_within(if is_settled { VERIFY } else { RETRY }) => {}
             _ = commands.changed() => {}
+            _ = probed.changed() => {}
             _ = containers.changed() => setup.are_containers_current = false,
             // The agent's loop has ended.
             () = async { while role.changed().await.is_ok() {} } => {}
@@ -112,15 +112,17 @@ impl NodeSetup {
             let needs_rules = *caller == Caller::Container || !routing.links[address].members.is_empty();
             *verdict = verdict.clone().and(local.clone()).and(if needs_rules { rules.clone() } else { Ok(()) });
         }
-        let routing = Some(Arc::new(routing));
-        self.network.routing.send_if_modified(|known| std::mem::replace(known, routing.clone()) != routing);
+        let (routing, before) = (Arc::new(routing), self.network.routing.borrow().clone());
+        if before.as_ref() != Some(&routing) {
+            self.network.routing.send_replace(Some(routing.clone()));
+            iptables::forget_datagrams(before.map(|before| moved(&before, &routing)).unwrap_or_default()).await;
+        }
 
         let state = self.state(snapshot, config.as_ref(), &tunnel).await;
-        let is_joining = state.is_some() && snapshot.own_tunnel().is_none_or(|own| !own.is_active);
         let reported = self.report(snapshot, state).await;
         // The other failures are reported with the instances or the tunnel that they concern.
         ticker.report(&reported);
-        knows_containers && !is_joining && [local, rules, tunnel, reported].iter().all(Result::is_ok)
+        knows_containers && [local, rules, tunnel, reported].iter().all(Result::is_ok)
     }
 
     /// While Docker does not answer, its containers are taken to be where they were.
@@ -195,11 +197,7 @@ impl NodeSetup {
             self.begin()?;
             state.key = Some(self.wireguard.keys().await?.1.clone());
             tunnel.clone()?;
-            if let Some(config) = config.filter(|_| snapshot.own_tunnel().is_some_and(|own| !own.is_active)) {
-                let handshakes = wireguard::handshakes(&self.network.interface()).await?;
-                let reached = handshakes.iter().filter(|(_, time)| time.is_some());
-                state.reached = reached.filter_map(|(key, _)| config.peers.get(key).cloned()).collect();
-            }
+            Probed { reached: state.reached, problem: state.peer_problem } = self.network.probed.borrow().clone();
             Ok(true)
         };
         match result.await {

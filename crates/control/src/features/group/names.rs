@@ -1,4 +1,4 @@
-//! A container that runs learns the names of groups that were added since its start.
+//! A container that runs learns of the groups that were added and removed since its start.
 
 use super::leave;
 use super::turn::Turn;
@@ -6,10 +6,10 @@ use crate::features::Member;
 use crate::features::network::Addresses;
 use regrow_model::desired::Assignment;
 use regrow_model::{Name, Workload};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl Turn<'_, '_> {
-    /// Names are only added. The container's programs may have resolved one that is gone, and must not reach something else.
+    /// A name stays while its service does: a program that has resolved it must not reach something else.
     pub(super) fn update_names(&mut self, members: &[&Member<'_>]) {
         let (view, mut by_node) = (self.cluster.view, BTreeMap::<&Name, _>::new());
         for member in members.iter().filter(|member| member.assignment.version == self.target.version) {
@@ -23,6 +23,9 @@ impl Turn<'_, '_> {
             for (address, link) in &names.links {
                 connectivity.links.entry(*address).or_insert_with(|| link.clone()).merge(link);
             }
+            let live = connectivity.links.iter().filter(|(_, link)| view.services.contains_key(&link.service));
+            let live: BTreeSet<_> = live.flat_map(|(address, link)| link.addresses(*address)).collect();
+            connectivity.hosts.retain(|_, address| live.contains(address));
             names
                 .hosts
                 .iter()

@@ -26,7 +26,7 @@ pub enum NetworkError {
     )]
     RangeInUse(AddressRange),
     #[error(
-        "{caller} reaches {callee} only through the private network; keep `network: {{private: true}}`, or first put both on one node with `placement.nodes`"
+        "{caller} reaches {callee} only through the private network; keep `network: {{private: true}}`, or first put both on one node with `placement.nodes`, or for a Compose file with `regrow deploy --spread=false`"
     )]
     StillNeeded { caller: InstanceId, callee: InstanceId },
 }

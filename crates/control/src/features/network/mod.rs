@@ -1,4 +1,4 @@
-//! The network in the core: the names that each instance gets, and the addresses of the nodes in the private network.
+//! The network in the core: the names that each instance gets, where they lead on a node, and the addresses of the nodes in the private network.
 //!
 //! The feature `network` sets up each node's kernel and WireGuard, and `proxy` carries the calls to services.
 //! Design: `docs/design/0073-network.md`.
@@ -6,6 +6,8 @@
 mod check;
 mod hosts;
 mod links;
+mod routing;
+mod snapshot;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -15,6 +17,8 @@ pub use check::NetworkError;
 pub(crate) use check::{check_release, check_spec};
 pub(crate) use hosts::footprint;
 pub use links::Addresses;
+pub use routing::{Routing, Target};
+pub use snapshot::Snapshot;
 pub use status::{TunnelHealth, TunnelStatus, statuses};
 pub use tunnels::public_address;
 pub(crate) use tunnels::{plan, report};

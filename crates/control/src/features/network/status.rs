@@ -75,16 +75,16 @@ fn problem(view: &View, node: &Name, now: Time) -> Option<String> {
         return Some("its agent is too old for the private network; upgrade it".to_owned());
     }
     let (state, range) = (view.tunnel_states.get(node)?, settings(view)?.range);
-    state.problem.clone().or_else(|| match view.tunnels.get(node) {
+    state.problem.clone().or(state.peer_problem.clone()).or_else(|| match view.tunnels.get(node) {
         Some(tunnel) if tunnel.is_active || now.since(tunnel.since) < HANDSHAKE_MAX => None,
         Some(tunnel) => {
             let other = unreached(view, node).find(|other| view.tunnels.contains_key(*other))?;
-            Some(format!("no handshake with {other}; open UDP port {} between the two", tunnel.endpoint.port()))
+            Some(format!("{other} does not answer; open UDP port {} between the two", tunnel.endpoint.port()))
         }
         None => match view.tunnels.iter().find(|(_, it)| Some(&it.key) == state.key.as_ref()) {
-            Some((other, _)) => {
-                Some(format!("it has the key of {other}; delete network/private.key in its data folder"))
-            }
+            Some((other, _)) => Some(format!(
+                "it has the key of {other}; delete network/private.key in its data folder, and restart its agent"
+            )),
             None => range.0.hosts().nth(view.tunnels.len()).is_none().then(|| format!("{range} has no address left")),
         },
     })

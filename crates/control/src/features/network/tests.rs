@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 fn container(world: &mut World, group: &str, keys: Value) {
-    let mut spec = json!({"provider": "docker", "image": group, "size": 1, "command": [], "networks": ["shop"]});
+    let mut spec = json!({"provider": "docker", "image": group, "size": 1, "command": ["v1"], "networks": ["shop"]});
     spec.as_object_mut().expect("a map").extend(keys.as_object().expect("a map").clone());
     world.service(group, json!({}));
     world.group(group, spec);
@@ -39,7 +39,7 @@ fn set_private(world: &mut World, private: bool) {
 fn report(world: &mut World, node: &str, key: char, reached: &[&str]) {
     let (key, reached) =
         (format!("{key}{}=", "A".repeat(42)).parse().ok(), reached.iter().map(|it| name(it)).collect());
-    world.put(Record::Tunnel(name(node), TunnelState { key, problem: None, reached }));
+    world.put(Record::Tunnel(name(node), TunnelState { key, reached, ..TunnelState::default() }));
 }
 
 /// Two nodes with three web servers, which listen in the private network.
@@ -73,10 +73,10 @@ fn addresses_are_the_same_for_ever_and_on_every_node() {
     );
     world.settle();
     let command = |instance| world.view.assignments[&id(instance)].workload.command().join(" ");
-    assert_eq!(world.places("app"), "app-0@n1 app-1@n2");
+    assert_eq!(world.places("app"), "n1 n2");
     assert_eq!(command("app-0"), command("app-1"));
-    assert_eq!(command("app-0"), "GOLDEN");
-    assert_eq!(link::routed_address(&id("web-0")).to_string(), "ROUTED");
+    assert_eq!(command("app-0"), "v1 240.90.240.247:7948 241.233.184.225,243.184.168.224 243.184.168.224");
+    assert_eq!(link::routed_address(&id("web-0")).to_string(), "247.131.222.118");
 
     let node = observed::Node { unprivileged: true, ..observed::Node::clone(&world.view.nodes[&name("n2")]) };
     world.put(Record::Node(name("n2"), node));
@@ -102,6 +102,12 @@ fn a_container_knows_the_services_of_its_networks() {
     container(&mut world, "queue", json!({"size": 2}));
     world.settle();
     assert_eq!(hosts(&world, "web-0"), "both-0 db db-0 mail-0 queue queue-0 queue-1 sql sql-0");
+
+    // Without its service, a name is Docker's again.
+    world.group("db", json!({"provider": "docker", "image": "db", "size": 1, "networks": ["shop"], "service": null}));
+    world.view.apply("/regrow/desired/service/db", None, world.view.revision).expect("a key");
+    world.settle();
+    assert_eq!(hosts(&world, "web-0"), "queue queue-0 queue-1");
     assert_eq!(world.view.assignments[&id("web-0")].incarnation, 1);
 }
 

@@ -1,6 +1,6 @@
 //! The leader's planner of the private network.
 //!
-//! A node reports its key and gets an address. It becomes active when it has had a handshake with the others, and only then do
+//! A node reports its key and gets an address. It becomes active when the others have answered it through the tunnel, and only then do
 //! its instances move. When the network is turned off, the tunnels stay until the last instance has left them.
 
 use super::{is_in_use, settings};
@@ -31,9 +31,9 @@ pub(crate) fn plan(view: &View, now: Time) -> Plan {
 
 /// The transaction for a node's report; `None`: it has no tunnel.
 pub(crate) fn report(view: &View, node: &Name, state: Option<&TunnelState>, cause: &CauseId) -> Recorded {
-    let (old, new) =
-        (view.tunnel_states.get(node).and_then(|it| it.problem.as_ref()), state.and_then(|it| it.problem.as_ref()));
-    let event = match new {
+    let problem = |state: &TunnelState| state.problem.clone().or(state.peer_problem.clone());
+    let (old, new) = (view.tunnel_states.get(node).and_then(|it| problem(it)), state.and_then(problem));
+    let event = match &new {
         Some(why) => (EventKind::NetworkFailed, format!("private network: {why}")),
         None => (EventKind::NetworkChanged, "the problem of its private network is over".to_owned()),
     };
@@ -52,7 +52,7 @@ pub fn public_address(view: &View, node: &Name) -> Option<IpAddr> {
     advertised.or_else(|| view.nodes.get(node)?.address.parse().ok())
 }
 
-/// The nodes with which one that is not active yet has had no handshake. Once the network is in use, only active ones count:
+/// The nodes that have not answered one that is not active yet. Once the network is in use, only active ones count:
 /// a node that cannot join must not keep the next one out.
 pub(super) fn unreached<'a>(view: &'a View, node: &'a Name) -> impl Iterator<Item = &'a Name> {
     let (state, is_in_use) = (view.tunnel_states.get(node), is_in_use(view));

@@ -33,7 +33,6 @@ mod watch;
 pub use archive::SavedImage;
 pub use image::LocalImage;
 pub use login::Login;
-pub use network::ContainerAddress;
 
 use super::process::record::Folder;
 use crate::error::io_error;

@@ -48,7 +48,7 @@ impl Containers {
         let image = image::inspect_pinned(&client, &container.image).await?.ok_or_else(missing)?;
         self.prepare_one_off(&client, container).await?;
         let mut container = container.clone();
-        let hosts = self.usable_hosts(&client, &container).await?;
+        let hosts = self.usable_hosts(&client, None, &container).await?;
         container.settings.extra_hosts.extend(super::network::entries(hosts));
         let container = &container;
 

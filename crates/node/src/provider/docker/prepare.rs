@@ -29,7 +29,7 @@ impl Containers {
         for network in container.networks.iter().filter(|network| *network != "host") {
             self.network(client, network).await?;
         }
-        let hosts = self.usable_hosts(client, &container).await?;
+        let hosts = self.usable_hosts(client, Some(instance), &container).await?;
         container.settings.extra_hosts.extend(super::network::entries(hosts));
         for mount in &container.mounts {
             let has_had_data = mount.is_data && state.data.as_ref().is_none_or(|data| data.contains(&mount.source));

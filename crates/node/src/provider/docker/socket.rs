@@ -14,7 +14,11 @@ type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Errors: `Refused`, the engine that is named is on another machine, or its context does not exist.
 pub(super) fn find() -> Result<PathBuf, WorldError> {
-    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+    let variable = |name: &str| match name {
+        // A service of systemd has no such variable.
+        "HOME" => std::env::home_dir()?.into_os_string().into_string().ok(),
+        _ => std::env::var(name).ok().filter(|value| !value.is_empty()),
+    };
     let named = named(&variable).map_err(|why| error(WorldErrorKind::Refused, why))?;
     Ok(named.unwrap_or_else(|| usual(variable("XDG_RUNTIME_DIR"))))
 }

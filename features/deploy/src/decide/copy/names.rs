@@ -29,7 +29,7 @@ pub(super) fn add_prefixes(spec: &mut Spec, copy: &Name, stage: &str) -> Result<
 }
 
 /// Makes `${service.db}` and the like mean the objects of the copy, which have their prefixes already.
-pub(in crate::decide) fn use_own_addresses(spec: &mut Spec, copy: &Name) {
+pub(crate) fn use_own_addresses(spec: &mut Spec, copy: &Name) {
     let (services, groups) =
         (BTreeSet::from_iter(spec.services.keys().cloned()), BTreeSet::from_iter(spec.groups.keys().cloned()));
     let own = |all: &BTreeSet<Name>, name: Name| all.get(&Name::new(&format!("{copy}-{name}")).ok()?).cloned();

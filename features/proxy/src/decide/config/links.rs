@@ -3,10 +3,10 @@
 use super::{Files, HANDOVER};
 use crate::decide::backend_id::BackendId;
 use crate::decide::rotation::Servers;
+use regrow_control::features::network::Routing;
 use regrow_model::Name;
 use regrow_model::link::{LOOPBACK, LinkPorts, NAMED, PORT};
 use regrow_model::spec::RouteProtocol;
-use regrow_network::Routing;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -15,6 +15,8 @@ use std::net::Ipv4Addr;
 const WAIT_MS: u32 = 30_000;
 /// A second apart if there is one server. A container without a check is in rotation before it listens.
 const RETRIES: u32 = 15;
+/// The kernel forgets the translation of a half-closed connection after a minute of silence.
+const KEEPALIVE: &str = "30s";
 
 /// The part of a [`Routing`] that only a reload can change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -60,6 +62,7 @@ impl Links {
             put!(out, "backend {backend}");
             put!(out, "  mode tcp");
             put!(out, "  option srvtcpka");
+            put!(out, "  srvtcpka-idle {KEEPALIVE}");
             put!(out, "  retries {RETRIES}");
             put!(out, "  tcp-request inspect-delay {}", 2 * WAIT_MS);
             put!(out, "  tcp-request content lua.wait {backend} {WAIT_MS} if {{ nbsrv eq 0 }}");
@@ -93,6 +96,7 @@ impl Links {
         put!(out, "  mode tcp");
         put!(out, "  no option idle-close-on-response");
         put!(out, "  option clitcpka");
+        put!(out, "  clitcpka-idle {KEEPALIVE}");
         put!(out, "  timeout client 8d");
         put!(out, "  timeout client-fin 8d");
         // It must load also when somebody has removed the routes to these addresses.

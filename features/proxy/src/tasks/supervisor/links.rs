@@ -1,9 +1,8 @@
 //! Tells the node which calls to services HAProxy takes, so that their callers can start.
 
 use super::Supervisor;
-use regrow_model::link::{LOOPBACK, PORT};
-use regrow_network::Routing;
-use regrow_node::links::Served;
+use regrow_control::features::network::Routing;
+use regrow_model::link::{LOOPBACK, PORT, Served};
 use regrow_node::port::must_be_free;
 
 impl Supervisor {

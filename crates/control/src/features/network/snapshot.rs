@@ -1,32 +1,36 @@
 //! The records that a node's network follows from.
 
-use regrow_control::features::network;
 use regrow_model::desired::Assignment;
+use regrow_model::link::CommandLinks;
 use regrow_model::observed::Endpoint;
 use regrow_model::spec::NodeNetwork;
 use regrow_model::tunnel::{Tunnel, TunnelState};
 use regrow_model::{Entry, InstanceId, Name, View};
-use regrow_node::links::CommandLinks;
 use std::collections::BTreeMap;
 
 /// It shares the records with the view, so it is cheap enough to be taken inside the agent's loop.
-pub(crate) struct Snapshot {
-    pub(crate) node: Name,
+pub struct Snapshot {
+    /// The node.
+    pub node: Name,
     /// The node's own address.
-    pub(crate) address: String,
+    pub address: String,
     /// Those of this node that need the network.
-    pub(crate) assignments: Vec<(InstanceId, Entry<Assignment>)>,
-    pub(crate) commands: CommandLinks,
+    pub assignments: Vec<(InstanceId, Entry<Assignment>)>,
+    /// Those whose services and groups still exist.
+    pub commands: CommandLinks,
     /// Of the services that are called here.
-    pub(crate) endpoints: BTreeMap<Name, Vec<Entry<Endpoint>>>,
+    pub endpoints: BTreeMap<Name, Vec<Entry<Endpoint>>>,
     /// `None`: the spec asks for no private network.
-    pub(crate) settings: Option<NodeNetwork>,
-    pub(crate) tunnels: BTreeMap<Name, Entry<Tunnel>>,
-    pub(crate) reported: Option<Entry<TunnelState>>,
+    pub settings: Option<NodeNetwork>,
+    /// All, if the node has one.
+    pub tunnels: BTreeMap<Name, Entry<Tunnel>>,
+    /// The node's last report.
+    pub reported: Option<Entry<TunnelState>>,
 }
 
 impl Snapshot {
-    pub(crate) fn of(view: &View, node: &Name, mut commands: CommandLinks) -> Snapshot {
+    /// Takes it from a view.
+    pub fn of(view: &View, node: &Name, mut commands: CommandLinks) -> Snapshot {
         let has_tunnel = view.tunnels.contains_key(node);
         let own = view.assignments.on(node).filter(|(_, it)| has_tunnel || !it.workload.connectivity().is_empty());
         let assignments: Vec<_> = own.map(|(id, it)| (id.clone(), it.clone())).collect();
@@ -50,18 +54,19 @@ impl Snapshot {
             assignments,
             commands,
             endpoints,
-            settings: network::settings(view).cloned(),
+            settings: super::settings(view).cloned(),
             tunnels: if has_tunnel { view.tunnels.clone() } else { BTreeMap::new() },
             reported: view.tunnel_states.get(node).cloned(),
         }
     }
 
     /// Whether the addresses of this node's containers matter.
-    pub(crate) fn has_containers(&self) -> bool {
+    pub fn has_containers(&self) -> bool {
         self.assignments.iter().any(|(_, it)| it.workload.is_bridged()) || self.commands.keys().any(Option::is_some)
     }
 
-    pub(crate) fn own_tunnel(&self) -> Option<&Tunnel> {
+    /// The node's place in the private network.
+    pub fn own_tunnel(&self) -> Option<&Tunnel> {
         self.tunnels.get(&self.node).map(|it| &**it)
     }
 }

@@ -1,11 +1,9 @@
 //! Which addresses a node serves, who may call them, and where they lead.
 
 use super::snapshot::Snapshot;
-use regrow_model::link::{self, Link, LinkPorts};
+use regrow_model::link::{self, Caller, ContainerAddress, Link, LinkPorts, Served};
 use regrow_model::observed::{Endpoint, EndpointState};
 use regrow_model::{InstanceId, Name};
-use regrow_node::ContainerAddress;
-use regrow_node::links::{Caller, Served};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
@@ -21,33 +19,33 @@ pub struct Routing {
     /// Whether the kernel is set up for each link.
     pub served: Served,
     /// The listener for containers.
-    pub(crate) gateway: Option<Ipv4Addr>,
+    pub gateway: Option<Ipv4Addr>,
     /// For the address of each container, the addresses that it may call.
-    pub(crate) callers: BTreeMap<Ipv4Addr, BTreeSet<Ipv4Addr>>,
+    pub callers: BTreeMap<Ipv4Addr, BTreeSet<Ipv4Addr>>,
     /// The instances, by their addresses.
-    pub(crate) instances: BTreeMap<Ipv4Addr, Target>,
+    pub instances: BTreeMap<Ipv4Addr, Target>,
     /// The addresses that processes call. Only these are the node's own: any program that listens on all addresses answers there.
-    pub(crate) local: BTreeSet<Ipv4Addr>,
+    pub local: BTreeSet<Ipv4Addr>,
     /// For the address of a service, the container that gets its UDP.
-    pub(crate) udp: BTreeMap<Ipv4Addr, Ipv4Addr>,
+    pub udp: BTreeMap<Ipv4Addr, Ipv4Addr>,
     /// The node of each routed address that is elsewhere.
-    pub(crate) remote: BTreeMap<Ipv4Addr, Name>,
+    pub remote: BTreeMap<Ipv4Addr, Name>,
     /// The container of each routed address that is here.
-    pub(crate) hosted: BTreeMap<Ipv4Addr, Ipv4Addr>,
+    pub hosted: BTreeMap<Ipv4Addr, Ipv4Addr>,
 }
 
 /// Where the address of an instance leads.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Target {
+pub struct Target {
     /// These ports lead to its endpoint.
-    pub(crate) ports: BTreeMap<u16, SocketAddrV4>,
+    pub ports: BTreeMap<u16, SocketAddrV4>,
     /// All others lead to the same port here; `None`: they are refused.
-    pub(crate) host: Option<Ipv4Addr>,
+    pub host: Option<Ipv4Addr>,
 }
 
 impl Routing {
     /// `gateway`: an address that no other agent on the machine has.
-    pub(crate) fn of(snapshot: &Snapshot, containers: &[ContainerAddress], gateway: Ipv4Addr) -> Routing {
+    pub fn of(snapshot: &Snapshot, containers: &[ContainerAddress], gateway: Ipv4Addr) -> Routing {
         let mut routing = Routing::default();
         let mut by_group: BTreeMap<&Name, BTreeSet<Ipv4Addr>> = BTreeMap::new();
         for (group, address, link) in wanted(snapshot) {
@@ -60,7 +58,7 @@ impl Routing {
             }
             known.merge(link);
             routing.listeners.insert(if group.is_some() { *routing.gateway.insert(gateway) } else { address });
-            let addresses = link.instances().map(|id| link::instance_address(address, &id)).chain([address]);
+            let addresses = link.addresses(address);
             group.map_or(&mut routing.local, |group| by_group.entry(group).or_default()).extend(addresses);
         }
         routing.local.extend(routing.gateway);
@@ -74,7 +72,7 @@ impl Routing {
     }
 
     /// Whether it needs iptables. Processes reach services without.
-    pub(crate) fn translates(&self) -> bool {
+    pub fn translates(&self) -> bool {
         self.gateway.is_some() || !self.instances.is_empty()
     }
 
