@@ -6,7 +6,7 @@
 
 export STORE=http://10.77.0.1:2379 REGROW_DATA=$PWD/n2
 places() { regrow status --json | jq -r '[.groups[].instances[] | select(.healthy).node] | sort | join(" ")'; }
-revoked() { grep -ohP 'revoked the lease of \K\w+' n?.log | sort -u | xargs; }
+revoked() { grep -ohP 'revoking the lease of \K\w+' n?.log | sort -u | xargs; }
 has_failed() { has '"failed"' regrow kv get "/regrow/observed/member/n$1"; }
 
 start 1 etcd etcd --data-dir etcd --listen-client-urls $STORE --advertise-client-urls $STORE

@@ -54,9 +54,11 @@ calls() { # FILE: how many calls that `caller.py` has noted there were answered
     grep -c '^ok' "$1"
 }
 
+has_calls() { # FILE COUNT
+    [ "$(calls "$1")" -ge "$2" ]
+}
+
 goes_on() { # FILE: ten more calls are answered, and none has ever failed
-    local enough=$(($(calls "$1" || true) + 10))
-    has_calls() { [ "$(calls "$1")" -ge $enough ]; }
-    soon has_calls "$1"
+    soon has_calls "$1" $(($(calls "$1" || true) + 10))
     exits 1 grep -v '^ok' "$1"
 }

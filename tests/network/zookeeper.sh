@@ -1,6 +1,6 @@
 #!/bin/bash
 # The ensemble of examples/zookeeper elects its leader, and keeps its data through the loss of a node and a rolling update.
-# shellcheck source=tests/network/lib.sh disable=SC2016
+# shellcheck source=tests/network/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/network/lib.sh"
 
 for host in 1 2 3; do own_node $host; done

@@ -23,8 +23,8 @@ soon has 'remaining\(1[7-9]s\)' etcd_as 1 2379 lease timetolive "$(printf %x "$l
 stop KILL n2
 soon has '"failed"' regrow kv get /regrow/observed/member/n2
 sleep 4
-exits 1 grep 'revoked the lease' n1.log
+exits 1 grep 'revoking the lease' n1.log
 
 on 2 ip link set eth0 down
-soon grep 'revoked the lease of n2' n1.log
+soon grep 'revoking the lease of n2' n1.log
 soon is 'n1 n1' places web

@@ -92,10 +92,11 @@ async fn revoke(agent: &Agent, own: LeaseId, node: &Name) -> Result<(), Error> {
     let lease = agent.store.lease_time_to_live(LeaseTimeToLiveRequest { id, keys: false }).await?;
     // The time to live is rounded down.
     if lease.granted_ttl - lease.ttl > SILENCE.as_secs().cast_signed() {
-        agent.store.lease_revoke(id).await?;
+        // First, because a slow store carries it out after the caller has stopped waiting.
         tracing::warn!(
-            "revoked the lease of {node}: for {SILENCE:?} it was not renewed, and no instance there answered"
+            "revoking the lease of {node}: for {SILENCE:?} it was not renewed, and no instance there answered"
         );
+        agent.store.lease_revoke(id).await?;
     }
     Ok(())
 }

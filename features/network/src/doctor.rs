@@ -67,7 +67,7 @@ async fn calls(network: &Network) -> Vec<Finding> {
     let Some(routing) = network.routing.borrow().clone() else { return Vec::new() };
     let has_containers = routing.gateway.is_some();
     let called = network.agent.inspect(move |it| called(it.view(), it.node(), &routing)).await.unwrap_or_default();
-    let tries = called.iter().take(PEERS_MAX).map(async |(node, endpoint)| {
+    let tries = called.iter().take(PEERS_MAX).map(|(node, endpoint)| async move {
         let (instance, at) = (&endpoint.instance, (endpoint.address.as_str(), endpoint.port));
         let why = tcp::connect(at).await.err().filter(|error| error.kind() != ErrorKind::ConnectionRefused)?;
         let finding = Finding::problem(format!("calls do not reach {instance} at {}:{}: {why}", at.0, at.1));

@@ -97,7 +97,9 @@ pub(crate) async fn listen(network: &Network, Listen { settings, address }: List
 
 /// The second step on one node. Returns those that do not answer.
 pub(crate) async fn probe(peers: BTreeMap<Name, SocketAddr>) -> Vec<Name> {
-    let tries = peers.into_iter().take(PEERS_MAX).map(async |(node, at)| (!udp::answers(at).await).then_some(node));
+    // With an async closure here, rustc fails in incremental builds.
+    let silent = |(node, at)| async move { (!udp::answers(at).await).then_some(node) };
+    let tries = peers.into_iter().take(PEERS_MAX).map(silent);
     join_all(tries).await.into_iter().flatten().collect()
 }
 

@@ -12,7 +12,8 @@ pub(super) use message::no_name;
 use message::{bad_name, bad_span, example, last, mismatch};
 use regrow_model::spec::quoted::{clipped, quoted};
 use regrow_model::spec::{
-    ExtraPort, HeaderName, Network, NodeSelector, PathPrefix, Ports, RawLine, RedirectUrl, Share, Volume,
+    AddressRange, ByteSize, Device, ExtraPort, HeaderName, Network, NodeSelector, PathPrefix, Ports, RawLine,
+    RedirectUrl, Share, Volume,
 };
 use regrow_model::{Domain, Name, Ref};
 use serde_json::{Map, Value as Json};
@@ -299,6 +300,9 @@ impl Shapes {
                 "Ports" => return (Wanted::Ports, schema),
                 "NodeSelector" => return (Wanted::Form(is_a::<NodeSelector>), schema),
                 "ExtraPort" => return (Wanted::Form(is_a::<ExtraPort>), schema),
+                "AddressRange" => return (Wanted::Form(is_a::<AddressRange>), schema),
+                "ByteSize" => return (Wanted::Form(is_a::<ByteSize>), schema),
+                "Device" => return (Wanted::Form(is_a::<Device>), schema),
                 "Domain" => return (Wanted::Form(is_a::<Domain>), schema),
                 "HeaderName" => return (Wanted::Form(is_a::<HeaderName>), schema),
                 "Network" => return (Wanted::Form(is_a::<Network>), schema),

@@ -19,6 +19,8 @@ use std::time::Duration;
 
 /// A container can survive a signal, or the loss of one process. An end that comes later than this has another reason.
 const REASON_COUNTS_FOR: Duration = Duration::from_secs(15);
+/// Podman 4 filters by its own word `died`, and then calls the event `die`.
+const EVENTS: [&str; 6] = ["die", "died", "kill", "oom", "pause", "unpause"];
 
 /// Follows the events of a container until its end, and returns how it ended; `None`: Docker does not say.
 pub(super) async fn follow(engine: Engine, container: String, state: State, paused: Arc<AtomicBool>) -> Option<Exit> {
@@ -46,8 +48,7 @@ impl Follower {
     /// One connection. Returns the exit code; `None`: the connection has ended first.
     async fn read(&mut self, engine: &Engine) -> Option<i32> {
         let client = engine.client().await.ok()?;
-        let filters =
-            [("container", vec![self.container.as_str()]), ("event", vec!["die", "kill", "oom", "pause", "unpause"])];
+        let filters = [("container", vec![self.container.as_str()]), ("event", EVENTS.to_vec())];
         let mut options =
             EventsOptionsBuilder::default().filters(&HashMap::from(filters)).since(&seconds(self.last_seen));
         match engine::inspect(&client, &self.container).await {
