@@ -53,7 +53,7 @@ class Pair(Lan):
             until("the agent answers", lambda host=host: host in self.run("c1", REGROW, "--data", "c1", "node", "ls", check=False))  # type: ignore[misc]
         (self.folder / "app.cfg").write_text(APP)
         (self.folder / "regrow.yaml").write_text(json.dumps(SPEC))
-        stack.callback(self.regrow, "down")
+        stack.callback(self.regrow, "down", "--cluster", "bench")
         self.regrow("apply", "--wait", "2m")
 
     def start(self, host: str, *words: object) -> subprocess.Popen[bytes]:
