@@ -75,6 +75,6 @@ apply two
 is 'two two' answers
 exits '0|1' regrow doctor >doctor.log
 has 'Docker|Podman' cat doctor.log
+regrow prune --yes
 regrow down
 is '' podman ps -aq
-regrow prune --yes

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 /// Longest that Docker may take to begin an answer: it is slow while it creates many containers at once.
 const ANSWER_MAX: Duration = Duration::from_secs(120);
-/// A Docker that takes longer to say its version counts as stopped.
-const VERSION_MAX: Duration = Duration::from_secs(10);
+/// A Docker that takes longer to give any answer counts as stopped.
+const GREETING_MAX: Duration = Duration::from_secs(10);
 /// Longest wait for a container to be in a known state.
 const SETTLE_MAX: Duration = Duration::from_secs(5);
 /// Time between two attempts to read a stream again.
@@ -71,7 +71,7 @@ impl Engine {
 /// Asks for the version only if it may have changed: to answer, Docker starts two programs, and Podman the package manager.
 async fn greet(socket: &Path, last: Option<Known>) -> Result<(Docker, Known), Error> {
     let open =
-        |version: &ClientVersion| Docker::connect_with_unix(&socket.to_string_lossy(), VERSION_MAX.as_secs(), version);
+        |version: &ClientVersion| Docker::connect_with_unix(&socket.to_string_lossy(), GREETING_MAX.as_secs(), version);
     let speaking = |version: ClientVersion| {
         open(&version).map(|it| it.with_request_modifier(move |request| corrected(request, version)))
     };
@@ -85,7 +85,17 @@ async fn greet(socket: &Path, last: Option<Known>) -> Result<(Docker, Known), Er
             Err(source) => return Err(source),
         }
     }
-    let said = open(bollard::API_DEFAULT_VERSION)?.version().await?;
+    let client = open(bollard::API_DEFAULT_VERSION)?;
+    let (patient, strict) = (client.clone().with_timeout(ANSWER_MAX), client.with_timeout(GREETING_MAX / 2));
+    // On a busy machine that takes long. An engine hangs only if it does not answer a ping either.
+    let ping = async {
+        tokio::time::sleep(GREETING_MAX / 2).await;
+        strict.ping().await
+    };
+    let said = tokio::select! {
+        said = patient.version() => said?,
+        Err(source) = ping => return Err(source),
+    };
     let newest = said.api_version.as_deref().and_then(|text| {
         let (major, minor) = text.split_once('.')?;
         Some(ClientVersion { major_version: major.parse().ok()?, minor_version: minor.parse().ok()? })
