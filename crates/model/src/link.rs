@@ -19,7 +19,7 @@ pub const LOOPBACK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(127, 128, 0, 0),
 /// The addresses at which the private network reaches containers.
 pub const ROUTED: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(244, 0, 0, 0), 6);
 
-/// What an instance needs from its node's network.
+/// The services, host names and private address that an instance needs on its node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Connectivity {

@@ -67,7 +67,7 @@ impl Workload {
         }
     }
 
-    /// What it needs from its node's network.
+    /// Its services, host names and private address.
     pub fn connectivity(&self) -> &Connectivity {
         match self {
             Workload::Process(process) => &process.connectivity,

@@ -40,7 +40,7 @@ pub(super) struct Place {
     delays_leave: bool,
 }
 
-/// What the placement and the names of other groups read of a group's spec.
+/// The parts of a group's spec on which the placement and the names of other groups depend.
 #[derive(Debug, PartialEq)]
 pub(super) struct Footprint {
     reserved: Resources,

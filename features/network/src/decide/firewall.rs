@@ -122,7 +122,7 @@ fn missing_jumps(id: &str, &(table, name, hooks): &(&str, &str, &[&str]), saved:
         .collect()
 }
 
-/// Who may open a connection. Linux takes a packet for any of its addresses at any interface, so listening at the private
+/// The rules that admit new connections. Linux takes a packet for any of its addresses at any interface, so listening at the private
 /// address alone keeps nobody out.
 fn guard(snapshot: &Snapshot, routing: &Routing, interface: &str) -> Vec<String> {
     let mut rules =

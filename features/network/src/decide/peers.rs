@@ -35,7 +35,7 @@ impl Peers {
     }
 }
 
-/// What to do about a node that does not answer.
+/// The fix for a node that does not answer.
 pub(crate) fn advice(node: &Name, peer: &Tunnel) -> String {
     let port = peer.endpoint.port();
     format!("open UDP port {port} between the two, and let the firewall of {node} trust its interface `regrow…`")

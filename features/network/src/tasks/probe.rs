@@ -19,7 +19,7 @@ const JOINING: Duration = Duration::from_millis(300);
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 const AT_ONCE: usize = 64;
 
-/// What the last round has found.
+/// The result of the last round.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Probed {
     /// The nodes that have answered since this one began to join.

@@ -40,7 +40,7 @@ pub(crate) struct NodeSetup {
     local: Loaded<BTreeSet<Ipv4Addr>>,
     rules: Loaded<Option<Rules>>,
     tunnel: Loaded<Option<Config>>,
-    /// What keeps the node from joining.
+    /// The last check of whether the node can join.
     fitness: Loaded<regrow_model::spec::NodeNetwork>,
 }
 

@@ -20,7 +20,7 @@ pub struct TunnelStatus {
     pub address: Option<Ipv4Addr>,
     /// How far it is.
     pub state: TunnelHealth,
-    /// What is wrong, and what to do.
+    /// Its problem, with the fix.
     pub problem: Option<String>,
 }
 
