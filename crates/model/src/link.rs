@@ -25,7 +25,7 @@ pub const ROUTED: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(244, 0, 0, 0), 6);
 pub struct Connectivity {
     /// The services that it calls, by their addresses.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub links: BTreeMap<Ipv4Addr, Link>,
+    pub links: BTreeMap<Ipv4Addr, ServiceLink>,
     /// For a container, the lines of `/etc/hosts` that lead to them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub hosts: BTreeMap<String, Ipv4Addr>,
@@ -36,7 +36,7 @@ pub struct Connectivity {
 
 /// A service that an instance calls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Link {
+pub struct ServiceLink {
     /// Its name.
     pub service: Name,
     /// Where other ports than [`PORT`] lead; `None`: nowhere.
@@ -67,7 +67,7 @@ pub enum LinkPorts {
 
 /// From where an address is called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Caller {
+pub enum CallOrigin {
     /// From the node's own network.
     Process,
     /// From a container with a network of its own.
@@ -75,10 +75,10 @@ pub enum Caller {
 }
 
 /// For each address that is wanted, whether the node serves it, or why not.
-pub type Served = BTreeMap<(Ipv4Addr, Caller), Result<(), String>>;
+pub type Served = BTreeMap<(Ipv4Addr, CallOrigin), Result<(), String>>;
 
 /// The links of commands that have no assignment: for containers by their group, and those of all processes.
-pub type CommandLinks = BTreeMap<Option<Name>, BTreeMap<Ipv4Addr, Link>>;
+pub type CommandLinks = BTreeMap<Option<Name>, BTreeMap<Ipv4Addr, ServiceLink>>;
 
 /// A container of an agent that runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -91,10 +91,10 @@ pub struct ContainerAddress {
     pub addresses: BTreeSet<Ipv4Addr>,
 }
 
-impl Caller {
+impl CallOrigin {
     /// That of an instance.
-    pub fn of(workload: &Workload) -> Caller {
-        if workload.is_bridged() { Caller::Container } else { Caller::Process }
+    pub fn of(workload: &Workload) -> CallOrigin {
+        if workload.is_bridged() { CallOrigin::Container } else { CallOrigin::Process }
     }
 }
 
@@ -105,14 +105,14 @@ impl Connectivity {
     }
 }
 
-impl Link {
+impl ServiceLink {
     /// A link that has only [`PORT`].
-    pub fn to(service: &Name) -> Link {
-        Link { service: service.clone(), ports: None, members: BTreeMap::new(), is_required: true }
+    pub fn to(service: &Name) -> ServiceLink {
+        ServiceLink { service: service.clone(), ports: None, members: BTreeMap::new(), is_required: true }
     }
 
     /// Adds what a newer link to the same service needs.
-    pub fn merge(&mut self, newer: &Link) {
+    pub fn merge(&mut self, newer: &ServiceLink) {
         self.ports = newer.ports.or(self.ports);
         self.is_required |= newer.is_required;
         for (group, count) in &newer.members {

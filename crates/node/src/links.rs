@@ -1,7 +1,7 @@
 //! An instance starts only when its node serves the addresses that it calls, and has the one that it listens on.
 
 use crate::error::error;
-use regrow_model::link::{Caller, CommandLinks, Connectivity, Link, Served};
+use regrow_model::link::{CallOrigin, CommandLinks, Connectivity, Served, ServiceLink};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::{Name, Workload};
 use rustix::thread::{CapabilitySet, capabilities};
@@ -26,9 +26,9 @@ pub struct Links {
 
 impl Links {
     /// Has the node serve the links of a job's process, and waits for that.
-    pub async fn open_for_job(&self, links: BTreeMap<Ipv4Addr, Link>) -> Result<(), WorldError> {
+    pub async fn open_for_job(&self, links: BTreeMap<Ipv4Addr, ServiceLink>) -> Result<(), WorldError> {
         self.add(None, &links);
-        self.wait(&links, Caller::Process).await.map(drop)
+        self.wait(&links, CallOrigin::Process).await.map(drop)
     }
 
     /// The same for a command that runs like an instance of a group.
@@ -43,13 +43,13 @@ impl Links {
         if let Some(address) = private_address {
             wait_for_address(*address).await?;
         }
-        if let (false, Workload::Docker(container)) = (self.wait(links, Caller::of(workload)).await?, workload) {
+        if let (false, Workload::Docker(container)) = (self.wait(links, CallOrigin::of(workload)).await?, workload) {
             container.connectivity.hosts.clear();
         }
         Ok(())
     }
 
-    fn add(&self, group: Option<Name>, links: &BTreeMap<Ipv4Addr, Link>) {
+    fn add(&self, group: Option<Name>, links: &BTreeMap<Ipv4Addr, ServiceLink>) {
         self.of_commands.send_if_modified(|all| {
             for (address, link) in links {
                 all.entry(group.clone()).or_default().entry(*address).or_insert_with(|| link.clone()).merge(link);
@@ -59,7 +59,7 @@ impl Links {
     }
 
     /// Whether all are served. Errors: a required one is not.
-    async fn wait(&self, links: &BTreeMap<Ipv4Addr, Link>, caller: Caller) -> Result<bool, WorldError> {
+    async fn wait(&self, links: &BTreeMap<Ipv4Addr, ServiceLink>, caller: CallOrigin) -> Result<bool, WorldError> {
         let is_decided = |served: &Served| links.keys().all(|address| served.contains_key(&(*address, caller)));
         let _ = timeout(WAIT_MAX, self.served.subscribe().wait_for(is_decided)).await;
         let (served, mut is_whole) = (self.served.borrow(), true);

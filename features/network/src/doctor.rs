@@ -6,7 +6,7 @@ use crate::decide::peers::{PEERS_MAX, Peers, advice};
 use crate::decide::wireguard::OVERHEAD;
 use futures_util::future::join_all;
 use regrow_control::doctor::Finding;
-use regrow_control::features::network::{Routing, TunnelStatus};
+use regrow_control::features::network::{NodeRouting, TunnelStatus};
 use regrow_model::observed::{Endpoint, EndpointState};
 use regrow_model::tunnel::Tunnel;
 use regrow_model::{Entry, Name, View};
@@ -57,7 +57,7 @@ fn names(network: &Network) -> Option<Finding> {
 }
 
 /// For each other node, one endpoint there that this node calls.
-fn called(view: &View, own: &Name, routing: &Routing) -> BTreeMap<Name, Entry<Endpoint>> {
+fn called(view: &View, own: &Name, routing: &NodeRouting) -> BTreeMap<Name, Entry<Endpoint>> {
     let all = routing.links.values().filter_map(|link| view.endpoints.get(&link.service)).flat_map(BTreeMap::values);
     let remote = all.filter(|it| it.state == EndpointState::Passing && it.node != *own && it.port != 0);
     remote.map(|it| (it.node.clone(), it.clone())).collect()

@@ -1,6 +1,6 @@
 //! The addresses of services and instances on each node, and the private network between the nodes.
 //!
-//! **Flow.** One task works out from the node's assignments which addresses it needs, and where they lead ([`Routing`]). It
+//! **Flow.** One task works out from the node's assignments which addresses it needs, and where they lead ([`NodeRouting`]). It
 //! sets up routes, iptables and WireGuard for them, and hands the result to the feature `proxy`, which carries the calls to
 //! services. Design: `docs/design/0073-network.md`.
 //!
@@ -15,7 +15,7 @@ mod preflight;
 mod tasks;
 
 use regrow_agent::{Agent, Feature, Task, source};
-use regrow_control::features::network::Routing;
+use regrow_control::features::network::NodeRouting;
 use regrow_model::Digest;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,14 +25,14 @@ use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
 
 /// The newest routing of a node; `None` before its first round.
-pub type RoutingWatch = watch::Receiver<Option<Arc<Routing>>>;
+pub type RoutingWatch = watch::Receiver<Option<Arc<NodeRouting>>>;
 
 /// The state that the tasks and the API share.
 struct Network {
     agent: Agent,
     /// In the names of this agent's interface and chains. Agents can share a machine.
     id: String,
-    routing: watch::Sender<Option<Arc<Routing>>>,
+    routing: watch::Sender<Option<Arc<NodeRouting>>>,
     probed: watch::Sender<Probed>,
     /// Answers at WireGuard's port while the nodes test it.
     echo: Mutex<Option<JoinHandle<()>>>,

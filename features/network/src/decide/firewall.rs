@@ -2,7 +2,7 @@
 //!
 //! Source: iptables-extensions(8), and Docker's "Packet filtering and firewalls".
 
-use regrow_control::features::network::{Routing, Snapshot};
+use regrow_control::features::network::{NetworkSnapshot, NodeRouting};
 use regrow_model::link::{NAMED, PORT, ROUTED};
 use regrow_model::spec::Ports;
 use std::collections::BTreeSet;
@@ -35,7 +35,7 @@ pub(crate) struct Saved<'a>(Vec<(&'a str, &'a str)>);
 
 impl Rules {
     /// `None`: the node needs none.
-    pub(crate) fn of(snapshot: &Snapshot, routing: &Routing, interface: &str) -> Option<Rules> {
+    pub(crate) fn of(snapshot: &NetworkSnapshot, routing: &NodeRouting, interface: &str) -> Option<Rules> {
         let is_translated = format!("-m conntrack --ctstate DNAT --ctorigdst {ALL}");
         let accept = format!("{is_translated} -j ACCEPT");
         let from_peers = snapshot.own_tunnel().map(|own| format!("-i {interface} -d {} -j ACCEPT", own.address));
@@ -124,7 +124,7 @@ fn missing_jumps(id: &str, &(table, name, hooks): &(&str, &str, &[&str]), saved:
 
 /// The rules that admit new connections. Linux takes a packet for any of its addresses at any interface, so listening at the private
 /// address alone keeps nobody out.
-fn guard(snapshot: &Snapshot, routing: &Routing, interface: &str) -> Vec<String> {
+fn guard(snapshot: &NetworkSnapshot, routing: &NodeRouting, interface: &str) -> Vec<String> {
     let mut rules =
         vec!["-m conntrack --ctstate RELATED,ESTABLISHED -j RETURN".to_owned(), "-i lo -j RETURN".to_owned()];
     for (container, allowed) in &routing.callers {
@@ -144,15 +144,15 @@ fn guard(snapshot: &Snapshot, routing: &Routing, interface: &str) -> Vec<String>
 }
 
 /// Without its target or its interface, a packet would take the default route, in plain text.
-fn exit(snapshot: &Snapshot) -> Vec<String> {
+fn exit(snapshot: &NetworkSnapshot) -> Vec<String> {
     let inside = ["-o lo -j RETURN", "-o regrow+ -j RETURN"].map(str::to_owned);
     let ranges = [ALL.to_owned()].into_iter().chain(snapshot.own_tunnel().map(|own| own.range.to_string()));
     inside.into_iter().chain(ranges.map(|range| format!("-d {range} -j DROP"))).collect()
 }
 
 /// The addresses whose UDP no longer goes where it went.
-pub(crate) fn moved(before: &Routing, after: &Routing) -> BTreeSet<Ipv4Addr> {
-    let targets = |routing: &Routing| {
+pub(crate) fn moved(before: &NodeRouting, after: &NodeRouting) -> BTreeSet<Ipv4Addr> {
+    let targets = |routing: &NodeRouting| {
         let instances = routing.instances.iter().filter_map(|(address, it)| Some((*address, it.host?)));
         BTreeSet::from_iter(instances.chain(routing.udp.clone()).chain(routing.hosted.clone()))
     };
@@ -169,7 +169,7 @@ pub(crate) fn closed_tables(chains: &str) -> BTreeSet<String> {
     closed.map(|(name, _)| name.to_owned()).collect()
 }
 
-fn targets(routing: &Routing, interface: &str) -> Vec<String> {
+fn targets(routing: &NodeRouting, interface: &str) -> Vec<String> {
     let mut rules = vec![format!("! -d {ALL} -j RETURN")];
     let mut translate = |matches: String, to: String| rules.push(format!("{matches} -j DNAT --to-destination {to}"));
     for (address, gateway) in routing.links.keys().filter_map(|address| Some((address, routing.gateway?))) {

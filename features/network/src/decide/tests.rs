@@ -2,8 +2,8 @@
 
 use super::firewall::{Rules, Saved, closed_tables, moved, removal};
 use super::wireguard::{Config, collides};
-use regrow_control::features::network::{Routing, Snapshot};
-use regrow_model::link::{ContainerAddress, Link, LinkPorts, instance_address, routed_address};
+use regrow_control::features::network::{NetworkSnapshot, NodeRouting};
+use regrow_model::link::{ContainerAddress, LinkPorts, ServiceLink, instance_address, routed_address};
 use regrow_model::{InstanceId, Name, Revision, View};
 use serde_json::json;
 use std::net::Ipv4Addr;
@@ -21,7 +21,7 @@ fn db(slot: u32) -> InstanceId {
 }
 
 /// On n1, a container of `web` calls `db`, which has its first instance on n1 and its second on n2.
-fn node(is_private: bool, incarnation: u64) -> (Snapshot, Routing) {
+fn node(is_private: bool, incarnation: u64) -> (NetworkSnapshot, NodeRouting) {
     let mut view = View::default();
     let mut put = |key: String, value: serde_json::Value| {
         view.apply(&format!("/regrow/{key}"), Some(value.to_string().as_bytes()), Revision(1)).expect("a record");
@@ -40,19 +40,22 @@ fn node(is_private: bool, incarnation: u64) -> (Snapshot, Routing) {
     }
     put("desired/service/db".to_owned(), json!({"spec": {}, "cause": CAUSE}));
     put("desired/group/web".to_owned(), json!({"spec": {}, "root": "/", "cause": CAUSE}));
-    let link = Link {
+    let link = ServiceLink {
         ports: Some(LinkPorts::Inside { published: None }),
         members: [(name("db"), 2)].into(),
-        ..Link::to(&name("db"))
+        ..ServiceLink::to(&name("db"))
     };
-    let snapshot = Snapshot::of(&view, &name("n1"), [(Some(name("web")), [(DB, link)].into())].into());
+    let snapshot = NetworkSnapshot::of(&view, &name("n1"), [(Some(name("web")), [(DB, link)].into())].into());
     let container = |group, instance, host| ContainerAddress {
         group: name(group),
         instance,
         addresses: [Ipv4Addr::new(172, 18, 0, host)].into(),
     };
-    let routing =
-        Routing::of(&snapshot, &[container("web", None, 2), container("db", Some((db(0), incarnation)), 3)], GATEWAY);
+    let routing = NodeRouting::of(
+        &snapshot,
+        &[container("web", None, 2), container("db", Some((db(0), incarnation)), 3)],
+        GATEWAY,
+    );
     (snapshot, routing)
 }
 

@@ -1,7 +1,7 @@
 //! WireGuard's configuration for a node. Source: wg(8).
 
 use ipnet::Ipv4Net;
-use regrow_control::features::network::{Routing, Snapshot};
+use regrow_control::features::network::{NetworkSnapshot, NodeRouting};
 use regrow_model::Name;
 use regrow_model::tunnel::PublicKey;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +29,7 @@ pub(crate) struct Config {
 
 impl Config {
     /// `None`: the node has no place in a private network.
-    pub(crate) fn of(snapshot: &Snapshot, routing: &Routing) -> Option<Config> {
+    pub(crate) fn of(snapshot: &NetworkSnapshot, routing: &NodeRouting) -> Option<Config> {
         let own = snapshot.own_tunnel()?;
         let mut routed: BTreeMap<&Name, String> = BTreeMap::new();
         for (address, node) in &routing.remote {

@@ -5,7 +5,7 @@ use crate::client::ip;
 use regrow_agent::Ticker;
 use regrow_model::container::Container;
 use regrow_model::desired::Assignment;
-use regrow_model::link::Caller;
+use regrow_model::link::CallOrigin;
 use regrow_model::{Digest, Entry, InstanceId, Workload};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(crate) async fn run(network: Arc<Network>, mut ticker: Ticker) {
             let Workload::Docker(container) = &assignment.workload else { continue };
             let (connectivity, version) =
                 (&container.connectivity, (assignment.incarnation, Digest::of_json(&container.connectivity.hosts)));
-            let is_served = |address: &_| served.borrow().get(&(*address, Caller::Container)) == Some(&Ok(()));
+            let is_served = |address: &_| served.borrow().get(&(*address, CallOrigin::Container)) == Some(&Ok(()));
             let updated = match before.get(&id) == Some(&version) {
                 true => Ok(()),
                 false if !connectivity.links.keys().all(is_served) => continue,

@@ -7,9 +7,9 @@ use crate::decide::firewall::{Rules, moved};
 use crate::decide::wireguard::Config;
 use crate::{Network, preflight};
 use regrow_agent::Ticker;
-use regrow_control::features::network::{Routing, Snapshot};
+use regrow_control::features::network::{NetworkSnapshot, NodeRouting};
 use regrow_control::reconcile::Command;
-use regrow_model::link::{self, Caller, ContainerAddress, NAMED};
+use regrow_model::link::{self, CallOrigin, ContainerAddress, NAMED};
 use regrow_model::tunnel::TunnelState;
 use regrow_node::links::is_privileged;
 use regrow_node::port::try_bind;
@@ -55,7 +55,7 @@ pub(crate) async fn run(setup: Arc<Mutex<NodeSetup>>, mut ticker: Ticker) {
     let (mut role, mut probed) = (agent.published.role.clone(), setup.network.probed.subscribe());
     loop {
         let links = commands.borrow_and_update().clone();
-        let Ok(snapshot) = agent.inspect(|it| Snapshot::of(it.view(), it.node(), links)).await else { return };
+        let Ok(snapshot) = agent.inspect(|it| NetworkSnapshot::of(it.view(), it.node(), links)).await else { return };
         let is_settled = setup.round(&snapshot, &ticker).await;
         tokio::select! {
             () = ticker.tick_within(if is_settled { VERIFY } else { RETRY }) => {}
@@ -96,9 +96,9 @@ impl NodeSetup {
     }
 
     /// Returns whether all is as wanted.
-    async fn round(&mut self, snapshot: &Snapshot, ticker: &Ticker) -> bool {
+    async fn round(&mut self, snapshot: &NetworkSnapshot, ticker: &Ticker) -> bool {
         let knows_containers = self.list_containers(snapshot).await;
-        let mut routing = Routing::of(snapshot, &self.containers, link::address_in(NAMED, &self.network.id));
+        let mut routing = NodeRouting::of(snapshot, &self.containers, link::address_in(NAMED, &self.network.id));
         let local =
             self.load_local(routing.local.iter().filter(|address| NAMED.contains(*address)).copied().collect()).await;
         let rules = self.load_rules(Rules::of(snapshot, &routing, &self.network.interface())).await;
@@ -109,7 +109,7 @@ impl NodeSetup {
             Ok(()) | Err(_) => self.load_tunnel(config.clone(), &snapshot.address).await,
         };
         for ((address, caller), verdict) in &mut routing.served {
-            let needs_rules = *caller == Caller::Container || !routing.links[address].members.is_empty();
+            let needs_rules = *caller == CallOrigin::Container || !routing.links[address].members.is_empty();
             *verdict = verdict.clone().and(local.clone()).and(if needs_rules { rules.clone() } else { Ok(()) });
         }
         let (routing, before) = (Arc::new(routing), self.network.routing.borrow().clone());
@@ -126,7 +126,7 @@ impl NodeSetup {
     }
 
     /// While Docker does not answer, its containers are taken to be where they were.
-    async fn list_containers(&mut self, snapshot: &Snapshot) -> bool {
+    async fn list_containers(&mut self, snapshot: &NetworkSnapshot) -> bool {
         if !snapshot.has_containers() {
             (self.containers, self.are_containers_current) = (Vec::new(), false);
             return true;
@@ -183,7 +183,7 @@ impl NodeSetup {
     /// `None`: the node takes no part in a private network.
     async fn state(
         &mut self,
-        snapshot: &Snapshot,
+        snapshot: &NetworkSnapshot,
         config: Option<&Config>,
         tunnel: &Result<(), String>,
     ) -> Option<TunnelState> {
@@ -215,7 +215,7 @@ impl NodeSetup {
         self.fitness.set(settings.clone(), result)
     }
 
-    async fn report(&self, snapshot: &Snapshot, state: Option<TunnelState>) -> Result<(), String> {
+    async fn report(&self, snapshot: &NetworkSnapshot, state: Option<TunnelState>) -> Result<(), String> {
         let agent = &self.network.agent;
         if snapshot.reported.as_deref() == state.as_ref() {
             return Ok(());

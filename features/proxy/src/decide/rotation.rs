@@ -3,7 +3,7 @@
 use super::backend_id::BackendId;
 use super::config::Config;
 use super::stat::{Stat, Subject};
-use regrow_control::features::network::Routing;
+use regrow_control::features::network::NodeRouting;
 use regrow_control::features::registry::{Catalog, Endpoint, Origin};
 use regrow_model::proxy::DrainReport;
 use regrow_model::registry::Health;
@@ -44,7 +44,7 @@ pub(crate) struct Server {
 /// All that servers follow from.
 pub(crate) struct Sources<'a> {
     pub(crate) catalog: Arc<Catalog>,
-    pub(crate) routing: Arc<Routing>,
+    pub(crate) routing: Arc<NodeRouting>,
     pub(crate) resolve: Resolve<'a>,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct Rotation {
     by_service: BTreeMap<Name, Vec<BackendId>>,
     /// The catalog that the servers are from; `None`: every backend must be compared.
     catalog: Option<Arc<Catalog>>,
-    routing: Arc<Routing>,
+    routing: Arc<NodeRouting>,
 }
 
 struct Backend {

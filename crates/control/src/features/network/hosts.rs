@@ -6,7 +6,7 @@
 use super::links::{Addresses, add};
 use crate::features::deploy::Deploy;
 use regrow_model::limits::NAMED_GROUPS_MAX;
-use regrow_model::link::{Connectivity, Link, instance_address};
+use regrow_model::link::{Connectivity, ServiceLink, instance_address};
 use regrow_model::spec::{Group, LinkVariable, is_host_name};
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, View};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,24 @@ struct Neighbour<'a> {
     hosts: BTreeSet<&'a str>,
 }
 
-pub(super) fn of(addresses: Addresses<'_>, name: &Name, group: &Group) -> Connectivity {
+impl Addresses<'_> {
+    /// All that an instance of a group needs on this node.
+    pub(crate) fn connectivity(self, name: &Name, group: &Group) -> Connectivity {
+        let mut connectivity = self.names(name, group);
+        self.links(group.link_variables()).into_iter().for_each(|link| add(&mut connectivity.links, link));
+        Connectivity { private_address: super::private_address(self.view, self.node), ..connectivity }
+    }
+
+    /// The plain names in a group's containers, with their links.
+    pub(crate) fn names(self, name: &Name, group: &Group) -> Connectivity {
+        match group.is_bridged() && !self.is_unprivileged() {
+            true => plain_names(self, name, group),
+            false => Connectivity::default(),
+        }
+    }
+}
+
+fn plain_names(addresses: Addresses<'_>, name: &Name, group: &Group) -> Connectivity {
     let view = addresses.view;
     let neighbours = neighbours(view, name, group);
     let mut groups_of: BTreeMap<&Name, usize> = BTreeMap::new();
@@ -47,7 +64,7 @@ pub(super) fn of(addresses: Addresses<'_>, name: &Name, group: &Group) -> Connec
             link.instances()
                 .for_each(|it| claims.add(other, format!("{host}-{}", it.slot), Some(instance_address(address, &it))));
         }
-        add(&mut links, (address, Link { is_required, ..link }));
+        add(&mut links, (address, ServiceLink { is_required, ..link }));
     }
     let hosts = claims.0.into_iter().filter(|(host, _)| is_host_name(host) && !group.extra_hosts.contains_key(host));
     Connectivity {

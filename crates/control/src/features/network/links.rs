@@ -1,8 +1,7 @@
 //! The addresses that an instance gets for the services that it calls.
 
-use super::hosts;
 use regrow_model::limits::NAMED_INSTANCES_MAX;
-use regrow_model::link::{self, Connectivity, Link, LinkPorts};
+use regrow_model::link::{self, LinkPorts, ServiceLink};
 use regrow_model::spec::{Group, LinkVariable};
 use regrow_model::{InstanceId, Name, View};
 use std::collections::BTreeMap;
@@ -12,7 +11,7 @@ use std::net::Ipv4Addr;
 #[derive(Clone, Copy)]
 pub struct Addresses<'a> {
     pub(super) view: &'a View,
-    node: &'a Name,
+    pub(super) node: &'a Name,
 }
 
 impl<'a> Addresses<'a> {
@@ -33,25 +32,10 @@ impl<'a> Addresses<'a> {
     }
 
     /// The links that these variables need.
-    pub fn links(self, variables: impl IntoIterator<Item = LinkVariable>) -> BTreeMap<Ipv4Addr, Link> {
+    pub fn links(self, variables: impl IntoIterator<Item = LinkVariable>) -> BTreeMap<Ipv4Addr, ServiceLink> {
         let mut links = BTreeMap::new();
         variables.into_iter().filter_map(|variable| self.link(&variable)).for_each(|link| add(&mut links, link));
         links
-    }
-
-    /// All that an instance of a group needs on this node.
-    pub(crate) fn connectivity(self, name: &Name, group: &Group) -> Connectivity {
-        let mut connectivity = self.names(name, group);
-        self.links(group.link_variables()).into_iter().for_each(|link| add(&mut connectivity.links, link));
-        Connectivity { private_address: super::private_address(self.view, self.node), ..connectivity }
-    }
-
-    /// The plain names in a group's containers, with their links.
-    pub(crate) fn names(self, name: &Name, group: &Group) -> Connectivity {
-        match group.is_bridged() && !self.is_unprivileged() {
-            true => hosts::of(self, name, group),
-            false => Connectivity::default(),
-        }
     }
 
     pub(super) fn is_unprivileged(self) -> bool {
@@ -68,7 +52,7 @@ impl<'a> Addresses<'a> {
     }
 
     /// The link to a group, with all its instances and ports.
-    pub(super) fn group(self, name: &Name, group: &Group) -> Option<(Ipv4Addr, Link)> {
+    pub(super) fn group(self, name: &Name, group: &Group) -> Option<(Ipv4Addr, ServiceLink)> {
         let service = group.service.as_ref()?;
         let ports = match group.is_bridged() {
             true => {
@@ -79,12 +63,12 @@ impl<'a> Addresses<'a> {
             false => group.node_ports().fixed().map_or(LinkPorts::Drawn, LinkPorts::Fixed),
         };
         let members = [(name.clone(), group.size.min(NAMED_INSTANCES_MAX))].into();
-        Some((self.service(service), Link { ports: Some(ports), members, ..Link::to(service) }))
+        Some((self.service(service), ServiceLink { ports: Some(ports), members, ..ServiceLink::to(service) }))
     }
 
-    fn link(self, variable: &LinkVariable) -> Option<(Ipv4Addr, Link)> {
+    fn link(self, variable: &LinkVariable) -> Option<(Ipv4Addr, ServiceLink)> {
         match variable {
-            LinkVariable::Service(name) => Some((self.service(name), Link::to(name))),
+            LinkVariable::Service(name) => Some((self.service(name), ServiceLink::to(name))),
             LinkVariable::Instance(InstanceId { group, .. }) | LinkVariable::Members(group) => {
                 self.group(group, &self.view.groups.get(group)?.spec)
             }
@@ -93,6 +77,6 @@ impl<'a> Addresses<'a> {
 }
 
 /// Adds a link to others.
-pub(super) fn add(links: &mut BTreeMap<Ipv4Addr, Link>, (address, link): (Ipv4Addr, Link)) {
+pub(super) fn add(links: &mut BTreeMap<Ipv4Addr, ServiceLink>, (address, link): (Ipv4Addr, ServiceLink)) {
     links.entry(address).and_modify(|known| known.merge(&link)).or_insert(link);
 }

@@ -1,7 +1,7 @@
 //! Which addresses a node serves, who may call them, and where they lead.
 
-use super::snapshot::Snapshot;
-use regrow_model::link::{self, Caller, ContainerAddress, Link, LinkPorts, Served};
+use super::snapshot::NetworkSnapshot;
+use regrow_model::link::{self, CallOrigin, ContainerAddress, LinkPorts, Served, ServiceLink};
 use regrow_model::observed::{Endpoint, EndpointState};
 use regrow_model::{InstanceId, Name};
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,9 +9,9 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The addresses of a node.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Routing {
+pub struct NodeRouting {
     /// The services, by their addresses.
-    pub links: BTreeMap<Ipv4Addr, Link>,
+    pub links: BTreeMap<Ipv4Addr, ServiceLink>,
     /// The addresses at which the proxy takes the calls to them.
     pub listeners: BTreeSet<Ipv4Addr>,
     /// For each service of containers, the addresses at which this node reaches all ports of its instances.
@@ -23,7 +23,7 @@ pub struct Routing {
     /// For the address of each container, the addresses that it may call.
     pub callers: BTreeMap<Ipv4Addr, BTreeSet<Ipv4Addr>>,
     /// The instances, by their addresses.
-    pub instances: BTreeMap<Ipv4Addr, Target>,
+    pub instances: BTreeMap<Ipv4Addr, InstanceTarget>,
     /// The addresses that processes call. Only these are the node's own: any program that listens on all addresses answers there.
     pub local: BTreeSet<Ipv4Addr>,
     /// For the address of a service, the container that gets its UDP.
@@ -36,20 +36,20 @@ pub struct Routing {
 
 /// Where the address of an instance leads.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Target {
+pub struct InstanceTarget {
     /// These ports lead to its endpoint.
     pub ports: BTreeMap<u16, SocketAddrV4>,
     /// All others lead to the same port here; `None`: they are refused.
     pub host: Option<Ipv4Addr>,
 }
 
-impl Routing {
+impl NodeRouting {
     /// `gateway`: an address that no other agent on the machine has.
-    pub fn of(snapshot: &Snapshot, containers: &[ContainerAddress], gateway: Ipv4Addr) -> Routing {
-        let mut routing = Routing::default();
+    pub fn of(snapshot: &NetworkSnapshot, containers: &[ContainerAddress], gateway: Ipv4Addr) -> NodeRouting {
+        let mut routing = NodeRouting::default();
         let mut by_group: BTreeMap<&Name, BTreeSet<Ipv4Addr>> = BTreeMap::new();
         for (group, address, link) in wanted(snapshot) {
-            let caller = if group.is_some() { Caller::Container } else { Caller::Process };
+            let caller = if group.is_some() { CallOrigin::Container } else { CallOrigin::Process };
             let known = routing.links.entry(address).or_insert_with(|| link.clone());
             let verdict = routing.served.entry((address, caller)).or_insert(Ok(()));
             if known.service != link.service {
@@ -77,7 +77,7 @@ impl Routing {
     }
 
     /// `own`: the address of each incarnation that is a container here.
-    fn add_targets(&mut self, snapshot: &Snapshot, own: &BTreeMap<(InstanceId, u64), Ipv4Addr>) {
+    fn add_targets(&mut self, snapshot: &NetworkSnapshot, own: &BTreeMap<(InstanceId, u64), Ipv4Addr>) {
         let (mut remote, mut instances) = (Vec::new(), Vec::new());
         for (address, link) in &self.links {
             let endpoints = snapshot.endpoints.get(&link.service).map_or(&[][..], Vec::as_slice);
@@ -95,7 +95,8 @@ impl Routing {
             self.udp.extend(in_rotation.find_map(|it| containers.get(&it.instance)).map(|it| (*address, *it)));
             for id in link.instances() {
                 let endpoint = endpoints.iter().find(|it| it.instance == id);
-                let target = endpoint.map(|it| Target::of(link, it, containers.get(&id).copied())).unwrap_or_default();
+                let target =
+                    endpoint.map(|it| InstanceTarget::of(link, it, containers.get(&id).copied())).unwrap_or_default();
                 instances.push((link::instance_address(*address, &id), target));
             }
         }
@@ -109,20 +110,20 @@ impl Routing {
     }
 }
 
-impl Target {
-    fn of(link: &Link, endpoint: &Endpoint, container: Option<Ipv4Addr>) -> Target {
+impl InstanceTarget {
+    fn of(link: &ServiceLink, endpoint: &Endpoint, container: Option<Ipv4Addr>) -> InstanceTarget {
         let address = endpoint.address.parse().ok();
         let (host, published) = match link.ports {
             Some(LinkPorts::Inside { published }) => (container, published.filter(|_| container.is_none())),
             Some(LinkPorts::Drawn | LinkPorts::Fixed(_)) | None => (address, None),
         };
         let to_endpoint = |port| Some((port, SocketAddrV4::new(address?, endpoint.port)));
-        Target { ports: published.into_iter().chain([link::PORT]).filter_map(to_endpoint).collect(), host }
+        InstanceTarget { ports: published.into_iter().chain([link::PORT]).filter_map(to_endpoint).collect(), host }
     }
 }
 
 /// All links of a node, the newest last. Those of a container have its group.
-fn wanted(snapshot: &Snapshot) -> impl Iterator<Item = (Option<&Name>, Ipv4Addr, &Link)> {
+fn wanted(snapshot: &NetworkSnapshot) -> impl Iterator<Item = (Option<&Name>, Ipv4Addr, &ServiceLink)> {
     let mut assignments = Vec::from_iter(&snapshot.assignments);
     assignments.sort_by_key(|(_, it)| it.revision);
     let of_instances = assignments

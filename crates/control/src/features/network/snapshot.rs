@@ -9,7 +9,7 @@ use regrow_model::{Entry, InstanceId, Name, View};
 use std::collections::BTreeMap;
 
 /// It shares the records with the view, so it is cheap enough to be taken inside the agent's loop.
-pub struct Snapshot {
+pub struct NetworkSnapshot {
     /// The node.
     pub node: Name,
     /// The node's own address.
@@ -28,9 +28,9 @@ pub struct Snapshot {
     pub reported: Option<Entry<TunnelState>>,
 }
 
-impl Snapshot {
+impl NetworkSnapshot {
     /// Takes it from a view.
-    pub fn of(view: &View, node: &Name, mut commands: CommandLinks) -> Snapshot {
+    pub fn of(view: &View, node: &Name, mut commands: CommandLinks) -> NetworkSnapshot {
         let has_tunnel = view.tunnels.contains_key(node);
         let own = view.assignments.on(node).filter(|(_, it)| has_tunnel || !it.workload.connectivity().is_empty());
         let assignments: Vec<_> = own.map(|(id, it)| (id.clone(), it.clone())).collect();
@@ -48,7 +48,7 @@ impl Snapshot {
                 endpoints.entry(link.service.clone()).or_insert_with(all);
             }
         }
-        Snapshot {
+        NetworkSnapshot {
             node: node.clone(),
             address: view.nodes.get(node).map(|node| node.address.clone()).unwrap_or_default(),
             assignments,

@@ -3,7 +3,7 @@
 use super::{Files, HANDOVER};
 use crate::decide::backend_id::BackendId;
 use crate::decide::rotation::Servers;
-use regrow_control::features::network::Routing;
+use regrow_control::features::network::NodeRouting;
 use regrow_model::Name;
 use regrow_model::link::{LOOPBACK, LinkPorts, NAMED, PORT};
 use regrow_model::spec::RouteProtocol;
@@ -18,7 +18,7 @@ const RETRIES: u32 = 15;
 /// The kernel forgets the translation of a half-closed connection after a minute of silence.
 const KEEPALIVE: &str = "30s";
 
-/// The part of a [`Routing`] that only a reload can change.
+/// The part of a [`NodeRouting`] that only a reload can change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Links {
     listeners: BTreeSet<Ipv4Addr>,
@@ -26,7 +26,7 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    pub(crate) fn of(routing: &Routing) -> Links {
+    pub(crate) fn of(routing: &NodeRouting) -> Links {
         let services = routing.links.iter().map(|(address, link)| (*address, (link.service.clone(), link.ports)));
         Links { listeners: routing.listeners.clone(), services: services.collect() }
     }

@@ -1,12 +1,12 @@
 //! Tells the node which calls to services HAProxy takes, so that their callers can start.
 
 use super::Supervisor;
-use regrow_control::features::network::Routing;
+use regrow_control::features::network::NodeRouting;
 use regrow_model::link::{LOOPBACK, PORT, Served};
 use regrow_node::port::must_be_free;
 
 impl Supervisor {
-    pub(super) fn publish_links(&self, routing: &Routing) {
+    pub(super) fn publish_links(&self, routing: &NodeRouting) {
         let loaded = self.links.as_ref().map_or(Ok(()), |(_, loaded)| loaded.clone());
         let served: Served =
             routing.served.iter().map(|(link, kernel)| (*link, kernel.clone().and(loaded.clone()))).collect();
@@ -21,7 +21,7 @@ impl Supervisor {
 
 /// A reload that cannot bind one address pauses all the others. Only a program that listens on all addresses can be in the way,
 /// so any address that HAProxy does not have shows it.
-pub(super) fn check_port(routing: &Routing) -> Result<(), String> {
+pub(super) fn check_port(routing: &NodeRouting) -> Result<(), String> {
     match routing.links.is_empty() {
         true => Ok(()),
         false => must_be_free(&LOOPBACK.network().to_string(), PORT, "cannot listen for calls to services")

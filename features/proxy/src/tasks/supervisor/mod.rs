@@ -14,7 +14,7 @@ use crate::decide::config::{Config, DATA_PREFIX, Links};
 use crate::decide::rotation::Rotation;
 use certificates::Certificates;
 use regrow_agent::Ticker;
-use regrow_control::features::network::Routing;
+use regrow_control::features::network::NodeRouting;
 use regrow_control::features::route::{self, Inputs};
 use regrow_model::proxy::ProxyState;
 use regrow_model::{Digest, Key, Name, View};
@@ -145,7 +145,7 @@ impl Supervisor {
         self.proxy.sockets.send_replace(None);
     }
 
-    async fn round(&mut self, ticker: &Ticker, serves_routes: bool, routing: &Routing) {
+    async fn round(&mut self, ticker: &Ticker, serves_routes: bool, routing: &NodeRouting) {
         let view = self.proxy.agent.inspect(move |it| if serves_routes { it.view().clone() } else { View::default() });
         let Ok(view) = view.await else { return };
         let links = routing.links.values().map(|link| link.service.clone()).collect();
