@@ -18,6 +18,7 @@ from routes import APP
 TITLE = "Names and the private network"
 BY_HAND = {"c1": "10.99.0.1", "c2": "10.99.0.2"}
 BULK_PORT, HAND_PORT = 5201, 5202
+BARE_PROXY = "127.0.0.1:5203"
 ADDED_MS_MAX = 0.3
 SPEC = {
     "cluster": "bench",
@@ -120,11 +121,17 @@ def measure_calls(count: int, targets: list[str]) -> list[list[float]]:
 def latency(pair: Pair, count: int) -> Table:
     table = Table("a call to another node, ms at p50", "by name", "direct", "ratio", "added", "wanted", "met")
     direct, name = pair.endpoint("app"), pair.regrow("shell", "process", "--", "printenv", "APP")
-    for caller, network in (("process", f"/run/netns/{namespace('c1')}"), ("container", f"/proc/{pair.container_pid()}/ns/net")):
-        output = subprocess.check_output(["nsenter", f"--net={network}", sys.executable, "-B", __file__, str(count), name, direct])
+    (pair.folder / "bare.cfg").write_text(f"listen bare\n  mode tcp\n  bind {BARE_PROXY}\n  server app {direct}\n")
+    bare = pair.start("c1", "haproxy", "-db", "-f", "bare.cfg")
+    pair.stack.callback(bare.wait)
+    pair.stack.callback(bare.terminate)
+    until("the bare HAProxy answers", lambda: pair.run("c1", "curl", "-s", "--noproxy", "*", BARE_PROXY, check=False))
+    node, container = f"/run/netns/{namespace('c1')}", f"/proc/{pair.container_pid()}/ns/net"
+    for caller, network, target in (("a bare HAProxy by hand", node, BARE_PROXY), ("from a process", node, name), ("from a container", container, name)):
+        output = subprocess.check_output(["nsenter", f"--net={network}", sys.executable, "-B", __file__, str(count), target, direct])
         for connection, named, plain in zip(("open", "new"), *json.loads(output), strict=True):
-            table.row(f"from a {caller}, {connection} connection", f"{named:.3f}", f"{plain:.3f}", f"{named / plain:.2f}", f"{named - plain:.3f}",
-                      f"≤ {ADDED_MS_MAX}", named - plain <= ADDED_MS_MAX)
+            table.row(f"{caller}, {connection} connection", f"{named:.3f}", f"{plain:.3f}", f"{named / plain:.2f}", f"{named - plain:.3f}",
+                      *((f"≤ {ADDED_MS_MAX}", named - plain <= ADDED_MS_MAX) if target == name else ("", "")))
     return table
 
 

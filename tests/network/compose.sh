@@ -71,3 +71,6 @@ deploy --file compose.yaml
 is 1 jq '[.groups[].instances[].node] | unique | length' <(regrow status --json)
 soon is 200 code https://shop.test/
 regrow apply open.yaml --dry-run
+
+echo '--- it spreads again when asked'
+has 'placement' deploy --file compose.yaml --spread --dry-run

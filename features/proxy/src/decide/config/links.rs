@@ -77,7 +77,7 @@ impl Links {
     }
 
     fn frontend(&self, out: &mut Files) {
-        let (mut by_address, mut by_port) = (Vec::new(), Vec::new());
+        let (mut at_common_port, mut at_own_port, mut at_other_ports) = (Vec::new(), Vec::new(), Vec::new());
         for (address, (service, ports)) in &self.services {
             let endpoints = BackendId::Service(service.clone());
             let (port, others) = match *ports {
@@ -86,11 +86,12 @@ impl Links {
                 Some(LinkPorts::Fixed(port)) => (Some(port), None),
                 Some(LinkPorts::Inside { published }) => (published, Some(BackendId::Containers(service.clone()))),
             };
-            by_address.extend(others.map(|backend| format!("{address} {backend}")));
-            by_port.extend(port.into_iter().chain([PORT]).map(|port| format!("{address}:{port} {endpoints}")));
+            at_common_port.push(format!("{address} {endpoints}"));
+            at_own_port.extend(port.map(|port| format!("{endpoints} if {{ dst_port {port} }} {{ dst {address} }}")));
+            at_other_ports.extend(others.map(|backend| format!("{address} {backend}")));
         }
-        let (by_address, by_port) =
-            (out.list("services by address", by_address), out.list("services by port", by_port));
+        let at_common_port = out.list("services at their common port", at_common_port);
+        let at_other_ports = out.list("services at other ports", at_other_ports);
         put!(out, "frontend links");
         put!(out, "  id 5");
         put!(out, "  mode tcp");
@@ -99,13 +100,13 @@ impl Links {
         put!(out, "  clitcpka-idle {KEEPALIVE}");
         put!(out, "  timeout client 8d");
         put!(out, "  timeout client-fin 8d");
-        // It must load also when somebody has removed the routes to these addresses.
-        self.listeners.iter().for_each(|address| put!(out, "  bind {address}:{PORT} transparent"));
+        // It must load also when somebody has removed the routes to these addresses. With a socket for each thread,
+        // a new connection need not wake a second one.
+        self.listeners.iter().for_each(|address| put!(out, "  bind {address}:{PORT} transparent shards by-thread"));
         put!(out, "  bind unix@run/links accept-proxy");
         put!(out, "  tcp-request session reject unless {{ src {NAMED} {LOOPBACK} 127.0.0.1 }}");
-        put!(out, "  tcp-request session set-var(sess.port) dst_port");
-        put!(out, "  tcp-request session set-var(sess.backend) dst,map_ip({by_address})");
-        put!(out, "  tcp-request session set-var(sess.backend) dst,concat(:,sess.port),map({by_port})");
-        put!(out, "  use_backend %[var(sess.backend)]\n");
+        put!(out, "  use_backend %[dst,map_ip({at_common_port})] if {{ dst_port {PORT} }}");
+        at_own_port.iter().for_each(|rule| put!(out, "  use_backend {rule}"));
+        put!(out, "  use_backend %[dst,map_ip({at_other_ports})]\n");
     }
 }
