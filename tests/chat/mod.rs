@@ -2,6 +2,7 @@
 
 mod commands;
 mod notifications;
+mod on_call;
 mod servers;
 mod targets;
 

@@ -1,5 +1,6 @@
-"""Mattermost's REST API v4, a Teams Workflows URL and a plain webhook receiver."""
+"""Mattermost's REST API v4, a Teams Workflows URL, PagerDuty's Events API v2, ntfy and a plain webhook receiver."""
 
+import re
 import time
 from typing import Any
 from uuid import uuid4
@@ -109,7 +110,29 @@ async def webhook(request: web.Request, _: Json) -> web.Response:
     return web.Response()
 
 
+async def pagerduty(request: web.Request, args: Json) -> web.Response:
+    args.update(await json_body(request))
+    require(len(args["routing_key"]) == 32, "Length of 'routing_key' is incorrect (should be 32 characters)", 400)
+    require(args["event_action"] in ("trigger", "acknowledge", "resolve") and len(args["dedup_key"]) <= 255, "invalid event", 400)
+    payload = args["payload"]
+    require(0 < len(payload["summary"]) <= 1024 and payload["source"], "invalid event", 400)
+    require(payload["severity"] in ("critical", "error", "warning", "info"), "invalid event", 400)
+    await webhook(request, args)
+    return web.json_response({"status": "success", "dedup_key": args["dedup_key"]}, status=202)
+
+
+async def ntfy(request: web.Request, args: Json) -> web.Response:
+    args.update(await json_body(request))
+    require(len(await request.read()) <= 8192, "JSON body too large", 413)
+    require(re.fullmatch(r"[-_A-Za-z0-9]{1,64}", args["topic"]), "topic invalid", 400)
+    require(len(args["message"].encode()) < 4096 and args["priority"] in range(1, 6), "invalid request", 400)
+    return await webhook(request, args)
+
+
 routes = [
+    route("POST", "/", "ntfy", ntfy),
+    route("POST", "/v2/enqueue", "pagerduty", pagerduty),
+    route("GET", "/ping", "ping", webhook),
     route("POST", "/api/v4/posts", "mattermost.post", create_post),
     route("PUT", "/api/v4/posts/{id}/patch", "mattermost.patch", patch_post),
     route("GET", "/api/v4/channels/{id}/posts", "mattermost.posts", list_posts),

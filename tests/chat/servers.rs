@@ -60,6 +60,10 @@ impl Slack {
         cluster
     }
 
+    pub(crate) fn url(&self, path: &str) -> String {
+        format!("{}{path}", self.0.address)
+    }
+
     pub(crate) fn signal(&self, name: &str) {
         crate::support::signal(self.0.process.id(), name);
     }

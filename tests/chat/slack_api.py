@@ -139,6 +139,7 @@ METHODS: dict[str, Callable[[Json], Json]] = {
     "conversations.history": history,
     "conversations.replies": replies,
     "conversations.list": lambda args: page(args, "channels", [channel_info(channel) for channel in CHANNELS], "id"),
+    "users.conversations": lambda args: page(args, "channels", [channel_info(channel) for channel in CHANNELS], "id"),
     "conversations.info": lambda args: {"channel": channel_info(required(args, "channel"))},
     "users.info": user_info,
 }

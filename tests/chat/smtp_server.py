@@ -21,6 +21,8 @@ GREY_ATTEMPTS = itertools.count()
 
 class Mailbox:
     async def handle_RCPT(self, server: SMTP, session: Session, envelope: Envelope, address: str, options: list[str]) -> str:
+        if "." not in (name := session.host_name or "") or name.startswith("["):
+            return "504 5.5.2 Helo command rejected: need fully-qualified hostname"
         if address.startswith("gone@"):
             return "550 5.1.1 User unknown"
         if address.startswith("full@"):

@@ -22,7 +22,7 @@ fn painted(text: &str, colour: &str, colours: bool) -> String {
 /// The line with its line end; empty for an event that is not shown.
 pub fn shown(line: &Line, colours: bool) -> String {
     let Some(event) = &line.event else {
-        let text = plain(line.line.as_deref().unwrap_or_default());
+        let text = plain(&regrow_text::without_colours(line.line.as_deref().unwrap_or_default()));
         let mark = match line.stream {
             Stream::Stdout => "",
             Stream::Stderr => "! ",

@@ -62,10 +62,12 @@ pub enum Feature {
     LinkVariables,
     /// `network`.
     PrivateNetwork,
+    /// Reminders, silences, and the targets `slack_webhook`, `pagerduty`, `ntfy` and `heartbeat`.
+    OnCall,
 }
 
 impl Feature {
-    const ALL: [Feature; 26] = [
+    const ALL: [Feature; 27] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -92,6 +94,7 @@ impl Feature {
         Feature::ContainerSettings,
         Feature::LinkVariables,
         Feature::PrivateNetwork,
+        Feature::OnCall,
     ];
 
     /// Its name in records and messages.
@@ -116,6 +119,7 @@ impl Feature {
             }
             Feature::LinkVariables => "${service.NAME}",
             Feature::PrivateNetwork => "network",
+            Feature::OnCall => "remind_every, notify silence, slack_webhook, pagerduty, ntfy, heartbeat",
             Feature::InlineSecrets => "${secret.NAME}",
             Feature::Uploads => "deploy from a folder",
             Feature::Canary => "update.canary",
@@ -153,6 +157,7 @@ impl Feature {
             | Feature::QuickFailover
             | Feature::LinkVariables
             | Feature::PrivateNetwork
+            | Feature::OnCall
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
@@ -176,6 +181,7 @@ impl Feature {
                     (!cluster.proxy.is_default()).then_some(Feature::Routes),
                     (!cluster.network.is_default()).then_some(Feature::PrivateNetwork),
                     announces.then_some(Feature::DeployTopic),
+                    cluster.notify.values().any(spec::NotifyTarget::has_on_call_keys).then_some(Feature::OnCall),
                 ];
                 used.into_iter().flatten().collect()
             }

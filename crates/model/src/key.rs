@@ -11,7 +11,8 @@
 //! /regrow/cluster-id                           the cluster's id for clients of the etcd API, in hexadecimal, as JSON
 //! /regrow/access/…                             credentials, see `api::access`
 //! /regrow/consul/…                             sessions and locks, see the feature `consul`
-//! /regrow/notify/<target>                      incidents and what was sent, see `control::features::notify`
+//! /regrow/notify/<target>                      incidents and what was sent, see the feature `notify`
+//! /regrow/silences                             objects whose incidents are not reported for a time
 //! /regrow/chat/…                               commands from chat, see `regrow::runtime::chat`
 //! /regrow/files/<deploy>/<digest>/<part>       the files of commits
 //! /regrow/desired/removed                      written with every removal of a desired record

@@ -10,6 +10,7 @@
 //!
 //! The rest is text that every part writes the same way: sizes, counts, tables, paths, URLs and words for a shell.
 
+mod colours;
 mod decode;
 mod file;
 mod message;
@@ -20,6 +21,7 @@ pub mod shell;
 mod size;
 pub mod url;
 
+pub use colours::without_colours;
 pub use decode::{EncodingError, decode, decode_exact};
 pub use file::{FileError, read, read_exact};
 pub use message::{columns, counted, truncated};

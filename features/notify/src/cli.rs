@@ -1,18 +1,23 @@
-use crate::api::TargetStatus;
-use crate::decide::Notice;
+use crate::api::{SilenceRequest, TargetStatus, UnsilenceRequest};
+use crate::decide::{Notice, Silence};
 use clap::{Args, Subcommand};
-use regrow_client::exit::{Failure, plain, print, print_json, say};
+use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
 use regrow_client::format::{at, columns};
 use regrow_client::target::Target;
-use regrow_model::Name;
+use regrow_model::duration::Span;
+use regrow_model::{Kind, Name, Ref};
+use std::time::Duration;
 
-/// List open incidents and test notification targets
+const SILENCES: &str = "/api/notify/silences";
+
+/// List open incidents, silence them, and test notification targets
 ///
 /// The targets are those in the spec's `notify`.
 ///
 /// Examples:
 ///   regrow notify ls
 ///   regrow notify test ops
+///   regrow notify silence node/n2 --for 2h
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Notify {
@@ -40,6 +45,39 @@ enum Verb {
         /// The target's name in the spec
         name: Name,
     },
+    /// Report no incidents of an object for a time
+    ///
+    /// An incident that is still open at the end is reported then. A new silence replaces that of the same object.
+    ///
+    /// Examples:
+    ///   regrow notify silence group/web --for 30m
+    ///   regrow notify silence cluster/shop --for 2h --reason 'moving the rack'
+    #[command(verbatim_doc_comment)]
+    Silence {
+        /// KIND/NAME; the cluster stands for all objects
+        object: Ref,
+        /// How long, at most 31d
+        #[arg(long = "for", value_name = "DURATION", value_parser = humantime::parse_duration)]
+        length: Duration,
+        /// Why, for the others in the team
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
+    },
+    /// End a silence now
+    ///
+    /// Example:
+    ///   regrow notify unsilence group/web
+    #[command(verbatim_doc_comment)]
+    Unsilence {
+        /// KIND/NAME
+        object: Ref,
+    },
+    /// List the silences
+    ///
+    /// Example:
+    ///   regrow notify silences --json
+    #[command(verbatim_doc_comment)]
+    Silences,
 }
 
 impl Notify {
@@ -49,7 +87,34 @@ impl Notify {
         match self.verb {
             Verb::Ls => {
                 let targets: Vec<TargetStatus> = client.get("/api/notify").await?;
-                if self.json { print_json(&targets) } else { print(&tables(&targets)) }
+                if self.json {
+                    return print_json(&targets);
+                }
+                print(&tables(&targets))?;
+                match client.get::<Vec<Silence>>(SILENCES).await {
+                    Ok(silences) if !silences.is_empty() => print(&format!("\n{}", silence_table(&silences))),
+                    // An agent of an earlier release has none.
+                    Err(failure) if failure.code == Code::NotFound => Ok(()),
+                    result => result.map(drop),
+                }
+            }
+            Verb::Silences => {
+                let silences: Vec<Silence> = client.get(SILENCES).await?;
+                if self.json { print_json(&silences) } else { print(&silence_table(&silences)) }
+            }
+            Verb::Silence { object, length, reason } => {
+                let request = SilenceRequest { object, length: Span(length), reason: reason.unwrap_or_default() };
+                let silence: Silence = client.post(SILENCES, &request).await?;
+                say(format!("Silenced {} until {}.", silence.object, at(silence.until)));
+                if matches!(silence.object.kind, Kind::Node | Kind::Service) {
+                    say("Groups and other services have incidents of their own, which are still reported.");
+                }
+                if self.json { print_json(&silence) } else { Ok(()) }
+            }
+            Verb::Unsilence { object } => {
+                let silence: Silence = client.post("/api/notify/unsilence", &UnsilenceRequest { object }).await?;
+                say(format!("Ended the silence of {}.", silence.object));
+                if self.json { print_json(&silence) } else { Ok(()) }
             }
             Verb::Test { name } => {
                 let notice: Notice = client.post(&format!("/api/notify/{name}/test"), &()).await?;
@@ -58,6 +123,11 @@ impl Notify {
             }
         }
     }
+}
+
+fn silence_table(silences: &[Silence]) -> String {
+    let row = |it: &Silence| vec![it.object.to_string(), at(it.until), plain(&it.by), plain(&it.reason)];
+    columns(&["SILENCED", "UNTIL", "BY", "REASON"], &Vec::from_iter(silences.iter().map(row)))
 }
 
 fn tables(targets: &[TargetStatus]) -> String {

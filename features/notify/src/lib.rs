@@ -6,6 +6,7 @@ pub mod chat;
 pub mod cli;
 mod client;
 pub mod decide;
+mod silences;
 mod status;
 mod tasks;
 

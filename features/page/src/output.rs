@@ -9,7 +9,7 @@ use regrow_client::exit::plain;
 use regrow_client::run_log;
 use regrow_jobs::api::Jobs;
 use regrow_jobs::api::wire::LogPiece;
-use regrow_logs::api::without_colours;
+use regrow_text::without_colours;
 use regrow_model::RunId;
 use regrow_model::run::Line;
 use serde_json::Value;
@@ -78,6 +78,6 @@ fn text_of(pieces: &[LogPiece]) -> String {
     let lines =
         pieces.iter().flat_map(|piece| serde_json::Deserializer::from_slice(&piece.lines).into_iter().flatten());
     lines
-        .map(|line: Line| run_log::shown(&Line { line: line.line.as_deref().map(without_colours), ..line }, false))
+        .map(|line: Line| run_log::shown(&line, false))
         .collect()
 }

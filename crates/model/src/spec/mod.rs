@@ -63,8 +63,8 @@ pub use machines::{Capacity, Cloud, Ec2, Join, MachineGroup, MachineHooks, Packa
 pub use needs::Needs;
 pub use network::{AddressRange, NodeNetwork};
 pub use notify::{
-    Destination, Email, MattermostChannel, NotifyTarget, SlackChannel, SmtpLogin, SmtpTls, TeamsWorkflow, Topic,
-    Webhook,
+    Destination, Email, Heartbeat, MattermostChannel, NotifyTarget, NtfyTopic, PagerDuty, Severity, SlackChannel,
+    SlackWebhook, SmtpLogin, SmtpTls, TeamsWorkflow, Topic, Webhook,
 };
 pub use placement::{NodeSelector, Placement};
 pub use pool::Pool;
@@ -75,7 +75,7 @@ pub use route_text::{HeaderName, Network, PathPrefix, RawLine, RedirectUrl};
 pub use scaling::{LoadQuery, Scaling, ScheduledTarget};
 pub use schedule::{Misfire, Overlap, Schedule};
 pub use scripts::{SCRIPTS_PATH, ScriptFolder};
-pub use secret::{Encoding, EnvironmentSecret, EnvironmentValue, Secret, TemplateSecret};
+pub use secret::{Encoding, EnvironmentSecret, EnvironmentValue, Secret, TemplateSecret, TextOrSecret};
 pub use service::Service;
 pub use store::{Backup, Encrypt, Store};
 pub use template::{Guard, Language, Probe, Reload, Template, TemplateFile, Wait};

@@ -1,12 +1,13 @@
 //! `notify:` — where incidents are reported.
 
-use super::Secret;
+use super::{Secret, TextOrSecret};
 use crate::duration::Span;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
-/// A place that gets one message for each incident. Exactly one of `slack`, `mattermost`, `teams`, `email` and `webhook`
-/// says which.
+/// A place that gets one message for each incident. Exactly one of `slack`, `slack_webhook`, `mattermost`, `teams`,
+/// `email`, `pagerduty`, `ntfy`, `webhook` and `heartbeat` says which.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NotifyTarget {
@@ -25,6 +26,21 @@ pub struct NotifyTarget {
     /// A URL that gets signed JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     webhook: Option<Webhook>,
+    /// An incoming webhook of Slack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    slack_webhook: Option<SlackWebhook>,
+    /// A service in PagerDuty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pagerduty: Option<PagerDuty>,
+    /// A topic of ntfy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    ntfy: Option<NtfyTopic>,
+    /// A monitor outside the cluster. It gets no incidents, but regular requests, and raises the alarm when they stop.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    heartbeat: Option<Heartbeat>,
+    /// Reports an incident again while it lasts, at this interval of at least 1 min. Default: never.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remind_every: Option<Span>,
     /// What is reported. Default: everything but `deployed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<Vec<Topic>>,
@@ -150,6 +166,67 @@ pub struct Webhook {
     pub secret: Secret,
 }
 
+/// An incoming webhook of Slack.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SlackWebhook {
+    /// Where its URL is, on each node. The URL contains the credentials.
+    pub url: Secret,
+}
+
+/// A service in PagerDuty, with an integration of the Events API v2.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PagerDuty {
+    /// Where the integration key is, on each node.
+    pub routing_key: Secret,
+    /// The severity of its alerts. Default `critical`.
+    #[serde(default)]
+    pub severity: Severity,
+    /// The URL for events. Default `https://events.pagerduty.com/v2/enqueue`.
+    #[serde(default = "default_pagerduty_url")]
+    pub url: String,
+}
+
+/// The severity of an alert in PagerDuty.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// The highest.
+    #[default]
+    Critical,
+    /// Of high urgency too.
+    Error,
+    /// Of low urgency, if the service goes by severity.
+    Warning,
+    /// The lowest.
+    Info,
+}
+
+/// A topic of ntfy.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NtfyTopic {
+    /// The server, without the topic: `https://ntfy.sh`.
+    pub url: String,
+    /// Its name. Without a `token` it may be a secret, because everybody who knows it can read the topic.
+    pub topic: TextOrSecret,
+    /// Where an access token is, on each node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token: Option<Secret>,
+}
+
+/// A monitor that expects regular requests.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Heartbeat {
+    /// Where its URL is, on each node. The URL contains the credentials.
+    pub url: Secret,
+    /// The time between two requests. Default 1 min.
+    #[serde(default = "default_heartbeat_interval")]
+    pub every: Span,
+}
+
 /// Where the messages of a [`NotifyTarget`] go.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Destination<'a> {
@@ -163,6 +240,14 @@ pub enum Destination<'a> {
     Email(&'a Email),
     /// To a URL.
     Webhook(&'a Webhook),
+    /// To Slack, without a bot.
+    SlackWebhook(&'a SlackWebhook),
+    /// To PagerDuty.
+    PagerDuty(&'a PagerDuty),
+    /// To ntfy.
+    Ntfy(&'a NtfyTopic),
+    /// To a monitor.
+    Heartbeat(&'a Heartbeat),
 }
 
 impl NotifyTarget {
@@ -173,18 +258,48 @@ impl NotifyTarget {
 
     /// Whether it reports a topic.
     pub fn wants(&self, topic: Topic) -> bool {
-        self.on.as_ref().map_or(topic != Topic::Deployed, |topics| topics.contains(&topic))
+        // An alert in PagerDuty goes on paging until it is resolved.
+        let is_required = self.pagerduty.is_some() && topic == Topic::Healed;
+        let is_chosen = self.on.as_ref().map_or(topic != Topic::Deployed, |topics| topics.contains(&topic));
+        self.heartbeat.is_none() && (is_required || is_chosen)
+    }
+
+    /// Whether it needs [`crate::feature::Feature::OnCall`].
+    pub(crate) fn has_on_call_keys(&self) -> bool {
+        self.remind_every.is_some()
+            || self.slack_webhook.is_some()
+            || self.pagerduty.is_some()
+            || self.ntfy.is_some()
+            || self.heartbeat.is_some()
     }
 
     /// The destinations that the file names. The rules accept a target that names one.
     pub fn destinations(&self) -> impl Iterator<Item = Destination<'_>> {
-        let NotifyTarget { slack, mattermost, teams, email, webhook, on: _, resolve_after: _, ca: _ } = self;
+        let NotifyTarget {
+            slack,
+            mattermost,
+            teams,
+            email,
+            webhook,
+            slack_webhook,
+            pagerduty,
+            ntfy,
+            heartbeat,
+            remind_every: _,
+            on: _,
+            resolve_after: _,
+            ca: _,
+        } = self;
         let all = [
             slack.as_ref().map(Destination::Slack),
             mattermost.as_ref().map(Destination::Mattermost),
             teams.as_ref().map(Destination::Teams),
             email.as_ref().map(Destination::Email),
             webhook.as_ref().map(Destination::Webhook),
+            slack_webhook.as_ref().map(Destination::SlackWebhook),
+            pagerduty.as_ref().map(Destination::PagerDuty),
+            ntfy.as_ref().map(Destination::Ntfy),
+            heartbeat.as_ref().map(Destination::Heartbeat),
         ];
         all.into_iter().flatten()
     }
@@ -199,6 +314,10 @@ impl<'a> Destination<'a> {
             Destination::Teams(_) => "teams",
             Destination::Email(_) => "email",
             Destination::Webhook(_) => "webhook",
+            Destination::SlackWebhook(_) => "slack_webhook",
+            Destination::PagerDuty(_) => "pagerduty",
+            Destination::Ntfy(_) => "ntfy",
+            Destination::Heartbeat(_) => "heartbeat",
         }
     }
 
@@ -210,6 +329,11 @@ impl<'a> Destination<'a> {
             Destination::Teams(TeamsWorkflow { url }) => url.file.iter().chain(&url.env).cloned().collect(),
             Destination::Email(email) => format!("{} {}", email.host, email.to.join(",")),
             Destination::Webhook(webhook) => webhook.url.clone(),
+            Destination::SlackWebhook(SlackWebhook { url }) | Destination::Heartbeat(Heartbeat { url, .. }) => {
+                json!(url).to_string()
+            }
+            Destination::PagerDuty(PagerDuty { url, routing_key, .. }) => json!([url, routing_key]).to_string(),
+            Destination::Ntfy(NtfyTopic { url, topic, .. }) => json!([url, topic]).to_string(),
         }
     }
 
@@ -221,6 +345,11 @@ impl<'a> Destination<'a> {
             Destination::Teams(teams) => Some(&teams.url),
             Destination::Email(email) => email.login.as_ref().map(|login| &login.password),
             Destination::Webhook(webhook) => Some(&webhook.secret),
+            Destination::SlackWebhook(SlackWebhook { url }) | Destination::Heartbeat(Heartbeat { url, .. }) => {
+                Some(url)
+            }
+            Destination::PagerDuty(service) => Some(&service.routing_key),
+            Destination::Ntfy(ntfy) => ntfy.topic.secret().or(ntfy.token.as_ref()),
         }
     }
 
@@ -228,7 +357,13 @@ impl<'a> Destination<'a> {
     pub fn can_edit(self) -> bool {
         match self {
             Destination::Slack(_) | Destination::Mattermost(_) => true,
-            Destination::Teams(_) | Destination::Email(_) | Destination::Webhook(_) => false,
+            Destination::Teams(_)
+            | Destination::Email(_)
+            | Destination::Webhook(_)
+            | Destination::SlackWebhook(_)
+            | Destination::PagerDuty(_)
+            | Destination::Ntfy(_)
+            | Destination::Heartbeat(_) => false,
         }
     }
 }
@@ -243,6 +378,14 @@ impl Email {
 
 pub(super) fn default_slack_url() -> String {
     "https://slack.com/api".to_owned()
+}
+
+fn default_pagerduty_url() -> String {
+    "https://events.pagerduty.com/v2/enqueue".to_owned()
+}
+
+fn default_heartbeat_interval() -> Span {
+    Span::secs(60)
 }
 
 fn default_resolve_after() -> Span {

@@ -22,6 +22,16 @@ pub struct Secret {
     pub key: Option<String>,
 }
 
+/// Text, or where a secret is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum TextOrSecret {
+    /// Text, which every reader of the cluster can see.
+    Text(String),
+    /// A secret.
+    Secret(Secret),
+}
+
 /// The value of an environment variable: text, or `{secret: NAME}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
@@ -67,6 +77,16 @@ pub enum Encoding {
     Url,
     /// In base64.
     Base64,
+}
+
+impl TextOrSecret {
+    /// Where it is, if it is a secret.
+    pub fn secret(&self) -> Option<&Secret> {
+        match self {
+            TextOrSecret::Text(_) => None,
+            TextOrSecret::Secret(secret) => Some(secret),
+        }
+    }
 }
 
 impl super::Group {

@@ -98,6 +98,8 @@ async fn requests_ask() {
         (Method::GET, "/api/routes", Some(Asked::Objects(Read, Kind::Route))),
         (Method::POST, "/api/network/probe", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/routes/retry", Some(Asked::Objects(Write, Kind::Route))),
+        (Method::POST, "/api/notify/silences", Some(Asked::Objects(Write, Kind::Cluster))),
+        (Method::POST, "/api/notify/unsilence", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/notify/ops/test", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/hooks/nightly", Some(Asked::Signed)),
         (Method::POST, "/api/certificates/renew", Some(Asked::Signed)),

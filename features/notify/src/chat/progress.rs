@@ -74,7 +74,7 @@ fn shown(run: &Run, line: &Line) -> String {
     if matches!(&run.order.task, Task::Ansible(task) if matches!(task.play, Play::Module { .. }))
         && let Some(RunEvent::Host { outcome: HostOutcome::Ok | HostOutcome::Changed, message, .. }) = &line.event
     {
-        text.extend(message.lines().map(|line| format!("      {}\n", plain(line))));
+        text.extend(message.lines().map(|line| format!("      {}\n", plain(&regrow_text::without_colours(line)))));
     }
     text
 }

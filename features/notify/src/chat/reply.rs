@@ -80,7 +80,7 @@ impl Bot {
                 result => return result,
             };
             tokio::time::sleep(wait).await;
-            attempt = Attempt::Repeated;
+            attempt = Attempt::after(failures);
         }
         self.api.pacer.run(&address, send(attempt)).await
     }

@@ -6,6 +6,7 @@ use crate::decide::{Delivery, MessageId, Operation, SendError};
 use lettre::address::Envelope;
 use lettre::message::{Mailbox, SinglePart};
 use lettre::transport::smtp::client::{Certificate, CertificateStore, Tls, TlsParameters};
+use lettre::transport::smtp::extension::ClientId;
 use lettre::transport::smtp::{SMTP_PORT, SUBMISSION_PORT, SUBMISSIONS_PORT};
 use lettre::{AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
 use regrow_model::spec::{Email, SmtpTls};
@@ -28,7 +29,7 @@ pub(super) async fn send(
         addressed = addressed.to(mailbox(recipient)?);
     }
     let mut message = addressed.clone().message_id(Some(id.clone())).subject(&delivery.notice.title);
-    if let Operation::Reply(first) = &delivery.operation {
+    if let Operation::Reply(first) | Operation::Remind(first) = &delivery.operation {
         message = message.in_reply_to(first.id.clone()).references(first.id.clone());
     }
     let message = message.singlepart(SinglePart::plain(delivery.notice.body())).map_err(refused)?;
@@ -116,7 +117,14 @@ async fn transport(email: &Email, credentials: &Credentials) -> Result<Transport
     if let Some(login) = &email.login {
         transport = transport.credentials((&login.user, credentials.secret.expose()).into());
     }
-    Ok(transport.build())
+    Ok(transport.hello_name(hello_name(&mailbox(&email.from)?)).build())
+}
+
+/// Many servers refuse a greeting without a fully qualified name (RFC 5321, 4.1.1.1).
+fn hello_name(sender: &Mailbox) -> ClientId {
+    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let is_qualified = host.contains('.') && !host.starts_with("localhost");
+    ClientId::Domain(if is_qualified { host } else { sender.email.domain().to_owned() })
 }
 
 async fn tls_parameters(email: &Email, credentials: &Credentials) -> Result<TlsParameters, SendError> {

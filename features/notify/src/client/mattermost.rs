@@ -20,7 +20,7 @@ pub(super) async fn send(
     let (heading, body) = delivery.chat_text();
     let text = if body.is_empty() { heading } else { format!("{heading}\n{}", code_block(&body)) };
     let root = match &delivery.operation {
-        Operation::Post => "",
+        Operation::Post | Operation::Remind(_) => "",
         Operation::Reply(parent) => &parent.id,
         Operation::Edit(posted) => {
             let url = format!("{api}/posts/{}/patch", posted.id);

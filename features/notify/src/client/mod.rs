@@ -3,7 +3,9 @@
 
 mod email;
 mod mattermost;
+mod ntfy;
 mod pacer;
+mod pagerduty;
 pub(crate) mod request;
 mod slack;
 mod teams;
@@ -20,6 +22,9 @@ use std::time::Duration;
 /// How far the clock of a chat server may be behind when a message is looked for.
 pub(crate) const CLOCK_SKEW_MAX: Duration = Duration::from_secs(300);
 
+/// After so many failed attempts, a message no longer waits for its lookup.
+const LOOKUPS_MAX: u32 = 3;
+
 /// The credentials for a destination.
 pub(crate) struct Credentials {
     /// The value of [`Destination::secret`]; empty if there is none.
@@ -35,6 +40,15 @@ pub(crate) enum Attempt {
     First,
     /// It is looked for first, where the destination allows that.
     Repeated,
+    /// It is looked for, and posted also if that fails. Lookups have rate limits and outages of their own.
+    Overdue,
+}
+
+impl Attempt {
+    /// The attempt that follows so many failures in a row.
+    pub(crate) fn after(failures: u32) -> Attempt {
+        if failures < LOOKUPS_MAX { Attempt::Repeated } else { Attempt::Overdue }
+    }
 }
 
 /// Sends a delivery, and returns its message.
@@ -44,15 +58,21 @@ pub(crate) async fn send(
     delivery: &Delivery,
     attempt: Attempt,
 ) -> Result<MessageId, SendError> {
+    let notice = &delivery.notice;
     match destination {
-        Destination::Slack(channel) => slack::send(channel, credentials, delivery, attempt).await,
-        Destination::Mattermost(channel) => mattermost::send(channel, credentials, delivery, attempt).await,
-        Destination::Teams(_) => teams::send(credentials, &delivery.notice).await.map(|()| MessageId::default()),
-        Destination::Email(email) => email::send(email, credentials, delivery).await,
-        Destination::Webhook(webhook) => {
-            webhook::send(webhook, credentials, delivery).await.map(|()| MessageId::default())
+        Destination::Slack(channel) => return slack::send(channel, credentials, delivery, attempt).await,
+        Destination::Mattermost(channel) => return mattermost::send(channel, credentials, delivery, attempt).await,
+        Destination::Email(email) => return email::send(email, credentials, delivery).await,
+        Destination::SlackWebhook(_) => slack::send_to_webhook(credentials, notice).await?,
+        Destination::Teams(_) => teams::send(credentials, notice).await?,
+        Destination::PagerDuty(service) => pagerduty::send(service, credentials, delivery).await?,
+        Destination::Ntfy(topic) => ntfy::send(topic, credentials, notice).await?,
+        Destination::Webhook(webhook) => webhook::send(webhook, credentials, delivery).await?,
+        Destination::Heartbeat(_) => {
+            _ = request::send(credentials, "GET", credentials.secret.expose().trim(), &[], "").await?
         }
     }
+    Ok(MessageId::default())
 }
 
 /// Posts a message unless an earlier attempt has. A bot that may not read its channel posts again: a duplicate is better
@@ -62,10 +82,11 @@ pub(crate) async fn post_once(
     find: impl Future<Output = Result<Option<MessageId>, SendError>>,
     post: impl Future<Output = Result<MessageId, SendError>>,
 ) -> Result<MessageId, SendError> {
-    if attempt == Attempt::Repeated {
+    if attempt != Attempt::First {
         match find.await {
             Ok(Some(message)) => return Ok(message),
             Ok(None) | Err(SendError::Refused(_) | SendError::Rejected(_)) => {}
+            Err(_) if attempt == Attempt::Overdue => {}
             Err(error @ (SendError::RateLimited(_) | SendError::Unavailable(_))) => return Err(error),
         }
     }

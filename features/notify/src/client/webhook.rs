@@ -1,7 +1,7 @@
 //! Incidents as signed JSON. Source: Standard Webhooks 1.0.0.
 
 use super::{Credentials, request};
-use crate::decide::{Delivery, SendError};
+use crate::decide::{Delivery, Operation, SendError};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use regrow_model::spec::{Topic, Webhook};
 use ring::hmac;
@@ -11,6 +11,7 @@ pub(super) async fn send(webhook: &Webhook, credentials: &Credentials, delivery:
     let kind = match delivery.notice.resolved {
         _ if delivery.notice.topic == Topic::Deployed => "deploy.finished",
         Some(_) => "incident.resolved",
+        None if matches!(delivery.operation, Operation::Remind(_)) => "incident.reminder",
         None => "incident.opened",
     };
     let body = json!({"type": kind, "timestamp": delivery.at.utc(), "data": delivery.notice}).to_string();

@@ -8,7 +8,7 @@ use regrow_control::features::{pool, route};
 use regrow_model::observed::WorldErrorKind;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::registry::{Checks, Health};
-use regrow_model::spec::Topic;
+use regrow_model::spec::{Destination, NotifyTarget, Topic};
 use regrow_model::{Kind, Ref, View};
 use std::time::Duration;
 
@@ -28,14 +28,18 @@ pub(super) enum Condition {
     Expired,
 }
 
-pub(super) fn of(incident: &Incident, facts: &ClusterState<'_>) -> Condition {
+pub(super) fn of(incident: &Incident, target: &NotifyTarget, facts: &ClusterState<'_>) -> Condition {
     let (ClusterState { view, readings, now, .. }, Ref { kind, name }) = (facts, &incident.object);
+    // An alert in PagerDuty stays open until it is resolved, and reminders need their incident.
+    let may_expire = target.remind_every.is_none() && !matches!(target.destination(), Some(Destination::PagerDuty(_)));
     let is_present = match incident.topic {
         Topic::NodeLost => view.is_unreachable(name),
         Topic::DiskFull if *kind == Kind::Cluster => readings.is_store_full.unwrap_or(true),
         Topic::DiskFull => view.tags(name).is_some() && readings.disks.get(name).is_none_or(is_full),
         Topic::JobFailed if readings.successes.get(name).is_some_and(|at| *at > incident.last_failure) => false,
-        Topic::JobFailed if now.since(incident.last_failure) > JOB_FAILURE_KEPT => return Condition::Expired,
+        Topic::JobFailed if may_expire && now.since(incident.last_failure) > JOB_FAILURE_KEPT => {
+            return Condition::Expired;
+        }
         Topic::JobFailed => view.jobs.contains_key(name),
         Topic::Held if *kind == Kind::Cluster => held(facts).is_some(),
         Topic::Failed | Topic::Held | Topic::RolledBack => is_unhealthy(view, &incident.object),

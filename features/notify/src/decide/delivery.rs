@@ -32,6 +32,8 @@ pub enum Operation {
     Edit(MessageId),
     /// Adds to its thread.
     Reply(MessageId),
+    /// Says that the incident is still open, to all who got its message.
+    Remind(MessageId),
 }
 
 /// Identifies a message at its destination.
@@ -88,14 +90,18 @@ pub enum SendError {
 impl Delivery {
     /// The message of `regrow notify test`.
     pub fn test(cluster: &Name, by: &str, now: Time) -> Delivery {
-        let id = Digest::of_json(&(cluster, by, now));
+        Delivery::without_incident(cluster, "Test notification", format!("sent by {by} with `regrow notify test`"), now)
+    }
+
+    pub(super) fn without_incident(cluster: &Name, title: &str, summary: String, now: Time) -> Delivery {
+        let id = Digest::of_json(&(cluster, &summary, now));
         let notice = Notice {
             incident: id,
             cluster: cluster.clone(),
             topic: Topic::Healed,
             object: Ref::new(Kind::Cluster, cluster),
-            title: format!("[{cluster}] Test notification"),
-            summary: format!("sent by {by} with `regrow notify test`"),
+            title: format!("[{cluster}] {title}"),
+            summary,
             opened: now,
             resolved: Some(now),
             events: 0,
@@ -108,8 +114,7 @@ impl Delivery {
     pub fn chat_text(&self) -> (String, String) {
         let notice = &self.notice;
         match (&self.operation, notice.resolved) {
-            (Operation::Post | Operation::Edit(_), None) => (format!("🔴 {}", notice.title), notice.body()),
-            (Operation::Post | Operation::Edit(_), Some(_)) => (format!("✅ {}", notice.title), notice.body()),
+            (Operation::Post | Operation::Edit(_) | Operation::Remind(_), _) => (notice.heading(), notice.body()),
             (Operation::Reply(_), None) => ("Details".to_owned(), notice.details.join("\n")),
             (Operation::Reply(_), Some(_)) => ("Resolved".to_owned(), notice.details.join("\n")),
         }
@@ -117,6 +122,11 @@ impl Delivery {
 }
 
 impl Notice {
+    /// The title, with a sign for its state.
+    pub fn heading(&self) -> String {
+        format!("{} {}", if self.resolved.is_some() { '✅' } else { '🔴' }, self.title)
+    }
+
     /// The text below the title.
     pub fn body(&self) -> String {
         let Notice { summary, events, opened, object, details, .. } = self;
@@ -128,6 +138,14 @@ impl Notice {
 }
 
 impl SendError {
+    /// For a server that answers 400 to a wrong setting. The message then waits until that is corrected.
+    pub(crate) fn blame_setting(self, key: &str) -> SendError {
+        match self {
+            SendError::Rejected(why) => SendError::Refused(format!("{why}; check `{key}`")),
+            SendError::RateLimited(_) | SendError::Refused(_) | SendError::Unavailable(_) => self,
+        }
+    }
+
     /// How long to wait after so many failures in a row: what the server asks for, or 1 s, doubled up to 1 min.
     pub fn backoff(&self, failures: u32) -> Duration {
         match self {

@@ -34,6 +34,9 @@ pub(super) struct Incident {
     pub(super) cleared: Option<Time>,
     /// It has been gone for long enough. Nothing is added any more.
     pub(super) is_resolved: bool,
+    /// A silence covers it, or did until the problem was gone.
+    #[serde(default)]
+    pub(super) is_silenced: bool,
     pub(super) events: u64,
     /// The last events that were not sent yet.
     pub(super) lines: Vec<String>,
@@ -70,6 +73,12 @@ impl Incident {
         }
     }
 
+    /// The same as a reminder.
+    pub(super) fn reminder(&self, cluster: &Name, now: Time) -> Notice {
+        let notice = self.notice(cluster);
+        Notice { title: format!("{} (open for {})", notice.title, span(now.since(self.opened))), ..notice }
+    }
+
     pub(super) fn open(topic: Topic, signal: &Signal, cluster: &Name) -> Incident {
         let mut incident = Incident {
             id: Digest::of_json(&(cluster, topic, &signal.object, signal.at)),
@@ -82,6 +91,7 @@ impl Incident {
             last_failure: signal.at,
             cleared: None,
             is_resolved: false,
+            is_silenced: false,
             events: 0,
             lines: Vec::new(),
             sent: Sent::default(),
@@ -111,7 +121,8 @@ impl Incident {
     }
 
     pub(super) fn add(&mut self, signal: &Signal) {
-        let text = signal.text[..signal.text.floor_char_boundary(LINE_BYTES_MAX)].replace(char::is_control, " ");
+        let text = regrow_text::without_colours(&signal.text);
+        let text = text[..text.floor_char_boundary(LINE_BYTES_MAX)].replace(char::is_control, " ");
         self.events += 1;
         self.lines.push(format!("{} {text}", signal.at.utc()));
         self.lines.drain(..self.lines.len().saturating_sub(LINES_MAX));
@@ -120,7 +131,7 @@ impl Incident {
             // It is the commit's incident from now on, and stays open until a commit works.
             (self.object, self.blamed, self.topic) = (signal.object.clone(), signal.blamed.clone(), topic);
         }
-        (self.last_failure, self.cleared) = (signal.at, None);
+        (self.last_failure, self.cleared, self.is_silenced) = (signal.at, None, false);
         if topic >= self.topic {
             (self.topic, self.summary, self.cause) = (topic, text, signal.cause.clone());
         }

@@ -4,7 +4,7 @@ use super::condition::{self, Condition};
 use super::outage::Outages;
 use super::outbox::Sent;
 use super::signal::Signal;
-use super::{Cursor, Delivery, Incident, Notice, Readings, SendFailure};
+use super::{Cursor, Delivery, Incident, Notice, Readings, SendFailure, Silences};
 use regrow_control::features::deploy::is_of_preview;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::spec::{NotifyTarget, Topic};
@@ -98,7 +98,20 @@ impl Ledger {
                 self.add(signal, facts.cluster);
             }
         }
-        self.resolve(target.resolve_after.0, facts);
+        self.resolve(target, facts);
+    }
+
+    /// Whether it has anything to silence.
+    pub fn has_incidents(&self) -> bool {
+        !self.incidents.is_empty()
+    }
+
+    /// Marks the incidents that are not to be reported. A problem that has ended within its silence stays marked.
+    pub fn silence(&mut self, silences: &Silences, now: Time) {
+        for incident in &mut self.incidents {
+            incident.is_silenced =
+                silences.cover(&incident.object, now) || incident.is_silenced && incident.cleared.is_some();
+        }
     }
 
     /// Open incidents are posted again when the target gets another channel.
@@ -154,12 +167,13 @@ impl Ledger {
         true
     }
 
-    fn resolve(&mut self, after: Duration, facts: &ClusterState<'_>) {
+    fn resolve(&mut self, target: &NotifyTarget, facts: &ClusterState<'_>) {
+        let after = target.resolve_after.0;
         self.incidents.retain_mut(|incident| {
             if incident.is_resolved {
                 return true;
             }
-            match condition::of(incident, facts) {
+            match condition::of(incident, target, facts) {
                 Condition::Present => incident.cleared = None,
                 Condition::Cleared => {
                     incident.is_resolved = facts.now.since(*incident.cleared.get_or_insert(facts.now)) >= after;

@@ -18,6 +18,7 @@ mod outage;
 mod outbox;
 mod readings;
 mod signal;
+mod silence;
 #[cfg(test)]
 mod tests;
 
@@ -26,5 +27,6 @@ pub use delivery::{Delivery, MessageId, Notice, Operation, SendError};
 pub use ledger::{ClusterState, Ledger};
 pub use outbox::SendFailure;
 pub use readings::Readings;
+pub use silence::{Silence, Silences};
 
 use incident::Incident;

@@ -1,6 +1,6 @@
 //! Chooses a target's next delivery from the difference between its incidents and the messages already sent.
 
-use super::{Delivery, Incident, Ledger, MessageId, Operation, SendError};
+use super::{Delivery, Incident, Ledger, MessageId, Notice, Operation, SendError};
 use regrow_backoff::Backoff;
 use regrow_model::spec::{Destination, NotifyTarget, Topic};
 use regrow_model::{Digest, Name, Time};
@@ -34,6 +34,9 @@ pub(super) struct Sent {
     replies: u32,
     /// A new message has said that the incident is resolved.
     has_resolution: bool,
+    /// When the message or its last reminder was sent.
+    #[serde(default)]
+    announced: Time,
     at: Time,
 }
 
@@ -49,17 +52,22 @@ impl Ledger {
         if self.failure.as_ref().is_some_and(|failure| now < failure.retry_at) {
             return None;
         }
-        if self.in_flight.is_none() {
+        if let Some(Destination::Heartbeat(heartbeat)) = target.destination() {
+            // Each one changes the ledger, so none is sent while the store does not answer.
+            let is_due = self.last_sent.is_none_or(|last| now < last || now.since(last) >= heartbeat.every.0);
+            self.in_flight = is_due.then(|| Delivery::without_incident(cluster, "Heartbeat", String::new(), now));
+        } else if self.in_flight.is_none() {
             let next = |incident: &Incident| next_operation(incident, target, cluster, now);
             self.incidents.retain(|incident| !incident.is_resolved || next(incident).is_some());
             // New incidents come first, then the one that has waited longest.
             let due = self.incidents.iter_mut().filter_map(|incident| Some((next(incident)?, incident)));
             let (operation, incident) = due.min_by_key(|(_, incident)| incident.sent.at)?;
-            let mut notice = incident.notice(cluster);
-            if matches!(operation, Operation::Reply(_)) {
-                notice.details = incident.take_details();
-            }
-            let id = Digest::of_json(&(name, self.destination, &operation, &notice));
+            let notice = match operation {
+                Operation::Post | Operation::Edit(_) => incident.notice(cluster),
+                Operation::Reply(_) => Notice { details: incident.take_details(), ..incident.notice(cluster) },
+                Operation::Remind(_) => incident.reminder(cluster, now),
+            };
+            let id = Digest::of_json(&(name, self.destination, &operation, &notice, incident.sent.announced));
             self.in_flight = Some(Delivery { id, at: now, operation, notice });
         }
         self.in_flight.clone()
@@ -83,7 +91,11 @@ impl Ledger {
         sent.at = now;
         let (shown, is_resolved) = (Some((notice.title, notice.events)), notice.resolved.is_some());
         match operation {
-            Operation::Post => (sent.message, sent.shown, sent.has_resolution) = (result.ok(), shown, is_resolved),
+            Operation::Post => {
+                (sent.message, sent.shown, sent.has_resolution) = (result.ok(), shown, is_resolved);
+                sent.announced = now;
+            }
+            Operation::Remind(_) => sent.announced = now,
             Operation::Edit(_) => sent.shown = shown,
             Operation::Reply(_) => (sent.replies, sent.has_resolution) = (sent.replies + 1, is_resolved),
         }
@@ -92,7 +104,17 @@ impl Ledger {
 
 fn next_operation(incident: &Incident, target: &NotifyTarget, cluster: &Name, now: Time) -> Option<Operation> {
     let sent = &incident.sent;
+    // Those who have heard of an incident hear of its end, also in a silence.
+    if incident.is_silenced && (sent.is_nothing() || !incident.is_resolved) {
+        return None;
+    }
     let Some((title, events)) = &sent.shown else { return Some(Operation::Post) };
+    let reminder_at = target.remind_every.map(|every| sent.announced.after(every.0)).filter(|at| *at <= now);
+    // A crash loop is healthy most of the time.
+    if !incident.is_resolved && reminder_at.is_some_and(|at| incident.cleared.is_none() || incident.last_failure >= at)
+    {
+        return Some(sent.message.clone().map_or(Operation::Post, Operation::Remind));
+    }
     let message = sent.message.clone()?;
     let can_edit = target.destination().is_some_and(Destination::can_edit);
     if can_edit && (*title != incident.notice(cluster).title || *events < sent.detailed) {

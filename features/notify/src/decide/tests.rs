@@ -22,6 +22,7 @@ struct Scene {
     target: NotifyTarget,
     ledger: Ledger,
     readings: Readings,
+    silences: Silences,
     response: Result<MessageId, SendError>,
     attempts: Vec<Delivery>,
 }
@@ -50,6 +51,7 @@ impl Scene {
             target,
             ledger,
             readings: Readings::default(),
+            silences: Silences::default(),
             response: Ok(MessageId::default()),
             attempts: Vec::new(),
         }
@@ -64,6 +66,7 @@ impl Scene {
                 &self.target,
                 &ClusterState { cluster, view, held, events, readings: &self.readings, now: *now },
             );
+            self.ledger.silence(&self.silences, *now);
             if let Some(delivery) = self.ledger.prepare(&name("ops"), &self.target, cluster, *now) {
                 self.attempts.push(delivery);
                 self.ledger.settle(self.response.clone(), *now);
@@ -81,6 +84,12 @@ impl Scene {
         let now = self.world.now;
         let order = order(&self.world.view, &name("backup"), &RunRequest::default(), "ann", now).expect("an order");
         self.readings.add_run(&Run { state, ended: Some(now), ..Run::waiting(RunId::new(now, 0), order, now, now) });
+    }
+
+    fn silence(&mut self, object: &str, seconds: u32) {
+        let (object, now) = (object.parse().expect("an object"), self.world.now);
+        let silence = Silence { object, until: now.after(seconds * SECOND), by: "ann".into(), reason: String::new() };
+        self.silences.add(silence, now).expect("it is within the limits");
     }
 
     fn posts(&self) -> Vec<&str> {
@@ -301,4 +310,81 @@ fn a_deploy_is_announced_once_and_only_on_request() {
         }
         assert_eq!((&scene.posts()[..], scene.attempts.len(), scene.open()), (expected, expected.len(), Vec::new()));
     }
+}
+
+fn reminding() -> Scene {
+    Scene::new(json!({"teams": {"url": {"env": "U"}}, "resolve_after": "90s", "remind_every": "1m"}))
+}
+
+#[test]
+fn reminders_come_only_while_the_problem_lasts() {
+    let mut scene = reminding();
+    scene.run_ends(State::Failed);
+    scene.pass(150);
+    scene.run_ends(State::Succeeded);
+    scene.pass(200);
+    let reminders = scene.attempts.iter().map(|it| matches!(it.operation, Operation::Remind(_)));
+    assert_eq!(Vec::from_iter(reminders), [false, true, true, false]);
+    assert_eq!(scene.attempts[2].notice.title, "[shop] job/backup has failed (open for 2m 1s)");
+    assert_eq!(BTreeSet::from_iter(scene.attempts.iter().map(|it| it.id)).len(), 4);
+}
+
+#[test]
+fn a_silence_delays_what_outlasts_it_and_hides_nothing_else() {
+    let mut scene = reminding();
+    scene.silence("job/backup", 30);
+    scene.run_ends(State::Failed);
+    scene.world.kill(&id("web-0"));
+    scene.pass(29);
+    assert_eq!(scene.posts(), ["[shop] group/web has failed"]);
+    scene.pass(2);
+    assert_eq!(scene.posts()[1..], ["[shop] job/backup has failed"]);
+}
+
+#[test]
+fn a_problem_that_ends_in_its_silence_is_reported_only_if_it_returns() {
+    for returns in [false, true] {
+        let mut scene = reminding();
+        scene.silence("cluster/shop", 30);
+        scene.world.kill(&id("web-0"));
+        scene.pass(50);
+        if returns {
+            scene.world.kill(&id("web-0"));
+        }
+        scene.pass(120);
+        assert_eq!((scene.posts().len(), scene.ledger.has_incidents()), (returns.into(), false));
+    }
+}
+
+#[test]
+fn a_silence_stops_reminders_but_not_the_resolution() {
+    let mut scene = reminding();
+    scene.run_ends(State::Failed);
+    scene.pass(5);
+    scene.silence("job/backup", 3_600);
+    scene.pass(100);
+    scene.run_ends(State::Succeeded);
+    scene.pass(100);
+    assert_eq!(Vec::from_iter(scene.attempts.iter().map(|it| it.notice.resolved.is_some())), [false, true]);
+}
+
+#[test]
+fn a_heartbeat_keeps_its_interval_through_incidents_and_silences() {
+    let mut scene = Scene::new(json!({"heartbeat": {"url": {"env": "U"}}}));
+    scene.silence("cluster/shop", 100);
+    scene.run_ends(State::Failed);
+    scene.pass(150);
+    assert_eq!((scene.posts(), scene.open()), (vec!["[shop] Heartbeat"; 3], vec![]));
+}
+
+#[test]
+fn the_alert_of_a_nightly_job_is_resolved_the_next_night() {
+    let mut scene = Scene::new(json!({"pagerduty": {"routing_key": {"env": "K"}}, "resolve_after": "0s"}));
+    scene.run_ends(State::Failed);
+    scene.pass(1);
+    scene.world.now = scene.world.now.after(86_400 * SECOND);
+    scene.pass(1);
+    scene.run_ends(State::Succeeded);
+    scene.pass(2);
+    assert_eq!(Vec::from_iter(scene.attempts.iter().map(|it| it.notice.resolved.is_some())), [false, true]);
 }

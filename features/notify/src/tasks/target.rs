@@ -64,7 +64,11 @@ impl TargetTask {
         loop {
             let events = self.unread_events(&ledger, &mut revision).await?;
             ledger = self.observe(ledger, events).await?;
-            let attempt = if ledger.in_flight.is_some() { Attempt::Repeated } else { Attempt::First };
+            if ledger.has_incidents() {
+                ledger.silence(&notifier.read_silences().await?.1, now());
+            }
+            let failures = ledger.failure.as_ref().map_or(0, |failure| failure.count);
+            let attempt = if ledger.in_flight.is_some() { Attempt::after(failures) } else { Attempt::First };
             let delivery = ledger.prepare(name, target, &cluster.name, now());
             stored.save(&ledger).await?;
             ticker.report(&Ok::<_, Infallible>(()));

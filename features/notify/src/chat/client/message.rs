@@ -31,6 +31,13 @@ impl Message {
 
     /// The arguments that `chat.postMessage` and `chat.update` share.
     pub(super) fn arguments(&self, channel: &str) -> Value {
+        let mut arguments = self.content();
+        arguments["channel"] = channel.into();
+        arguments
+    }
+
+    /// All that an incoming webhook needs.
+    pub(crate) fn content(&self) -> Value {
         let body = escaped(&self.body, SECTION_BYTES_MAX);
         let mut texts: Vec<String> = escaped(&self.heading, HEADING_BYTES_MAX).into_iter().take(1).collect();
         texts.extend(body.iter().take(SECTIONS_MAX).map(|part| code_block(part)));
@@ -39,7 +46,7 @@ impl Message {
         let section = |text| json!({"type": "section", "text": {"type": "mrkdwn", "text": text, "verbatim": true}});
         let blocks: Vec<Value> = texts.iter().map(section).chain(self.approval.map(buttons)).collect();
         let preview = texts[..texts.len().min(2)].join("\n");
-        json!({"channel": channel, "text": preview, "blocks": blocks, "parse": "none"})
+        json!({"text": preview, "blocks": blocks, "parse": "none"})
     }
 }
 
@@ -54,7 +61,7 @@ fn buttons(plan: Digest) -> Value {
 
 /// Escapes a text, and splits it into parts of at most `bytes_max`, between lines where it can.
 fn escaped(text: &str, bytes_max: usize) -> Vec<String> {
-    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    let text = regrow_text::without_colours(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     let (mut rest, mut parts) = (text.trim_end(), Vec::new());
     while rest.len() > bytes_max {
         let head = &rest[..rest.floor_char_boundary(bytes_max)];
@@ -76,6 +83,7 @@ mod tests {
         for (text, parts) in [
             ("", &[][..]),
             ("one\ntwo three", &["one", "two three"]),
+            ("\x1b[31mred\x1b[0m", &["red"]),
             ("<!here>", &["&lt;!here", "&gt;"]),
             ("aäääää", &["aääää", "ä"]),
         ] {

@@ -76,10 +76,11 @@ impl WebApi<'_> {
 
     async fn channel_id(&self, channel: &str) -> Result<Option<String>, SendError> {
         let Some(name) = channel.strip_prefix('#') else { return Ok(Some(channel.to_owned())) };
-        // One after the other, because each needs its own scope.
+        // Only the bot's own channels: the pages of a large workspace exceed the rate limit. Each kind needs its own scope.
         for kind in ["public_channel", "private_channel"] {
             let query = [("types", kind), ("exclude_archived", "true")];
-            if let Some(found) = self.search("conversations.list", &query, "channels", |it| it["name"] == name).await? {
+            if let Some(found) = self.search("users.conversations", &query, "channels", |it| it["name"] == name).await?
+            {
                 return field(&found, "id").map(Some);
             }
         }
