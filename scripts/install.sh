@@ -62,7 +62,8 @@ check) nextest=yes ;;
 test) for_test ;;
 soak)
     for_test
-    packages+=(bazel-bootstrap golang-go ruby ruby-bundler)
+    packages+=(bazel-bootstrap golang-go icinga2-bin icinga2-ido-mysql patroni python3-consul ruby ruby-bundler)
+    extras+=("opentofu conda opentofu" "traefik conda traefik")
     extras+=("opensearch conda opensearch=3" "python-redis pypi features/redis/tests/redis_py.requirements.txt redis==5.0.8")
     ;;
 bench)
@@ -71,7 +72,7 @@ bench)
         openssh-client openssh-server openssl procps pssh python3 python3-rq redis-server rsync runit serf time wireguard-go wireguard-tools wrk
     )
     for_docker
-    extras=("consul conda consul" "nomad conda nomad" "traefik conda traefik")
+    extras=("consul conda consul" "nomad conda nomad" "opensearch conda opensearch=3" "traefik conda traefik")
     ;;
 package) packages=(binutils dpkg-dev rpm) ;;
 *) echo "install.sh: $target is not run, check, test, soak, bench or package" >&2 && exit 2 ;;

@@ -42,6 +42,9 @@ for value in one two; do
     agent 1
 done
 stop TERM run
+regrow kv put /app/web/a three
+gives three --backend consul
+has 'no file was changed' exits 1 once --backend consul --node 127.0.0.1:8500/elsewhere
 
 resource out '{{getv "/db/host"}} {{getv "port" "80"}}' 'keys = ["DB_HOST"]'
 DB_HOST=db once --backend env

@@ -53,3 +53,21 @@ is true as "$admin" "kv/other?acquire=$session"
 has denied as "$app" "session/destroy/$session"
 soon has 'token/app.*/app/a' regrow audit
 is '' exits 1 grep -rF "$app" n1 n1.log
+
+echo '--- a listing has the keys of its token, and local clients need no TLS'
+is true as "$admin" kv/apple
+plain() { curl -s "http://127.0.0.1:8500/$1" "${@:2}"; }
+for tree in '' app app/; do is '["app/a"]' plain "v1/kv/$tree?keys&token=$app"; done
+has denied plain "v1/kv/other?keys&token=$app"
+has ' 403' plain v1/catalog/services -i
+has 'refused a client of Consul' cat n1.log
+has 'speaks TLS' plain api/status -H "Authorization: Bearer $admin"
+has 'speaks TLS' plain "v1/catalog/services?token=$app" --interface 10.77.0.1
+has 'not an address' plain "v1/kv/app/a?token=$app" -X PUT -H 'Host: consul' -H 'Origin: http://consul'
+
+echo '--- a TCP check with TLS'
+tls() { echo "{\"name\": \"$1\", \"check\": {\"tcp\": \"127.0.0.1:8500\", \"interval\": \"1s\", \"tcp_use_tls\": true, \"tls_skip_verify\": $2}}"; }
+is '' as "$app" agent/service/register "$(tls trusting true)"
+is '' as "$app" agent/service/register "$(tls verifying false)"
+soon has 'passing.*accepts TLS' plain "v1/health/checks/trusting?token=$app"
+soon has 'critical.*certificate' plain "v1/health/checks/verifying?token=$app"

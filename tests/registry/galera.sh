@@ -3,9 +3,13 @@
 # while a node is stopped, killed or cut off, and no acknowledged row is lost.
 #
 # With REGROW_FULL=1 the file is unchanged, each node has each fault, and DNS must be right within the interval and a
-# second. Otherwise the interval is 1 s, and each node has one fault.
+# second. Icinga 2 then writes too, and goes on through each stop and kill.
+# Otherwise the interval is 1 s, and each node has one fault.
 # shellcheck source=tests/registry/lib.sh
 . "$(dirname "$0")/lib.sh"
+
+# shellcheck source=tests/registry/icinga.sh
+. "$(dirname "$0")/icinga.sh"
 
 mkdir consul.d
 cp "$REPOSITORY/examples/galera/galera.json" consul.d
@@ -58,6 +62,7 @@ while [ ! -e finished ]; do
     sleep 0.2
 done &
 client=$!
+[ -z "${REGROW_FULL:-}" ] || start_icinga
 
 for fault in "${faults[@]}"; do
     host=${fault%:*} kind=${fault#*:}
@@ -65,6 +70,8 @@ for fault in "${faults[@]}"; do
     dns_becomes "$(xargs <<<"${all/10.77.0.$host/}")" "$fault"
     soon has 2 sql galeradb.service.consul "SHOW STATUS LIKE 'wsrep_cluster_size'"
     for _ in {1..10}; do insert; done
+    # Its connection has no time limit, so it waits for a node that is cut off.
+    [ -z "${REGROW_FULL:-}" ] || [ "$kind" = cut ] || icinga_writes
     if [ "$kind" = cut ]; then on "$host" ip link set eth0 up; else database "$host"; fi
     synced "$host"
     dns_becomes "$all" "$host returned"

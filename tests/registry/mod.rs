@@ -11,6 +11,9 @@ use regrow_testing::needs;
 #[test]
 fn galera() {
     needs!(SCRIPT, Package("galera-4"), "dig", "mariadbd", "named", "rsync");
+    if regrow_testing::full() {
+        needs!(Package("icinga2-ido-mysql"));
+    }
     run("registry/galera.sh", 4, &[], &[]);
 }
 
@@ -48,6 +51,33 @@ fn watchers() {
 fn consuls_command_line() {
     needs!(SCRIPT, Installed("consul"), "etcd");
     run("registry/consul.sh", 2, &["consul"], &[]);
+}
+
+#[test]
+fn answers_are_consuls() {
+    needs!(SCRIPT, Installed("consul"), "dig", "dnsmasq");
+    run("registry/compare.sh", 1, &["consul"], &[]);
+}
+
+#[test]
+#[ignore = "make soak: it waits for a failover"]
+fn patroni_fails_over() {
+    needs!(SCRIPT, Package("python3-consul"), "dig", "patroni", "psql");
+    run("registry/patroni.sh", 3, &[], &[]);
+}
+
+#[test]
+#[ignore = "make soak: it needs OpenTofu"]
+fn opentofu_keeps_a_large_state() {
+    needs!(SCRIPT, Installed("opentofu"));
+    run("registry/opentofu.sh", 1, &["opentofu"], &[]);
+}
+
+#[test]
+#[ignore = "make soak: it needs Traefik"]
+fn traefik_follows_catalog_and_keys() {
+    needs!(SCRIPT, Installed("traefik"));
+    run("registry/traefik.sh", 1, &["traefik"], &[]);
 }
 
 #[test]

@@ -159,7 +159,9 @@ impl Listeners {
             self.serving.spawn(http::serve(listener, routes.clone()));
         }
         if let Some(listener) = self.http.take() {
-            self.serving.spawn_apart(http::serve(Listener::with_keys(listener, self.keys.clone()), routes));
+            // Many of Consul's clients expect a local agent without TLS.
+            let listener = Listener::with_keys(listener, self.keys.clone()).plain_on_loopback("/v1/");
+            self.serving.spawn_apart(http::serve(listener, routes));
         }
         servers.into_iter().for_each(|server| drop(self.serving.spawn(server)));
     }

@@ -15,6 +15,8 @@ use crate::access::{Keys, Origin, Peer, TlsSession, peer_user};
 pub struct Listener {
     listener: Socket,
     keys: Option<Keys>,
+    /// The start of the paths that clients on loopback may request without TLS, although there are keys.
+    pub(crate) plain_paths: Option<&'static str>,
 }
 
 #[derive(Debug)]
@@ -25,20 +27,25 @@ enum Socket {
 
 impl From<TcpListener> for Listener {
     fn from(listener: TcpListener) -> Self {
-        Self { listener: Socket::Tcp(listener), keys: None }
+        Self { listener: Socket::Tcp(listener), keys: None, plain_paths: None }
     }
 }
 
 impl From<UnixListener> for Listener {
     fn from(listener: UnixListener) -> Self {
-        Self { listener: Socket::Unix(listener), keys: None }
+        Self { listener: Socket::Unix(listener), keys: None, plain_paths: None }
     }
 }
 
 impl Listener {
     /// A listener that speaks TLS if there are keys.
     pub fn with_keys(listener: TcpListener, keys: Option<Keys>) -> Self {
-        Self { listener: Socket::Tcp(listener), keys }
+        Self { listener: Socket::Tcp(listener), keys, plain_paths: None }
+    }
+
+    /// Lets clients on loopback request the paths with this start without TLS. They need the same credentials.
+    pub fn plain_on_loopback(self, paths: &'static str) -> Self {
+        Self { plain_paths: self.keys.as_ref().map(|_| paths), ..self }
     }
 
     /// Accepts the next connection. Nothing is read from it yet.
@@ -72,6 +79,17 @@ pub(crate) struct Connection {
 }
 
 impl Incoming {
+    /// Goes on without the keys if the client is on loopback and does not begin with TLS.
+    pub(crate) async fn allow_plain_loopback(&mut self) -> io::Result<()> {
+        if let Incoming::Tcp(stream, remote, keys) = self
+            && remote.ip().to_canonical().is_loopback()
+            && !Keys::begins_with_tls(stream).await?
+        {
+            *keys = None;
+        }
+        Ok(())
+    }
+
     /// Does the TLS handshake, if there are keys.
     pub(crate) async fn handshake(self) -> io::Result<Connection> {
         let mut extensions = Extensions::new();

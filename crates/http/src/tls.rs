@@ -25,6 +25,8 @@ pub struct Tls {
     pub server_name: Option<String>,
     /// The application protocol to ask for.
     pub alpn: Option<&'static str>,
+    /// The PEM files of the client's certificate and key. A server that is not verified does not get them.
+    pub identity: Option<(PathBuf, PathBuf)>,
 }
 
 /// Which certificates are accepted.
@@ -42,7 +44,7 @@ pub enum Trust {
 impl Tls {
     /// The default handshake with this trust.
     pub fn new(trust: Trust) -> Tls {
-        Tls { trust, server_name: None, alpn: None }
+        Tls { trust, ..Tls::default() }
     }
 
     /// `ca`: PEM file of the authorities to trust; `None`: those of the system.
@@ -71,8 +73,8 @@ pub async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
 
 pub(crate) async fn config(tls: Tls) -> Result<Arc<ClientConfig>, String> {
     let mut config = match tls.trust {
-        Trust::System => trusting(None).await?,
-        Trust::File(ca) => trusting(Some(ca)).await?,
+        Trust::System => verifying(None, tls.identity).await?,
+        Trust::File(ca) => verifying(Some(ca), tls.identity).await?,
         Trust::Any => Arc::new(
             tls::client().dangerous().with_custom_certificate_verifier(Arc::new(Verifier::Any)).with_no_client_auth(),
         ),
@@ -85,7 +87,14 @@ pub(crate) async fn config(tls: Tls) -> Result<Arc<ClientConfig>, String> {
 
 /// The settings of a client that trusts these authorities.
 pub async fn trusting(ca: Option<PathBuf>) -> Result<Arc<ClientConfig>, String> {
-    let reading = move || ca.map_or_else(of_system, |ca| read(Some(&ca), None).map(Arc::new));
+    verifying(ca, None).await
+}
+
+async fn verifying(ca: Option<PathBuf>, identity: Option<(PathBuf, PathBuf)>) -> Result<Arc<ClientConfig>, String> {
+    let reading = move || match (ca.as_deref(), &identity) {
+        (None, None) => of_system(),
+        (ca, identity) => read(ca, identity.as_ref().map(|(cert, key)| (&**cert, &**key))).map(Arc::new),
+    };
     tokio::task::spawn_blocking(reading).await.map_err(|error| error.to_string())?
 }
 

@@ -85,7 +85,8 @@ impl Command {
 }
 
 /// Starts an agent with all features.
-pub(crate) async fn start_agent(settings: Settings) -> Result<Runtime, Failure> {
+pub(crate) async fn start_agent(mut settings: Settings) -> Result<Runtime, Failure> {
+    regrow_consul::adopt_settings(&mut settings.registry).await;
     let bound = ListeningAgent::new(settings).await?;
     let dns = regrow_consul::serve_dns_early(&bound);
     let mut setup = tokio::select! {

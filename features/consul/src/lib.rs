@@ -3,26 +3,36 @@
 pub mod api;
 pub mod cli;
 mod dns;
+mod heartbeat;
 pub mod registrations;
 mod registry;
+mod settings;
 mod tasks;
 mod unsaved;
+mod watch;
 
 use api::{Consul, ConsulBackend};
 use futures_util::FutureExt;
 use registry::RegistryApi;
 
-use regrow_agent::config::registry::DNS_DEFAULT;
+use regrow_agent::config::dns::DnsConfig;
+use regrow_agent::config::registry::{DNS_DEFAULT, RegistrySettings};
+
 use regrow_agent::{Feature, ListeningAgent, Setup, Task, Ticker, source};
 
 use regrow_control::doctor::Finding;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 
 /// How long DNS queries wait for an agent that starts.
 const QUICK_START: Duration = Duration::from_secs(2);
+
+/// Completes an agent's settings with those of Consul in its folder of service files.
+pub async fn adopt_settings(own: &mut RegistrySettings) {
+    // The task `service-files` reports a folder that cannot be read.
+    settings::ConsulSettings::of(&tasks::files::read(own.folder.clone()).await.unwrap_or_default()).apply(own);
+}
 
 /// Starts the registry, Consul's API and DNS.
 pub async fn start(setup: &mut Setup) -> Feature {
@@ -35,15 +45,18 @@ pub async fn start(setup: &mut Setup) -> Feature {
         Task::new("registered-checks", registry.clone(), tasks::checks::run)
             .every(Duration::from_secs(10))
             .on_change(tasks::checks::LIST_PAUSE),
-        Task::new("service-files", registry.clone(), tasks::files::follow),
+        Task::new("service-files", (registry.clone(), settings.dns.clone()), tasks::files::follow),
         Task::new("unsaved-registrations", registry.clone(), unsaved::save),
         Task::new("consul-sessions", registry.clone(), reap_sessions).on_leader(),
     ];
+    if settings.folder.is_some() {
+        tasks.push(Task::new("consul-watches", registry.clone(), tasks::watches::run));
+    }
     tasks.extend(agent.gossip.clone().map(|gossip| {
         let state = (events.clone(), gossip, registry.clone());
         Task::new("consul-events", state, |(events, gossip, registry), _| events.follow(gossip.events(), registry))
     }));
-    let backend = ConsulBackend { datacenter: settings.dns.datacenter.clone(), store: agent.store.clone(), events };
+    let backend = ConsulBackend { dns: settings.dns.clone(), store: agent.store.clone(), events };
     let membership = agent.gossip.clone();
     let consul = Consul::new(backend, registry.clone(), agent.clone(), membership);
     let lacks_dns = settings.dns_address.is_none() && setup.listeners.dns.is_none();
@@ -58,7 +71,7 @@ pub async fn start(setup: &mut Setup) -> Feature {
         tasks,
         apis: vec![api::api(consul), registrations::http::api(registry.clone())],
         servers: dns.into_iter().map(FutureExt::boxed).collect(),
-        findings: source((registry, lacks_dns), findings),
+        findings: source((registry, settings.dns.clone(), lacks_dns), findings),
         ..Feature::default()
     }
 }
@@ -71,7 +84,7 @@ pub fn serve_dns_early(bound: &ListeningAgent) -> impl Future<Output = Infallibl
     async move {
         tokio::time::sleep(QUICK_START).await;
         if let Some(listener) = listener {
-            let _ = dns::serve(&listener, config, watch::channel(Arc::default()).1, node, None).await;
+            let _ = dns::serve(&listener, config, tokio::sync::watch::channel(Arc::default()).1, node, None).await;
         }
         std::future::pending().await
     }
@@ -81,11 +94,13 @@ async fn reap_sessions(registry: Arc<RegistryApi>, _: Ticker) {
     api::reap_sessions(&*registry.agent.store, &registry).await;
 }
 
-async fn findings((registry, lacks_dns): (Arc<RegistryApi>, bool)) -> Vec<Finding> {
+async fn findings((registry, config, lacks_dns): (Arc<RegistryApi>, DnsConfig, bool)) -> Vec<Finding> {
     let wrong = |why| Finding::problem(format!("--services: {why}")).with_fix("correct the file, or remove it");
     let dns = lacks_dns.then(|| {
         Finding::problem(format!("DNS is off: {DNS_DEFAULT} was taken when the agent started"))
             .with_fix("free the port or set --dns, then: systemctl restart regrow")
     });
-    tasks::files::wrong_files(registry.folder.clone()).await.into_iter().map(wrong).chain(dns).collect()
+    let (problems, warnings) = tasks::files::review(registry.folder.clone(), &config).await;
+    let notes = warnings.into_iter().map(|warning| Finding::note(format!("--services: {warning}")));
+    problems.into_iter().map(wrong).chain(notes).chain(dns).collect()
 }

@@ -1,5 +1,6 @@
 //! The registry as the APIs and its own tasks use it.
 
+use crate::heartbeat::Heartbeat;
 use crate::registrations::Catalogs;
 use crate::tasks::files;
 use crate::unsaved;
@@ -22,16 +23,15 @@ use tokio::time::{Instant, timeout};
 /// How long the catalog may take to reach a revision.
 const CATCH_UP_MAX: Duration = Duration::from_secs(5);
 
-/// When a TTL check had its last heartbeat. It is locked while a heartbeat or an expiry is recorded, so that they are
-/// recorded in their order.
-type Heartbeat = tokio::sync::Mutex<Instant>;
+/// It is locked while a heartbeat or an expiry is recorded, so that they are recorded in their order.
+type LastHeartbeat = tokio::sync::Mutex<Heartbeat>;
 
 /// See the module.
 pub struct RegistryApi {
     pub(super) agent: Agent,
     /// The folder of service files.
     pub(super) folder: Option<PathBuf>,
-    heartbeats: Mutex<BTreeMap<Id, Weak<Heartbeat>>>,
+    heartbeats: Mutex<BTreeMap<Id, Weak<LastHeartbeat>>>,
     pub(super) unsaved: tokio::sync::Mutex<Unsaved>,
 }
 
@@ -42,14 +42,20 @@ impl RegistryApi {
     }
 
     /// That of a check, for as long as it is held.
-    pub(super) fn heartbeat(&self, check: &Id) -> Arc<Heartbeat> {
+    pub(super) fn heartbeat(&self, check: &Id) -> Arc<LastHeartbeat> {
         let mut all = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
         all.get(check).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let heartbeat = Arc::new(Heartbeat::new(Instant::now()));
+            let heartbeat = Arc::new(LastHeartbeat::new(Heartbeat::new(Instant::now())));
             all.retain(|_, other| other.strong_count() > 0);
             all.insert(check.clone(), Arc::downgrade(&heartbeat));
             heartbeat
         })
+    }
+
+    /// The note of a check's last heartbeat, if the store still has an earlier one.
+    pub(crate) fn newer_note(&self, check: &str, stored: &str) -> Option<String> {
+        let last = regrow_sys::lock(&self.heartbeats).get(check)?.upgrade()?;
+        last.try_lock().ok()?.note_after(stored).map(str::to_owned)
     }
 
     /// Works a request out against the view as it is, and commits it. Without the store, this node keeps its own changes.
@@ -96,14 +102,14 @@ impl RegistryApi {
     }
 
     /// Commits a change, and returns when this agent's catalog has it.
-    pub(crate) async fn change(&self, request: Request) -> Result<(), AgentError> {
-        let Operation::Heartbeat { check, .. } = &request.operation else {
+    pub(crate) async fn change(&self, mut request: Request) -> Result<(), AgentError> {
+        let Operation::Heartbeat { check, status, output } = &mut request.operation else {
             self.catch_up_for(&request).await?;
             return self.commit(request).await;
         };
         // It counts even if the store is down, so that no service expires when the store is back.
         let mut last = self.heartbeat(check).lock_owned().await;
-        *last = Instant::now();
+        *output = last.renew(*status, output, Instant::now());
         self.commit(request).await
     }
 

@@ -9,9 +9,9 @@ use regrow_client::exit::plain;
 use regrow_client::run_log;
 use regrow_jobs::api::Jobs;
 use regrow_jobs::api::wire::LogPiece;
-use regrow_text::without_colours;
 use regrow_model::RunId;
 use regrow_model::run::Line;
+use regrow_text::without_colours;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -77,7 +77,5 @@ async fn of_run(jobs: &dyn Jobs, id: RunId, sender: &Sender<String>) -> Result<(
 fn text_of(pieces: &[LogPiece]) -> String {
     let lines =
         pieces.iter().flat_map(|piece| serde_json::Deserializer::from_slice(&piece.lines).into_iter().flatten());
-    lines
-        .map(|line: Line| run_log::shown(&line, false))
-        .collect()
+    lines.map(|line: Line| run_log::shown(&line, false)).collect()
 }

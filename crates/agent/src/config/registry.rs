@@ -22,10 +22,10 @@ const TTL_MAX: u32 = 24 * 3600;
 #[derive(Args, Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct RegistryFlags {
-    /// Folder of Consul's JSON service files, such as /etc/consul.d. Changes take effect within two seconds. Default: none
+    /// Folder of Consul's service files and settings in JSON or HCL, such as /etc/consul.d. Changes take effect within two seconds. Default: none
     #[arg(long, env = "REGROW_SERVICES", value_name = "FOLDER")]
     services: Option<PathBuf>,
-    /// Name of the datacenter in DNS and in Consul's API. Default: dc1
+    /// Name of the datacenter in DNS and in Consul's API. Default: `datacenter` in the folder of --services, or dc1
     #[arg(long, env = "REGROW_DATACENTER", value_name = "NAME")]
     datacenter: Option<Name>,
     /// Address of DNS as IP:PORT, UDP and TCP, or `off`. DNS has no credentials. Default: 127.0.0.1:8600 if it is free and --http has port 8500; off with --local-users none
@@ -34,7 +34,7 @@ pub struct RegistryFlags {
     /// Time for which resolvers may cache answers, negative ones too. Default: 0s
     #[arg(long, env = "REGROW_DNS_TTL", value_name = "DURATION", value_parser = span)]
     dns_ttl: Option<Span>,
-    /// Resolvers for names outside the zones consul and regrow, as IP[:PORT], separated by commas. Default: such names are refused
+    /// Resolvers for names outside the zones consul and regrow, as IP[:PORT], separated by commas. Default: `recursors` in the folder of --services, or such names are refused
     #[arg(long, env = "REGROW_DNS_FORWARD", value_name = "ADDR", value_delimiter = ',')]
     #[serde(deserialize_with = "comma_list")]
     dns_forward: Vec<String>,
@@ -53,6 +53,15 @@ pub struct RegistrySettings {
     pub dns_address: Option<ListenAddress>,
     /// The DNS settings.
     pub dns: DnsConfig,
+    /// `--datacenter` is not set.
+    pub has_default_datacenter: bool,
+}
+
+impl RegistrySettings {
+    /// Whether a query to this address would come back to the agent.
+    pub fn is_own_dns(&self, address: SocketAddr) -> bool {
+        self.dns_address.unwrap_or(ListenAddress::At(DNS_DEFAULT)) == ListenAddress::At(address)
+    }
 }
 
 impl RegistryFlags {
@@ -66,29 +75,33 @@ impl RegistryFlags {
             std::fs::read_dir(folder).map_err(wrong)?;
         }
         let dns_address = self.dns.or(file.dns).or((!is_dns_default).then_some(ListenAddress::Off));
-        let forwarder = |text: String| match text.parse().or_else(|_| text.parse().map(|ip| SocketAddr::new(ip, 53))) {
-            Ok(address) if dns_address.unwrap_or(ListenAddress::At(DNS_DEFAULT)) == ListenAddress::At(address) => {
-                Err(Failure::usage(format!("--dns-forward: {address} is this agent's own address")))
-            }
-            read => read.map_err(|_| Failure::usage(format!("--dns-forward: `{text}` is not IP or IP:PORT"))),
+        let forwarder = |text: String| {
+            DnsConfig::forwarder(&text)
+                .ok_or_else(|| Failure::usage(format!("--dns-forward: `{text}` is not IP or IP:PORT")))
         };
         let network = |text: String| {
             let read = text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(Into::into));
             read.ok_or_else(|| Failure::usage(format!("--dns-trust: `{text}` is not a network such as 10.0.0.0/8")))
         };
         let ttl = u32::try_from(self.dns_ttl.or(file.dns_ttl).map_or(0, |ttl| ttl.0.as_secs()));
+        let datacenter = self.datacenter.or(file.datacenter);
         let dns = DnsConfig {
-            datacenter: self.datacenter.or(file.datacenter).map_or("dc1".to_owned(), |name| name.to_string()),
+            datacenter: datacenter.as_ref().map_or("dc1".to_owned(), |name| name.to_string()),
             ttl: ttl
                 .ok()
                 .filter(|ttl| *ttl <= TTL_MAX)
                 .ok_or_else(|| Failure::usage("--dns-ttl: the longest is 24h"))?,
             forwarders: either(self.dns_forward, file.dns_forward).map(forwarder).collect::<Result<_, _>>()?,
             trusted: either(self.dns_trust, file.dns_trust).map(network).collect::<Result<_, _>>()?,
+            ..DnsConfig::default()
         };
-        if matches!(dns.datacenter.as_str(), "service" | "node" | "addr" | "query" | "ns") {
+        if DnsConfig::is_reserved(&dns.datacenter) {
             return Err(Failure::usage(format!("--datacenter: `{}` has another meaning in DNS", dns.datacenter)));
         }
-        Ok(RegistrySettings { folder, dns_address, dns })
+        let settings = RegistrySettings { folder, dns_address, dns, has_default_datacenter: datacenter.is_none() };
+        match settings.dns.forwarders.iter().find(|address| settings.is_own_dns(**address)) {
+            Some(address) => Err(Failure::usage(format!("--dns-forward: {address} is this agent's own address"))),
+            None => Ok(settings),
+        }
     }
 }

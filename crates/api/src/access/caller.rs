@@ -141,6 +141,14 @@ impl Caller {
         }
     }
 
+    /// The prefixes of keys that its token is narrowed to.
+    pub fn prefixes(&self) -> &[String] {
+        match &self.identity {
+            Ok(Identity::Token { grant, .. }) => &grant.prefixes,
+            _ => &[],
+        }
+    }
+
     /// Whether the caller may apply a spec, and so run any program on the nodes.
     pub fn may_apply(&self) -> bool {
         self.is_unrestricted() || self.may(&Asked::Objects(Access::Write, Kind::Cluster)).is_ok()

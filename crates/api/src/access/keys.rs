@@ -41,8 +41,9 @@ const UNREAD_WAIT: Duration = Duration::from_secs(2);
 const TLS_FIRST_BYTE: u8 = 0x16;
 
 /// The response to a client that speaks HTTP without TLS.
-const NOT_TLS: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\n\
-    regrow: this listener speaks TLS: use https:// and trust keys/ca.pem in the agent's data folder\n";
+const NEEDS_TLS_HEAD: &str = "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\n";
+pub(crate) const NEEDS_TLS: &str =
+    "regrow: this listener speaks TLS: use https:// and trust keys/ca.pem in the agent's data folder\n";
 
 /// A certificate with its key, and the authorities that are trusted.
 #[derive(Debug)]
@@ -103,6 +104,15 @@ pub struct Keys {
 }
 
 impl Keys {
+    /// Whether a client begins with TLS. Its bytes stay unread.
+    pub(crate) async fn begins_with_tls(stream: &TcpStream) -> io::Result<bool> {
+        let mut first = [0];
+        match stream.peek(&mut first).await? {
+            0 => Err(io::ErrorKind::UnexpectedEof.into()),
+            _ => Ok(first[0] == TLS_FIRST_BYTE),
+        }
+    }
+
     /// Keys that can be replaced later.
     pub fn new(material: Material) -> Self {
         let (material, _) = watch::channel(Arc::new(material));
@@ -116,11 +126,7 @@ impl Keys {
 
     /// Does the handshake of a connection.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, TlsSession)> {
-        let mut first = [0];
-        if stream.peek(&mut first).await? == 0 {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-        if first[0] != TLS_FIRST_BYTE {
+        if !Keys::begins_with_tls(&stream).await? {
             refuse_plain_http(stream).await?;
             return Err(io::Error::new(io::ErrorKind::InvalidData, "it does not speak TLS"));
         }
@@ -151,7 +157,7 @@ impl Keys {
 /// Sends the response, then reads what the client has sent. Closing a connection with unread bytes would reset it, and
 /// the client would lose the response.
 async fn refuse_plain_http(mut stream: TcpStream) -> io::Result<()> {
-    stream.write_all(NOT_TLS).await?;
+    stream.write_all([NEEDS_TLS_HEAD, NEEDS_TLS].concat().as_bytes()).await?;
     stream.shutdown().await?;
     let (mut rest, mut sink) = (stream.take(UNREAD_BYTES_MAX), tokio::io::sink());
     // A client that goes on sending is cut off.

@@ -35,7 +35,7 @@ use tokio::{
 use tonic::codegen::Service;
 
 use crate::BoxFuture;
-use crate::access::{Origin, Peer};
+use crate::access::{NEEDS_TLS, Origin, Peer};
 use crate::listener::{Connection, Incoming, Listener, while_valid};
 use authority::RepairAuthority;
 use limits::{CONNECTIONS_MAX, HANDSHAKE_TIMEOUT, HEADERS_BYTES_MAX};
@@ -100,9 +100,9 @@ pub async fn serve_each(listener: Listener, make_api: MakeApi) {
         };
         match accepted {
             Ok(incoming) => {
-                let make_api = make_api.clone();
+                let (make_api, plain_paths) = (make_api.clone(), listener.plain_paths);
                 connections.spawn(async move {
-                    serve_connection(incoming, make_api).await;
+                    serve_connection(incoming, make_api, plain_paths).await;
                     drop(permit);
                 });
             }
@@ -114,19 +114,25 @@ pub async fn serve_each(listener: Listener, make_api: MakeApi) {
     }
 }
 
-async fn serve_connection(incoming: Incoming, make_api: MakeApi) {
+async fn serve_connection(mut incoming: Incoming, make_api: MakeApi, plain_paths: Option<&'static str>) {
     let handshake = async {
+        if plain_paths.is_some() {
+            incoming.allow_plain_loopback().await?;
+        }
         let Connection { stream, extensions, session } = incoming.handshake().await?;
         let (is_http2, io) = Rewind::read(RepairAuthority::new(stream)).await?;
         std::io::Result::Ok((is_http2, io, extensions, session))
     };
     let Ok(Ok((is_http2, io, extensions, session))) = timeout(HANDSHAKE_TIMEOUT, handshake).await else { return };
-    let api = make_api(&extensions);
-    if is_http2 {
+    let (api, only_paths) = (make_api(&extensions), plain_paths.filter(|_| session.is_none()));
+    if is_http2 && only_paths.is_none() {
         while_valid(session, http2::serve(io, api, extensions)).await;
         return;
     }
     let service = hyper::service::service_fn(move |mut request: Request<hyper::body::Incoming>| {
+        if only_paths.is_some_and(|start| !request.uri().path().starts_with(start)) {
+            return Router::new().fallback((http::StatusCode::BAD_REQUEST, NEEDS_TLS)).call(request);
+        }
         request.extensions_mut().extend(extensions.clone());
         if request.headers().contains_key(UNPRIVILEGED)
             && let Some(Peer { origin: Origin::Tcp { user, .. }, .. }) = request.extensions_mut().get_mut()

@@ -35,6 +35,8 @@ pub enum CrossOrigin {
     /// For an API that takes forms, or changes something by `GET`: the headers `Origin` and `Sec-Fetch-Site` must not
     /// name another origin.
     ByHeaders,
+    /// The same, and programs may also call it by a name that no public page can have, such as `consul`.
+    LocalNames,
     /// The same, except that a `GET` may come from anywhere: it changes nothing, and people share links.
     LinksOnly,
     /// Each request has a signature, which a page cannot make. Any `Host` is accepted.

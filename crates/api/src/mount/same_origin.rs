@@ -39,12 +39,17 @@ pub(super) async fn check(State(origins): State<Origins>, request: Request, next
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name).trim_start_matches('[').trim_end_matches(']');
     // With TLS a page's own name does not work: the certificate is not for it.
     let is_private = request.extensions().get::<Peer>().is_some_and(Peer::is_private);
-    if !is_private && name != "localhost" && name.parse::<IpAddr>().is_err() {
+    // Browsers send `Origin` with every change, so by such a name no page can change anything.
+    let is_allowed =
+        rule == CrossOrigin::LocalNames && is_local_name(name) && !request.headers().contains_key(header::ORIGIN);
+    if !is_private && !is_allowed && name != "localhost" && name.parse::<IpAddr>().is_err() {
         return Err(usage(format!(
             "the Host `{host}` is not an address: use the address of this listener, or localhost"
         )));
     }
-    if rule == CrossOrigin::ByHeaders || rule == CrossOrigin::LinksOnly && !request.method().is_safe() {
+    if matches!(rule, CrossOrigin::ByHeaders | CrossOrigin::LocalNames)
+        || rule == CrossOrigin::LinksOnly && !request.method().is_safe()
+    {
         // A proxy may change the `Host`. With TLS, what the browser says is enough.
         let is_same = is_private && request.headers().get("sec-fetch-site").is_some_and(|site| site == "same-origin");
         if !is_same && is_of_another_origin(request.headers(), host) {
@@ -55,6 +60,12 @@ pub(super) async fn check(State(origins): State<Origins>, request: Request, next
         return Err(usage("send content-type: application/json".to_owned()));
     }
     Ok(next.run(request).await)
+}
+
+/// Whether nobody can register the name in public DNS.
+fn is_local_name(name: &str) -> bool {
+    let zone = name.trim_end_matches('.').rsplit_once('.').map(|(_, zone)| zone.to_ascii_lowercase());
+    zone.is_none_or(|zone| matches!(zone.as_str(), "consul" | "regrow" | "internal" | "localhost"))
 }
 
 /// The host and port that a request names.

@@ -114,6 +114,9 @@ pub enum Probe {
         host: String,
         /// The port.
         port: u16,
+        /// It must complete a TLS handshake too.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        tls: Option<TlsHandshake>,
     },
     /// Asks a server in its own protocol.
     Protocol {
@@ -135,6 +138,15 @@ pub enum Probe {
         /// The endpoint there.
         endpoint: Option<Id>,
     },
+}
+
+/// How a TCP check verifies its server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TlsHandshake {
+    /// Any certificate is accepted.
+    pub skip_verify: bool,
+    /// The name that the certificate must have. Default: the host.
+    pub server_name: Option<String>,
 }
 
 impl Probe {

@@ -7,7 +7,7 @@ mod id;
 mod query;
 mod table;
 
-pub use check::{Check, Checks, Definition, Health, Probe};
+pub use check::{Check, Checks, Definition, Health, Probe, TlsHandshake};
 pub use id::Id;
 pub use query::PreparedQuery;
 pub use table::Registrations;

@@ -3,8 +3,10 @@
 use super::{Limits, protocol, request};
 use crate::exec::{self, Exec, Leftovers};
 use crate::{LocalNode, probe};
-use regrow_model::registry::{Definition, Health, Probe};
+use regrow_http::tls::{self, Tls, Trust};
+use regrow_model::registry::{Definition, Health, Probe, TlsHandshake};
 use std::time::Duration;
+use tokio::net::TcpStream;
 
 /// Where scripts run, and where relative paths start.
 const DIRECTORY: &str = "/";
@@ -31,7 +33,10 @@ impl Prober {
         let plain = |(passes, output)| (if passes { Health::Passing } else { Health::Critical }, output);
         Some(match probe {
             Probe::Ttl | Probe::Alias { .. } => return None,
-            Probe::Tcp { host, port } => plain(probe::check_tcp(&regrow_http::authority(host, *port), timeout.0).await),
+            Probe::Tcp { host, port, tls: Some(tls) } => plain(handshake(host, *port, tls, timeout.0).await),
+            Probe::Tcp { host, port, tls: None } => {
+                plain(probe::check_tcp(&regrow_http::authority(host, *port), timeout.0).await)
+            }
             Probe::Protocol { host, port, protocol } => {
                 plain(protocol::look(protocol, host, *port, DIRECTORY, timeout.0).await)
             }
@@ -57,5 +62,20 @@ async fn script(command: &[String], timeout: Duration) -> (Health, String) {
         Err(error) => {
             (Health::Critical, error.text.replace(&exec::shown(command), command.first().map_or("", |it| it)))
         }
+    }
+}
+
+async fn handshake(host: &str, port: u16, wanted: &TlsHandshake, timeout: Duration) -> (bool, String) {
+    let settings =
+        Tls { server_name: wanted.server_name.clone(), ..Tls::new(Trust::system_unless(wanted.skip_verify)) };
+    let address = regrow_http::authority(host, port);
+    let connect = async {
+        let stream = TcpStream::connect(&address).await.map_err(|error| regrow_sys::error::reason(&error))?;
+        tls::secure(stream, host, settings).await
+    };
+    match tokio::time::timeout(timeout, connect).await {
+        Ok(Ok(_)) => (true, format!("{address} accepts TLS")),
+        Ok(Err(why)) => (false, format!("{address}: {why}")),
+        Err(_) => (false, format!("{address}: no TLS handshake within {timeout:?}")),
     }
 }

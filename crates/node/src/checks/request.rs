@@ -69,7 +69,7 @@ impl<'a> Hop<'a> {
             headers,
             body: self.body.as_bytes(),
             tls: self.tls.clone(),
-            mode: ReadMode::Status,
+            mode: ReadMode::Headers,
         };
         let response = send(request, CHECK_BYTES_MAX).await?;
         if response.code < 100 { Err(format!("`{}` is not an HTTP status", response.status)) } else { Ok(response) }

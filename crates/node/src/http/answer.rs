@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::io;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// How much of an answer is needed.
@@ -12,6 +12,8 @@ pub enum ReadMode {
     Whole,
     /// Its status, and a reason from what has come of its body.
     Status,
+    /// The same, also if its body never ends.
+    Headers,
 }
 
 /// An answer that names neither its length nor its chunks ends with its connection. Where the server keeps that open, the
@@ -50,11 +52,14 @@ pub(super) async fn read(
     mode: ReadMode,
     limit: usize,
 ) -> io::Result<Vec<u8>> {
-    let mut answer = Vec::with_capacity(1024);
+    let (mut answer, mut headers_at) = (Vec::with_capacity(1024), None);
     while answer.len() < limit {
         let patience = match RawResponse::read(&answer).map(|read| read.end) {
             Some(_) if bodiless => break,
             Some(End::Here) => break,
+            Some(_) if mode == ReadMode::Headers => {
+                QUIET.saturating_sub(headers_at.get_or_insert_with(Instant::now).elapsed())
+            }
             Some(End::Connection) if mode == ReadMode::Status => QUIET,
             Some(End::Connection | End::Later) | None => FOR_EVER,
         };
@@ -67,7 +72,7 @@ pub(super) async fn read(
             }
             Ok(_) => {}
             // A server may close hard behind a complete answer.
-            Err(_) if !answer.is_empty() && mode == ReadMode::Status => break,
+            Err(_) if !answer.is_empty() && mode != ReadMode::Whole => break,
             Err(source) => return Err(source),
         }
     }

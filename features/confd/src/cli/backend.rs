@@ -1,12 +1,13 @@
 //! Where `regrow template run` gets its keys.
 
 use crate::Settings;
-use crate::client::{etcd2, read_key_files, redis};
+use crate::client::{consul, etcd2, read_key_files, redis};
 use crate::decide::keys::{self, Values};
 use regrow_client::credentials::Access;
 use regrow_client::exit::Failure;
 use regrow_client::store_target::StoreTarget;
 use regrow_client::target::Target;
+use regrow_http::tls::Tls;
 use regrow_store::{RangeRequest, Remote, Revision, Store, WatchItem, WatchRequest};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ const WATCH_MAX: Duration = Duration::from_secs(60);
 pub(super) enum Backend {
     Store { store: Remote, read_at: Revision },
     Etcd2 { urls: Vec<String>, ca: Option<PathBuf>, newer_api: Remote },
+    Consul { urls: Vec<String>, tls: Tls, token: Option<Secret> },
     Redis { nodes: Vec<String>, password: Option<Secret>, separator: String },
     Files { paths: Vec<PathBuf>, filter: String },
     Environment,
@@ -63,6 +65,14 @@ impl Backend {
                 Backend::Etcd2 { urls: urls("127.0.0.1:4001"), newer_api: open("127.0.0.1:4001")?, ca: access.tls_ca }
             }
             Some("etcdv3") => store(open("127.0.0.1:2379")?),
+            Some("consul") => Backend::Consul {
+                urls: urls("127.0.0.1:8500"),
+                tls: Tls {
+                    identity: access.tls_cert.zip(access.tls_key),
+                    ..Tls::with_ca(access.tls_ca.or(variable("CONSUL_CACERT").map(PathBuf::from)))
+                },
+                token: variable("CONSUL_HTTP_TOKEN").map(Secret::new),
+            },
             Some("redis") => {
                 let separator = settings.separator.clone().filter(|it| !it.is_empty()).unwrap_or("/".to_owned());
                 Backend::Redis { nodes: nodes("127.0.0.1:6379"), password: key.map(Secret::new), separator }
@@ -75,7 +85,7 @@ impl Backend {
             Some("env") => Backend::Environment,
             Some(other) => {
                 return Err(Failure::usage(format!(
-                    "there is no backend {other:?}: use etcdv3, etcd, env, file or redis"
+                    "there is no backend {other:?}: use etcdv3, etcd, consul, env, file or redis"
                 )));
             }
         })
@@ -109,6 +119,9 @@ impl Backend {
                     return Err("only the API of etcd 3 has them; use --backend etcdv3".to_owned());
                 }
                 Ok(values)
+            }
+            Backend::Consul { urls, tls, token } => {
+                first_answer(urls, async |url| consul::read(url, tls, token.as_ref(), prefixes).await).await
             }
             Backend::Redis { nodes, password, separator } => {
                 first_answer(nodes, async |node| redis::read(node, password.as_ref(), separator, prefixes).await).await

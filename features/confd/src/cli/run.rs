@@ -29,7 +29,7 @@ pub(super) struct Run {
     /// confd's settings. Default: confd.toml in that folder, if it exists
     #[arg(long, value_name = "FILE")]
     config_file: Option<PathBuf>,
-    /// Where the keys are: etcdv3, etcd (the API of version 2), env, file or redis. Default: etcd if there is a --node, otherwise the store of the local agent
+    /// Where the keys are: etcdv3, etcd (the API of version 2), consul, env, file or redis. Default: etcd if there is a --node, otherwise the store of the local agent
     #[arg(long)]
     backend: Option<String>,
     /// The address of a server. Can be repeated

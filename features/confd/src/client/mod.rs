@@ -2,6 +2,7 @@
 //!
 //! Errors are sentences for people.
 
+pub(crate) mod consul;
 mod destination;
 pub(crate) mod etcd2;
 pub(crate) mod redis;

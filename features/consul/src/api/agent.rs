@@ -32,9 +32,10 @@ pub(super) async fn own(call: Call) -> Result {
     });
     let member = member_list(&call).await?.into_iter().find(|member| member["Name"] == name.as_str());
     let coordinate = coordinate::of(&call, name.as_str()).await?;
+    let domain = format!("{}.", call.consul.dns.main_zone());
     Ok(call.json(json!({
         "Config": config,
-        "DebugConfig": {"AdvertiseAddrLAN": host.address, "DNSDomain": "consul.", "NodeName": name},
+        "DebugConfig": {"AdvertiseAddrLAN": host.address, "DNSDomain": domain, "NodeName": name},
         "Member": member,
         "Coord": coordinate.as_ref().map(coordinate::write),
         "Stats": {"consul": {"leader_addr": operator::leader_address(&call), "server": is_server.to_string()}},
@@ -122,7 +123,14 @@ pub(super) async fn service(call: Call) -> Result {
 pub(super) async fn checks(call: Call) -> Result {
     let (node, catalog) = (call.consul.registry.node(), call.catalog());
     let checks = health::checks_on(&call, &catalog, node.as_str()).filter(|check| check["CheckID"] != AGENT_CHECK);
-    Ok(call.json(wire::by("CheckID", call.filtered(checks)?)))
+    let with_newest_note = |mut check: Value| {
+        let [id, stored] = ["CheckID", "Output"].map(|key| check[key].as_str().unwrap_or_default());
+        if let Some(note) = call.consul.registry.newer_note(id, stored).filter(|_| call.shows_output) {
+            check["Output"] = note.into();
+        }
+        check
+    };
+    Ok(call.json(wire::by("CheckID", call.filtered(checks.map(with_newest_note))?)))
 }
 
 pub(super) async fn health_by_id(call: Call) -> Result {

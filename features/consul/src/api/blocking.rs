@@ -53,6 +53,15 @@ impl Call {
 
     /// The catalog to answer from, and the index of the answer. `changed`: when the part that is asked for changed.
     pub(super) async fn block(&self, changed: impl Fn(&Catalog) -> Revision) -> Result<(u64, Arc<Catalog>)> {
+        self.block_unless(changed, |_, _| false).await
+    }
+
+    /// The same for an answer that shows only some of that part. `is_same`: whether two catalogs give the same answer.
+    pub(super) async fn block_unless(
+        &self,
+        changed: impl Fn(&Catalog) -> Revision,
+        is_same: impl Fn(&Catalog, &Catalog) -> bool,
+    ) -> Result<(u64, Arc<Catalog>)> {
         let index = |catalog: &Catalog| changed(catalog).0.unsigned_abs();
         let registry = &self.consul.registry;
         // Another agent may have given the same state a higher index.
@@ -64,7 +73,14 @@ impl Call {
                     floor = None;
                     return tokio::time::sleep(FOREIGN_INDEX_PAUSE).await;
                 }
-                drop(registry.catalogs().wait_for(|catalog| index(catalog) > known).await);
+                let mut catalogs = registry.catalogs();
+                let mut seen = catalogs.borrow_and_update().clone();
+                let mut is_new = index(&seen) > known;
+                while !is_new && catalogs.changed().await.is_ok() {
+                    let next = catalogs.borrow_and_update().clone();
+                    is_new = index(&next) > index(&seen).max(known) && !is_same(&seen, &next);
+                    seen = next;
+                }
             };
             self.wait(change).await?;
         }

@@ -90,12 +90,12 @@ impl Call {
     }
 
     pub(super) fn datacenter(&self) -> &str {
-        &self.consul.datacenter
+        &self.consul.dns.datacenter
     }
 
     pub(super) fn check_datacenter(&self, wanted: Option<&str>) -> Result<()> {
         let own = self.datacenter();
-        let other = wanted.filter(|wanted| !wanted.eq_ignore_ascii_case(own));
+        let other = wanted.filter(|wanted| !self.consul.dns.is_datacenter(wanted));
         other.map_or(Ok(()), |_| Err(Error::failed(format!("No path to datacenter: this is {own} (--datacenter)"))))
     }
 

@@ -8,6 +8,11 @@ use regrow_api::AgentError;
 use regrow_api::access::Refused;
 use regrow_api::mount::FailureReason;
 use regrow_api::wire::{Refusal, RefusalKind};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+/// Least time between two warnings about refused clients.
+const WARNING_INTERVAL: Duration = Duration::from_secs(300);
 
 pub(super) type Result<T = Response> = std::result::Result<T, Error>;
 
@@ -77,6 +82,19 @@ impl From<regrow_store::Error> for Error {
 
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
+        if self.0 == StatusCode::FORBIDDEN {
+            warn_of_refusal(&self.1);
+        }
         (self.0, Extension(FailureReason(self.1.clone())), self.1).into_response()
+    }
+}
+
+/// Clients such as Patroni do not report a 403, so nobody would learn why their service is missing.
+fn warn_of_refusal(why: &str) {
+    static LAST: Mutex<Option<Instant>> = Mutex::new(None);
+    let mut last = regrow_sys::lock(&LAST);
+    if last.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+        *last = Some(Instant::now());
+        tracing::warn!("refused a client of Consul's API: {why}; `regrow audit` lists all refusals");
     }
 }

@@ -48,34 +48,45 @@ impl Filter {
             Filter::Any(all) => all.iter().try_fold(false, |before, it| Ok(before || it.matches(item)?)),
             Filter::All(all) => all.iter().try_fold(true, |before, it| Ok(before && it.matches(item)?)),
             Filter::Not(inner) => Ok(!inner.matches(item)?),
-            Filter::Match { selector, test, is_negated } => {
-                any_selected(item, selector, false, &|value| test.passes(value) != *is_negated)
-            }
+            Filter::Match { selector, test, is_negated } => any_selected(item, selector, false, &|value| {
+                test.check_type(value).map_err(|why| format!("{} {why}", selector.join(".")))?;
+                Ok(value.map_or(matches!(test, Test::IsEmpty), |value| test.passes(value)) != *is_negated)
+            }),
         }
     }
 }
 
-/// `has_free_keys`: users choose the keys of `value`, so a missing one is no mistake.
+/// `has_free_keys`: users choose the keys of `value`, so a missing one is no mistake. `test` then gets `None`.
 fn any_selected(
     value: &Value,
     path: &[String],
     has_free_keys: bool,
-    test: &dyn Fn(&Value) -> bool,
+    test: &impl Fn(Option<&Value>) -> Result<bool, String>,
 ) -> Result<bool, String> {
-    let Some((key, rest)) = path.split_first() else { return Ok(test(value)) };
+    let Some((key, rest)) = path.split_first() else { return test(Some(value)) };
     if let Value::Array(all) = value {
         return all.iter().try_fold(false, |before, it| Ok(before || any_selected(it, path, false, test)?));
     }
     match value.get(key) {
         Some(inner) => any_selected(inner, rest, key.ends_with("Meta") || key.ends_with("Addresses"), test),
         // No service is part of a mesh.
-        None if rest == ["Native"] => Ok(test(&Value::Bool(false))),
-        None if has_free_keys || OPTIONAL.contains(&key.trim_start_matches("Service")) => Ok(test(&Value::Null)),
+        None if rest == ["Native"] => test(Some(&Value::Bool(false))),
+        None if has_free_keys => test(None),
+        None if OPTIONAL.contains(&key.trim_start_matches("Service")) => test(Some(&Value::Null)),
         None => Err(format!("there is no field {key:?}")),
     }
 }
 
 impl Test {
+    /// A comparison that can never hold would look like a service without endpoints.
+    fn check_type(&self, value: Option<&Value>) -> Result<(), &'static str> {
+        match (self, value) {
+            (Test::Equals(_), Some(Value::Array(_) | Value::Object(_))) => Err("has several values: use `contains`"),
+            (Test::Equals(wanted), Some(Value::Number(_))) if wanted.parse::<f64>().is_err() => Err("is a number"),
+            _ => Ok(()),
+        }
+    }
+
     fn passes(&self, value: &Value) -> bool {
         match (self, value) {
             (Test::Equals(wanted), Value::String(text)) => text == wanted,

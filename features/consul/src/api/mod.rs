@@ -31,6 +31,7 @@ pub use session::reap as reap_sessions;
 
 use crate::registry::RegistryApi;
 use regrow_agent::Agent;
+use regrow_agent::config::dns::DnsConfig;
 use regrow_agent::gossip::GossipHandle;
 
 use regrow_store::Store;
@@ -39,8 +40,8 @@ use tokio::sync::Semaphore;
 
 /// The dependencies that only this API uses.
 pub struct ConsulBackend {
-    /// The name that clients know the cluster by.
-    pub datacenter: String,
+    /// The names that clients know the cluster by.
+    pub dns: DnsConfig,
     /// The store.
     pub store: Arc<dyn Store>,
     /// The last user events.
@@ -49,7 +50,7 @@ pub struct ConsulBackend {
 
 /// The state of the handlers.
 pub struct Consul {
-    datacenter: String,
+    dns: DnsConfig,
     store: Arc<dyn Store>,
     events: Events,
     registry: Arc<RegistryApi>,
@@ -61,12 +62,12 @@ pub struct Consul {
 
 impl Consul {
     pub(crate) fn new(
-        ConsulBackend { datacenter, store, events }: ConsulBackend,
+        ConsulBackend { dns, store, events }: ConsulBackend,
         registry: Arc<RegistryApi>,
         agent: Agent,
         membership: Option<GossipHandle>,
     ) -> Consul {
         let (responses, waking) = (blocking::ResponseCache::default(), Semaphore::new(blocking::WAKING_MAX));
-        Consul { datacenter, store, events, registry, agent, membership, responses, waking }
+        Consul { dns, store, events, registry, agent, membership, responses, waking }
     }
 }

@@ -68,7 +68,7 @@ fn nodes(request: RequestLine<'_>) -> Asked<'static> {
 pub fn api(consul: Consul) -> Api {
     let keys = get(kv::get).put(kv::put).delete(kv::delete);
     Api::new("/v1", PERMISSIONS)
-        .cross_origin(CrossOrigin::ByHeaders)
+        .cross_origin(CrossOrigin::LocalNames)
         .with_dialect(Dialect { token, refuse: |refusal| Error::from(refusal).into_response() })
         .route("/v1/agent/self", get(agent::own))
         .route("/v1/agent/members", get(agent::members))

@@ -34,6 +34,9 @@ enum Verb {
         /// Address of an agent's DNS; can be repeated. Default: that of the agent on this machine
         #[arg(long, value_name = "IP:PORT")]
         address: Vec<SocketAddr>,
+        /// Forward this zone too: the `domain` of Consul's settings. Can be repeated
+        #[arg(long, value_name = "NAME", value_parser = crate::settings::domain)]
+        domain: Vec<String>,
         /// Write the lines to the resolver's folder, or with --write=FILE to that file. The resolver is not restarted
         #[arg(long, value_name = "FILE", require_equals = true)]
         write: Option<Option<PathBuf>>,
@@ -51,11 +54,13 @@ enum Resolver {
 impl Dns {
     /// Runs the command.
     pub fn run(self, target: &Target) -> Result<(), Failure> {
-        let Verb::Setup { resolver, mut address, write } = self.verb;
+        let Verb::Setup { resolver, mut address, domain, write } = self.verb;
+        let zones =
+            Vec::from_iter(std::collections::BTreeSet::from_iter(domain.iter().map(String::as_str).chain(ZONES)));
         if address.is_empty() {
             address.push(own_address(&data_folder(target.data.as_deref(), false))?);
         }
-        let text = format!("{MARK}{}", resolver.lines(&address));
+        let text = format!("{MARK}{}", resolver.lines(&address, &zones));
         let path = write.clone().flatten().unwrap_or_else(|| resolver.file().into());
         if write.is_none() {
             print(&text)?;
@@ -67,18 +72,18 @@ impl Dns {
             save(&path, &text).map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
             say(format!("Wrote {}.", path.display()));
         }
-        say(resolver.next_steps(&path));
+        say(resolver.next_steps(&path, &zones));
         Ok(())
     }
 }
 
 impl Resolver {
-    fn lines(self, agents: &[SocketAddr]) -> String {
+    fn lines(self, agents: &[SocketAddr], names: &[&str]) -> String {
         let each = |line: &dyn Fn(&SocketAddr) -> String| agents.iter().map(line).collect::<String>();
-        let zones = |lines: &dyn Fn(&str) -> String| ZONES.map(lines).concat();
+        let zones = |lines: &dyn Fn(&str) -> String| names.iter().copied().map(lines).collect::<String>();
         match self {
             Resolver::SystemdResolved => {
-                format!("[Resolve]\n{}Domains=~{}\n", each(&|it| format!("DNS={it}\n")), ZONES.join(" ~"))
+                format!("[Resolve]\n{}Domains=~{}\n", each(&|it| format!("DNS={it}\n")), names.join(" ~"))
             }
             Resolver::Bind => {
                 let agents = each(&|it| format!(" {} port {};", it.ip(), it.port()));
@@ -107,13 +112,13 @@ impl Resolver {
         }
     }
 
-    fn next_steps(self, file: &Path) -> String {
+    fn next_steps(self, file: &Path, zones: &[&str]) -> String {
         match self {
             Resolver::SystemdResolved => "Then run: systemctl restart systemd-resolved".to_owned(),
             Resolver::Bind => format!(
                 "Add to named.conf:    include \"{}\";\nAdd to its options:   validate-except {{ \"{}\"; }};\nThen run: rndc reconfig",
                 file.display(),
-                ZONES.join("\"; \"")
+                zones.join("\"; \"")
             ),
             Resolver::Dnsmasq => "Then run: systemctl restart dnsmasq".to_owned(),
             Resolver::Unbound => "Then run: systemctl reload unbound".to_owned(),

@@ -87,7 +87,9 @@ impl Service {
             Verb::Ls { json } => return ls(target, json).await,
             Verb::Register { file: path, address, options } => {
                 let file = regrow_text::read(&path).map_err(Failure::usage)?;
-                definition::file(&file).map_err(|why| Failure::usage(format!("{}: {why}", path.display())))?;
+                let wrong = |why| Failure::usage(format!("{}: {why}", path.display()));
+                let file = crate::tasks::files::as_json(&path, file).map_err(wrong)?;
+                definition::file(&file).map_err(wrong)?;
                 (RegistryChange::Register { file, address }, options)
             }
             Verb::Deregister { id, options, .. } => {

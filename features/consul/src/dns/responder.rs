@@ -5,7 +5,7 @@ use crate::registrations::Catalogs;
 use hickory_proto::op::{Edns, Header, Message, MessageType, Metadata, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
 use hickory_proto::serialize::binary::BinDecodable;
-use regrow_agent::config::dns::{AMPLIFICATION_MAX, DnsConfig, ZONES};
+use regrow_agent::config::dns::{AMPLIFICATION_MAX, DnsConfig};
 use regrow_control::features::registry::Catalog;
 use regrow_control::workers::Lookup;
 use regrow_model::Revision;
@@ -128,12 +128,12 @@ impl Responder {
     fn answer(&self, Query { name, query_type: kind, .. }: &Query, response: &mut Response) -> bool {
         let (catalog, lower, ttl) = (self.catalogs.borrow().clone(), name.to_lowercase(), self.config.ttl);
         let labels: Vec<&str> = lower.iter().map(|label| str::from_utf8(label).unwrap_or("\0")).collect();
-        match labels.split_last() {
+        match zone::split(&self.config, &labels) {
             // The agent has not read the store yet. Resolvers then ask another agent, and cache nothing.
-            Some((origin, _)) if ZONES.contains(origin) && catalog.index == Revision::ZERO => {
+            Some(_) if catalog.index == Revision::ZERO => {
                 response.message.metadata.response_code = ResponseCode::ServFail;
             }
-            Some((origin, labels)) if ZONES.contains(origin) => {
+            Some((origin, labels)) => {
                 let zone = Zone { origin, catalog: &catalog, config: &self.config, own: &self.own };
                 let missing = self.worker.as_ref().and_then(|it| zone.lookup(labels).filter(|name| !it.follows(name)));
                 // The records of a name that is followed only since this moment are in the next catalog.
@@ -142,7 +142,8 @@ impl Responder {
                     Zone { catalog: &catalog, ..zone }.find(labels, *kind, response.bytes_max / RECORD_BYTES_MIN);
                 response.missing = response.missing.take().or(missing);
                 if found.as_ref().is_none_or(Vec::is_empty) {
-                    response.message.add_authority(Record::from_rdata(name.trim_to(1), ttl, zone.soa()));
+                    let apex = name.trim_to(name.iter().len() - zone.labels_below_apex(labels));
+                    response.message.add_authority(Record::from_rdata(apex, ttl, zone.soa()));
                 }
                 match found {
                     Some(found) => response.add(name, ttl, found),
@@ -152,14 +153,14 @@ impl Responder {
                     None => response.message.metadata.response_code = ResponseCode::NXDomain,
                 }
             }
-            Some((&"arpa", _)) if *kind == RecordType::PTR => match self.pointer(catalog, name) {
+            None if labels.last() == Some(&"arpa") && *kind == RecordType::PTR => match self.pointer(catalog, name) {
                 Some(data) => response.add(name, ttl, vec![data.into()]),
                 None if self.config.forwarders.is_empty() => {
                     response.message.metadata.response_code = ResponseCode::NXDomain;
                 }
                 None => return false,
             },
-            _ => return false,
+            None => return false,
         }
         response.message.metadata.authoritative = true;
         true
@@ -169,7 +170,7 @@ impl Responder {
         let address = name.parse_arpa_name().ok().filter(|it| it.prefix_len() == it.max_prefix_len())?.addr();
         let mut reverse = self.reverse.lock().unwrap_or_else(PoisonError::into_inner);
         if !Arc::ptr_eq(&reverse.0, &catalog) {
-            *reverse = (catalog.clone(), zone::reverse(&catalog, &self.config.datacenter));
+            *reverse = (catalog.clone(), zone::reverse(&catalog, &self.config));
         }
         reverse.1.get(&address).cloned()
     }

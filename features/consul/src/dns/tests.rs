@@ -37,7 +37,7 @@ fn responder(big: u32, forwarders: &[&str]) -> Responder {
     add("loop", "loop.service.consul", 80, "a", Health::Passing);
     (0..big).for_each(|n| add("big", &Ipv4Addr::from_bits(0x0a01_0000 + n).to_string(), 80, "a", Health::Passing));
     let forwarders = forwarders.iter().map(|address| address.parse().unwrap()).collect();
-    let config = DnsConfig { datacenter: "dc1".to_owned(), ttl: 7, forwarders, trusted: Vec::new() };
+    let config = DnsConfig { datacenter: "dc1".to_owned(), ttl: 7, forwarders, ..DnsConfig::default() };
     Responder::new(config, tokio::sync::watch::channel(Arc::new(Catalog::of(&view))).1, node)
 }
 

@@ -2,7 +2,7 @@
 
 use hickory_proto::rr::rdata::{CNAME, NS, PTR, SOA, SRV, TXT};
 use hickory_proto::rr::{Name, RData, RecordType};
-use regrow_agent::config::dns::{DnsConfig, ZONES};
+use regrow_agent::config::dns::DnsConfig;
 use regrow_control::features::registry::{Catalog, Endpoint, Node};
 use regrow_control::workers::Lookup;
 use regrow_model::registry::{Health, Id};
@@ -26,7 +26,7 @@ impl From<RData> for Found {
 
 /// One of the zones at one moment.
 pub(super) struct Zone<'a> {
-    /// One of [`ZONES`].
+    /// One of [`DnsConfig::zones`].
     pub(super) origin: &'a str,
     pub(super) catalog: &'a Catalog,
     pub(super) config: &'a DnsConfig,
@@ -41,7 +41,8 @@ impl Zone<'_> {
     /// NXDOMAIN for the whole subtree (RFC 8020).
     pub(super) fn find(&self, labels: &[&str], kind: RecordType, most: usize) -> Option<Vec<Found>> {
         let wants = |wanted| kind == wanted || kind == RecordType::ANY;
-        match labels.strip_suffix(&[self.config.datacenter.as_str()]).unwrap_or(labels) {
+        match self.without_datacenter(labels) {
+            ["service" | "node" | "addr" | "query"] if kind == RecordType::SOA => Some(vec![self.soa().into()]),
             [] if labels.is_empty() && wants(RecordType::SOA) => Some(vec![self.soa().into()]),
             [] if labels.is_empty() && wants(RecordType::NS) => {
                 let server = self.name(&["ns"])?;
@@ -69,7 +70,7 @@ impl Zone<'_> {
     /// The service or node whose records [`Zone::find`] reads for a name.
     pub(super) fn lookup(&self, labels: &[&str]) -> Option<Lookup> {
         let service = |name: &str| Id::new(&name.to_ascii_lowercase()).ok().map(Lookup::Service);
-        match labels.strip_suffix(&[self.config.datacenter.as_str()]).unwrap_or(labels) {
+        match self.without_datacenter(labels) {
             [name @ .., "node"] => Id::new(&name.join(".")).ok().map(Lookup::Node),
             [name @ .., "query"] => service(&self.catalog.query(&name.join("."))?.1.service),
             [protocol, "service"] if protocol.starts_with('_') => None,
@@ -79,6 +80,19 @@ impl Zone<'_> {
             [.., name, "service"] => service(name),
             _ => None,
         }
+    }
+
+    /// How many labels stand before the owner of the SOA in an empty answer. A resolver may forward only `service.consul`, and
+    /// BIND then refuses the SOA of `consul`.
+    pub(super) fn labels_below_apex(&self, labels: &[&str]) -> usize {
+        match self.without_datacenter(labels) {
+            [name @ .., "service" | "node" | "addr" | "query"] => name.len(),
+            _ => labels.len(),
+        }
+    }
+
+    fn without_datacenter<'a>(&self, labels: &'a [&'a str]) -> &'a [&'a str] {
+        labels.split_last().filter(|(last, _)| self.config.is_datacenter(last)).map_or(labels, |(_, rest)| rest)
     }
 
     /// Its last field is the time to live of negative answers (RFC 2308). No server copies the zone, so the other times
@@ -149,14 +163,20 @@ impl Zone<'_> {
     }
 }
 
+/// The longest zone that a name is in, and its labels before that.
+pub(super) fn split<'a>(config: &'a DnsConfig, labels: &'a [&'a str]) -> Option<(&'a str, &'a [&'a str])> {
+    let before = |zone: &'a str| zone.rsplit('.').try_fold(labels, |rest, label| rest.strip_suffix(&[label]));
+    config.zones().filter_map(|zone| Some((zone, before(zone)?))).max_by_key(|(zone, _)| zone.len())
+}
+
 /// The PTR record of each address: the name of its node, or else of a service there.
-pub(super) fn reverse(catalog: &Catalog, datacenter: &str) -> HashMap<IpAddr, RData> {
+pub(super) fn reverse(catalog: &Catalog, config: &DnsConfig) -> HashMap<IpAddr, RData> {
     let endpoints = catalog.services.values().filter(|service| service.in_dns).flat_map(|service| &service.endpoints);
     let services = endpoints.map(|it| (it.address(), it.record.service.as_str(), "service"));
     let nodes = catalog.nodes.values().map(|it| (it.host.address.as_str(), it.name.as_str(), "node"));
     let names: HashMap<&str, _> = services.chain(nodes).map(|(address, name, kind)| (address, (name, kind))).collect();
-    let record = |(address, (name, kind)): (&str, _)| {
-        Some((address.parse().ok()?, RData::PTR(PTR(host_name([name, kind, datacenter, ZONES[0]])?))))
+    let record = |(address, (name, kind)): (&str, (&str, &str))| {
+        Some((address.parse().ok()?, RData::PTR(PTR(host_name([name, kind, &config.datacenter, config.main_zone()])?))))
     };
     names.into_iter().filter_map(record).collect()
 }

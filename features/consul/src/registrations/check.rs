@@ -5,7 +5,7 @@ use super::fields::{self, Fields};
 use regrow_control::features::registry::Definitions;
 use regrow_model::duration::Span;
 use regrow_model::limits::CHECK_INTERVAL_MIN;
-use regrow_model::registry::{Check, Definition, Health, Id, Probe};
+use regrow_model::registry::{Check, Definition, Health, Id, Probe, TlsHandshake};
 use regrow_model::spec::protocol::{Grpc, HttpRequest, Protocol};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -99,12 +99,14 @@ fn definition(fields: &mut Fields) -> Result<Option<Definition>, String> {
 /// The kinds that the check names.
 fn probes(fields: &mut Fields) -> Result<Vec<Probe>, String> {
     let (skip_verify, tls) = (fields.flag("tls_skip_verify")?, fields.flag("grpc_use_tls")?);
-    let mut probes = Vec::from_iter(http(fields, skip_verify)?.map(Probe::Http));
+    let server_name = fields.text("tls_server_name")?;
+    let mut probes = Vec::from_iter(http(fields, skip_verify, server_name.clone())?.map(Probe::Http));
     probes.extend(script(fields)?.map(Probe::Script));
     probes.extend(fields.span("clock")?.map(Probe::Clock));
     if let Some(address) = fields.text("tcp")? {
         let (host, port) = host_and_port("tcp", &address)?;
-        probes.push(Probe::Tcp { host, port });
+        let tls = fields.flag("tcp_use_tls")?.then_some(TlsHandshake { skip_verify, server_name });
+        probes.push(Probe::Tcp { host, port, tls });
     }
     if let Some(target) = fields.text("grpc")? {
         let (address, service) = target.split_once('/').unwrap_or((&target, ""));
@@ -122,7 +124,7 @@ fn probes(fields: &mut Fields) -> Result<Vec<Probe>, String> {
     Ok(probes)
 }
 
-fn http(fields: &mut Fields, skip_verify: bool) -> Result<Option<HttpRequest>, String> {
+fn http(fields: &mut Fields, skip_verify: bool, server_name: Option<String>) -> Result<Option<HttpRequest>, String> {
     let headers: Option<BTreeMap<String, Vec<String>>> = fields.typed("header", "an object of lists of strings")?;
     let each = |(name, values): (String, Vec<String>)| values.into_iter().map(move |value| (name.clone(), value));
     let request = HttpRequest {
@@ -131,7 +133,7 @@ fn http(fields: &mut Fields, skip_verify: bool) -> Result<Option<HttpRequest>, S
         headers: headers.into_iter().flatten().flat_map(each).collect(),
         body: fields.text("body")?.unwrap_or_default(),
         skip_verify,
-        server_name: fields.text("tls_server_name")?,
+        server_name,
         follow_redirects: !fields.flag("disable_redirects")?,
     };
     match request.url.split_once("://").map(|(scheme, rest)| (scheme.to_ascii_lowercase(), rest)) {

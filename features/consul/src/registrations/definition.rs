@@ -13,13 +13,15 @@ pub(crate) const IGNORED: &[&str] =
 /// Settings of Consul's agent that have a `name`, as a service does.
 const NAMED_SETTINGS: [&str; 3] = ["watches", "segments", "node_meta"];
 
-/// Reads a service file: its `service`, `services`, `check` and `checks`. Other keys are settings of Consul's agent, and
-/// are ignored. The error names the definition and its key.
+/// Reads a service file: its `service`, `services`, `check` and `checks`. Other keys are settings of Consul's agent.
+/// The error names the definition and its key.
 pub fn file(text: &str) -> Result<Definitions, String> {
     let mut fields = Fields::parse(text.as_bytes())?;
     fields::check_unique_keys(text)?;
     let mut definitions = Definitions::default();
-    for service in fields.objects(&["service", "services"])? {
+    for mut service in fields.objects(&["service", "services"])? {
+        // A file has nobody to hand an error to, so the service is registered without its sidecar, with a warning.
+        service.take("connect");
         add_service(&mut definitions, service)?;
     }
     for check in fields.objects(&["check", "checks"])? {
@@ -85,10 +87,11 @@ fn add_service(definitions: &mut Definitions, mut fields: Fields) -> Result<(), 
 }
 
 fn registration(service: Id, mut fields: Fields) -> Result<Registration, String> {
+    let (address, port) = address_and_port(&mut fields)?;
     let mut registration = Registration {
         // A server that listens on all addresses is reached at that of its node.
-        address: fields.host("address")?.filter(|address| address != "0.0.0.0" && address != "::"),
-        port: fields.number("port")?.unwrap_or(0),
+        address: address.filter(|address| address != "0.0.0.0" && address != "::"),
+        port,
         tags: fields.texts("tags")?,
         meta: fields.labels("meta")?,
         ..Registration::new(service)
@@ -113,6 +116,20 @@ fn registration(service: Id, mut fields: Fields) -> Result<Registration, String>
     ];
     registration.extra = extra.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect();
     fields.finish(IGNORED).map(|()| registration)
+}
+
+/// Consul takes any text as an address, so some clients send `HOST:PORT`.
+fn address_and_port(fields: &mut Fields) -> Result<(Option<String>, u16), String> {
+    let port = fields.number("port")?.unwrap_or(0);
+    let Some(address) = fields.text("address")? else { return Ok((None, port)) };
+    if let Some(host) = fields::host(&address) {
+        return Ok((Some(host), port));
+    }
+    match address.rsplit_once(':').and_then(|(host, own)| Some((fields::host(host)?, own.parse().ok()?))) {
+        Some((host, own)) if port == 0 || port == own => Ok((Some(host), own)),
+        Some(_) => Err("`address` has another port than `port`".to_owned()),
+        None => Err("`address` must be an IP address or a host name".to_owned()),
+    }
 }
 
 fn tagged_addresses(all: Map<String, Value>) -> Result<Value, String> {

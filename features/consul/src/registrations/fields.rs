@@ -109,6 +109,11 @@ impl Fields {
         Ok(objects)
     }
 
+    /// The keys that were not taken, as they were written.
+    pub(crate) fn into_keys(self) -> impl Iterator<Item = String> {
+        self.0.into_values().map(|(key, _)| key)
+    }
+
     /// Forgets the fields that are not wanted.
     pub(super) fn retain(&mut self, is_wanted: impl Fn(&str, &Value) -> bool) {
         self.0.retain(|key, (_, value)| is_wanted(key, value));
@@ -166,7 +171,7 @@ pub(crate) fn duration(text: &str) -> Option<Duration> {
 }
 
 /// An IP address without brackets, or a host name. Nothing else may reach DNS and rendered files.
-pub(super) fn host(text: &str) -> Option<String> {
+pub(crate) fn host(text: &str) -> Option<String> {
     if let Ok(address) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
         return Some(address.to_string());
     }

@@ -3,6 +3,7 @@
 mod check;
 pub mod definition;
 pub(crate) mod fields;
+pub(crate) mod hcl;
 pub mod http;
 #[cfg(test)]
 mod tests;

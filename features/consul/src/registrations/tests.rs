@@ -14,7 +14,10 @@ fn spellings_are_equal() {
     let read = file(&written.to_string()).unwrap();
     assert_eq!(read, service(sent.to_string().as_bytes()).unwrap());
     let check = read.checks["service:db"].1.definition.clone().unwrap();
-    assert_eq!((check.probe, check.interval.0.as_secs()), (Probe::Tcp { host: "localhost".into(), port: 3306 }, 30));
+    assert_eq!(
+        (check.probe, check.interval.0.as_secs()),
+        (Probe::Tcp { host: "localhost".into(), port: 3306, tls: None }, 30)
+    );
 }
 
 /// A wrong definition is refused with its key, and without its value.

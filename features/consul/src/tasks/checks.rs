@@ -99,15 +99,16 @@ impl Task {
         let (heartbeat, ttl) = (self.registry.heartbeat(&self.check.id), self.definition.interval);
         let mut seen = None;
         loop {
-            let last = heartbeat.lock().await;
-            let mut due = *last + ttl.0;
+            let mut last = heartbeat.lock().await;
+            let mut due = last.at + ttl.0;
             if due <= Instant::now() {
+                last.expire();
                 let streak = Streak { result: Health::Critical, length: self.definition.fall.next_power_of_two() };
                 self.record(streak, &format!("TTL expired: no heartbeat for {ttl}")).await;
                 due = Instant::now() + ttl.0.min(RETRY);
             }
             // A service that still reports is not deregistered.
-            if seen.replace(*last) != Some(*last) {
+            if seen.replace(last.at) != Some(last.at) {
                 self.critical_since = None;
             }
             self.deregister_if_due().await;

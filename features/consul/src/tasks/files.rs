@@ -4,12 +4,14 @@
 //! a reload. A file that is wrong keeps what it had registered.
 
 use crate::RegistryApi;
-use crate::registrations::definition;
+use crate::registrations::{definition, hcl};
+use crate::settings::{ConsulSettings, Files};
 use regrow_agent::Ticker;
+use regrow_agent::config::dns::DnsConfig;
 use regrow_api::AgentError;
 use regrow_control::features::registry::{Definitions, Operation, Request};
 use regrow_model::Key;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,13 +19,10 @@ use std::time::Duration;
 /// A change counts when it has lasted so long: editors remove a file before they write it again.
 const SETTLE: Duration = Duration::from_millis(200);
 
-/// The text of each file by its name, or why it cannot be read.
-type Files = BTreeMap<String, Result<String, String>>;
-
 /// Follows the folder until the agent ends. Without one, it removes what files registered before.
-pub(crate) async fn follow(registry: Arc<RegistryApi>, mut ticker: Ticker) {
+pub(crate) async fn follow((registry, dns): (Arc<RegistryApi>, DnsConfig), mut ticker: Ticker) {
     let look = async || read(registry.folder.clone()).await.map_err(|error| error.to_string());
-    let mut applied = None;
+    let (mut applied, mut warned) = (None, Vec::new());
     while let Ok(joined) = registry.agent.inspect(|it| it.view().revision_of(&Key::Node(it.node().clone()))).await {
         let seen = (joined, look().await);
         if applied.as_ref() != Some(&seen) {
@@ -32,7 +31,15 @@ pub(crate) async fn follow(registry: Arc<RegistryApi>, mut ticker: Ticker) {
                 continue;
             }
             let result = match &seen.1 {
-                Ok(files) => register(&registry, files).await,
+                Ok(files) => {
+                    let warnings = ConsulSettings::of(files).warnings(&dns);
+                    warnings
+                        .iter()
+                        .filter(|it| !warned.contains(*it))
+                        .for_each(|it| tracing::warn!("--services: {it}"));
+                    warned = warnings;
+                    register(&registry, files).await
+                }
                 Err(why) => Err(AgentError::Usage(why.clone())),
             };
             match result {
@@ -63,9 +70,10 @@ fn read_folder(folder: &Path) -> std::io::Result<Files> {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let text = match name.to_ascii_lowercase().rsplit_once('.').filter(|_| !name.starts_with('.')) {
-            Some((_, "json")) if !entry.path().is_file() => Err("it is not a file".to_owned()),
-            Some((_, "json")) => regrow_text::read(&entry.path()).map_err(|error| error.to_string()),
-            Some((_, "hcl")) if defines_services(&entry.path()) => Err("HCL is not read: write it as JSON".to_owned()),
+            Some((_, "json" | "hcl")) if !entry.path().is_file() => Err("it is not a file".to_owned()),
+            Some((_, "json" | "hcl")) => regrow_text::read(&entry.path())
+                .map_err(|error| error.to_string())
+                .and_then(|text| as_json(&entry.path(), text)),
             _ => continue,
         };
         files.insert(name, text);
@@ -73,22 +81,29 @@ fn read_folder(folder: &Path) -> std::io::Result<Files> {
     Ok(files)
 }
 
-/// Whether a file of HCL has more than the settings of Consul's agent.
-fn defines_services(path: &Path) -> bool {
-    let is_block = |line: &str| {
-        matches!(line.trim().split([' ', '=', '{']).next(), Some("service" | "services" | "check" | "checks"))
-    };
-    path.is_file() && regrow_text::read(path).is_ok_and(|text| text.lines().any(is_block))
+/// A service file as JSON.
+pub(crate) fn as_json(path: &Path, text: String) -> Result<String, String> {
+    if is_hcl(path) { hcl::to_json(&text) } else { Ok(text) }
 }
 
-/// A line for each file that is not used.
-pub(crate) async fn wrong_files(folder: Option<PathBuf>) -> Vec<String> {
-    read(folder).await.map_or_else(|error| vec![error.to_string()], |files| parse(&files).1)
+fn is_hcl(path: &Path) -> bool {
+    path.extension().is_some_and(|it| it.eq_ignore_ascii_case("hcl"))
+}
+
+/// A line for each file that is not used, and one for each setting that has no effect.
+pub(crate) async fn review(folder: Option<PathBuf>, dns: &DnsConfig) -> (Vec<String>, Vec<String>) {
+    match read(folder).await {
+        Ok(files) => (parse(&files).1, ConsulSettings::of(&files).warnings(dns)),
+        Err(error) => (vec![error.to_string()], Vec::new()),
+    }
 }
 
 /// Returns the definitions in the valid files, and an error line for each of the others.
 fn parse(files: &Files) -> (Operation, Vec<String>) {
     let (mut definitions, mut unreadable, mut problems) = (Definitions::default(), BTreeSet::new(), Vec::new());
+    // Earlier releases asked for a copy in JSON, which may have been edited since. It goes on counting.
+    let mut files = Vec::from_iter(files);
+    files.sort_by_key(|(name, _)| is_hcl(Path::new(name)));
     for (name, text) in files {
         if let Err(why) = text.clone().and_then(|text| add(&mut definitions, name, &text)) {
             problems.push(format!("{name} is not used: {why}"));

@@ -2,3 +2,4 @@
 
 pub(crate) mod checks;
 pub(crate) mod files;
+pub(crate) mod watches;

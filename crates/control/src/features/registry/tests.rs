@@ -8,7 +8,7 @@ use regrow_model::registry::{Check, Definition, Host, Id, Probe, Registration};
 use serde_json::json;
 
 fn definition() -> Definition {
-    let (probe, second) = (Probe::Tcp { host: "localhost".to_owned(), port: 1 }, Span::secs(1));
+    let (probe, second) = (Probe::Tcp { host: "localhost".to_owned(), port: 1, tls: None }, Span::secs(1));
     Definition { probe, interval: second, timeout: second, rise: 2, warn: 2, fall: 3, deregister_after: None }
 }
 

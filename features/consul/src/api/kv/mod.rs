@@ -29,10 +29,13 @@ const OPERATIONS_MAX: usize = 128;
 pub(super) async fn get(call: Call) -> Result {
     let is_tree = call.has("recurse") || call.has("keys");
     let operation = of_path(&call, if is_tree { Verb::GetTree } else { Verb::Get { must_exist: false } });
-    authorize(&call, &operation)?;
-    let unchanged_since = call.block_on_keys(&operation.values()).await?;
+    let parts = readable_parts(&call, &operation);
+    let parts = if parts.is_empty() { std::slice::from_ref(&operation) } else { &parts };
+    parts.iter().try_for_each(|part| authorize(&call, part).map(drop))?;
+    let values = Vec::from_iter(parts.iter().flat_map(Operation::values));
+    let unchanged_since = call.block_on_keys(&values).await?;
     let (keys_only, serializable) = (call.has("keys"), call.has("stale"));
-    let ranges = operation.reads().into_iter().map(|range| RangeRequest { keys_only, serializable, ..range });
+    let ranges = parts.iter().flat_map(Operation::reads).map(|range| RangeRequest { keys_only, serializable, ..range });
     let snapshot = Snapshot::read(&*call.consul.store, ranges.collect()).await?;
     let pairs = snapshot.pairs();
     let single = pairs.values().next().filter(|_| !is_tree);
@@ -50,6 +53,16 @@ pub(super) async fn get(call: Call) -> Result {
         call.json(Vec::from_iter(pairs.iter().map(|(key, pair)| pair.describe(key, index))))
     };
     Ok(call.indexed(index, response))
+}
+
+/// The prefixes of the caller's token that lie inside a tree, in order. As in Consul, a listing leaves out the other keys.
+fn readable_parts(call: &Call, tree: &Operation) -> Vec<Operation> {
+    let mut prefixes = Vec::from_iter(call.context.caller().prefixes().iter().map(String::as_str));
+    prefixes.sort_unstable();
+    prefixes.dedup_by(|inner, outer| inner.starts_with(*outer));
+    let inside = prefixes.into_iter().filter(|it| !it.starts_with(ROOT)).filter_map(|it| it.strip_prefix('/'));
+    let inside = inside.filter(|prefix| matches!(tree.verb, Verb::GetTree) && prefix.starts_with(&tree.key));
+    inside.map(|key| Operation { key: key.to_owned(), verb: Verb::GetTree }).collect()
 }
 
 /// Sorted keys, each up to the first `separator` after their common prefix.
