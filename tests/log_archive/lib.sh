@@ -26,6 +26,11 @@ stored() { # INDEX: its documents
     elastic "$1/_search?size=10000" | jq -c '.hits.hits[]._source'
 }
 
+settings() { # INDEX: those that a bulk load changes
+    elastic "$1/_settings?flat_settings=true" |
+        jq -c '.[].settings | [."index.refresh_interval", ."index.number_of_replicas", ."index.translog.durability"]'
+}
+
 start_servers() {
     [ -e server.pem ] || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=logs \
         -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE -keyout server.key -out server.pem

@@ -36,6 +36,12 @@ fn shipping() {
 }
 
 #[test]
+fn mixed_lines() {
+    needs!(SCRIPT, opensearch(), "openssl");
+    run("log_archive/mixed.sh", 1, &["opensearch"], &[]);
+}
+
+#[test]
 fn bulk_loads() {
     needs!(SCRIPT, opensearch(), "openssl");
     run("log_archive/load.sh", 1, &["opensearch"], &[]);

@@ -23,6 +23,13 @@ has 'odd <img src=x> red�]0;title� �$' regrow logs web odd
 has '2 lines.*odd &lt;img src=x&gt; red' curl -s '10.77.0.1:8500/ui/logs?q=odd'
 has 'value="n&gt;x".*is not a number' curl -s '10.77.0.1:8500/ui/logs?q=n%3Ex'
 
+echo "--- the lines around a match, and local times"
+is "$(numbered 5 9)" texts web n=7 --context 2 --node n2
+printf 'Error: no stock\n    at add (cart.js:7)\n' >>input
+soon has 'web-. - Error: no stock.*web-. \|     at add' regrow logs web cart.js --node n2
+is '    at add (cart.js:7)' texts web cart.js --node n2
+TZ=Asia/Tokyo is 2 count web odd --since "$(TZ=Asia/Tokyo date -d '-1 hour' '+%F %R')"
+
 echo "--- bad input"
 has 'is incomplete' exits 2 regrow logs web 'status >= 500'
 has 'not before' exits 2 regrow logs web --since 1m --until 1h

@@ -15,7 +15,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
 BODY_MAX = 600_000
-LOKI_LINE_MAX = 256 << 10
+LOKI_LINE_MAX = VICTORIA_LINE_MAX = 256 << 10
 LOKI_BEHIND_NS_MAX = 3600 * 10**9
 
 
@@ -67,11 +67,11 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Elasticsearch(Handler):
-    """One index, in which `status` is a number."""
+    """One index, in which a field that was a number at first takes only numbers."""
 
     authorization = "Basic " + base64.b64encode(b"ops:correct-horse").decode()
     write_path, content_type, stored = "/_bulk", "application/x-ndjson", Stored("elastic")
-    settings = {}
+    settings, types = {}, {"status": int}
 
     def write(self, body, query, is_overloaded):
         *lines, end = body.split("\n")
@@ -82,17 +82,26 @@ class Elasticsearch(Handler):
             assert 0 < len(key) <= 512
             if is_overloaded and len(items) % 2 == 0:
                 items.append({"status": 429, "error": {"type": "es_rejected_execution_exception"}})
-            elif isinstance(document.get("fields", document).get("status"), str):
-                items.append({"status": 400, "error": {"type": "mapper_parsing_exception", "reason": "failed to parse"}})
+            elif clash := self.clash(document.get("fields", document)):
+                reason = f"failed to parse field [{'fields.' * ('fields' in document)}{clash}] of type [long] in document with id '{key}'"
+                items.append({"status": 400, "error": {"type": "mapper_parsing_exception", "reason": reason}})
             else:
                 items.append({"status": 201 if self.stored.add(key, document) else 409})
         return 200, {"items": [{"create": item} for item in items]}
+
+    def clash(self, fields):
+        return next((key for key, it in fields.items() if self.types.setdefault(key, type(it)) is int and type(it) is not int), None)
 
     def other(self, path, body):
         index, _, action = path[1:].partition("/")
         request = (self.command, action)
         if request == ("GET", "_search"):
             return 200, {"hits": {"hits": [{"_source": document} for document in self.stored.values()]}}
+        if request == ("POST", "_search"):
+            query = json.loads(body)
+            hits = [{"_source": it, "sort": [it[key] for key in query["sort"]]} for it in self.stored.values()]
+            hits = sorted((it for it in hits if it["sort"] > query.get("search_after", [])), key=lambda it: it["sort"])
+            return 200, {"hits": {"hits": hits[:query["size"]]}}
         if action == "_settings" and not self.settings:
             return 404, {"error": {"type": "index_not_found_exception"}}
         if request == ("GET", "_settings"):
@@ -117,6 +126,8 @@ class Loki(Handler):
     def write(self, body, query, is_overloaded):
         if is_overloaded:
             return 429, "ingestion rate limit exceeded"
+        if self.headers["x-scope-orgid"] != "shop":
+            return 401, "no org id"
         streams = json.loads(body)["streams"]
         response = (204, "") if streams else (422, "at least one valid stream is required")
         for stream in streams:
@@ -136,14 +147,15 @@ class Loki(Handler):
 
 
 class VictoriaLogs(Handler):
-    """It has no ids, and keeps all that comes."""
+    """It has no ids, and drops a long line without a word."""
 
     write_path, content_type, stored = "/insert/jsonline", "application/stream+json", Stored("victoria")
 
     def write(self, body, query, is_overloaded):
         if is_overloaded:
             return 503, "too many concurrent inserts"
-        for document in map(json.loads, body.split("\n")[:-1]):
+        assert [self.headers[name] for name in ("accountid", "projectid", "x-team", "x-key")] == ["12", "34", "ops", "correct-horse"]
+        for document in (json.loads(line) for line in body.split("\n")[:-1] if len(line.encode()) < VICTORIA_LINE_MAX):
             datetime.fromisoformat(document[query["_time_field"]])
             assert isinstance(document[query["_msg_field"]], str)
             assert set(query["_stream_fields"].split(",")) & set(document)

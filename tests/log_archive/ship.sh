@@ -9,7 +9,7 @@ global(defaultNetstreamDriverCAFile="$PWD/server.pem" defaultNetstreamDriverCert
        defaultNetstreamDriverKeyFile="$PWD/server.key")
 module(load="imtcp")
 input(type="imtcp" address="127.0.0.1" port="514" name="tcp")
-input(type="imtcp" address="127.0.0.1" port="6514" name="tls" streamDriver.name="ossl" streamDriver.mode="1" streamDriver.authMode="anon")
+input(type="imtcp" address="127.0.0.1" port="6514" name="tls" streamDriver.name="ossl" streamDriver.mode="1" streamDriver.authMode="x509/certvalid")
 template(name="line" type="string" string="%inputname% %hostname% %app-name% %procid% %msgid% %msg%\n")
 action(type="omfile" file="$PWD/syslog" template="line")
 END
@@ -34,10 +34,10 @@ echo expired-token >token
 spec 'size: 1' <<END
 logs:
   elastic: {protocol: elasticsearch, url: "http://127.0.0.1:9200/shop", user: ops, password: {file: password}}
-  loki: {protocol: loki, url: "https://127.0.0.1:3100/loki/api/v1/push", ca: server.pem, token: {file: token}}
+  loki: {protocol: loki, url: "https://127.0.0.1:3100/loki/api/v1/push", ca: server.pem, token: {file: token}, tenant: shop}
   tcp: {protocol: syslog, url: "tcp://127.0.0.1:514"}
-  tls: {protocol: syslog, url: "tls://127.0.0.1:6514", ca: server.pem}
-  victoria: {protocol: victorialogs, url: "http://127.0.0.1:9428", only: [web]}
+  tls: {protocol: syslog, url: "tls://127.0.0.1:6514", ca: server.pem, cert: server.pem, key: server.key}
+  victoria: {protocol: victorialogs, url: "http://127.0.0.1:9428", only: [web], tenant: "12:34", headers: {X-Team: ops, X-Key: {file: password}}}
   wrong: {protocol: loki, url: "http://127.0.0.1:9428/wrong"}
 END
 soon has '401.*Bearer \*\*\*' state .targets.loki.error
@@ -53,8 +53,9 @@ echo "--- a field of another type, and a line of 300 kB, hold up no other"
 } >>input
 soon is '[true,true,true,true,true]' targets '.shipped > 3000 and .pending == 0'
 soon all_have 3000
-is '[1,1,0,0,0]' targets .refused
-has 'mapper_parsing_exception.*teapot' cat n1/logs/target.elastic/refused.jsonl
+is '[0,1,0,0,1]' targets .refused
+has '"status_text":"teapot"' stored shop
+grep -q maxLineSizeBytes n1/logs/target.victoria/refused.jsonl
 is 3 grep -c same loki.jsonl
 is 200000 wc -l < <(grep -o € syslog)
 soon has '^\[0,"400' state '.targets.wrong | [.refused, .error]'

@@ -64,10 +64,12 @@ pub enum Feature {
     PrivateNetwork,
     /// Reminders, silences, and the targets `slack_webhook`, `pagerduty`, `ntfy` and `heartbeat`.
     OnCall,
+    /// `tenant`, `headers`, `cert` and `bulk_settings` of a target for logs.
+    LogOptions,
 }
 
 impl Feature {
-    const ALL: [Feature; 27] = [
+    const ALL: [Feature; 28] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -95,6 +97,7 @@ impl Feature {
         Feature::LinkVariables,
         Feature::PrivateNetwork,
         Feature::OnCall,
+        Feature::LogOptions,
     ];
 
     /// Its name in records and messages.
@@ -119,6 +122,7 @@ impl Feature {
             }
             Feature::LinkVariables => "${service.NAME}",
             Feature::PrivateNetwork => "network",
+            Feature::LogOptions => "logs: tenant, headers, cert, bulk_settings",
             Feature::OnCall => "remind_every, notify silence, slack_webhook, pagerduty, ntfy, heartbeat",
             Feature::InlineSecrets => "${secret.NAME}",
             Feature::Uploads => "deploy from a folder",
@@ -158,6 +162,7 @@ impl Feature {
             | Feature::LinkVariables
             | Feature::PrivateNetwork
             | Feature::OnCall
+            | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
             // These are older than the list.
@@ -181,6 +186,7 @@ impl Feature {
                     (!cluster.proxy.is_default()).then_some(Feature::Routes),
                     (!cluster.network.is_default()).then_some(Feature::PrivateNetwork),
                     announces.then_some(Feature::DeployTopic),
+                    cluster.logs.values().any(spec::LogTarget::has_options).then_some(Feature::LogOptions),
                     cluster.notify.values().any(spec::NotifyTarget::has_on_call_keys).then_some(Feature::OnCall),
                 ];
                 used.into_iter().flatten().collect()

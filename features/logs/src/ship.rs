@@ -5,15 +5,19 @@
 //! so each line arrives at least once.
 
 use crate::archive::file;
+pub use crate::decide::clashes::Clashes;
 pub use crate::decide::delivery::{Delivery, Refused, Reply, Verdict};
-pub use crate::decide::protocol::{Document, Encoder, Protocol};
-use crate::{Archive, Log, Positions, Query, Source};
+pub use crate::decide::encoder::Encoder;
+use crate::decide::entry::Entry;
+pub use crate::decide::protocol::{Document, Protocol};
+use crate::{Archive, Log, Positions, Source};
 use regrow_sys::lock;
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, Write};
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
@@ -35,6 +39,8 @@ pub struct Outbox {
 pub struct Batch {
     /// The documents that remain to be sent.
     pub delivery: Delivery,
+    /// More lines are waiting.
+    pub has_more: bool,
     /// The cursor after them.
     cursor: Cursor,
 }
@@ -80,24 +86,28 @@ impl Outbox {
     }
 
     /// The lines after the cursor, as many as fit a request; `None` if there are none.
-    pub fn read(&self, encoder: &Encoder) -> io::Result<Option<Batch>> {
-        let mut batch = Batch { delivery: Delivery::default(), cursor: lock(&self.cursor).clone() };
+    pub fn read(&self, encoder: &Encoder, now: u64) -> io::Result<Option<Batch>> {
+        let mut batch = Batch { delivery: Delivery::default(), has_more: false, cursor: lock(&self.cursor).clone() };
         let mut logs = self.logs();
         logs.retain(|(source, log)| batch.cursor.position(source, log) < log.numbers().end);
         logs.sort_by_key(|(source, _)| Some(source) <= batch.cursor.last.as_ref());
         for (source, log) in &logs {
-            while !batch.delivery.is_full() && batch.add(source, log, encoder)? {}
+            if !batch.delivery.is_full() {
+                batch.add(source, log, encoder, now)?;
+            }
         }
-        Ok((!logs.is_empty()).then_some(batch))
+        batch.has_more |= batch.delivery.is_full();
+        Ok((batch.cursor.positions != lock(&self.cursor).positions).then_some(batch))
     }
 
     /// Sets the refused lines of a delivered batch aside, and moves the cursor past it, durably.
-    pub fn commit(&self, Batch { delivery, cursor }: &Batch) -> io::Result<()> {
+    pub fn commit(&self, Batch { delivery, cursor, .. }: &Batch) -> io::Result<()> {
         assert!(delivery.request().is_none(), "the batch is not delivered");
         if !delivery.refused.is_empty() {
             self.set_aside(&delivery.refused)?;
         }
-        let (shipped, refused) = (cursor.shipped + delivery.accepted, cursor.refused + delivery.refused.len() as u64);
+        let shipped = cursor.shipped + delivery.accepted;
+        let refused = cursor.refused + delivery.refused.iter().map(|it| it.document.lines()).sum::<u64>();
         self.save(Cursor { shipped, refused, ..cursor.clone() })
     }
 
@@ -139,32 +149,38 @@ impl Outbox {
 }
 
 impl Batch {
-    /// Adds lines from the next span of a log. Returns whether another span follows.
-    fn add(&mut self, source: &Source, log: &Log, encoder: &Encoder) -> io::Result<bool> {
-        let (position, end) = (self.cursor.position(source, log), log.numbers().end);
-        let spans = log.spans(position);
-        let mut numbers = spans.first().map_or(end..end, |span| span.first.max(position)..span.end());
+    /// Adds the next entries of a log. The last one waits if more of it may come.
+    fn add(&mut self, source: &Source, log: &Log, encoder: &Encoder, now: u64) -> io::Result<()> {
+        let (start, mut end) = (self.cursor.position(source, log), log.numbers().end);
         // After a power cut, a line that was shipped must not come back under another number.
         log.sync()?;
-        let (all, mut lines, mut added) = (Query::default(), Vec::new(), 0);
-        let first = match log.read(numbers.start, &all, &mut lines) {
-            Err(error) if error.kind() == ErrorKind::InvalidData => None,
-            result => result?,
+        let (ms_max, mut encoder) = (encoder.protocol.batch_ms_max(), encoder.of(source));
+        let (mut open, mut first_time, mut added) = (None::<Entry>, None, 0);
+        let mut push = |entry: Entry| {
+            added += entry.lines;
+            self.delivery.push(encoder.encode(&entry));
+            self.delivery.is_full()
         };
-        for (number, line) in first.into_iter().flat_map(|first| all.candidates(&lines, first)) {
-            if numbers.contains(&number) {
-                self.delivery.push(encoder.encode(source, number, line));
-                added += 1;
+        log.for_each(start..end, |number, line| {
+            if !open.as_mut().is_some_and(|entry| entry.extend(number, line)) {
+                let is_full = open.take().is_some_and(&mut push);
+                if is_full || line.time.abs_diff(*first_time.get_or_insert(line.time)) > ms_max {
+                    (end, self.has_more) = (number, true);
+                    return ControlFlow::Break(());
+                }
+                open = Some(Entry::new(number, line));
             }
-            if self.delivery.is_full() {
-                numbers.end = number + 1;
-                break;
-            }
+            ControlFlow::Continue(())
+        })?;
+        match open {
+            Some(entry) if entry.may_grow(now) => end = entry.number,
+            Some(entry) => _ = push(entry),
+            None => {}
         }
-        self.cursor.dropped += numbers.end - position - added;
-        self.cursor.positions.insert(source.clone(), numbers.end);
+        self.cursor.dropped += end - start - added;
+        self.cursor.positions.insert(source.clone(), end);
         self.cursor.last = Some(source.clone());
-        Ok(spans.len() > 1)
+        Ok(())
     }
 }
 

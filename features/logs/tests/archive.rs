@@ -1,6 +1,6 @@
 //! Queries, crashes, limits and cursors, on real files.
 
-use regrow_logs::ship::{Counts, Encoder, Outbox, Protocol, Reply, Verdict};
+use regrow_logs::ship::{Clashes, Counts, Encoder, Outbox, Protocol, Reply, Verdict};
 use regrow_logs::{Archive, Found, Line, Lines, Positions, Query, Retention, Search, Source};
 use std::fs;
 use std::ops::Range;
@@ -75,6 +75,10 @@ impl Node {
     }
 }
 
+fn encoder(protocol: Protocol) -> Encoder {
+    Encoder { protocol, cluster: "shop".into(), node: "n1".into(), clashes: Clashes::default() }
+}
+
 fn search(query: &str) -> Search {
     let (query, deadline) = (Query::parse(query, None).unwrap(), Instant::now() + Duration::from_secs(600));
     Search { node: "n1".into(), query, times: 0..u64::MAX, limit: 100, step: None, deadline }
@@ -92,12 +96,6 @@ fn queries() {
         "panic!\t\"status\":500 timed out",
         &format!(r#"{{{many_keys}"late":3}}"#),
     ];
-    let (head, chunks) = (Node::new(), Node::new());
-    for (time, line) in (0..).zip(lines) {
-        head.append("web-0", time, line);
-        chunks.append("web-0", time, line);
-        chunks.seal();
-    }
     let cases: &[(&str, &[u64])] = &[
         ("status>=500", &[2, 1]),
         ("status>500", &[1]),
@@ -121,6 +119,37 @@ fn queries() {
         ("~(?i)^PANIC _stream=stdout", &[4]),
         ("stdout", &[]),
     ];
+    check_queries(&lines, cases);
+}
+
+#[test]
+fn logfmt_and_coloured_lines_have_fields() {
+    let lines = [
+        r#"level=error msg="no \"stock\" status=1" http.status=503 user="#,
+        "12:00 \x1b[31mERR\x1b[0m paid \x1b[36mlevel=\x1b[0mwarning \x1b[36mstatus=\x1b[0m500",
+        "GET /cart?status=502&level=error",
+        "\x1b[1m{\"level\":\x1b[32m\"error\"\x1b[0m}",
+    ];
+    let cases: &[(&str, &[u64])] = &[
+        ("level=error", &[3, 0]),
+        ("level!=error", &[2, 1]),
+        ("level=warning status>=500", &[1]),
+        ("status>0", &[1]),
+        (r#"http.status>500 msg~"^no \"" user="""#, &[0]),
+        (r#""ERR paid""#, &[1]),
+        ("31m", &[]),
+    ];
+    check_queries(&lines, cases);
+}
+
+/// Each query finds the lines at these positions: in a head, in chunks, and by their counts.
+fn check_queries(lines: &[&str], cases: &[(&str, &[u64])]) {
+    let (head, chunks) = (Node::new(), Node::new());
+    for (time, line) in (0..).zip(lines) {
+        head.append("web-0", time, line);
+        chunks.append("web-0", time, line);
+        chunks.seal();
+    }
     for (query, expected) in cases {
         assert_eq!([head.times(search(query)), chunks.times(search(query))], [*expected; 2], "{query}");
         let (found, _) = chunks.run(Search { limit: 0, step: 1.try_into().ok(), ..search(query) });
@@ -243,8 +272,7 @@ fn an_outbox_accounts_for_every_line() {
     node.append("web-1", 60, "good\npoison\ngood");
     node.archive.expire(&[].into(), 7 * 24 * HOUR + 10).unwrap();
     assert_eq!(outbox().counts(), Counts { shipped: 0, refused: 0, dropped: 3, pending: 35 });
-    let encoder = Encoder { protocol: Protocol::Syslog, cluster: "shop".into(), node: "n1".into() };
-    while let Some(mut batch) = outbox().read(&encoder).unwrap() {
+    while let Some(mut batch) = outbox().read(&encoder(Protocol::Syslog), HOUR).unwrap() {
         assert!(batch.delivery.settle(Reply::Each(Vec::new())).is_err());
         while let Some(request) = batch.delivery.request() {
             let is_bad = request.iter().any(|document| document.body.ends_with("poison"));
@@ -254,4 +282,74 @@ fn an_outbox_accounts_for_every_line() {
         outbox().commit(&batch).unwrap();
     }
     assert_eq!(outbox().counts(), Counts { shipped: 32, refused: 1, dropped: 5, pending: 0 });
+}
+
+#[test]
+fn the_index_of_an_earlier_release_hides_no_logfmt() {
+    const CHUNK: &str = "000000000000-1-1-1.chunk";
+    let node = Node::new();
+    node.append("web-0", 1, "status=503");
+    node.seal();
+    let (content, _) = node.read_chunk(CHUNK);
+    let after_ranges = memchr::memmem::find(&content, b"]}").unwrap() + 2;
+    let no_ranges = [&2u32.to_le_bytes()[..], &crc32fast::hash(b"{}").to_le_bytes(), b"{}"].concat();
+    fs::write(node.file(CHUNK), [&no_ranges, &content[after_ranges..]].concat()).unwrap();
+    assert_eq!(node.times(search("status>500")), [1]);
+}
+
+#[test]
+fn context_has_whole_traces_and_crosses_chunks() {
+    let node = Node::new();
+    node.append("web-0", 1, "a\nb\nError\n\tat one");
+    node.seal();
+    node.append("web-0", 2, "\tat two\nc\nd\ne\nf\nlast");
+    let shown = |query, width| {
+        let (found, _) = node.run(search(query));
+        let context = search(query).context(&node.archive.logs(|_| true), &found.hits, width).unwrap();
+        let numbers = found.passages(&context).into_iter().map(|lines| lines.iter().map(|it| it.0.number).collect());
+        numbers.collect::<Vec<Vec<u64>>>()
+    };
+    assert_eq!(shown("two", 0), [[2, 3, 4]]);
+    assert_eq!(shown("~one|last", 1), [&[8, 9][..], &[1, 2, 3, 4, 5]]);
+    assert_eq!(shown("~^[df]$", 1), [[5, 6, 7, 8, 9]]);
+}
+
+#[test]
+fn a_trace_is_shipped_when_it_is_whole() {
+    let node = Node::new();
+    node.append("web-0", 1, "Error\n\tat one");
+    let (outbox, encoder) =
+        (Outbox::open(node.archive.clone(), "central", None).unwrap(), encoder(Protocol::Elasticsearch));
+    assert!(outbox.read(&encoder, 500).unwrap().is_none());
+    node.seal();
+    node.append("web-0", 600, "\tat two");
+    let mut batch = outbox.read(&encoder, HOUR).unwrap().unwrap();
+    let [document] = batch.delivery.request().unwrap() else { panic!("one document") };
+    assert!(document.body.ends_with(r#""message":"Error\n\tat one\n\tat two","sequence":0}"#), "{document:?}");
+    batch.delivery.settle(Reply::All(Verdict::Accepted)).unwrap();
+    outbox.commit(&batch).unwrap();
+    assert_eq!(outbox.counts(), Counts { shipped: 3, ..Counts::default() });
+}
+
+/// The server takes 1,000 lines at once, and none of the first 3,000.
+#[test]
+fn lokis_limits_cost_few_requests_and_no_good_line() {
+    let node = Node::new();
+    (0..400).for_each(|time| node.append("web-0", time, &[if time < 300 { "old" } else { "new" }; 10].join("\n")));
+    let (outbox, mut requests) = (Outbox::open(node.archive.clone(), "central", None).unwrap(), 0);
+    let mut batch = outbox.read(&encoder(Protocol::Loki), HOUR).unwrap().unwrap();
+    while let Some(request) = batch.delivery.request() {
+        requests += 1;
+        let (status, text) = match requests {
+            1 => (260, "ingestion blocked for user"),
+            100 => panic!("too many requests"),
+            _ if request.len() > 1_000 => (429, "Ingestion rate limit exceeded for user"),
+            _ if request.iter().any(|it| it.body.contains("old")) => (400, "entry has timestamp too old"),
+            _ => (204, ""),
+        };
+        let settled = batch.delivery.settle(Protocol::Loki.reply(status, text.as_bytes(), text.into(), false));
+        assert_eq!(settled.is_err(), matches!(status, 260 | 429));
+    }
+    outbox.commit(&batch).unwrap();
+    assert_eq!(outbox.counts(), Counts { shipped: 1_000, refused: 3_000, ..Counts::default() });
 }

@@ -85,7 +85,8 @@ impl Filter {
             self.begun.insert(stream, Begun::Open { pieces, text: whole });
             return;
         }
-        let is_wanted = self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&whole));
+        let is_wanted =
+            self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&regrow_text::without_colours(&whole)));
         self.decided(stream, more, is_wanted, pieces, wanted);
     }
 

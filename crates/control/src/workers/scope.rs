@@ -129,7 +129,7 @@ pub fn may_read(view: &View, worker: &Name, key: &str, is_prefix: bool) -> bool 
 fn credentials<'a>(view: &'a View, worker: &'a Name) -> impl Iterator<Item = &'a spec::Secret> {
     let logs = view.cluster.iter().flat_map(|cluster| cluster.logs.values());
     let groups = view.assignments.ids_on(worker).flat_map(|id| versions(view, &id.group));
-    logs.flat_map(|target| target.password.iter().chain(&target.token))
+    logs.flat_map(spec::LogTarget::secrets)
         .chain(groups.filter_map(|group| Some(&group.spec.registry.as_ref()?.password)))
         .chain(deploys(view, worker).filter_map(|deploy| deploy.wanted.spec.age_key.as_ref()))
 }

@@ -1,9 +1,10 @@
 //! `logs:` — servers that the output of instances and jobs is shipped to.
 
-use super::Secret;
+use super::{Secret, TextOrSecret};
 use crate::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A server that each node ships its lines to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -32,6 +33,34 @@ pub struct LogTarget {
     /// Allows `http://` and `tcp://` to other hosts. Anybody on the network path can then read lines and credentials.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub insecure: bool,
+    /// For `loki`, the tenant's id. For `victorialogs`, `ACCOUNT:PROJECT` or `ACCOUNT`, as text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tenant: Option<String>,
+    /// Further headers of each request.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, TextOrSecret>,
+    /// A file with the certificate that the nodes show to the server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cert: Option<String>,
+    /// A file with the private key of `cert`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// For `elasticsearch`: the index has no replicas, is refreshed every 30 s, and writes its translog asynchronously. A server
+    /// that fails then loses lines that count as shipped. Without this key, the index gets its settings back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub bulk_settings: bool,
+}
+
+impl LogTarget {
+    /// All that a node reads to reach the server.
+    pub fn secrets(&self) -> impl Iterator<Item = &Secret> {
+        self.password.iter().chain(&self.token).chain(self.headers.values().filter_map(TextOrSecret::secret))
+    }
+
+    /// Whether it needs [`crate::feature::Feature::LogOptions`].
+    pub(crate) fn has_options(&self) -> bool {
+        self.tenant.is_some() || !self.headers.is_empty() || self.cert.is_some() || self.bulk_settings
+    }
 }
 
 /// How lines are sent.

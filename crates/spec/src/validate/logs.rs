@@ -3,7 +3,12 @@
 use super::super::diagnostic::Wrongs;
 use super::super::tree::At;
 use super::{access, field};
-use regrow_model::spec::{LogProtocol, LogTarget, Spec, is_loopback_url};
+use regrow_model::spec::{LogProtocol, LogTarget, Spec, TextOrSecret, is_loopback_url};
+
+/// Source: Loki, "Multi-tenancy".
+const LOKI_TENANT_BYTES_MAX: usize = 150;
+/// Headers that describe the body of a request.
+const OWN_HEADERS: [&str; 4] = ["content-encoding", "content-length", "content-type", "transfer-encoding"];
 
 pub(super) fn check(spec: &Spec, at: &At<'_>, wrong: &mut Wrongs) {
     let written = at.entries();
@@ -11,7 +16,12 @@ pub(super) fn check(spec: &Spec, at: &At<'_>, wrong: &mut Wrongs) {
         let Some(at) = written.get(name.as_str()) else { continue };
         url(target, at, wrong);
         credentials(target, at, wrong);
-        target.ca.iter().for_each(|ca| field::path(&at.get("ca"), ca, wrong));
+        tenant(target, at, wrong);
+        headers(target, at, wrong);
+        certificates(target, at, wrong);
+        if target.bulk_settings && target.protocol != LogProtocol::Elasticsearch {
+            wrong.key(&at.get("bulk_settings"), "`bulk_settings` is for `elasticsearch`", "leave it out");
+        }
     }
 }
 
@@ -48,5 +58,62 @@ fn credentials(target: &LogTarget, at: &At<'_>, wrong: &mut Wrongs) {
         (Some(_), Some(password), None) => access::secret(password, &at.get("password"), wrong),
         (None, None, Some(token)) => access::secret(token, &at.get("token"), wrong),
         _ => wrong.key(at, "the credentials do not fit together", "give either `user` and `password`, or `token`"),
+    }
+}
+
+fn tenant(target: &LogTarget, at: &At<'_>, wrong: &mut Wrongs) {
+    let Some(tenant) = &target.tenant else { return };
+    let (fits, help) = match target.protocol {
+        LogProtocol::Loki => {
+            let is_plain = tenant.bytes().all(|b| b.is_ascii_alphanumeric() || b"!-_.*'()".contains(&b));
+            (is_plain && (1..=LOKI_TENANT_BYTES_MAX).contains(&tenant.len()), "use letters, digits, `-`, `_` and `.`")
+        }
+        LogProtocol::VictoriaLogs => {
+            (tenant.splitn(2, ':').all(|id| id.parse::<u32>().is_ok()), "for example `\"12:34\"`")
+        }
+        LogProtocol::Elasticsearch | LogProtocol::Syslog => (false, "only `loki` and `victorialogs` have tenants"),
+    };
+    if !fits {
+        wrong.value(&at.get("tenant"), "`tenant` does not fit the protocol", help);
+    }
+}
+
+fn headers(target: &LogTarget, at: &At<'_>, wrong: &mut Wrongs) {
+    let written = at.get("headers");
+    if target.protocol == LogProtocol::Syslog && !target.headers.is_empty() {
+        return wrong.key(&written, "syslog has no headers", "leave them out");
+    }
+    let written = written.entries();
+    for (name, value) in &target.headers {
+        let Some(at) = written.get(name.as_str()) else { continue };
+        super::job::header(name, at, wrong);
+        match value {
+            _ if OWN_HEADERS.iter().any(|own| own.eq_ignore_ascii_case(name)) => {
+                wrong.key(at, "the protocol decides this header", "leave it out");
+            }
+            TextOrSecret::Secret(secret) => access::secret(secret, at, wrong),
+            TextOrSecret::Text(_) if name.eq_ignore_ascii_case("authorization") => {
+                wrong.key(
+                    at,
+                    "every reader of the cluster could see these credentials",
+                    "use `token`, or `{secret: NAME}`",
+                );
+            }
+            TextOrSecret::Text(text) if text.contains(char::is_control) => {
+                wrong.value(at, "the value has a control character in it", "a header is one line");
+            }
+            TextOrSecret::Text(_) => {}
+        }
+    }
+}
+
+fn certificates(target: &LogTarget, at: &At<'_>, wrong: &mut Wrongs) {
+    for (key, path) in [("ca", &target.ca), ("cert", &target.cert), ("key", &target.key)] {
+        path.iter().for_each(|path| field::path(&at.get(key), path, wrong));
+    }
+    if target.cert.is_some() != target.key.is_some() {
+        wrong.key(at, "`cert` and `key` belong together", "give both; they may name the same file");
+    } else if target.cert.is_some() && !["https://", "tls://"].iter().any(|scheme| target.url.starts_with(scheme)) {
+        wrong.key(&at.get("cert"), "a certificate needs TLS", "use https:// or tls://");
     }
 }

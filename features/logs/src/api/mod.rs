@@ -16,13 +16,12 @@ use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Query, State};
 use axum::routing::{get, post};
 use axum::{Extension, Json};
-use regex::Regex;
 use regrow_api::access::{Caller, RequestContext};
 use regrow_api::mount::{Api, Permission, read};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_model::Kind;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 /// A full batch and one more line, of which JSON may escape every byte.
 const LOAD_BYTES_MAX: usize = 40 << 20;
@@ -32,12 +31,6 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/logs/status", |_| Asked::Objects(Access::Read, Kind::Cluster)),
     ("/api/logs/load", |_| Asked::Objects(Access::Write, Kind::Cluster)),
 ];
-
-/// Output without the codes for a terminal's colours and cursor.
-pub fn without_colours(text: &str) -> String {
-    static CODES: LazyLock<Regex> = LazyLock::new(|| Regex::new("\x1b\\[[0-9;?]*[A-Za-z]").expect("a pattern"));
-    if text.contains('\x1b') { CODES.replace_all(text, "").into_owned() } else { text.to_owned() }
-}
 
 /// Searches what the caller may read.
 pub async fn search_as(

@@ -1,7 +1,7 @@
 //! Requests and responses. Times in numbers are milliseconds since 1970.
 
 use crate::ship::{Counts, Document};
-use crate::{Found, Positions, Usage};
+use crate::{Found, Hit, Positions, Usage};
 use regrow_model::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -24,6 +24,9 @@ pub struct SearchRequest {
     pub limit: Option<usize>,
     /// Counts all matches over time too.
     pub histogram: bool,
+    /// Also so many lines before and after each match or its stack trace; at most [`SearchRequest::CONTEXT_MAX`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub context: Option<u64>,
     /// Only this node.
     pub node: Option<Name>,
     /// The `positions` of earlier responses, to follow. On these nodes it replaces `since`.
@@ -42,6 +45,8 @@ pub struct SearchRequest {
 impl SearchRequest {
     /// The greatest `limit`.
     pub const LIMIT_MAX: usize = 100_000;
+    /// The greatest `context`.
+    pub const CONTEXT_MAX: u64 = 1_000;
 }
 
 /// The search results of the nodes.
@@ -51,6 +56,9 @@ pub struct SearchResponse {
     pub at: u64,
     /// The histogram has the steps without matches too.
     pub found: Found,
+    /// The other lines of the matches' stack traces, and those that `context` asks for. See [`Found::passages`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub context: Vec<Hit>,
     /// The length of the histogram's steps; 0 without one.
     pub step_ms: u64,
     /// Where the logs of each node that answered end.

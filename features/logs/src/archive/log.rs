@@ -4,13 +4,13 @@ use super::chunk::Chunk;
 use super::file;
 use super::head::Head;
 use crate::decide::line::Span;
-use crate::{Lines, Query};
+use crate::{Line, Lines, Query};
 use regrow_sys::file::if_exists;
 use regrow_sys::lock;
 
 use serde_json::Value;
 use std::collections::VecDeque;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::path::PathBuf;
 use std::sync::Mutex;
 use std::{fs, io};
@@ -80,6 +80,30 @@ impl Log {
         drop(files);
         let Some(chunk) = chunk.filter(|chunk| chunk.span.first <= number) else { return Ok(None) };
         Ok(chunk.read(&self.folder, query, lines)?.then_some(chunk.span.first))
+    }
+
+    /// Visits these lines in order, without those that were dropped or whose file is damaged.
+    pub(crate) fn for_each(
+        &self,
+        numbers: Range<u64>,
+        mut visit: impl FnMut(u64, Line<'_>) -> ControlFlow<()>,
+    ) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        for span in self.spans(numbers.start).into_iter().take_while(|span| span.first < numbers.end) {
+            let (start, all) = (span.first.max(numbers.start), Query::default());
+            let first = match self.read(start, &all, &mut bytes) {
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
+                result => result?,
+            };
+            let Some(first) = first else { continue };
+            let skipped =
+                memchr::memchr_iter(b'\n', &bytes).take((start - first) as usize).last().map_or(0, |at| at + 1);
+            let mut lines = all.candidates(&bytes[skipped..], start).take_while(|(number, _)| *number < numbers.end);
+            if lines.try_for_each(|(number, line)| visit(number, line)).is_break() {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// The number of matches, if these lines are one chunk and its counts tell.

@@ -1,6 +1,7 @@
 //! All logs of a node, within the limits of each group and job.
 
 mod chunk;
+mod context;
 pub(crate) mod file;
 mod head;
 pub(crate) mod log;

@@ -141,19 +141,8 @@ impl Search {
             return found;
         }
         matches.sort_by_key(|(number, line)| Reverse((line.time, *number)));
-        for (number, Line { time, stream, run, host, text }) in matches.into_iter().take(self.limit) {
-            let (node, source) = (self.node.clone(), source.clone());
-            found.hits.push(Hit {
-                time,
-                node,
-                source,
-                number,
-                stream,
-                run: run.into(),
-                host: host.into(),
-                line: text.into(),
-            });
-        }
+        let newest = matches.into_iter().take(self.limit);
+        found.hits.extend(newest.map(|(number, line)| Hit::new(&self.node, source, number, line)));
         found
     }
 }

@@ -130,7 +130,7 @@ fn read(file: &str, send: impl Fn(Delivery) -> io::Result<()>) -> io::Result<()>
         line.clear();
         if !body.is_empty() {
             id = Digest::of([id.as_bytes(), body.as_bytes()]).to_string();
-            batch.push(Document { key: id.clone(), body });
+            batch.push(Document::new(id.clone(), body));
         }
         if batch.is_full() {
             send(std::mem::take(&mut batch))?;

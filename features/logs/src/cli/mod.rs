@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 ///
 /// All terms of a query must hold:
 ///   timeout  "timed out"  ~REGEX      text anywhere in the line
-///   level=error  user.id!=7           a field of a JSON line
+///   level=error  user.id!=7           a field of a line in JSON or logfmt
 ///   status>=500  path~"^/api"         a number; a regular expression
 ///   !TERM                             the opposite
 ///
@@ -30,6 +30,7 @@ use std::collections::BTreeMap;
 ///   regrow logs web --since 10m --grep 'error|timeout'
 ///   regrow logs shop --since 1h 'status>=500 path~"^/api"'
 ///   regrow logs shop level=error --histogram
+///   regrow logs web timeout --context 5
 ///   regrow logs route/web 'status>=500'
 ///   regrow logs --status
 ///   regrow logs load --into elastic old.jsonl
@@ -53,15 +54,18 @@ pub struct Logs {
     /// Search, and show the newest N matches, at most 100000. Default: 100
     #[arg(long, value_name = "N", conflicts_with_all = ["tail", "histogram"])]
     limit: Option<usize>,
-    /// Show lines since this time: a duration before now, such as 10m, or a time, such as 2026-12-01T02:30:00Z
-    #[arg(long, value_name = "TIME")]
+    /// Show lines since this time: a duration before now, such as 10m, or a time, such as 2026-12-01T02:30:00Z or, in local time, '2026-12-01 02:30'
+    #[arg(long, value_name = "TIME", value_parser = with_time_zone)]
     since: Option<String>,
     /// Search lines before this time
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", value_parser = with_time_zone)]
     until: Option<String>,
     /// Show only lines that match this regular expression
     #[arg(long, value_name = "REGEX")]
     grep: Option<String>,
+    /// Search, and also show N lines before and after each match, at most 1000
+    #[arg(long, short = 'C', value_name = "N", conflicts_with_all = ["follow", "histogram"])]
+    context: Option<u64>,
     /// Count the matches over time. Default for --since: 1h
     #[arg(long)]
     histogram: bool,
@@ -80,7 +84,7 @@ pub struct Logs {
     into: Option<Name>,
 }
 
-const FILTERS: [&str; 7] = ["follow", "tail", "limit", "since", "until", "grep", "histogram"];
+const FILTERS: [&str; 8] = ["context", "follow", "tail", "limit", "since", "until", "grep", "histogram"];
 
 impl Logs {
     /// Runs the command.
@@ -113,7 +117,12 @@ impl Logs {
     }
 
     async fn show(&self, client: &regrow_client::connection::Client, name: &Name) -> Result<(), Failure> {
-        if !self.query.is_empty() || self.until.is_some() || self.limit.is_some() || self.histogram {
+        if !self.query.is_empty()
+            || self.until.is_some()
+            || self.limit.is_some()
+            || self.context.is_some()
+            || self.histogram
+        {
             return self.print_search(client, name, self.search(client, name).await?).await;
         }
         match self.show_output(client, name).await {
@@ -128,6 +137,16 @@ impl Logs {
             }
             result => result,
         }
+    }
+}
+
+/// Gives a time without an offset that of this machine, which the agents do not know. They check all other forms.
+fn with_time_zone(text: &str) -> Result<String, jiff::Error> {
+    match text.parse::<jiff::civil::DateTime>() {
+        Ok(local) if text.parse::<jiff::Timestamp>().is_err() => {
+            Ok(jiff::tz::TimeZone::system().to_timestamp(local)?.to_string())
+        }
+        _ => Ok(text.to_owned()),
     }
 }
 

@@ -1,12 +1,13 @@
 //! Searches the archives, and prints matches or their counts.
 
 use super::{Logs, check_complete};
-use crate::api::{SearchRequest, SearchResponse, without_colours};
-use crate::{Hit, Stream, rfc3339};
+use crate::api::{SearchRequest, SearchResponse};
+use crate::{Hit, Passage, Stream, rfc3339};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_client::format;
 use regrow_model::{Name, Time};
+use regrow_text::without_colours;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,7 +38,9 @@ impl Logs {
         if self.histogram {
             print(&histogram(&first.found.histogram, self.json))?;
         } else {
-            self.print_hits(first.found.hits.iter())?;
+            // Programs get nothing but matches, unless they ask.
+            let context = if self.json && self.context.is_none() { &[] } else { &first.context[..] };
+            self.print_passages(first.found.passages(context).iter())?;
             if let Some(oldest) = first.found.hits.last().filter(|_| first.found.has_more) {
                 // Other lines may have the same millisecond, so the next page includes it.
                 say(format!(
@@ -50,10 +53,10 @@ impl Logs {
     }
 
     fn request(&self, name: &Name) -> SearchRequest {
-        let Logs { grep, since, until, histogram, node, .. } = self.clone();
+        let Logs { grep, since, until, histogram, node, context, .. } = self.clone();
         let limit = if histogram { Some(0) } else { self.limit.or(self.tail) };
         let (name, query) = (Some(name.clone()), self.query.join(" "));
-        SearchRequest { name, query, grep, since, until, limit, histogram, node, ..SearchRequest::default() }
+        SearchRequest { name, query, grep, since, until, limit, histogram, node, context, ..SearchRequest::default() }
     }
 
     /// The positions are kept here, so it resumes after a restart of any agent.
@@ -67,7 +70,7 @@ impl Logs {
                     if response.found.has_more && !request.after.is_empty() {
                         say("regrow: too many new matches; the older ones are left out here");
                     }
-                    self.print_hits(response.found.hits.iter().rev())?;
+                    self.print_passages(response.found.passages(&[]).iter().rev())?;
                     request.after.extend(response.positions);
                     check_complete(&response.missing).err().map(|failure| failure.message)
                 }
@@ -83,21 +86,30 @@ impl Logs {
         }
     }
 
-    fn print_hits<'a>(&self, hits: impl Iterator<Item = &'a Hit>) -> Result<(), Failure> {
-        print(&hits.map(if self.json { as_json } else { as_text }).collect::<String>())
+    fn print_passages<'a>(&self, passages: impl Iterator<Item = &'a Passage<'a>>) -> Result<(), Failure> {
+        let texts =
+            passages.map(|lines| lines.iter().map(if self.json { as_json } else { as_text }).collect::<String>());
+        print(&Vec::from_iter(texts).join(if self.context.is_some() && !self.json { "--\n" } else { "" }))
     }
 }
 
-fn as_text(hit: &Hit) -> String {
-    let mark = if hit.stream == Stream::Stderr { '!' } else { '|' };
+fn as_text(&(hit, is_match): &(&Hit, bool)) -> String {
+    let mark = match hit.stream {
+        _ if !is_match => '-',
+        Stream::Stderr => '!',
+        Stream::Stdout | Stream::Regrow => '|',
+    };
     let source = format!("{} {}", hit.source.name(), hit.host);
     plain(&format!("{} {} {mark} {}", rfc3339(hit.time), source.trim_end(), without_colours(&hit.line))) + "\n"
 }
 
-fn as_json(hit: &Hit) -> String {
+fn as_json(&(hit, is_match): &(&Hit, bool)) -> String {
     let mut line = json!({"ts": rfc3339(hit.time), "stream": hit.stream, "line": hit.line, "node": hit.node});
     let labels = hit.source.labels().into_iter().chain([("run", &*hit.run), ("host", &hit.host)]);
     labels.filter(|(_, value)| !value.is_empty()).for_each(|(key, value)| line[key] = value.into());
+    if !is_match {
+        line["context"] = true.into();
+    }
     format!("{line}\n")
 }
 

@@ -3,14 +3,16 @@
 mod index;
 mod syslog;
 
-pub(crate) use index::IndexSettings;
+pub(crate) use index::{IndexSettings, Refresh};
 
+use crate::decide::victoria::VictoriaLimits;
 use crate::ship::{Document, Protocol, Reply, Verdict};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use http::{HeaderValue, header};
+use http::{HeaderMap, HeaderName, HeaderValue, header};
 use regrow_http::tls::Tls;
 use regrow_http::{Error, Request, Response, Target};
-use regrow_model::spec::{LogProtocol, LogTarget};
+use regrow_model::spec::{LogProtocol, LogTarget, TextOrSecret};
+use regrow_node::clock::now;
 use regrow_node::secrets::Mask;
 use regrow_text::Secret;
 use std::path::Path;
@@ -28,8 +30,8 @@ pub(crate) struct LogServer {
     protocol: Protocol,
     url: String,
     tls: Tls,
-    /// The scheme and the credentials of the `Authorization` header.
-    authorization: Option<(&'static str, Secret)>,
+    /// Of every request, with the credentials.
+    headers: HeaderMap,
     /// Servers quote credentials in their errors.
     mask: Mask,
 }
@@ -46,19 +48,28 @@ pub(crate) fn protocol(target: &LogTarget) -> Protocol {
 
 impl LogServer {
     /// `root`: the spec's folder. `secret`: the value of the target's password or token.
-    pub(crate) fn new(target: &LogTarget, root: &str, secret: Option<Secret>) -> LogServer {
+    pub(crate) fn new(
+        target: &LogTarget,
+        root: &str,
+        secret: Option<Secret>,
+        secret_headers: &[(&str, Secret)],
+    ) -> Result<LogServer, String> {
         let protocol = protocol(target);
         let authorization = secret.as_ref().map(Secret::expose).map(|secret| match &target.user {
             Some(user) => ("Basic", Secret::new(BASE64_STANDARD.encode(format!("{user}:{secret}")))),
             None if protocol == Protocol::Elasticsearch => ("ApiKey", Secret::new(secret.trim())),
             None => ("Bearer", Secret::new(secret.trim())),
         });
-        let mask = Mask::new(secret.iter().chain(authorization.iter().map(|(_, credentials)| credentials)));
+        let mask = Mask::new(secret.iter().chain(authorization.iter().chain(secret_headers).map(|(_, it)| it)));
+        let authorization = authorization.map(|(scheme, credentials)| format!("{scheme} {}", credentials.expose()));
+        let secrets = secret_headers.iter().map(|(name, value)| (*name, value.expose().trim()));
+        let headers = headers(target, secrets.chain(authorization.as_deref().map(|it| ("authorization", it))))?;
         // Other shippers want the whole path in their settings, so people copy it.
         let path = protocol.endpoint().and_then(|(path, _)| path.split('?').next()).unwrap_or("/");
         let url = target.url.trim_end_matches('/').trim_end_matches(path).to_owned();
-        let tls = Tls::with_ca(target.ca.as_ref().map(|ca| Path::new(root).join(ca)));
-        LogServer { protocol, url, tls, authorization, mask }
+        let [ca, cert, key] =
+            [&target.ca, &target.cert, &target.key].map(|it| Some(Path::new(root).join(it.as_ref()?)));
+        Ok(LogServer { protocol, url, tls: Tls { identity: cert.zip(key), ..Tls::with_ca(ca) }, headers, mask })
     }
 
     /// Sends documents once.
@@ -80,7 +91,13 @@ impl LogServer {
             }
             response => response?,
         };
-        let reply = self.protocol.reply(response.code, &response.body, response.summary());
+        let now = now().0;
+        if self.protocol == Protocol::VictoriaLogs && response.is_success() {
+            let limits = self.victoria_limits().await;
+            return Ok(Reply::Each(documents.iter().map(|document| limits.verdict(document, now)).collect()));
+        }
+        let has_future_lines = documents.iter().any(|document| document.time > now);
+        let reply = self.protocol.reply(response.code, &response.body, response.summary(), has_future_lines);
         // A refusal that an empty request gets too is not about the line: HTTP to a TLS port, for example.
         if let (Reply::All(Verdict::Refused(why)), [_]) = (&reply, documents)
             && self.request("POST", &url, content_type, &self.protocol.request(&[])).await?.summary() == *why
@@ -88,6 +105,12 @@ impl LogServer {
             return Err(why.clone());
         }
         Ok(reply)
+    }
+
+    /// The defaults, if the server or a proxy does not show its flags.
+    async fn victoria_limits(&self) -> VictoriaLimits {
+        let flags = self.request("GET", &format!("{}/flags", self.url), "text/plain", "").await;
+        VictoriaLimits::of(&String::from_utf8_lossy(&flags.map(|response| response.body).unwrap_or_default()))
     }
 
     async fn request(
@@ -98,11 +121,7 @@ impl LogServer {
         body: &str,
     ) -> Result<Response, Error> {
         let mut headers = vec![(header::CONTENT_TYPE, HeaderValue::from_static(content_type))];
-        if let Some((scheme, credentials)) = &self.authorization {
-            let value = HeaderValue::from_str(&format!("{scheme} {}", credentials.expose()));
-            headers
-                .push((header::AUTHORIZATION, value.map_err(|_| "the token contains a control character".to_owned())?));
-        }
+        headers.extend(self.headers.iter().map(|(name, value)| (name.clone(), value.clone())));
         let (target, tls) = (&Target::url(url)?, self.tls.clone());
         let request = Request { target, method, headers, body: body.as_bytes(), tls };
         let mut response = self.in_time(regrow_http::send(request, RESPONSE_BYTES_MAX)).await?;
@@ -123,6 +142,27 @@ impl LogServer {
     }
 }
 
+/// The target's own headers, those of its tenant, and `secrets`. Of two with the same name, the later counts.
+fn headers<'a>(target: &'a LogTarget, secrets: impl Iterator<Item = (&'a str, &'a str)>) -> Result<HeaderMap, String> {
+    let texts = target.headers.iter().filter_map(|(name, value)| match value {
+        TextOrSecret::Text(text) => Some((name.as_str(), text.as_str())),
+        TextOrSecret::Secret(_) => None,
+    });
+    let of_tenant: &[&str] = match target.protocol {
+        LogProtocol::Loki => &["X-Scope-OrgID"],
+        LogProtocol::VictoriaLogs => &["AccountID", "ProjectID"],
+        LogProtocol::Elasticsearch | LogProtocol::Syslog => &[],
+    };
+    let tenant = of_tenant.iter().copied().zip(target.tenant.iter().flat_map(|tenant| tenant.split(':')));
+    let mut all = HeaderMap::new();
+    for (name, value) in texts.chain(tenant).chain(secrets) {
+        let header = name.parse::<HeaderName>().ok().zip(value.parse().ok());
+        let (name, value) = header.ok_or_else(|| format!("the header {name} contains a control character"))?;
+        all.try_insert(name, value).map_err(|_| "there are too many headers")?;
+    }
+    Ok(all)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -135,8 +175,8 @@ mod tests {
             listener.incoming().flatten().for_each(|mut it| _ = std::io::Read::read(&mut it, &mut [0; 1]))
         });
         let target = serde_json::from_value(serde_json::json!({"protocol": "loki", "url": url})).expect("a target");
-        let server = LogServer::new(&target, "/", None);
-        let line = || Document { key: "{}".to_owned(), body: "x".repeat(1 << 20) };
+        let server = LogServer::new(&target, "/", None, &[]).expect("a server");
+        let line = || Document::new("{}".to_owned(), "x".repeat(1 << 20));
         let reply = server.send(&[line(), line()]).await;
         assert!(matches!(reply, Reply::All(Verdict::Refused(_))), "{reply:?}");
         assert!(matches!(server.send(&[line()]).await, Reply::All(Verdict::Retry(_))));

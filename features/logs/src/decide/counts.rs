@@ -1,6 +1,6 @@
 //! How many lines of a chunk have each value, for fields with few values, such as `level` and `status`.
 
-use super::json;
+use super::fields;
 use super::line::Line;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ impl Counts {
         let (mut fields, mut total) = (Vec::<Field<'a>>::new(), 0);
         for line in lines {
             total += 1;
-            let is_json = json::for_each_member(line.text, |key, value| {
+            let is_whole = fields::for_each(line.text, |key, value| {
                 if let Some(field) = fields.iter_mut().find(|field| field.key == key) {
                     field.current = Some(value);
                 // A path with a dot can also lead into an object.
@@ -40,7 +40,7 @@ impl Counts {
                 }
             });
             for Field { current, counts, .. } in &mut fields {
-                if let Some((value, known)) = current.take().filter(|_| is_json).zip(counts.as_mut()) {
+                if let Some((value, known)) = current.take().filter(|_| is_whole).zip(counts.as_mut()) {
                     *known.entry(value).or_default() += 1;
                     counts.take_if(|known| known.len() > VALUES_MAX || value.len() > BYTES_MAX);
                 }
@@ -55,7 +55,7 @@ impl Counts {
     pub(super) fn sum(&self, key: &str, passes: impl Fn(Option<&str>) -> bool) -> Option<u64> {
         let values = self.fields.get(key)?;
         let without = if passes(None) { self.lines.checked_sub(values.values().sum())? } else { 0 };
-        let passing = values.iter().filter(|(value, _)| passes(json::text_of(value).as_deref()));
+        let passing = values.iter().filter(|(value, _)| passes(Some(&fields::text_of(value))));
         Some(without + passing.map(|(_, count)| count).sum::<u64>())
     }
 }

@@ -9,21 +9,21 @@ pub struct Delivery {
     /// The next request last. None is empty.
     requests: Vec<Vec<Document>>,
     bytes: usize,
-    /// How many documents the server has.
+    /// How many lines the server has.
     pub accepted: u64,
     /// Those that it will never take.
     pub refused: Vec<Refused>,
 }
 
 /// A document that was set aside.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct Refused {
     /// The server's reason for refusing it.
     pub reason: String,
-    /// See [`Document::key`].
-    pub key: String,
     /// As it was sent.
-    pub document: String,
+    pub document: Document,
+    /// No other form of it would be taken.
+    is_final: bool,
 }
 
 /// The server's reply to a request.
@@ -46,12 +46,17 @@ pub enum Verdict {
     Refused(String),
     /// The server is unreachable, overloaded or misconfigured.
     Retry(String),
+    /// Refused, as all earlier documents with the same key would be.
+    TooOld(String),
+    /// Over a rate limit. A request that exceeds its burst would never pass.
+    Throttled(String),
 }
 
 impl Refused {
     /// As a line of JSON, with its line end.
     pub fn to_line(&self) -> String {
-        format!("{}\n", serde_json::json!(self))
+        let Document { key, body, .. } = &self.document;
+        format!("{}\n", serde_json::json!({"reason": self.reason, "key": key, "document": body}))
     }
 }
 
@@ -75,6 +80,17 @@ impl Delivery {
         self.requests.last().map(Vec::as_slice)
     }
 
+    /// Sends refused documents again, with the body that `amend` makes of theirs and the reason. Returns whether there are any.
+    pub(crate) fn amend(&mut self, mut amend: impl FnMut(&str, &str) -> Option<String>) -> bool {
+        for refused in std::mem::take(&mut self.refused) {
+            match (!refused.is_final).then(|| amend(&refused.document.body, &refused.reason)).flatten() {
+                Some(body) => self.push(Document { body, ..refused.document }),
+                None => self.refused.push(Refused { is_final: true, ..refused }),
+            }
+        }
+        self.request().is_some()
+    }
+
     /// Takes the reply to [`Delivery::request`]. A refused request is halved until the documents at fault are alone.
     ///
     /// Errors: why some documents must be sent again, after a pause.
@@ -85,6 +101,17 @@ impl Delivery {
                 self.requests.extend([sent.split_off(sent.len() / 2), sent]);
                 return Ok(());
             }
+            Reply::All(Verdict::Throttled(why)) if sent.len() > 1 => {
+                self.requests.extend([sent.split_off(sent.len() / 2), sent]);
+                return Err(why);
+            }
+            // The newer half goes first: the newest document that is too old settles all before it.
+            Reply::All(Verdict::TooOld(_)) if sent.len() > 1 => {
+                sent.sort_by(|one, other| (&one.key, one.time).cmp(&(&other.key, other.time)));
+                let newer = sent.split_off(sent.len() / 2);
+                self.requests.extend([sent, newer]);
+                return Ok(());
+            }
             Reply::All(verdict) => vec![verdict; sent.len()],
             Reply::Each(verdicts) if verdicts.len() == sent.len() => verdicts,
             Reply::Each(_) => vec![Verdict::Retry("the response does not list every line".to_owned()); sent.len()],
@@ -92,16 +119,25 @@ impl Delivery {
         let (mut again, mut result) = (Vec::new(), Ok(()));
         for (document, verdict) in sent.into_iter().zip(verdicts) {
             match verdict {
-                Verdict::Accepted => self.accepted += 1,
-                Verdict::Refused(reason) => {
-                    self.refused.push(Refused { reason, key: document.key, document: document.body })
-                }
-                Verdict::Retry(reason) => {
+                Verdict::Accepted => self.accepted += document.lines(),
+                Verdict::Refused(reason) => self.refused.push(Refused { reason, document, is_final: false }),
+                Verdict::TooOld(reason) => self.refuse_with_older(document, &reason),
+                Verdict::Retry(reason) | Verdict::Throttled(reason) => {
                     again.push(document);
                     result = Err(reason);
                 }
             }
         }
         result.inspect_err(|_| self.requests.push(again))
+    }
+
+    fn refuse_with_older(&mut self, newest: Document, reason: &str) {
+        let refused = |document| Refused { reason: reason.to_owned(), document, is_final: true };
+        for request in &mut self.requests {
+            self.refused
+                .extend(request.extract_if(.., |it| it.time <= newest.time && it.key == newest.key).map(refused));
+        }
+        self.requests.retain(|request| !request.is_empty());
+        self.refused.push(refused(newest));
     }
 }

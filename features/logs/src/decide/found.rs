@@ -1,12 +1,12 @@
 //! The result of a search, and how those of chunks and of nodes add up.
 
-use crate::decide::line::Stream;
+use crate::decide::line::{Line, Stream};
 use crate::decide::source::Source;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Most text in a result, whatever its limit of lines.
-const TEXT_BYTES_MAX: usize = 32 << 20;
+pub(crate) const TEXT_BYTES_MAX: usize = 32 << 20;
 
 /// The result of a search.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -19,7 +19,7 @@ pub struct Found {
     pub histogram: BTreeMap<u64, u64>,
 }
 
-/// A line that matches. Hits are ordered by time, and within a millisecond as their source wrote them.
+/// A line that a search shows. Hits are ordered by time, and within a millisecond as their source wrote them.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Hit {
     /// When it was written.
@@ -42,7 +42,45 @@ pub struct Hit {
     pub line: String,
 }
 
+/// Consecutive lines of one log, each with whether it matches.
+pub type Passage<'a> = Vec<(&'a Hit, bool)>;
+
+impl Hit {
+    pub(crate) fn new(
+        node: &str,
+        source: &Source,
+        number: u64,
+        Line { time, stream, run, host, text }: Line<'_>,
+    ) -> Hit {
+        let (node, source) = (node.to_owned(), source.clone());
+        Hit { time, node, source, number, stream, run: run.into(), host: host.into(), line: text.into() }
+    }
+
+    pub(crate) fn as_line(&self) -> Line<'_> {
+        Line { time: self.time, stream: self.stream, run: &self.run, host: &self.host, text: &self.line }
+    }
+}
+
 impl Found {
+    /// The hits with their `context`: the newest passage first, and its lines as they were written.
+    pub fn passages<'a>(&'a self, context: &'a [Hit]) -> Vec<Passage<'a>> {
+        let mut lines =
+            Vec::from_iter(self.hits.iter().map(|hit| (hit, true)).chain(context.iter().map(|hit| (hit, false))));
+        let place = |hit: &'a Hit, offset| (&hit.node, &hit.source, hit.number + offset);
+        lines.sort_by_key(|(hit, _)| place(hit, 0));
+        let mut passages: Vec<Passage<'a>> = Vec::new();
+        for run in lines.chunk_by(|(one, _), (next, _)| place(one, 1) == place(next, 0)) {
+            match run.iter().filter(|(_, is_match)| *is_match).count() {
+                // Its match was too old for the limit.
+                0 => {}
+                matches if matches == run.len() => passages.extend(run.chunks(1).map(Vec::from)),
+                _ => passages.push(run.to_vec()),
+            }
+        }
+        passages.sort_by_cached_key(|lines| std::cmp::Reverse(lines.iter().rfind(|(_, is_match)| *is_match).copied()));
+        passages
+    }
+
     /// Adds another result, and keeps the newest `limit` hits. No match is missing between those.
     pub fn merge(&mut self, other: Found, limit: usize) {
         let cutoff = self.cutoff().max(other.cutoff()).cloned();

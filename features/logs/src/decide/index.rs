@@ -1,6 +1,6 @@
 //! The index of a chunk, which lets a search skip it: the range of each numeric field, and a Bloom filter of words.
 
-use super::json;
+use super::{json, logfmt};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -51,9 +51,11 @@ fn with_unescaped_copy(lines: &[u8]) -> Cow<'_, [u8]> {
 
 fn ranges(lines: &[u8]) -> BTreeMap<String, [u64; 2]> {
     let mut ranges: BTreeMap<&[u8], [f64; 2]> = BTreeMap::new();
-    for colon in memchr::memchr_iter(b':', lines) {
-        let Some(before) = lines[..colon].trim_ascii_end().strip_suffix(b"\"") else { continue };
-        let Some(number) = json::value_after_key(&lines[colon..]).and_then(json::leading_number) else { continue };
+    for sign in memchr::memchr2_iter(b':', b'=', lines) {
+        let Some(before) = up_to_key_end(lines, sign) else { continue };
+        let Some(number) = json::value_after_key(&lines[before.len()..]).and_then(json::leading_number) else {
+            continue;
+        };
         let key = before.rsplit(|byte| !json::is_verbatim(*byte)).next().unwrap_or_default();
         if let Some([least, greatest]) = ranges.get_mut(key) {
             (*least, *greatest) = (least.min(number), greatest.max(number));
@@ -62,6 +64,15 @@ fn ranges(lines: &[u8]) -> BTreeMap<String, [u64; 2]> {
         }
     }
     ranges.into_iter().map(|(key, range)| (String::from_utf8_lossy(key).into(), range.map(f64::to_bits))).collect()
+}
+
+/// The bytes up to the end of the key before a `:` or `=`. The parameters of a URL are no keys.
+fn up_to_key_end(lines: &[u8], sign: usize) -> Option<&[u8]> {
+    let before = &lines[..sign];
+    if lines[sign] == b':' {
+        return before.trim_ascii_end().strip_suffix(b"\"");
+    }
+    before.iter().rfind(|byte| !logfmt::is_of_key(**byte))?.is_ascii_whitespace().then_some(before)
 }
 
 fn bloom(lines: &[u8]) -> Vec<u8> {

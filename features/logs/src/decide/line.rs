@@ -107,6 +107,11 @@ impl Span {
     }
 }
 
+/// Whether stored lines may have codes for a terminal.
+pub(crate) fn has_colours(lines: &[u8]) -> bool {
+    memchr::memchr(0x1b, lines).is_some()
+}
+
 /// A time as `2026-01-02T03:04:05.678Z`.
 pub fn rfc3339(time: u64) -> String {
     format!("{:.3}", jiff::Timestamp::from_millisecond(time.cast_signed()).unwrap_or_default())

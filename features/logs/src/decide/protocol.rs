@@ -2,15 +2,14 @@
 
 use super::json;
 use crate::decide::delivery::{Reply, Verdict};
-use crate::decide::line::{Line, Stream, rfc3339};
-use crate::decide::source::Source;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Text in one syslog message. By default rsyslog cuts a message at 8 KiB, and loses the framing after one of 200 kB.
-const SYSLOG_TEXT_BYTES_MAX: usize = 7 << 10;
+/// Loki's status for a tenant whose lines it discards.
+const LOKI_BLOCKED: u16 = 260;
+/// Loki refuses a line that is an hour older than the newest of its stream, also one that it has stored already.
+const LOKI_BATCH_MS_MAX: u64 = 30 * 60_000;
 
 /// The protocol of a log server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,72 +24,31 @@ pub enum Protocol {
     Syslog,
 }
 
-/// One line, encoded.
+/// A line or a stack trace, encoded.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Document {
     /// The id for Elasticsearch, the labels as JSON for Loki; otherwise unused.
     pub key: String,
     /// The JSON document, Loki's entry, or framed syslog messages.
     pub body: String,
-}
-
-/// Encodes the lines of one node.
-#[derive(Clone, Debug)]
-pub struct Encoder {
-    /// For which server.
-    pub protocol: Protocol,
-    /// The name of the cluster.
-    pub cluster: String,
-    /// The name of the node.
-    pub node: String,
-}
-
-#[derive(Serialize)]
-struct JsonDocument<'a> {
-    #[serde(flatten)]
-    labels: BTreeMap<&'a str, &'a str>,
-    /// Apart from the labels, so that a program cannot overwrite them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fields: Option<&'a RawValue>,
-}
-
-impl Encoder {
-    pub(crate) fn encode(&self, source: &Source, number: u64, line: Line<'_>) -> Document {
-        let Encoder { protocol, cluster, node } = self;
-        let time = rfc3339(line.time);
-        // With the time, ids stay unique when a node loses its disk and counts from 0 again.
-        let id = format!("{cluster}:{node}:{source}:{}:{number}", line.time);
-        let mut labels = BTreeMap::from([("cluster", &**cluster), ("node", node), ("stream", line.stream.as_str())]);
-        labels.extend(source.labels());
-        match protocol {
-            Protocol::Elasticsearch | Protocol::VictoriaLogs => {
-                labels
-                    .extend([("run", line.run), ("run_host", line.host)].into_iter().filter(|(_, it)| !it.is_empty()));
-                labels.extend([("@timestamp", &*time), ("id", &id), ("message", line.text)]);
-                let document = JsonDocument { labels, fields: json::object(line.text) };
-                Document { body: serde_json::to_string(&document).expect("all keys are strings"), key: id }
-            }
-            Protocol::Loki => {
-                // The number keeps equal lines of one millisecond apart.
-                let nanoseconds = format!("{}{:06}", line.time, number % 1_000_000);
-                Document { key: json!(labels).to_string(), body: json!([nanoseconds, line.text]).to_string() }
-            }
-            Protocol::Syslog => {
-                let priority = match line.stream {
-                    Stream::Stdout => 30, // daemon.info
-                    Stream::Stderr => 27, // daemon.err
-                    Stream::Regrow => 29, // daemon.notice
-                };
-                let (application, stream) = (source.owner().1, line.stream.as_str());
-                let process = if line.run.is_empty() { source.name() } else { line.run };
-                let header = format!("<{priority}>1 {time} {node} {application:.48} {process} {stream} - ");
-                Document { key: id, body: syslog_messages(&header, line.text) }
-            }
-        }
-    }
+    /// When it was written; 0 in a bulk load.
+    #[serde(skip)]
+    pub(crate) time: u64,
+    /// The lines of a stack trace after its first.
+    #[serde(skip)]
+    pub(crate) further_lines: u64,
 }
 
 impl Document {
+    /// A single line without a time.
+    pub fn new(key: String, body: String) -> Document {
+        Document { key, body, time: 0, further_lines: 0 }
+    }
+
+    pub(crate) fn lines(&self) -> u64 {
+        1 + self.further_lines
+    }
+
     /// For a bulk load: a JSON object on one line stays as it is, and other text becomes the field `message`.
     pub fn into_json(self) -> Document {
         if json::object(&self.body).is_some() && !self.body.contains('\n') {
@@ -121,7 +79,13 @@ impl Protocol {
         let each = documents.iter();
         match self {
             Protocol::Elasticsearch => {
-                each.map(|it| format!("{{\"create\":{{\"_id\":{}}}}}\n{}\n", json!(it.key), it.body)).collect()
+                let mut out = Vec::with_capacity(documents.iter().map(|it| it.key.len() + it.body.len() + 32).sum());
+                for Document { key, body, .. } in each {
+                    out.extend_from_slice(br#"{"create":{"_id":"#);
+                    json::write_string(&mut out, key);
+                    ["}}\n", body, "\n"].iter().for_each(|part| out.extend_from_slice(part.as_bytes()));
+                }
+                String::from_utf8(out).expect("it is made of text")
             }
             Protocol::VictoriaLogs => each.flat_map(|it| [&it.body, "\n"]).collect(),
             Protocol::Syslog => each.map(|it| it.body.as_str()).collect(),
@@ -136,29 +100,45 @@ impl Protocol {
         }
     }
 
-    /// Interprets an HTTP response. `summary`: its status and reason, for people.
-    pub fn reply(self, status: u16, body: &[u8], summary: String) -> Reply {
+    /// The longest time between the lines of one source in a batch, so that it can be sent twice.
+    pub(crate) fn batch_ms_max(self) -> u64 {
+        match self {
+            Protocol::Loki => LOKI_BATCH_MS_MAX,
+            Protocol::Elasticsearch | Protocol::VictoriaLogs | Protocol::Syslog => u64::MAX,
+        }
+    }
+
+    /// Interprets an HTTP response. `summary`: its status and reason, for people. `has_future_lines`: by this node's clock.
+    pub fn reply(self, status: u16, body: &[u8], summary: String, has_future_lines: bool) -> Reply {
         match (self, status) {
+            (Protocol::Loki, _) => Reply::All(loki_verdict(status, body, summary, has_future_lines)),
             (Protocol::Elasticsearch, 200..300) => match serde_json::from_slice(body) {
                 Ok(BulkResponse { items }) => Reply::Each(items.into_iter().map(BulkItem::verdict).collect()),
                 Err(error) => Reply::All(Verdict::Retry(format!("the response is not from a bulk API: {error}"))),
             },
             (_, 200..300) => Reply::All(Verdict::Accepted),
-            (_, 413) | (Protocol::Loki | Protocol::VictoriaLogs, 400) => Reply::All(Verdict::Refused(summary)),
+            (_, 413) | (Protocol::VictoriaLogs, 400) => Reply::All(Verdict::Refused(summary)),
             // A wrong password or path is not the fault of the lines.
             _ => Reply::All(Verdict::Retry(summary)),
         }
     }
 }
 
-fn syslog_messages(header: &str, mut text: &str) -> String {
-    let mut messages = String::new();
-    while messages.is_empty() || !text.is_empty() {
-        let (part, rest) = text.split_at(text.floor_char_boundary(SYSLOG_TEXT_BYTES_MAX));
-        messages += &format!("{} {header}{part}", header.len() + part.len());
-        text = rest;
+/// Loki keeps the good lines of a request that it refuses, and names only some of the bad ones. Source: Loki 3, `pkg/validation`.
+fn loki_verdict(status: u16, body: &[u8], summary: String, has_future_lines: bool) -> Verdict {
+    let text = String::from_utf8_lossy(body).to_ascii_lowercase();
+    match status {
+        LOKI_BLOCKED => Verdict::Retry(format!("{status}: ingestion is blocked for this tenant")),
+        200..300 => Verdict::Accepted,
+        400 if text.contains("timestamp too old") || text.contains("too far behind") => Verdict::TooOld(summary),
+        // One of the two clocks is wrong. The lines will fit later.
+        400 if text.contains("timestamp too new") && !has_future_lines => Verdict::Retry(summary),
+        400 if text.contains("missing required labels") => Verdict::Retry(summary),
+        400 | 413 => Verdict::Refused(summary),
+        500 if text.contains("message larger than max") => Verdict::Refused(summary),
+        429 if text.contains("rate limit exceeded") => Verdict::Throttled(summary),
+        _ => Verdict::Retry(summary),
     }
-    messages
 }
 
 #[derive(Deserialize)]
@@ -179,14 +159,24 @@ enum BulkItem {
 impl BulkItem {
     fn verdict(self) -> Verdict {
         /// Errors of status 400 that are about the index: any line would get them.
-        const OF_INDEX: [&str; 3] = ["index_closed_exception", "invalid_index_name_exception", "validation_exception"];
+        const OF_INDEX: [&str; 4] = [
+            "routing_missing_exception",
+            "index_closed_exception",
+            "invalid_index_name_exception",
+            "validation_exception",
+        ];
         let BulkItem::Create { status, error } = self;
         let [kind, reason] = ["type", "reason"].map(|key| error[key].as_str().unwrap_or_default());
-        let is_misconfigured = ["no write index", "pipeline with id"].iter().any(|start| reason.starts_with(start));
+        let is_misconfigured = || {
+            ["no write index", "pipeline with id", "index request with op_type"].iter().any(|it| reason.starts_with(it))
+        };
+        let cause = error["caused_by"]["reason"].as_str().map(|cause| format!(": {cause:.500}")).unwrap_or_default();
         match status {
             // 409: an earlier attempt has created it.
             200..300 | 409 => Verdict::Accepted,
-            400 if !OF_INDEX.contains(&kind) && !is_misconfigured => Verdict::Refused(format!("{kind}: {reason:.500}")),
+            400 if !OF_INDEX.contains(&kind) && !is_misconfigured() => {
+                Verdict::Refused(format!("{kind}: {reason:.500}{cause}"))
+            }
             _ => Verdict::Retry(format!("{status} {kind}: {reason:.500}")),
         }
     }

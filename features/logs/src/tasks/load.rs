@@ -6,7 +6,7 @@
 
 use super::{LastError, LogArchive};
 use crate::api::{LoadRequest, LoadStep};
-use crate::client::IndexSettings;
+use crate::client::{IndexSettings, Refresh};
 use crate::ship::{Document, Reply, Verdict};
 use regrow_agent::Ticker;
 use regrow_agent::json_key::JsonKey;
@@ -66,6 +66,10 @@ impl LogArchive {
         }
     }
 
+    pub(super) async fn is_loading(&self) -> Result<bool, String> {
+        Ok(self.read_record().await?.1.is_some())
+    }
+
     async fn hold(&self, id: String, name: &Name) -> Result<(), AgentError> {
         let (target, root) = self.load_target(name).await?;
         let server = self.server(&target, &root).await.map_err(Refused)?;
@@ -83,7 +87,7 @@ impl LogArchive {
         let was_tuned = record.renewals > 0;
         if !was_tuned {
             write(&mut key, &record).await?;
-            server.tune(&record.original).await.map_err(Unavailable)?;
+            server.tune(&record.original, Refresh::Never).await.map_err(Unavailable)?;
         }
         record.renewals += 1;
         let written = write(&mut key, &record).await;

@@ -1,7 +1,7 @@
 //! This node's archive of logs, in `DATA/logs`.
 //!
 //! [`collect`] fills and bounds it, [`ship`] sends it to the spec's targets, and [`search`] and [`status`] ask all [`nodes`]
-//! for theirs. Only a bulk [`load`] needs the store. Why so: `docs/design/0064-logs.md`.
+//! for theirs. Only a bulk [`load`] and [`tuning`] need the store. Why so: `docs/design/0064-logs.md`.
 
 mod collect;
 mod load;
@@ -10,6 +10,7 @@ mod nodes;
 mod search;
 mod ship;
 mod status;
+mod tuning;
 
 use crate::api::{LoadRequest, LogsStatus, SearchRequest, SearchResponse, StatusQuery};
 use crate::client::LogServer;
@@ -18,7 +19,7 @@ use crate::{Archive, Collector};
 use regrow_agent::{Agent, Feature, Task, source};
 use regrow_api::AgentError;
 use regrow_client::exit::{Failure, plain};
-use regrow_model::spec::LogTarget;
+use regrow_model::spec::{LogTarget, TextOrSecret};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,6 +61,9 @@ pub fn start(agent: &Agent) -> Result<(Feature, LogArchive), Failure> {
         Task::with_spec("log-loads", |it| &it.logs, logs.clone(), LogArchive::watch_loads)
             .on_leader()
             .every(Duration::from_secs(2)),
+        Task::with_spec("log-tuning", |it| &it.logs, logs.clone(), LogArchive::keep_tuned)
+            .on_leader()
+            .every(Duration::from_secs(10)),
     ];
     let feature = Feature {
         tasks,
@@ -79,7 +83,13 @@ impl LogArchive {
             (_, Some(token)) => Some(self.agent.secrets.one("token", token, root).await?),
             (None, None) => None,
         };
-        Ok(LogServer::new(target, root, secret))
+        let mut headers = Vec::new();
+        for (name, value) in &target.headers {
+            if let TextOrSecret::Secret(place) = value {
+                headers.push((name.as_str(), self.agent.secrets.one(name, place, root).await?));
+            }
+        }
+        LogServer::new(target, root, secret, &headers)
     }
 }
 

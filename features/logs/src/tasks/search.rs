@@ -11,6 +11,7 @@ use regrow_client::connection::Client;
 use regrow_model::secret::is_covered;
 use regrow_model::{InstanceId, Name, View};
 use regrow_node::clock::now;
+use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use tokio::sync::Semaphore;
@@ -21,6 +22,8 @@ const RESPONSE_MAX: Duration = Duration::from_secs(25);
 const DEFAULT_LIMIT: usize = 100;
 /// A search for more lines may take tens of megabytes.
 const LARGE_LIMIT: usize = 10_000;
+/// Most matches whose stack traces are completed without `context`.
+const TRACES_LIMIT: usize = 1_000;
 /// The time span of a histogram without `since`.
 const HISTOGRAM_MS: u64 = 3_600_000;
 /// Further searches wait, so that instances keep their share of the node.
@@ -50,6 +53,9 @@ impl LogArchive {
         };
         let take = |response: SearchResponse| {
             all.found.merge(response.found, search.limit);
+            all.context.extend(response.context);
+            let nodes = BTreeSet::from_iter(all.found.hits.iter().map(|hit| &hit.node));
+            all.context.retain(|line| nodes.contains(&line.node));
             all.positions.extend(response.positions);
             all.missing.extend(response.missing);
         };
@@ -73,9 +79,16 @@ impl LogArchive {
                 regrow_node::allocator::trim();
             }
             let mut positions = request.after.remove(&node).unwrap_or_default();
-            let (found, problem) = search.run(&archive.logs(|source| is_wanted(&request, source)), &mut positions);
+            let is_following = !positions.is_empty();
+            let logs = archive.logs(|source| is_wanted(&request, source));
+            let (found, mut problem) = search.run(&logs, &mut positions);
+            // Stack traces are completed unasked only in a result that a person may read, and never make it fail.
+            let width = request.context.or((!is_following && found.hits.len() <= TRACES_LIMIT).then_some(0));
+            let context = width.map_or(Ok(Vec::new()), |width| search.context(&logs, &found.hits, width));
+            problem = problem.or(request.context.and(context.as_ref().err().cloned()));
+            let context = context.unwrap_or_default();
             let missing = problem.map(|why| (node.clone(), why)).into_iter().collect();
-            Ok(SearchResponse { at, found, step_ms: 0, positions: [(node, positions)].into(), missing })
+            Ok(SearchResponse { at, found, context, step_ms: 0, positions: [(node, positions)].into(), missing })
         });
         scan.await.map_err(AgentError::Unavailable)
     }
@@ -98,6 +111,9 @@ fn plan(request: &SearchRequest, node: &Name, at: u64) -> Result<(Search, Vec<u6
     let limit = request.limit.unwrap_or(DEFAULT_LIMIT);
     if limit > SearchRequest::LIMIT_MAX {
         return Err(usage(format!("a search shows at most {} lines", SearchRequest::LIMIT_MAX)));
+    }
+    if request.context > Some(SearchRequest::CONTEXT_MAX) {
+        return Err(usage(format!("a search shows at most {} lines around a match", SearchRequest::CONTEXT_MAX)));
     }
     let (step, steps) = request.histogram.then(|| histogram::steps(since..until.min(at))).unzip();
     let (node, deadline) = (node.to_string(), Instant::now() + SCAN_MAX);

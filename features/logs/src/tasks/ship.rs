@@ -3,18 +3,24 @@
 use super::{LastError, LogArchive, blocking};
 use crate::api::Shipping;
 use crate::client;
-use crate::ship::{Delivery, Encoder, Outbox};
+use crate::decide::clashes::without_fields;
+use crate::ship::{Clashes, Delivery, Encoder, Outbox};
 use regrow_agent::Ticker;
 use regrow_model::Name;
 use regrow_model::desired::Cluster;
+use regrow_node::clock::now;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
 /// The pause after a batch that was not full, and the first after a failure.
 const PAUSE: Duration = Duration::from_millis(500);
 /// Pauses after failures double up to this. There is no last attempt.
 const PAUSE_MAX: Duration = Duration::from_secs(15);
+/// The server names one clash of a document at a time. After so many, it gets the line without its fields.
+const RENAMES_MAX: usize = 8;
+/// Then they are found anew, because the next index of a data stream has other types.
+const CLASHES_KEPT: Duration = Duration::from_secs(600);
 /// How long an agent that has stopped its instances waits for their last lines.
 const FLUSH_MAX: Duration = Duration::from_secs(5);
 
@@ -65,18 +71,35 @@ impl Shipper {
         let outbox = self.on_disk(move || Outbox::open(archive, name.as_str(), only)).await;
         let outbox = self.outbox.get_or_init(|| Arc::new(outbox));
         let (cluster, node) = (self.cluster.name.to_string(), logs.agent.node.to_string());
-        let encoder = Encoder { protocol: client::protocol(target), cluster, node };
+        let mut encoder = Encoder { protocol: client::protocol(target), cluster, node, clashes: Clashes::default() };
+        let mut clashes_since = Instant::now();
         loop {
-            let (reader, writer, encoder) = (outbox.clone(), outbox.clone(), encoder.clone());
-            let batch = self.on_disk(move || reader.read(&encoder)).await;
-            let is_full = batch.as_ref().is_some_and(|batch| batch.delivery.is_full());
+            if clashes_since.elapsed() >= CLASHES_KEPT {
+                (encoder.clashes, clashes_since) = (Clashes::default(), Instant::now());
+            }
+            let (reader, writer, current) = (outbox.clone(), outbox.clone(), encoder.clone());
+            let batch = self.on_disk(move || reader.read(&current, now().0)).await;
+            let has_more = batch.as_ref().is_some_and(|batch| batch.has_more);
             if let Some(mut batch) = batch {
-                self.deliver(logs, &mut batch.delivery).await;
+                self.deliver_in_any_form(logs, &mut batch.delivery, &mut encoder.clashes).await;
                 let batch = Arc::new(batch);
                 self.on_disk(move || writer.commit(&batch)).await;
             }
-            if !is_full {
+            if !has_more {
                 ticker.tick().await;
+            }
+        }
+    }
+
+    async fn deliver_in_any_form(&self, logs: &LogArchive, delivery: &mut Delivery, clashes: &mut Clashes) {
+        for round in 0.. {
+            self.deliver(logs, delivery).await;
+            let amend = |document: &str, reason: &str| {
+                let renamed = if round < RENAMES_MAX { clashes.rename(document, reason) } else { None };
+                renamed.or_else(|| without_fields(document, reason))
+            };
+            if !delivery.amend(amend) {
+                return;
             }
         }
     }

@@ -29,8 +29,17 @@ pub(crate) fn text_of(value: &str) -> Option<Cow<'_, str>> {
 
 /// The line, if it is a JSON object.
 pub(crate) fn object(line: &str) -> Option<&RawValue> {
-    let line = without_mark(line);
-    line.trim_start().starts_with('{').then(|| serde_json::from_str(line).ok())?
+    begins_object(line).then(|| serde_json::from_str(without_mark(line)).ok())?
+}
+
+/// Whether a line is meant as a JSON object.
+pub(crate) fn begins_object(line: &str) -> bool {
+    without_mark(line).trim_ascii_start().starts_with('{')
+}
+
+/// Appends a string with its quotes.
+pub(crate) fn write_string(out: &mut Vec<u8>, text: &str) {
+    serde_json::to_writer(out, text).expect("writing to memory cannot fail");
 }
 
 /// Whether JSON encoders write this byte as it is. Some escape `/`, `<`, `+`, or all that is not ASCII.
@@ -46,15 +55,19 @@ pub(crate) fn needless_escapes(text: &[u8]) -> impl Iterator<Item = (std::ops::R
     })
 }
 
-/// Skips the colon after a key, and the opening quote of a string.
+/// Skips the `":` after a key, or logfmt's `=`, and the opening quote of a string.
 pub(crate) fn value_after_key(text: &[u8]) -> Option<&[u8]> {
-    let value = text.trim_ascii_start().strip_prefix(b":")?.trim_ascii_start();
+    let value = match text {
+        [b'"', rest @ ..] => rest.trim_ascii_start().strip_prefix(b":")?.trim_ascii_start(),
+        [b'=', rest @ ..] => rest,
+        _ => return None,
+    };
     Some(value.strip_prefix(b"\"").unwrap_or(value))
 }
 
 /// The value after a key, if it is a string without escapes.
 pub(crate) fn string_after_key(text: &[u8]) -> Option<&str> {
-    let value = text.strip_prefix(b":")?.trim_ascii_start().strip_prefix(b"\"")?;
+    let value = text.strip_prefix(b"\":")?.trim_ascii_start().strip_prefix(b"\"")?;
     let end = memchr::memchr2(b'"', b'\\', value).filter(|end| value[*end] == b'"')?;
     std::str::from_utf8(&value[..end]).ok()
 }

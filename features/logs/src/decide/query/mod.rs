@@ -1,7 +1,7 @@
 //! Which lines are wanted.
 //!
 //! A query is applied in three stages, each dearer than the one before: the index rules out chunks, a [`Prefilter`] finds
-//! candidates in the bytes of a chunk, and only those are parsed as JSON.
+//! candidates in the bytes of a chunk, and only those are parsed as JSON or logfmt.
 
 mod parse;
 mod prefilter;
@@ -10,8 +10,8 @@ pub use parse::QueryError;
 
 use super::counts::Counts;
 use super::index::Index;
-use super::json;
-use crate::decide::line::Line;
+use super::{fields, json};
+use crate::decide::line::{Line, has_colours};
 use prefilter::Prefilter;
 use regex::Regex;
 use std::cell::LazyCell;
@@ -72,9 +72,10 @@ impl Query {
 
     /// Whether a line is wanted.
     pub fn matches(&self, line: &Line<'_>) -> bool {
+        let line = &Line { text: &regrow_text::without_colours(line.text), ..*line };
         self.terms.chunks(TERMS_PER_PASS).all(|terms| {
             let paths = || std::array::from_fn::<_, TERMS_PER_PASS, _>(|index| terms.get(index)?.path());
-            let values = LazyCell::new(|| json::fields(line.text, paths()));
+            let values = LazyCell::new(|| fields::at(line.text, paths()));
             terms.iter().enumerate().all(|(index, term)| term.holds(line, || values[index]))
         })
     }
@@ -97,7 +98,9 @@ impl Query {
 
     /// The stored lines that pass the prefilters, with their numbers. `number`: that of the first of `lines`.
     pub(crate) fn candidates<'a>(&self, mut lines: &'a [u8], mut number: u64) -> impl Iterator<Item = (u64, Line<'a>)> {
-        let prefilters = if json::needless_escapes(lines).next().is_some() { &[] } else { &self.prefilters[..] };
+        // Escapes and colours can stand in the middle of what a prefilter looks for.
+        let is_disguised = || json::needless_escapes(lines).next().is_some() || has_colours(lines);
+        let prefilters = if self.prefilters.is_empty() || is_disguised() { &[] } else { &self.prefilters[..] };
         let found = std::iter::from_fn(move || {
             let at = prefilters.first().map_or(Some(0), |prefilter| prefilter.find(lines))?;
             let start = memchr::memrchr(b'\n', &lines[..at]).map_or(0, |end| end + 1);
@@ -127,7 +130,7 @@ impl Term {
             Subject::Stream => Some(line.stream.as_str().into()),
             Subject::Run => Some(line.run.into()),
             Subject::Host => Some(line.host.into()),
-            Subject::Field(_) => field().and_then(json::text_of),
+            Subject::Field(_) => field().map(fields::text_of),
         };
         self.holds_for(value.as_deref())
     }

@@ -33,7 +33,7 @@ impl Prefilter {
             _ if term.is_negated => return None,
             (Subject::Field(path), test) => {
                 let key = path.rsplit('.').next().filter(|key| key.bytes().all(json::is_verbatim))?;
-                (format!("{key}\""), Kind::of_field(key, test))
+                (key.to_owned(), Kind::of_field(key, test))
             }
             (_, Test::Contains(text) | Test::Equals(text)) => (text.clone(), Kind::Text),
             (_, Test::Matches(_) | Test::Compares(_)) => return None,
@@ -65,8 +65,11 @@ impl Prefilter {
             let rest = &bytes[at + self.literal.needle().len()..];
             let value = || json::value_after_key(rest);
             match &self.kind {
-                Kind::Text | Kind::Key => true,
-                Kind::KeyOfMatch(regex) => json::string_after_key(rest).is_none_or(|text| regex.is_match(text)),
+                Kind::Text => true,
+                Kind::Key => value().is_some(),
+                Kind::KeyOfMatch(regex) => {
+                    value().is_some() && json::string_after_key(rest).is_none_or(|text| regex.is_match(text))
+                }
                 Kind::KeyOfValue { prefix, .. } => value().is_some_and(|value| value.starts_with(prefix)),
                 Kind::KeyOfNumber { comparison, .. } => {
                     value().and_then(json::leading_number).is_some_and(|number| comparison.passes(number))

@@ -11,9 +11,10 @@ use axum::http::StatusCode;
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
-use regrow_logs::api::{self, SearchRequest, SearchResponse, without_colours};
+use regrow_logs::api::{self, SearchRequest, SearchResponse};
 use regrow_logs::{Hit, Source, Stream, rfc3339};
 use regrow_model::Time;
+use regrow_text::without_colours;
 
 pub(super) const PATH: &str = "/ui/logs";
 const LINES_MAX: usize = 200;
@@ -64,7 +65,7 @@ fn result(fields: &Fields, response: &SearchResponse) -> Markup {
             (widgets::empty("No line matches in this time."))
         } @else {
             (card(&counted(total as usize, "line"), html! { "choose a bar to see its lines" }, histogram(fields, response)))
-            (card("The newest first", html! { @if found.has_more { (found.hits.len()) " of " (total) } }, html! { @for hit in &found.hits { (row(hit)) } }))
+            (card("The newest first", html! { @if found.has_more { (found.hits.len()) " of " (total) } }, html! { @for (hit, is_match) in found.passages(&response.context).concat() { (row(hit, is_match)) } }))
         }
     }
 }
@@ -93,7 +94,7 @@ fn histogram(fields: &Fields, SearchResponse { found, step_ms, .. }: &SearchResp
     } }
 }
 
-fn row(hit: &Hit) -> Markup {
+fn row(hit: &Hit, is_match: bool) -> Markup {
     let (shown, rest) = hit.line.split_at(hit.line.floor_char_boundary(SHOWN_BYTES_MAX));
     let page = match &hit.source {
         Source::Instance(id) => format!("/ui/instance/{id}"),
@@ -102,7 +103,7 @@ fn row(hit: &Hit) -> Markup {
     html! { div.hit {
         (clock(Time(hit.time)))
         span { a href=(page) { (hit.source.name()) } " " span.soft { (hit.node) " " (hit.host) } }
-        code.soft[hit.stream == Stream::Regrow] {
+        code.soft[!is_match || hit.stream == Stream::Regrow] {
             @if hit.stream == Stream::Stderr { span.sign.warning title="standard error" { "!" } }
             (without_colours(shown))
             @if !rest.is_empty() { span.soft { " … " (counted(rest.len(), "byte")) " more" } }
