@@ -250,6 +250,8 @@ fn hosts_come_from_where_they_are_known() {
     let yaml = fleet.hosts.path("hosts.yml").display().to_string();
     let (out, _) = fleet.ends(0, &["-i", &yaml, "web", "--shell", "--", "echo ${SSH_CONNECTION:+by ssh}"]);
     assert_eq!(out, "── here: ok\n── a: ok\nby ssh\n");
+    // Hosts that are left out do not count towards the limit.
+    fleet.ends(0, &["web[1-10000]", "!web3", "--dry-run", "--", "true"]);
     // Two hosts at one address are told apart.
     let (out, _) = fleet.ends(0, &["127.0.47.1:1,127.0.47.1:2", "--dry-run", "--", "true"]);
     assert!(out.contains("127.0.47.1:1,127.0.47.1:2"), "{out}");

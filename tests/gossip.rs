@@ -221,6 +221,9 @@ fn the_serf_command() {
     }
     assert!(both(&serf(&["keys", "-use", KEYS[2]])).contains("requested key is not in the keyring"));
 
+    assert!(both(&serf(&["join", "127.0.0.1:1"])).contains("dial tcp 127.0.0.1:1: connect: connection refused"));
+
+    ok(&["event", "-coalesce=false", "earlier", "x"]);
     let shown = agent.path("monitor");
     let file = std::fs::File::create(&shown).expect("a file");
     let mut monitor = command(&["monitor", "-log-level=debug"]).stdout(file).spawn().expect("serf runs");
@@ -228,7 +231,10 @@ fn the_serf_command() {
         // Until it has connected it misses what happens.
         ok(&["event", "-coalesce=false", "again", "x"]);
         let said = std::fs::read_to_string(&shown).expect("there");
-        (said.contains("Name: \"again\"") && said.contains("[INFO] user event again")).then_some(())
+        (said.contains("Name: \"again\"")
+            && said.contains("user event earlier")
+            && said.contains("[INFO] user event again"))
+        .then_some(())
     });
     let _ = monitor.kill();
     let _ = monitor.wait();

@@ -156,7 +156,7 @@ fn upkeep_and_what_is_not_offered() {
     assert!(number(&status["dbSize"]) > 0 && status["version"].as_str().is_some(), "{status}");
     let (hash, again) = (ok("/v3/maintenance/hash", "{}"), ok("/v3/maintenance/hashkv", "{}"));
     assert!(hash["hash"].as_u64().is_some() && hash["hash"] == again["hash"], "{hash} {again}");
-    ok("/v3/maintenance/defragment", "{}");
+    assert_eq!(ok("/v3/maintenance/defragment", "{}"), serde_json::json!({}));
     assert_eq!(ok("/v3/maintenance/alarm", r#"{"action":"GET"}"#)["alarms"], Value::Null);
     let parts = post(at, "/v3/maintenance/snapshot", "{}");
     let parts: Vec<Value> = parts.body.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();

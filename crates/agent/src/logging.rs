@@ -3,6 +3,7 @@
 use regrow_model::Name;
 use regrow_node::clock;
 use serde_json::{Map, Value};
+use std::collections::VecDeque;
 use std::fmt::{Debug, Write as _};
 use std::io::Write as _;
 use std::sync::{Arc, LazyLock};
@@ -29,6 +30,25 @@ const LINES_KEPT: usize = 1_024;
 
 /// Lines for those who follow the log from within the program, each with its level.
 static FOLLOWED: LazyLock<broadcast::Sender<Arc<(Level, String)>>> = LazyLock::new(|| broadcast::channel(LINES_KEPT).0);
+
+/// As many as Serf shows to a new monitor.
+const RECENT_MAX: usize = 512;
+const RECENT_LINE_BYTES_MAX: usize = 1 << 10;
+
+static RECENT: std::sync::Mutex<VecDeque<(Level, String)>> = std::sync::Mutex::new(VecDeque::new());
+
+/// The last lines of the log, the oldest first.
+pub(super) fn recent() -> Vec<(Level, String)> {
+    regrow_sys::lock(&RECENT).iter().cloned().collect()
+}
+
+fn remember(level: Level, line: &str) {
+    let mut recent = regrow_sys::lock(&RECENT);
+    if recent.len() == RECENT_MAX {
+        recent.pop_front();
+    }
+    recent.push_back((level, regrow_text::truncated(line, RECENT_LINE_BYTES_MAX)));
+}
 
 /// The lines of the log from now on, whatever `REGROW_LOG` says.
 pub(super) fn follow() -> broadcast::Receiver<Arc<(Level, String)>> {
@@ -103,8 +123,9 @@ impl<S: Subscriber> Layer<S> for Lines {
         }
         let mut fields = Fields::default();
         event.record(&mut fields);
+        let line = format!("{} [{}] {}", clock::text(clock::now()), serf_level(*metadata.level()), fields.whole());
+        remember(*metadata.level(), &line);
         if followed {
-            let line = format!("{} [{}] {}", clock::text(clock::now()), serf_level(*metadata.level()), fields.whole());
             let _ = FOLLOWED.send(Arc::new((*metadata.level(), line)));
         }
         if !shown {

@@ -28,7 +28,7 @@ async fn every_request_starts_its_job() {
     let routes = router(&queue);
     for slash in ["", "/"] {
         let (status, id) =
-            form(&routes, &format!("POST /ansible/role{slash}"), "host=web1&role=nginx,php&env=production").await;
+            form(&routes, &format!("POST /ansible/role{slash}"), "host=web1&role=nginx,php&env= production").await;
         assert_eq!(status, 200, "{id}");
         let task = ansible(&queue, &id);
         assert_eq!((task.play, task.limit), (Play::Roles(vec!["nginx".into(), "php".into()]), vec!["web1".to_owned()]));

@@ -152,6 +152,11 @@ impl GossipHandle {
         self.events.subscribe()
     }
 
+    /// The last lines of the agent's log, the oldest first.
+    pub fn recent_log(&self) -> Vec<(tracing::Level, String)> {
+        crate::logging::recent()
+    }
+
     /// Lines of the agent's log from now on, with their level.
     pub fn log(&self) -> broadcast::Receiver<Arc<(tracing::Level, String)>> {
         crate::logging::follow()

@@ -62,7 +62,7 @@ impl pb::maintenance_server::Maintenance for EtcdApi {
     /// There is nothing to do: the store gives space back by itself, a segment at a time.
     async fn defragment(&self, _: Request<pb::DefragmentRequest>) -> Result<Response<pb::DefragmentResponse>, Status> {
         self.may_maintain("defragment the store", "defragment")?;
-        Ok(Response::new(pb::DefragmentResponse { header: self.now().await? }))
+        Ok(Response::new(pb::DefragmentResponse { header: None }))
     }
 
     async fn hash(&self, _: Request<pb::HashRequest>) -> Result<Response<pb::HashResponse>, Status> {
@@ -104,7 +104,7 @@ impl pb::maintenance_server::Maintenance for EtcdApi {
         if request.into_inner().target_id != self.identity.leader().id() {
             return Err(Status::failed_precondition("etcdserver: bad leader transferee"));
         }
-        Ok(Response::new(pb::MoveLeaderResponse { header: self.now().await? }))
+        Ok(Response::new(pb::MoveLeaderResponse { header: None }))
     }
 
     async fn downgrade(&self, _: Request<pb::DowngradeRequest>) -> Result<Response<pb::DowngradeResponse>, Status> {

@@ -198,7 +198,12 @@ fn form(request: JobRequest, text: &[u8]) -> Result<Fields, Refusal> {
     for (field, value) in form::fields(text)? {
         // As jQuery and PHP name a field that has several values.
         let name = field.strip_suffix("[]").unwrap_or(&field);
-        fields.entry(name.to_owned()).or_default().push(value);
+        // Scripts cut values out of lines such as `env = staging`.
+        fields.entry(name.to_owned()).or_default().push(if name == WORDS {
+            value
+        } else {
+            value.trim_matches(' ').to_owned()
+        });
     }
     let joined = fields.into_iter().map(|(field, values)| {
         let value = joined(&field, &values)?;

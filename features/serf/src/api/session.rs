@@ -247,7 +247,13 @@ impl Session {
             Request::Join { existing, replay } => {
                 let joining = membership.join(existing, !replay).await.map_err(text)?;
                 if let (0, Some((address, why))) = (joining.joined.len(), joining.failed.first()) {
-                    return Err(format!("{address}: {why}"));
+                    // Clients look for Serf's words.
+                    let dial = if why.contains("refused") || why.contains("unreachable") {
+                        format!("dial tcp {address}: connect: ")
+                    } else {
+                        String::new()
+                    };
+                    return Err(format!("Failed to join {address}: {dial}{why}"));
                 }
                 body::number(&mut writer, "Num", joining.joined.len() as u64);
                 return Ok(Some(writer));
@@ -331,9 +337,9 @@ impl Session {
         match self.begin(seq, "Monitor already exists").and(level) {
             Err(error) => self.reply(seq, Err(error)).await,
             Ok(level) => {
-                let lines = self.api.membership.log();
+                let (lines, recent) = (self.api.membership.log(), self.api.membership.recent_log());
                 self.reply(seq, Ok(None)).await;
-                let task = self.tasks.spawn(stream::log(seq, level, lines, self.records.clone()));
+                let task = self.tasks.spawn(stream::log(seq, level, recent, lines, self.records.clone()));
                 self.streams.insert(seq, task);
             }
         }

@@ -106,14 +106,22 @@ pub(super) async fn events(
     }
 }
 
-/// Sends lines of the log of at least this level.
+/// Sends lines of the log of at least this level: the `recent` ones, then new ones.
 pub(super) async fn log(
     seq: u64,
     level: tracing::Level,
+    recent: Vec<(tracing::Level, String)>,
     mut lines: broadcast::Receiver<Arc<(tracing::Level, String)>>,
     records: Records,
 ) {
     let mut lost = 0;
+    if !recent
+        .iter()
+        .filter(|line| line.0 <= level)
+        .all(|line| offer(&records, body::log(seq, line.1.trim_end()), &mut lost))
+    {
+        return;
+    }
     loop {
         match lines.recv().await {
             Ok(line) if line.0 <= level => {

@@ -39,7 +39,7 @@ pub(super) async fn hosts(terms: &[String], inventories: &[PathBuf], agent: &Age
         } else {
             named.extend(written(term)?);
         }
-        if chosen.len() + named.len() > HOSTS_MAX {
+        if !out && chosen.len() + named.len() > HOSTS_MAX {
             return Err(Failure::usage(format!("more than {HOSTS_MAX} hosts are selected")));
         }
         if out {
