@@ -1,7 +1,7 @@
 """Serves the repositories in ./server by `git http-backend`, and the status APIs of four forges.
 
 The token is in ./token. The last status of each commit is written to ./statuses/COMMIT.
-While the file ./limit exists, statuses are refused with 429.
+While the file ./limit exists, statuses are refused with 429. The repository has been renamed, so each API first redirects.
 """
 
 import base64
@@ -16,15 +16,24 @@ TOKEN = Path("token").read_text().strip()
 GITHUB_STATES = {"pending", "success", "failure", "error"}
 # For each route: the field that names a status, the states, and the longest description.
 APIS = {
-    "/api/v3/repos/team/shop": ("context", GITHUB_STATES, 140),
-    "/api/v1/repos/team/shop": ("context", GITHUB_STATES | {"warning"}, 65535),
-    "/api/v4/projects/team%2Fshop": ("name", {"pending", "running", "success", "failed", "canceled"}, 255),
+    "/api/v3/repositories/7": ("context", GITHUB_STATES, 140),
+    "/api/v1/repos/team/store": ("context", GITHUB_STATES | {"warning"}, 65535),
+    "/api/v4/projects/7": ("name", {"pending", "running", "success", "failed", "canceled"}, 255),
+}
+# For each old route: the answer to a POST, and the new route.
+MOVED = {
+    "/api/v3/repos/team/shop": (307, "/api/v3/repositories/7"),
+    "/api/v1/repos/team/shop": (301, "/api/v1/repos/team/store"),
+    "/api/v4/projects/team%2Fshop": (405, "/api/v4/projects/7"),
 }
 
 
 class Forge(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
-        self.git(b"")
+        if self.path in MOVED:
+            self.answer(301, f"Location: {MOVED[self.path][1]}")
+        else:
+            self.git(b"")
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))
@@ -34,6 +43,10 @@ class Forge(BaseHTTPRequestHandler):
             self.git(body)
 
     def status(self, route: str, file: Path, status: dict[str, str]) -> None:
+        if route in MOVED:
+            code, new = MOVED[route]
+            self.answer(code, "Allow: GET" if code == 405 else f"Location: {new}/statuses/{file.name}")
+            return
         name, states, longest = APIS[route]
         state, description = status["state"], status["description"]
         if self.headers["Authorization"] != f"Bearer {TOKEN}":

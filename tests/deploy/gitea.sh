@@ -31,7 +31,7 @@ api user/repos -o /dev/null --json '{"name": "shop", "private": true}'
 api repos/team/shop/hooks -o /dev/null --json '{"type": "gitea", "active": true, "events": ["push"],
     "config": {"url": "http://127.0.0.1:8500/api/deploy-hooks/shop", "content_type": "json", "secret": "hook-secret"}}'
 git -C work remote set-url origin "http://team:$(<token)@localhost:3000/team/shop.git"
-shown() { api "repos/team/shop/commits/$(id_of)/status" | jq -r '.statuses[] | "\(.context) \(.status) \(.description)"'; }
+shown() { api "repos/team/shop/commits/$(id_of)/status" -L | jq -r '.statuses[] | "\(.context) \(.status) \(.description)"'; }
 
 echo hook-secret >hook
 web_spec work
@@ -43,3 +43,10 @@ soon is 'regrow/prod/shop success deployed: group/web' shown
 echo 'cluster: other' >work/regrow.yaml; commit third; push
 soon has 'failure refused: the spec is for cluster' shown
 is '1 1' versions
+
+echo '--- a renamed repository, and a webhook that sends a form'
+api repos/team/shop/hooks/1 -o /dev/null -X PATCH --json '{"config": {"content_type": "form"}}'
+api repos/team/shop -o /dev/null -X PATCH --json '{"name": "store"}'
+git -C work remote set-url origin "http://team:$(<token)@localhost:3000/team/store.git"
+echo 'cluster: third' >work/regrow.yaml; commit 'fourth: 100% & more'; push
+soon has 'failure refused' shown

@@ -48,7 +48,14 @@ for header in "X-Hub-Signature-256: sha256=$hmac" "X-Forgejo-Signature: $hmac" '
     soon is "$(id_of)" field .commit
 done
 
+truncate -s 25M large
+is 202 setpriv --reuid nobody curl -sw '%{http_code}' localhost:8500/api/deploy-hooks/shop --json @large -H 'X-Gitlab-Token: hook-secret'
+
 echo "--- encrypted files"
+echo '# a comment' >whole.yaml
+sops --encrypt --age "$recipient" --input-type binary --output-type binary whole.yaml >work/site/whole.yaml
+echo '{"data": "one", "more": 2}' >two.json
+sops --encrypt --age "$recipient" two.json >work/site/two.json.enc
 printf age-plaintext | age -r "$recipient" >work/site/password.age
 echo PASSWORD=sops-plaintext >work/site/app.env
 sops --encrypt --age "$recipient" --in-place work/site/app.env
@@ -58,6 +65,8 @@ deployed secrets
 site=/proc/$(pids web | jq '.[0]')/cwd
 is age-plaintextPASSWORD=sops-plaintext cat "$site/password" "$site/app.env"
 is PASSWORD=sops-plaintext cat "$site/.env.production"
+cmp whole.yaml "$site/whole.yaml"
+is 2 jq .more "$site/two.json.enc"
 is '600 nobody' stat -c '%a %U' "$site/password"
 echo "jobs: {leak: {exec: {command: [sh, -c, 'cat site/password; echo; cut -d= -f2 site/app.env']}}}" >>work/regrow.yaml
 # shellcheck disable=SC2016 # It is for the spec.

@@ -66,10 +66,12 @@ pub enum Feature {
     OnCall,
     /// `tenant`, `headers`, `cert` and `bulk_settings` of a target for logs.
     LogOptions,
+    /// `decrypt` of a deploy.
+    Decrypt,
 }
 
 impl Feature {
-    const ALL: [Feature; 28] = [
+    const ALL: [Feature; 29] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -98,6 +100,7 @@ impl Feature {
         Feature::PrivateNetwork,
         Feature::OnCall,
         Feature::LogOptions,
+        Feature::Decrypt,
     ];
 
     /// Its name in records and messages.
@@ -122,6 +125,7 @@ impl Feature {
             }
             Feature::LinkVariables => "${service.NAME}",
             Feature::PrivateNetwork => "network",
+            Feature::Decrypt => "deploy.decrypt",
             Feature::LogOptions => "logs: tenant, headers, cert, bulk_settings",
             Feature::OnCall => "remind_every, notify silence, slack_webhook, pagerduty, ntfy, heartbeat",
             Feature::InlineSecrets => "${secret.NAME}",
@@ -162,6 +166,7 @@ impl Feature {
             | Feature::LinkVariables
             | Feature::PrivateNetwork
             | Feature::OnCall
+            | Feature::Decrypt
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -226,6 +231,7 @@ impl Feature {
         let spec = &deploy.spec;
         let used = [
             (!deploy.source.is_git()).then_some(Feature::Uploads),
+            spec.decrypt.as_ref().map(|_| Feature::Decrypt),
             (spec.build || spec.tag.is_some() || spec.previews.is_some()).then_some(Feature::Previews),
             (spec.copy.is_some() || !spec.domain.is_empty() || !spec.environment.is_empty()).then_some(Feature::Copies),
         ];

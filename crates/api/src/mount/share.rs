@@ -56,8 +56,9 @@ pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Re
     });
     let Some((claim, for_body, unread)) = claims else { return next.run(request).await };
     let place_of_body = Arc::new(OnceCell::new());
-    // An archive goes to the disk piece by piece.
-    if !is_archive(&request) && !request.body().is_end_stream() {
+    // An archive goes to the disk piece by piece, and the webhook of a forge into its signature.
+    let is_streamed = is_archive(&request) || request.uri().path().starts_with("/api/deploy-hooks/");
+    if !is_streamed && !request.body().is_end_stream() {
         // Over HTTP/2 only the header tells it.
         let named = request.headers().get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
         if named.unwrap_or(request.body().size_hint().lower()) > BODY_BYTES_MAX as u64 {

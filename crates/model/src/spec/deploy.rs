@@ -85,6 +85,10 @@ pub struct Deploy {
     /// The age identity that decrypts the repository's `*.age` and sops files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub age_key: Option<Secret>,
+    /// The encrypted files that this deploy gets: paths without `.age`, or their starts and `*`. Others, such as those of another
+    /// stage, are left out. Default: all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decrypt: Option<Vec<String>>,
     /// The secret of the forge's webhook, which is sent to `/api/deploy-hooks/NAME`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhook: Option<Secret>,

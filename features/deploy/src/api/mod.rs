@@ -97,3 +97,4 @@ impl Diff {
         Diff { commit, refused: result.as_ref().err().cloned(), differences: result.unwrap_or_default() }
     }
 }
+mod signature;

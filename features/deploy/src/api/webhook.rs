@@ -4,54 +4,57 @@
 //! do, and a replayed request causes one needless fetch. The response does not wait for the fetch.
 
 use super::http::Backend;
-use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, Path, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use super::signature::Verifier;
+use axum::body::Body;
+use axum::extract::{Path, RawQuery, State};
+use axum::http::{HeaderMap, Method, StatusCode};
 use axum::routing::post;
-use regrow_api::mount::{Api, CrossOrigin, Permission};
-use regrow_api::signature::{is_hmac, is_secret};
+use futures_util::StreamExt;
+use regrow_api::mount::{Api, CrossOrigin, Permission, usage};
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::Asked;
 use regrow_control::features::deploy::Request;
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
-use regrow_text::Secret;
 
-/// Largest body. It is in memory before its signature is verified.
-const BODY_BYTES_MAX: usize = 4 << 20;
-
-/// The headers with an HMAC-SHA256 of the body. GitLab sends the secret itself.
-const SIGNATURES: [&str; 4] = ["x-hub-signature-256", "x-gitea-signature", "x-forgejo-signature", "x-gogs-signature"];
+/// GitHub sends up to 25 MB of JSON, and a form can triple that.
+const BODY_BYTES_MAX: usize = 75 << 20;
 
 const PERMISSIONS: &[Permission] = &[("/api/deploy-hooks/*", |_| Asked::Signed)];
 
 pub(crate) fn api(backend: Backend) -> Api {
     let api = Api::new("/api/deploy-hooks", PERMISSIONS).cross_origin(CrossOrigin::Signed);
-    api.route("/api/deploy-hooks/{name}", post(pushed).layer(DefaultBodyLimit::max(BODY_BYTES_MAX))).with_state(backend)
+    api.route("/api/deploy-hooks/{name}", post(pushed).get(pushed)).with_state(backend)
 }
 
 async fn pushed(
     backend: State<Backend>,
     Path(name): Path<String>,
     headers: HeaderMap,
-    body: Bytes,
+    method: Method,
+    RawQuery(query): RawQuery,
+    body: Body,
 ) -> Result<StatusCode, Refusal> {
     let denied = || Refusal {
         kind: RefusalKind::Denied,
         error: "there is no such webhook, or its secret is not the one that the deploy's `webhook` names".to_owned(),
     };
     let name = Name::new(&name).map_err(|_| denied())?;
-    if !is_signed(backend.deploys.webhook(name.clone()).await?.as_ref(), &headers, &body) {
+    let secret = backend.deploys.webhook(name.clone()).await?;
+    // Gitea can send its form in the URL.
+    let body = if method == Method::GET { Body::from(query.unwrap_or_default()) } else { body };
+    let (mut verifier, mut pieces, mut bytes) = (Verifier::new(secret.as_ref(), &headers), body.into_data_stream(), 0);
+    while let Some(piece) = pieces.next().await {
+        let piece = piece.map_err(|error| usage(format!("cannot read the body: {error}")))?;
+        bytes += piece.len();
+        if bytes > BODY_BYTES_MAX {
+            return Ok(StatusCode::PAYLOAD_TOO_LARGE);
+        }
+        verifier.update(&piece);
+    }
+    if !verifier.finish() {
         return Err(denied());
     }
     backend.agent.command(Command::Deploy(name, Box::new(Request::Sync))).await?;
     Ok(StatusCode::ACCEPTED)
-}
-
-fn is_signed(secret: Option<&Secret>, headers: &HeaderMap, body: &[u8]) -> bool {
-    let header = |name| headers.get(name).map(HeaderValue::as_bytes);
-    match SIGNATURES.into_iter().find_map(header) {
-        Some(signature) => is_hmac(secret, body, signature.strip_prefix(b"sha256=").unwrap_or(signature)),
-        None => header("x-gitlab-token").is_some_and(|token| is_secret(secret, token)),
-    }
 }

@@ -22,7 +22,7 @@ use tokio::sync::Mutex;
 /// The end of a failed build's output that its verdict shows, bytes.
 const TAIL_BYTES_MAX: usize = 1_200;
 /// A larger file is not taken for one of sops or Git LFS.
-const INSPECTED_BYTES_MAX: usize = 1 << 20;
+const INSPECTED_BYTES_MAX: usize = regrow_model::limits::TREE_BYTES_MAX;
 /// The variables of the agent that a build gets, beside `PATH` and `HOME`.
 const PASSED: [&str; 3] = ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG"];
 

@@ -30,19 +30,28 @@ pub async fn decrypt(name: &str, bytes: &[u8], encryption: Encryption, key: &Sec
             write(text.as_bytes())?;
             let mut sops = program::command("sops");
             sops.env("HOME", folder.path()).env("SOPS_AGE_KEY", keys).env("AWS_EC2_METADATA_DISABLED", "true");
-            if let Some(format) = sops_format(&text) {
-                sops.args(["--input-type", format, "--output-type", format]);
-            }
+            let format = sops_format(name, &text);
+            sops.args(["--input-type", format, "--output-type", format]);
             program::output(sops.arg("--decrypt").arg(file), &[], LOCAL_TIMEOUT).await
         }
     };
     let cause = |why: &str| why.split("; ").next().unwrap_or_default().trim_start_matches("age: error: ").to_owned();
-    plain.map_err(|why| failed(identities.iter().fold(cause(&why), |why, key| why.replace(key, "***"))))
+    let masked = |why: &str| identities.iter().fold(cause(why), |why, key| why.replace(key, "***"));
+    plain.map_err(|why| {
+        failed(format!("{}; if it is for another stage, name this one's files in `decrypt`", masked(&why)))
+    })
 }
 
-/// sops takes the format from the end of the name, and so cannot read `.env.production`. `None`: JSON, where only the name
-/// says whether it wraps a binary file.
-fn sops_format(text: &str) -> Option<&'static str> {
-    let marks = [("sops_mac=", "dotenv"), ("[sops]", "ini"), ("sops:", "yaml")];
-    marks.into_iter().find(|(mark, _)| text.lines().any(|line| line.starts_with(mark))).map(|(_, format)| format)
+/// sops takes the format from the end of the name, and so cannot read `.env.production`. A binary file is JSON with the
+/// single key `data`. Only under the name `*.json` can that also be the content itself.
+fn sops_format(name: &str, text: &str) -> &'static str {
+    if let Ok(serde_json::Value::Object(all)) = serde_json::from_str(text) {
+        let is_wrapped = all.len() == 2 && all.get("data").is_some_and(serde_json::Value::is_string);
+        return if is_wrapped && !name.ends_with(".json") { "binary" } else { "json" };
+    }
+    let marks = [("sops_mac=", "dotenv"), ("[sops]", "ini")];
+    marks
+        .into_iter()
+        .find(|(mark, _)| text.lines().any(|line| line.starts_with(mark)))
+        .map_or("yaml", |(_, format)| format)
 }

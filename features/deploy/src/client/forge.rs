@@ -3,7 +3,7 @@
 use http::HeaderValue;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use regrow_http::tls::Tls;
-use regrow_http::{Request, Target};
+use regrow_http::{Request, Response, Target};
 use regrow_model::deploy::{Commit, GitUrl, Verdict};
 use regrow_model::desired;
 use regrow_model::spec::{Forge, ForgeStatus};
@@ -17,6 +17,9 @@ const ANSWER_BYTES_MAX: usize = 64 << 10;
 
 /// GitHub's limit, characters. It also refuses characters of four bytes.
 const DESCRIPTION_MAX: usize = 140;
+const REDIRECTS_MAX: usize = 3;
+/// GitHub asks for this pause after a rate limit that names no time.
+const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 
 /// The statuses of one deploy.
 pub struct Statuses<'a> {
@@ -48,16 +51,14 @@ impl From<String> for StatusError {
 impl Statuses<'_> {
     /// Shows the verdict of a commit. Doing so twice does no harm.
     pub async fn set(&self, commit: &Commit) -> Result<(), StatusError> {
-        let (url, body) = self.request(commit).ok_or_else(|| "`status` needs `api` and `repository`".to_owned())?;
-        let token = self.token.expose().trim();
-        let bearer = format!("Bearer {token}").parse().map_err(|_| "the token has more than one line".to_owned())?;
-        let headers = vec![(AUTHORIZATION, bearer), (CONTENT_TYPE, HeaderValue::from_static("application/json"))];
-        let tls = Tls::with_ca(self.deploy.spec.ca.as_ref().map(|ca| Path::new(&self.deploy.root).join(ca)));
-        let (target, body) = (&Target::url(&url)?, body.to_string());
-        let request = Request { target, method: "POST", headers, body: body.as_bytes(), tls };
-        let answer = tokio::time::timeout(TIMEOUT, regrow_http::send(request, ANSWER_BYTES_MAX)).await;
-        let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}").into()));
-        let answer = answer.map_err(|why| format!("cannot reach {}: {why}", target.authority))?;
+        let (mut url, body) = self.request(commit).ok_or_else(|| "`status` needs `api` and `repository`".to_owned())?;
+        let (token, target, body) = (self.token.expose().trim(), Target::url(&url)?, body.to_string());
+        let mut answer = self.send("POST", &url, &body).await?;
+        for _ in 0..REDIRECTS_MAX {
+            let Some(moved) = self.after_rename(&url, &answer).await? else { break };
+            url = moved;
+            answer = self.send("POST", &url, &body).await?;
+        }
         // GitLab refuses the state that a status has already. A skipped commit may be gone, after a forced push.
         let is_repeated = answer.code == 400 && String::from_utf8_lossy(&answer.body).contains("Cannot transition");
         let is_gone = commit.verdict == Verdict::Skipped && matches!(answer.code, 404 | 422);
@@ -66,7 +67,32 @@ impl Statuses<'_> {
         }
         let why = format!("{} answered {}", target.authority, answer.summary());
         let why = if token.is_empty() { why } else { why.replace(token, "***") };
-        Err(StatusError { why, retry_after: answer.retry_after })
+        Err(StatusError { why, retry_after: answer.retry_after.or_else(|| rate_limit_pause(&answer)) })
+    }
+
+    /// The URL of the status, if the answer says that the repository has another name now.
+    async fn after_rename(&self, url: &str, answer: &Response) -> Result<Option<String>, String> {
+        // GitLab redirects only a GET.
+        if let (Forge::Gitlab, 405, Some((project, id))) =
+            (self.settings.forge, answer.code, url.rsplit_once("/statuses/"))
+        {
+            let moved = redirect(project, &self.send("GET", project, "").await?)?;
+            return Ok(moved.map(|project| format!("{project}/statuses/{id}")));
+        }
+        // A page for logging in would answer 200 too.
+        Ok(redirect(url, answer)?.filter(|moved| moved.rsplit('/').next() == url.rsplit('/').next()))
+    }
+
+    async fn send(&self, method: &str, url: &str, body: &str) -> Result<Response, String> {
+        let bearer =
+            format!("Bearer {}", self.token.expose().trim()).parse().map_err(|_| "the token has more than one line")?;
+        let headers = vec![(AUTHORIZATION, bearer), (CONTENT_TYPE, HeaderValue::from_static("application/json"))];
+        let tls = Tls::with_ca(self.deploy.spec.ca.as_ref().map(|ca| Path::new(&self.deploy.root).join(ca)));
+        let target = &Target::url(url)?;
+        let request = Request { target, method, headers, body: body.as_bytes(), tls };
+        let answer = tokio::time::timeout(TIMEOUT, regrow_http::send(request, ANSWER_BYTES_MAX)).await;
+        let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}").into()));
+        answer.map_err(|why| format!("cannot reach {}: {why}", target.authority))
     }
 
     fn request(&self, commit: &Commit) -> Option<(String, Value)> {
@@ -78,12 +104,39 @@ impl Statuses<'_> {
                 format!("{api}/repos/{repository}/statuses/{id}"),
                 json!({"state": state, "context": self.context, "description": description}),
             ),
-            Forge::Gitlab => (
-                format!("{api}/projects/{}/statuses/{id}", repository.replace('/', "%2F")),
-                json!({"state": state, "name": self.context, "description": description, "ref": self.deploy.spec.branch}),
-            ),
+            Forge::Gitlab => {
+                let mut status = json!({"state": state, "name": self.context, "description": description});
+                // A tag need not be on the branch. GitLab then takes the commit's own pipeline.
+                if self.deploy.spec.tag.is_none() {
+                    status["ref"] = json!(self.deploy.spec.branch);
+                }
+                (format!("{api}/projects/{}/statuses/{id}", repository.replace('/', "%2F")), status)
+            }
         })
     }
+}
+
+/// Where an answer redirects to. Errors: to another server, which must not get the token.
+fn redirect(from: &str, answer: &Response) -> Result<Option<String>, String> {
+    let (301 | 302 | 307 | 308, Some(location), Ok(from)) = (answer.code, &answer.location, url::Url::parse(from))
+    else {
+        return Ok(None);
+    };
+    match from.join(location) {
+        Ok(to) if to.origin() == from.origin() => Ok(Some(to.into())),
+        Ok(to) => {
+            Err(format!("the forge has moved to {}: correct `git` or `status.api`", to.origin().ascii_serialization()))
+        }
+        Err(_) => Ok(None),
+    }
+}
+
+/// Source: GitHub, "Best practices for using the REST API".
+fn rate_limit_pause(answer: &Response) -> Option<Duration> {
+    let number = |name| answer.headers.get(name)?.to_str().ok()?.parse::<u64>().ok();
+    let reset = number("x-ratelimit-reset").filter(|_| number("x-ratelimit-remaining") == Some(0));
+    let until_reset = reset.map(|at| Duration::from_secs(at.saturating_sub(regrow_node::clock::now().0 / 1_000)));
+    until_reset.or(String::from_utf8_lossy(&answer.body).contains("secondary rate limit").then_some(RATE_LIMIT_PAUSE))
 }
 
 fn state(forge: Forge, verdict: Verdict) -> &'static str {

@@ -4,7 +4,7 @@ use super::watch::{self, WatchedPaths};
 use regrow_model::deploy::{CommitFile, CommitFiles, Encryption, Tree, TreeEntry, join};
 use regrow_model::secret::is_covered;
 use regrow_model::spec::{self, CheckKind, Provider, Spec};
-use regrow_model::{Definition, Digest, Kind, Name, Ref};
+use regrow_model::{Definition, Digest, Kind, Name, Ref, desired};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Links that are followed for one path.
@@ -45,6 +45,23 @@ pub(crate) fn classify(tree: &mut Tree, path: &str, bytes: &[u8]) -> Result<(), 
         Some(_) => {
             Err(format!("{name} was committed beside {name}.age; remove it, and change the secret that is in it"))
         }
+        None => Ok(()),
+    }
+}
+
+/// Leaves out the encrypted files of other stages. A preview has no key, and gets none.
+pub(super) fn keep_own_encrypted(deploy: &desired::Deploy, tree: &mut Tree) -> Result<(), String> {
+    let patterns = if deploy.preview_of.is_some() { Some(&[][..]) } else { deploy.spec.decrypt.as_deref() };
+    let Some(patterns) = patterns else { return Ok(()) };
+    let is_encrypted = |entry: &TreeEntry| matches!(entry, TreeEntry::Encrypted { .. });
+    tree.entries.retain(|path, entry| !is_encrypted(entry) || is_covered(patterns, path));
+    // A typo must not start an app without its secrets.
+    let is_used = |one: &[String]| tree.entries.iter().any(|(path, it)| is_encrypted(it) && is_covered(one, path));
+    match patterns.chunks(1).find(|one| !is_used(one)) {
+        Some(one) => Err(format!(
+            "`decrypt` names {}, which is no encrypted file; write paths from the spec's folder, without .age, as in staging/*",
+            one[0]
+        )),
         None => Ok(()),
     }
 }

@@ -22,7 +22,7 @@ mod watch;
 
 use regrow_control::apply::{self, Resolved};
 use regrow_control::features::deploy::Deploy;
-use regrow_model::deploy::{CommitFile, CommitFiles, Release, ReleaseObject, Tree, TreeEntry, UsedFiles};
+use regrow_model::deploy::{CommitFile, CommitFiles, Release, ReleaseObject, Tree, UsedFiles};
 use regrow_model::limits::RELEASE_BYTES_MAX;
 use regrow_model::{Definition, Digest, Kind, Name, Ref, desired};
 use std::collections::BTreeMap;
@@ -69,8 +69,7 @@ impl Build {
         mut tree: Tree,
         read: ReadText<'_>,
     ) -> Result<Build, String> {
-        // Encrypted files are for the app itself. A preview has no key for them.
-        tree.entries.retain(|_, entry| wanted.preview_of.is_none() || !matches!(entry, TreeEntry::Encrypted { .. }));
+        files::keep_own_encrypted(wanted, &mut tree)?;
         files::check_links(&tree)?;
         let mut resolved = spec_files::take(cluster, wanted, &mut tree, read)?;
         built::connect(wanted.is_built(), &mut resolved, &tree, read)?;

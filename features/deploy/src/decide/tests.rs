@@ -47,6 +47,17 @@ fn written_paths_are_shared() {
 }
 
 #[test]
+fn a_stage_gets_only_its_own_encrypted_files() {
+    let build = |decrypt| {
+        let all = files("", &[("prod/db.age", "1"), ("staging/db.age", "2"), ("prod/notes", "")]);
+        Shop::new(&format!("age_key: {{env: KEY}}, decrypt: [{decrypt}]")).build(&all).map(|build| build.tree.entries)
+    };
+    let staging = build("staging/*").expect("read");
+    assert_eq!(["staging/db", "prod/db", "prod/notes"].map(|path| staging.contains_key(path)), [true, false, true]);
+    assert!(build("stagign/*").expect_err("a typo").contains("names stagign/*"));
+}
+
+#[test]
 fn refusals() {
     let mount = |volume: &str| format!("groups: {{a: {{provider: docker, image: a, volumes: ['{volume}']}}}}");
     let cases: [(&str, &[_], &str); _] = [
