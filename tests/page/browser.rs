@@ -54,7 +54,7 @@ fn single_sign_on() {
         "cluster: shop
 access:
   recheck: 1s
-  oidc: {{issuer: 'http://localhost:{port}', client_id: regrow, client_secret: {{file: secret}}, groups: {{ops: operator, staff: reader}}}}
+  oidc: {{issuer: 'http://localhost:{port}', client_id: regrow, device: {{client_id: regrow-cli}}, client_secret: {{file: secret}}, groups: {{ops: operator, staff: reader}}}}
 "
     ));
     until("the provider answers", || get(port, "/jwks").ok());

@@ -53,7 +53,7 @@ fn entries() -> String {
     group("oncall", teams(5).chain(["cn=ops,o=shop".to_owned()]).collect());
     group("ops", vec!["cn=oncall,o=shop".to_owned()]);
     group("admins", vec!["cn=list-1199,o=shop".to_owned()]);
-    text + "dn: cn=wheel,o=shop\nobjectClass: posixGroup\ngidNumber: 10\nmemberUid: u98\n"
+    text + "dn: cn=wheel\\, EU,o=shop\nobjectClass: posixGroup\ngidNumber: 10\nmemberUid: u98\n"
 }
 
 fn role(account: usize) -> Option<&'static str> {
@@ -72,6 +72,7 @@ fn roles_follow_the_directory() {
     needs!("curl", "etcdctl", "ldapmodify", "openssl", "slapd");
     let mut site = Site::start(&[]);
     let [plain, secure] = ["ldap", "ldaps"].map(|scheme| format!("{scheme}://127.0.0.1:{}", site.cluster.ports.one()));
+    let closed = site.cluster.ports.one();
     site.cluster.write("slapd.conf", CONFIG);
     site.cluster.write("all.ldif", &entries());
     site.cluster.write("password", "s3cret-50\n");
@@ -81,11 +82,12 @@ fn roles_follow_the_directory() {
 access:
   recheck: 1s
   ldap:
-    url: {plain}
+    url: ldap://127.0.0.1:{closed}
+    fallback_urls: ['{plain}']
     ca: data/keys/ca.pem
     bind: {{dn: 'cn=User\, 50 (ext),o=shop', password: {{file: password}}}}
     base: o=shop
-    groups: {{staff: reader, ops: operator, 'cn=admins, o=shop': admin, wheel: admin}}
+    groups: {{staff: reader, ops: operator, 'cn=admins, o=shop': admin, 'cn = wheel\, eu, o=shop': admin}}
 "
     ));
     let who = site.cluster.until_shown(&["access", "who", "u1"], "u1: operator, as a member of ops");
@@ -115,6 +117,9 @@ access:
     let respelled = || site.curl("/ui/login", &["-d", "name=Ｕ60&password=s3cret-60"]);
     assert!((0..4).any(|_| respelled().status == 429), "also with wide letters");
 
+    let with_domain = |n| site.curl("/ui/login", &["-d", &format!(r"name=D{n}\u60&password=s3cret-60")]);
+    assert!((0..4).any(|n| with_domain(n).status == 429), "and with a domain");
+
     let cookie = site.log_in("name=U1+&password=s3cret-1");
     site.curl("/ui/change?do=pause", &["-b", &cookie]).is(200, "person/u1");
     let remote = r#""$REGROW" --agent $URL --tls-ca data/keys/ca.pem"#;
@@ -138,6 +143,17 @@ access:
             (site.curl("/ui/change?do=pause", &["-b", &cookie]).status == status).then_some(())
         });
     }
+
+    // A primary group gives a role, until the account expires.
+    let change = |lines: &str| {
+        site.cluster.write("change.ldif", &format!("dn: cn=User\\, 70 (ext),o=shop\nchangetype: modify\n{lines}\n"));
+        site.sh(&modify);
+    };
+    change("add: objectClass\nobjectClass: extensibleObject\n-\nadd: gidNumber\ngidNumber: 10");
+    let cookie = site.log_in(r"name=SHOP\u70&password=s3cret-70");
+    site.curl("/ui/change?do=pause", &["-b", &cookie]).is(200, "person/u70");
+    change("add: shadowExpire\nshadowExpire: 1");
+    until("the session ends", || (site.curl("/ui/change?do=pause", &["-b", &cookie]).status == 401).then_some(()));
 
     site.cluster.edit("regrow.yaml", "    ca: data/keys/ca.pem\n", "");
     site.cluster.ok(&["apply"]);

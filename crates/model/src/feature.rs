@@ -68,10 +68,12 @@ pub enum Feature {
     LogOptions,
     /// `decrypt` of a deploy.
     Decrypt,
+    /// `fallback_urls` of a directory, and `device` of an OpenID provider.
+    LoginOptions,
 }
 
 impl Feature {
-    const ALL: [Feature; 29] = [
+    const ALL: [Feature; 30] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -101,6 +103,7 @@ impl Feature {
         Feature::OnCall,
         Feature::LogOptions,
         Feature::Decrypt,
+        Feature::LoginOptions,
     ];
 
     /// Its name in records and messages.
@@ -125,6 +128,7 @@ impl Feature {
             }
             Feature::LinkVariables => "${service.NAME}",
             Feature::PrivateNetwork => "network",
+            Feature::LoginOptions => "ldap.fallback_urls, oidc.device",
             Feature::Decrypt => "deploy.decrypt",
             Feature::LogOptions => "logs: tenant, headers, cert, bulk_settings",
             Feature::OnCall => "remind_every, notify silence, slack_webhook, pagerduty, ntfy, heartbeat",
@@ -166,6 +170,7 @@ impl Feature {
             | Feature::LinkVariables
             | Feature::PrivateNetwork
             | Feature::OnCall
+            | Feature::LoginOptions
             | Feature::Decrypt
             | Feature::LogOptions
             | Feature::ContainerSettings
@@ -191,6 +196,7 @@ impl Feature {
                     (!cluster.proxy.is_default()).then_some(Feature::Routes),
                     (!cluster.network.is_default()).then_some(Feature::PrivateNetwork),
                     announces.then_some(Feature::DeployTopic),
+                    cluster.access.has_options().then_some(Feature::LoginOptions),
                     cluster.logs.values().any(spec::LogTarget::has_options).then_some(Feature::LogOptions),
                     cluster.notify.values().any(spec::NotifyTarget::has_on_call_keys).then_some(Feature::OnCall),
                 ];

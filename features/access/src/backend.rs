@@ -2,7 +2,7 @@
 
 use super::tokens::Tokens;
 use crate::api::login::{Methods, Proof, Session};
-use crate::client::{Directory, Provider};
+use crate::client::{Directory, Flow, Provider};
 use regrow_agent::Agent;
 use regrow_agent::secrets::Secrets;
 use regrow_api::AgentError;
@@ -39,9 +39,12 @@ impl LoginsApi {
         Directory::connect(&ldap, &root, password).await.map_err(AgentError::Unavailable)
     }
 
-    async fn provider(&self) -> Result<Provider, AgentError> {
+    async fn provider(&self, flow: Flow) -> Result<Provider, AgentError> {
         let (access, root) = self.settings().await?;
-        let oidc = access.oidc.ok_or_else(|| AgentError::Usage("the spec has no `access.oidc`".to_owned()))?;
+        let mut oidc = access.oidc.ok_or_else(|| AgentError::Usage("the spec has no `access.oidc`".to_owned()))?;
+        if let (Flow::Device, Some(device)) = (flow, oidc.device.take()) {
+            (oidc.client_id, oidc.client_secret) = (device.client_id, device.client_secret);
+        }
         let secret = self.secret("access.oidc.client_secret", oidc.client_secret.as_ref(), &root).await?;
         Provider::discover(&oidc, &root, secret).await.map_err(AgentError::Unavailable)
     }
@@ -95,10 +98,14 @@ impl LoginsApi {
             }
             Proof::Password(name, password) => self.by_password(name.trim(), &password).await?,
             Proof::Code { code, redirect, verifier } => of_provider(
-                self.provider().await?.by_code(&code, &redirect, &verifier).await.map_err(AgentError::Refused)?,
+                self.provider(Flow::Browser)
+                    .await?
+                    .by_code(&code, &redirect, &verifier)
+                    .await
+                    .map_err(AgentError::Refused)?,
             )?,
             Proof::Device(code) => {
-                match self.provider().await?.by_device_code(&code).await.map_err(AgentError::Refused)? {
+                match self.provider(Flow::Device).await?.by_device_code(&code).await.map_err(AgentError::Refused)? {
                     Some(person) => of_provider(person)?,
                     None => return Ok(None),
                 }
@@ -161,12 +168,15 @@ impl LoginsApi {
         state: String,
         verifier: Secret,
     ) -> Result<String, AgentError> {
-        self.provider().await?.authorization_url(&redirect, &state, &verifier).map_err(AgentError::Unavailable)
+        self.provider(Flow::Browser)
+            .await?
+            .authorization_url(&redirect, &state, &verifier)
+            .map_err(AgentError::Unavailable)
     }
 
     /// Begins a login on another device.
     pub(crate) async fn device_code(&self) -> Result<serde_json::Value, AgentError> {
-        self.provider().await?.device_code().await.map_err(AgentError::Refused)
+        self.provider(Flow::Device).await?.device_code().await.map_err(AgentError::Refused)
     }
 
     /// Those of a name, or everybody.

@@ -56,11 +56,38 @@ impl Membership {
     /// Directories ignore case, and OpenID Connect does not. A key that is a DN never matches a name, which anybody who may
     /// create a group could choose.
     fn is(&self, key: &str) -> bool {
-        let parts = |dn: &str| dn.split(',').map(|part| part.trim().to_lowercase()).collect::<Vec<_>>();
         match &self.dn {
-            Some(dn) if key.contains('=') => parts(dn) == parts(key),
+            Some(dn) if key.contains('=') => dn_parts(dn) == dn_parts(key),
             Some(_) => self.name.to_lowercase() == key.to_lowercase(),
             None => self.name == key,
+        }
+    }
+}
+
+/// The names and values of a DN without their escapes, each with the sign after it. `\,` and `\2C` are the same (RFC 4514).
+fn dn_parts(dn: &str) -> Vec<(String, u8)> {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16).unwrap_or_default() as u8;
+    let ended = format!("{dn},");
+    let (mut rest, mut parts, mut part) = (ended.trim_start().as_bytes(), Vec::<(String, u8)>::new(), Vec::new());
+    // Blanks around a part do not count, unless they are escaped.
+    let mut length = 0;
+    loop {
+        let is_value = parts.last().is_some_and(|(_, sign)| *sign == b'=');
+        let (byte, is_escaped, after) = match rest {
+            [] => return parts,
+            [b'\\', high, low, after @ ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() => {
+                (16 * digit(high) + digit(low), true, after)
+            }
+            [b'\\', byte, after @ ..] => (*byte, true, after),
+            [byte, after @ ..] => (*byte, false, after),
+        };
+        rest = after;
+        if !is_escaped && (matches!(byte, b',' | b'+') || byte == b'=' && !is_value) {
+            parts.push((String::from_utf8_lossy(&part[..length]).to_lowercase(), byte));
+            (part, length, rest) = (Vec::new(), 0, rest.trim_ascii_start());
+        } else {
+            part.push(byte);
+            length = if is_escaped || byte != b' ' { part.len() } else { length };
         }
     }
 }
@@ -68,6 +95,16 @@ impl Membership {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_dn_is_the_same_with_other_escapes_and_no_other() {
+        let group = Membership { dn: Some(r"cn=Ops\2C S\C3\BCd,o=shop".to_owned()), ..Membership::default() };
+        assert!(group.is(r" CN = ops\, SÜD , o=shop"));
+        for other in [r"cn=Ops\,Süd,o=shop", "cn=Ops, Süd,o=shop", r"cn=Ops\, Süd\ ,o=shop", r"cn=Ops\, Süd\,o=shop"]
+        {
+            assert!(!group.is(other), "{other}");
+        }
+    }
 
     /// Shows which groups a key of the spec means.
     #[test]

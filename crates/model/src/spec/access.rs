@@ -34,6 +34,11 @@ impl Access {
     pub fn is_default(&self) -> bool {
         *self == Access::default()
     }
+
+    /// Whether it needs [`crate::feature::Feature::LoginOptions`].
+    pub(crate) fn has_options(&self) -> bool {
+        self.ldap.iter().any(|it| !it.fallback_urls.is_empty()) || self.oidc.iter().any(|it| it.device.is_some())
+    }
 }
 
 /// A directory of accounts and groups.
@@ -42,6 +47,9 @@ impl Access {
 pub struct Ldap {
     /// `ldaps://HOST[:PORT]`, or `ldap://HOST[:PORT]`, which requires StartTLS unless it is on loopback and has no `ca`.
     pub url: String,
+    /// Further servers of the same directory. They are tried in order when `url` fails.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fallback_urls: Vec<String>,
     /// PEM file of the authority that signed the server's certificate. Default: those of the system.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca: Option<String>,
@@ -84,6 +92,9 @@ pub struct Oidc {
     /// Where Regrow's secret is, on each node. Default: it is a public client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_secret: Option<Secret>,
+    /// The client for `regrow login`, if the provider needs another than for browsers. Default: the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device: Option<DeviceClient>,
     /// Scopes beside `openid`. Default: `profile` and `email`.
     #[serde(default = "default_scopes")]
     pub scopes: Vec<String>,
@@ -92,6 +103,17 @@ pub struct Oidc {
     pub groups_claim: String,
     /// The role of each group's members. The highest role counts.
     pub groups: BTreeMap<String, Role>,
+}
+
+/// A client for device codes at an OpenID Connect provider.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DeviceClient {
+    /// Its id.
+    pub client_id: String,
+    /// Where its secret is, on each node. Default: it is a public client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_secret: Option<Secret>,
 }
 
 fn default_filter() -> String {

@@ -43,7 +43,7 @@ mod template;
 mod volume;
 
 pub use crate::workload::Provider;
-pub use access::{Access, Ldap, LdapBind, Oidc, is_loopback_url};
+pub use access::{Access, DeviceClient, Ldap, LdapBind, Oidc, is_loopback_url};
 pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_path};
 pub use canary::{Canary, Share};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};

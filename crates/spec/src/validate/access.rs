@@ -10,14 +10,9 @@ pub(super) fn check(access: &Access, at: &At<'_>, wrong: &mut Wrongs) {
     field::positive(&at.get("recheck"), access.recheck, wrong);
     if let Some(ldap) = &access.ldap {
         let at = at.get("ldap");
-        let host = ldap.url.strip_prefix("ldaps://").or(ldap.url.strip_prefix("ldap://")).unwrap_or_default();
-        let host = host.trim_end_matches('/');
-        if host.is_empty() || host.contains(['/', '@', ' ', ',']) {
-            wrong.value(
-                &at.get("url"),
-                "`url` is not the address of one directory",
-                "for example `ldaps://dc.example.com`",
-            );
+        directory_url(&ldap.url, &at.get("url"), wrong);
+        for (index, url) in ldap.fallback_urls.iter().enumerate() {
+            directory_url(url, &at.get("fallback_urls").index(index), wrong);
         }
         if !ldap.filter.contains("{user}") || !ldap.filter.starts_with('(') {
             wrong.value(
@@ -40,6 +35,9 @@ pub(super) fn check(access: &Access, at: &At<'_>, wrong: &mut Wrongs) {
                 "for example `https://login.example.com`",
             );
         }
+        if let Some(place) = oidc.device.as_ref().and_then(|device| device.client_secret.as_ref()) {
+            secret(place, &at.get("device").get("client_secret"), wrong);
+        }
         if let Some(place) = &oidc.client_secret {
             secret(place, &at.get("client_secret"), wrong);
         }
@@ -55,5 +53,13 @@ pub(super) fn secret(place: &Secret, at: &At<'_>, wrong: &mut Wrongs) {
             "use `secret`, `file` or `env`",
         ),
         None => job::secret(place, at, wrong),
+    }
+}
+
+fn directory_url(url: &str, at: &At<'_>, wrong: &mut Wrongs) {
+    let host = url.strip_prefix("ldaps://").or(url.strip_prefix("ldap://")).unwrap_or_default().trim_end_matches('/');
+    if host.is_empty() || host.contains(['/', '@', ' ', ',']) {
+        let help = "for example `ldaps://dc.example.com`; further servers go into `fallback_urls`";
+        wrong.value(at, "this is not the address of one directory", help);
     }
 }

@@ -20,22 +20,16 @@ pub(super) struct Expected<'a> {
 
 /// The claims of a token. `keys`: the provider's JSON Web Key Set.
 pub(super) fn verify(token: &str, keys: &Value, expected: &Expected<'_>) -> Result<Value, &'static str> {
-    let json = |part| serde_json::from_slice::<Value>(&decoded(part)?).ok();
-    let parts = || {
-        let (signed, signature) = token.rsplit_once('.')?;
-        let (header, claims) = signed.split_once('.')?;
-        Some((json(header)?, json(claims)?, signed, decoded(signature)?))
-    };
-    let (header, claims, signed, signature) = parts().ok_or("it is missing, or not a signed JWT")?;
-    let mut keys = keys["keys"].as_array().into_iter().flatten();
+    let claims = signed_claims(token, keys)?;
     let audience = claims["aud"].as_array().map_or(std::slice::from_ref(&claims["aud"]), Vec::as_slice);
     let seconds = |key: &str| claims[key].as_f64().map(|seconds| seconds as i64);
     let rules = [
+        // Google may leave out the scheme.
         (
-            keys.any(|key| signed_by(key, &header["alg"], signed, &signature).is_some()),
-            "it is not signed with RS256 or ES256 by a key of the provider",
+            claims["iss"] == expected.issuer
+                || expected.issuer == "https://accounts.google.com" && claims["iss"] == "accounts.google.com",
+            "it is from another issuer",
         ),
-        (claims["iss"] == expected.issuer, "it is from another issuer"),
         (audience.iter().any(|client| client == expected.client), "it is for another client"),
         (claims.get("azp").is_none_or(|client| client == expected.client), "it is for another client"),
         (seconds("exp").is_some_and(|end| end > expected.now - SKEW_SECONDS), "it has expired; compare the clocks"),
@@ -47,6 +41,20 @@ pub(super) fn verify(token: &str, keys: &Value, expected: &Expected<'_>) -> Resu
         (claims["sub"].is_string(), "it names nobody"),
     ];
     rules.into_iter().find(|(holds, _)| !holds).map_or(Ok(claims), |(_, why)| Err(why))
+}
+
+/// The claims of any JWT that the provider has signed.
+pub(super) fn signed_claims(token: &str, keys: &Value) -> Result<Value, &'static str> {
+    let json = |part| serde_json::from_slice::<Value>(&decoded(part)?).ok();
+    let parts = || {
+        let (signed, signature) = token.rsplit_once('.')?;
+        let (header, claims) = signed.split_once('.')?;
+        Some((json(header)?, json(claims)?, signed, decoded(signature)?))
+    };
+    let (header, claims, signed, signature) = parts().ok_or("it is missing, or not a signed JWT")?;
+    let mut keys = keys["keys"].as_array().into_iter().flatten();
+    let is_signed = keys.any(|key| signed_by(key, &header["alg"], signed, &signature).is_some());
+    is_signed.then_some(claims).ok_or("it is not signed with RS256 or ES256 by a key of the provider")
 }
 
 fn signed_by(key: &Value, algorithm: &Value, signed: &str, signature: &[u8]) -> Option<()> {

@@ -4,6 +4,7 @@
 //! Active Directory's limit of 1,500 values does not matter. Every search is paged (RFC 2696), and one that is cut short is an
 //! error.
 
+use super::account::{self, value};
 use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
 use ldap3::{LdapConnAsync, LdapConnSettings, LdapError, Scope, SearchEntry, ldap_escape};
 use regrow_control::access::{Membership, Person};
@@ -21,21 +22,39 @@ const PAGE_ENTRIES: i32 = 500;
 const GROUPS_MAX: usize = 10_000;
 /// Result codes of a bind that is refused for the account: constraint, authentication, credentials, unwilling (RFC 4511 A.2).
 const BIND_REFUSALS: [u32; 4] = [19, 48, 49, 53];
-const ACCOUNT_ATTRIBUTES: [&str; 5] =
-    ["uid", "sAMAccountName", "userAccountControl", "nsAccountLock", "pwdAccountLockedTime"];
+/// Longest wait for a server while there is another to try.
+const FALLBACK_AFTER: Duration = Duration::from_secs(3);
 
 /// A connection to a directory.
 pub struct Directory {
     settings: Ldap,
     connection: ldap3::Ldap,
-    /// The groups that list a group, by its DN, as far as this connection has asked.
-    parents: BTreeMap<String, Vec<Membership>>,
+    /// Parent groups and primary groups by their filters, as far as this connection has asked.
+    known: BTreeMap<String, Vec<Membership>>,
 }
 
 impl Directory {
     /// Connects, and binds as the account that searches. `root`: the spec's folder; `password`: that of `settings.bind`.
     pub async fn connect(settings: &Ldap, root: &str, password: Option<Secret>) -> Result<Directory, String> {
-        let url = &settings.url;
+        let (urls, mut errors) = ([std::slice::from_ref(&settings.url), &settings.fallback_urls].concat(), Vec::new());
+        for url in &urls {
+            let patience = if Some(url) != urls.last() { FALLBACK_AFTER } else { 2 * ANSWER_MAX };
+            match tokio::time::timeout(patience, Directory::connect_to(url, settings, root, password.as_ref())).await {
+                Ok(Ok(directory)) => return Ok(directory),
+                Ok(Err(why)) => errors.push(why),
+                Err(_) => errors.push(format!("{url} has not answered within {patience:?}")),
+            }
+        }
+        errors.dedup();
+        Err(errors.join("; "))
+    }
+
+    async fn connect_to(
+        url: &str,
+        settings: &Ldap,
+        root: &str,
+        password: Option<&Secret>,
+    ) -> Result<Directory, String> {
         let is_plain = url.starts_with("ldap://");
         let mut options = LdapConnSettings::new().set_conn_timeout(ANSWER_MAX);
         if !is_plain || !is_loopback_url(url) || settings.ca.is_some() {
@@ -57,12 +76,12 @@ impl Directory {
                 .and_then(|result| result.success())
                 .map_err(|error| format!("cannot bind as {}: {error}{hint}", bind.dn))?;
         }
-        Ok(Directory { settings: settings.clone(), connection, parents: BTreeMap::new() })
+        Ok(Directory { settings: settings.clone(), connection, known: BTreeMap::new() })
     }
 
     /// The person who logs in with this name; `None`: there is no such account. Errors: also, there are several.
     pub async fn person(&mut self, name: &str) -> Result<Option<Person>, String> {
-        match self.accounts(&ldap_escape(name)).await?.as_slice() {
+        match self.accounts_named(name).await?.as_slice() {
             [] => Ok(None),
             [account] => self.with_groups(account).await.map(Some),
             [one, other, ..] => Err(format!("one name fits {} and {}: narrow access.ldap.filter", one.dn, other.dn)),
@@ -71,7 +90,7 @@ impl Directory {
 
     /// The person who has logged in with this name and DN, whoever else has the name now.
     pub async fn same_person(&mut self, name: &str, dn: &str) -> Result<Option<Person>, String> {
-        match self.accounts(&ldap_escape(name)).await?.iter().find(|account| account.dn == dn) {
+        match self.accounts_named(name).await?.iter().find(|account| account.dn == dn) {
             Some(account) => self.with_groups(account).await.map(Some),
             None => Ok(None),
         }
@@ -99,14 +118,26 @@ impl Directory {
         }
     }
 
+    /// Windows' `DOMAIN\user` is in no attribute. The password decides whether it is this directory's user.
+    async fn accounts_named(&mut self, name: &str) -> Result<Vec<SearchEntry>, String> {
+        let found = self.accounts(&ldap_escape(name)).await?;
+        match name.rsplit_once('\\').filter(|_| found.is_empty()) {
+            Some((_, user)) => self.accounts(&ldap_escape(user)).await,
+            None => Ok(found),
+        }
+    }
+
     async fn accounts(&mut self, pattern: &str) -> Result<Vec<SearchEntry>, String> {
         let filter = self.settings.filter.replace("{user}", pattern);
-        search(&mut self.connection, &self.settings.base, &filter, &ACCOUNT_ATTRIBUTES).await
+        search(&mut self.connection, &self.settings.base, &filter, &account::ATTRIBUTES).await
     }
 
     async fn with_groups(&mut self, account: &SearchEntry) -> Result<Person, String> {
-        let mut groups = self.groups_listing(&account.dn, value(account, "uid")).await?;
+        let mut groups = self.groups(&listing(&account.dn, value(account, "uid"))).await?;
         let mut known: BTreeSet<_> = groups.iter().map(|group| group.dn.clone()).collect();
+        if let Some(filter) = account::primary_group(account) {
+            groups.extend(self.shared_groups(filter).await?.iter().filter(|it| known.insert(it.dn.clone())).cloned());
+        }
         let mut next = 0;
         while let Some(Membership { name, dn: Some(dn), .. }) = groups.get(next).cloned() {
             if groups.len() > GROUPS_MAX {
@@ -115,12 +146,9 @@ impl Directory {
                     account.dn
                 ));
             }
-            if !self.parents.contains_key(&dn) {
-                let parents = self.groups_listing(&dn, None).await?;
-                self.parents.insert(dn.clone(), parents);
-            }
+            let parents = self.shared_groups(listing(&dn, None)).await?;
             // Groups can contain each other.
-            let new = self.parents[&dn].iter().filter(|parent| known.insert(parent.dn.clone()));
+            let new = parents.iter().filter(|parent| known.insert(parent.dn.clone()));
             groups.extend(new.map(|parent| Membership { through: Some(name.clone()), ..parent.clone() }));
             next += 1;
         }
@@ -129,23 +157,30 @@ impl Directory {
             name,
             dn: Some(account.dn.clone()),
             subject: None,
-            disabled: is_disabled(account),
+            disabled: account::has_ended(account, jiff::Timestamp::now()),
             groups,
             role: None,
         };
         Ok(person.with_roles(&self.settings.groups))
     }
 
-    async fn groups_listing(&mut self, dn: &str, uid: Option<&str>) -> Result<Vec<Membership>, String> {
-        let (dn, posix) = (ldap_escape(dn), uid.map(|uid| format!("(memberUid={})", ldap_escape(uid))));
-        let filter = format!("(|(member={dn})(uniqueMember={dn}){})", posix.unwrap_or_default());
+    /// Groups that many people are in. They are searched for once.
+    async fn shared_groups(&mut self, filter: String) -> Result<&[Membership], String> {
+        if !self.known.contains_key(&filter) {
+            let found = self.groups(&filter).await?;
+            self.known.insert(filter.clone(), found);
+        }
+        Ok(&self.known[&filter])
+    }
+
+    async fn groups(&mut self, filter: &str) -> Result<Vec<Membership>, String> {
         let base = self.settings.group_base.as_ref().unwrap_or(&self.settings.base);
         let membership = |group: SearchEntry| Membership {
             name: value(&group, "cn").unwrap_or(&group.dn).to_owned(),
             dn: Some(group.dn),
             ..Membership::default()
         };
-        Ok(search(&mut self.connection, base, &filter, &["cn"]).await?.into_iter().map(membership).collect())
+        Ok(search(&mut self.connection, base, filter, &["cn"]).await?.into_iter().map(membership).collect())
     }
 }
 
@@ -171,13 +206,8 @@ async fn search(
     Ok(entries)
 }
 
-fn value<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a str> {
-    entry.attrs.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute))?.1.first().map(String::as_str)
-}
-
-/// As Active Directory, 389 Directory Server and OpenLDAP's password policy mark it.
-fn is_disabled(account: &SearchEntry) -> bool {
-    value(account, "userAccountControl").and_then(|flags| flags.parse::<i64>().ok()).is_some_and(|flags| flags & 2 != 0)
-        || value(account, "nsAccountLock").is_some_and(|locked| locked.eq_ignore_ascii_case("true"))
-        || value(account, "pwdAccountLockedTime") == Some("000001010000Z")
+/// A filter for the groups that list a member.
+fn listing(dn: &str, uid: Option<&str>) -> String {
+    let (dn, posix) = (ldap_escape(dn), uid.map(|uid| format!("(memberUid={})", ldap_escape(uid))));
+    format!("(|(member={dn})(uniqueMember={dn}){})", posix.unwrap_or_default())
 }

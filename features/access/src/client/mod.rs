@@ -2,9 +2,10 @@
 //!
 //! Errors are sentences for an administrator. They contain no password and no token.
 
+mod account;
 mod id_token;
 mod ldap;
 mod oidc;
 
 pub(crate) use ldap::Directory;
-pub(crate) use oidc::Provider;
+pub(crate) use oidc::{Flow, Provider};

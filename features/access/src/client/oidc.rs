@@ -18,6 +18,16 @@ use std::time::Duration;
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
+/// Begins a device code that carries its verifier: `pkce:VERIFIER:CODE`.
+const WITH_VERIFIER: &str = "pkce:";
+
+/// How somebody logs in at a provider.
+#[derive(Clone, Copy)]
+pub(crate) enum Flow {
+    Browser,
+    Device,
+}
+
 /// A provider, as it describes itself now.
 pub(crate) struct Provider {
     settings: Oidc,
@@ -36,6 +46,10 @@ impl Provider {
             accepted(provider.send(&format!("{issuer}/.well-known/openid-configuration"), None, None).await?)?;
         match provider.url("issuer")? {
             named if named.trim_end_matches('/') == issuer => Ok(provider),
+            named if named.contains("{tenantid}") => {
+                Err("access.oidc.issuer must name your own tenant: https://login.microsoftonline.com/TENANT_ID/v2.0"
+                    .to_owned())
+            }
             named => Err(format!("the provider calls itself {named}: write that as access.oidc.issuer")),
         }
     }
@@ -69,12 +83,33 @@ impl Provider {
 
     /// Begins a login on another device. Returns the provider's answer (RFC 8628 3.2).
     pub(crate) async fn device_code(&self) -> Result<Value, String> {
-        accepted(self.post("device_authorization_endpoint", &[("scope", &self.scope())]).await?)
+        const ENDPOINT: &str = "device_authorization_endpoint";
+        let scope = self.scope();
+        let mut answer = self.post(ENDPOINT, &[("scope", &scope)]).await?;
+        // The standard has no PKCE here, but Keycloak can be set to demand it.
+        if answer["error_description"].as_str().is_some_and(|why| why.contains("code_challenge")) {
+            let verifier = Secret::new(URL_SAFE_NO_PAD.encode(regrow_sys::random::random_bytes::<32>()));
+            let form =
+                [("scope", &*scope), ("code_challenge", &challenge(&verifier)), ("code_challenge_method", "S256")];
+            answer = self.post(ENDPOINT, &form).await?;
+            if let Some(Value::String(code)) = answer.get_mut("device_code") {
+                *code = format!("{WITH_VERIFIER}{}:{code}", verifier.expose());
+            }
+        }
+        // Google's name for it is from a draft.
+        if let Some(url) = answer.get("verification_url").cloned() {
+            answer["verification_uri"] = url;
+        }
+        accepted(answer)
     }
 
     /// The person who has confirmed a device code; `None`: nobody has yet.
     pub(crate) async fn by_device_code(&self, code: &Secret) -> Result<Option<Person>, String> {
-        let form = [("grant_type", "urn:ietf:params:oauth:grant-type:device_code"), ("device_code", code.expose())];
+        let mut form = vec![("grant_type", "urn:ietf:params:oauth:grant-type:device_code")];
+        match code.expose().strip_prefix(WITH_VERIFIER).and_then(|rest| rest.split_once(':')) {
+            Some((verifier, code)) => form.extend([("device_code", code), ("code_verifier", verifier)]),
+            None => form.push(("device_code", code.expose())),
+        }
         let tokens = self.post("token_endpoint", &form).await?;
         match tokens["error"].as_str() {
             Some("authorization_pending" | "slow_down") => Ok(None),
@@ -104,6 +139,10 @@ impl Provider {
             (is_complete, self.url("userinfo_endpoint"), tokens["access_token"].as_str())
         {
             more = accepted(self.send(url, Some(format!("Bearer {token}")), None).await?)?;
+            if let Some(signed) = more.as_str() {
+                more = id_token::signed_claims(signed, &keys)
+                    .map_err(|why| format!("the provider's user information is refused: {why}"))?;
+            }
             if more["sub"] != claims["sub"] {
                 return Err("the provider's user information is about somebody else".to_owned());
             }
@@ -158,7 +197,12 @@ impl Provider {
         let answer = tokio::time::timeout(ANSWER_MAX, regrow_http::send(request, ANSWER_BYTES_MAX)).await;
         let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {ANSWER_MAX:?}").into()));
         let answer = answer.map_err(|why| format!("cannot reach {url}: {why}"))?;
-        let json = serde_json::from_slice::<Value>(&answer.body).ok();
+        let is_signed =
+            answer.headers.get(CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(b"application/jwt"));
+        let json: Option<Value> = match is_signed {
+            true => Some(String::from_utf8_lossy(&answer.body).trim().into()),
+            false => serde_json::from_slice(&answer.body).ok(),
+        };
         json.filter(|json| answer.is_success() || json["error"].is_string())
             .ok_or_else(|| format!("{url} answered {} without the expected JSON", answer.status))
     }
@@ -171,8 +215,10 @@ fn accepted(answer: Value) -> Result<Value, String> {
 
 /// The values of `claim` in the first source that has it. An address that somebody has only typed in gives no role.
 fn trusted_groups(sources: &[&Value], claim: &str) -> Result<Vec<String>, String> {
-    // Amazon Cognito says so with a string.
-    let is_unverified = |source: &&Value| source["email_verified"] == false || source["email_verified"] == "false";
+    // Amazon Cognito says so with a string, and Entra ID with a claim of its own.
+    let is_unverified = |source: &&Value| {
+        ["email_verified", "xms_edov"].iter().any(|key| source[key] == false || source[key] == "false")
+    };
     if claim == "email" && sources.iter().any(is_unverified) {
         return Err("the provider has not verified your email address".to_owned());
     }

@@ -114,8 +114,10 @@ impl LimitedLogins {
     }
 }
 
-/// Directories ignore case, blanks, the width of letters (RFC 4518) and some of them accents. They also take `name@domain`.
+/// Directories ignore case, blanks, the width of letters (RFC 4518) and some of them accents. They also take `name@domain`
+/// and `DOMAIN\name`.
 fn without_spelling(name: &str) -> String {
+    let name = name.rsplit('\\').next().unwrap_or(name);
     let plain = DecomposingNormalizerBorrowed::new_nfkd().normalize_iter(name.chars().take(FIELD_BYTES_MAX));
     plain.take_while(|c| *c != '@').filter(|c| c.is_alphanumeric()).flat_map(char::to_uppercase).collect()
 }
