@@ -4,6 +4,11 @@
 //! refused. It is then sent as `level_text`, and if that does not help, the line is sent without its fields.
 
 use super::json;
+use memchr::memmem::Finder;
+use std::sync::LazyLock;
+
+/// Finds a document's fields without parsing its message, in which every quote is escaped.
+static FIELDS: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(r#","fields":"#));
 
 /// Most clashes that are remembered. Further ones cost a second request for each line.
 const CLASHES_MAX: usize = 64;
@@ -26,7 +31,11 @@ impl Clashes {
     /// Renames the fields of a document that are known to clash.
     pub(crate) fn avoid(&self, mut document: String) -> String {
         let mut found = Vec::new();
-        self.find(&document, "", &mut found);
+        if self.0.iter().any(|(path, _)| !path.starts_with("fields.")) {
+            self.find(&document, "", &mut found);
+        } else if let Some(at) = FIELDS.find(document.as_bytes()) {
+            self.find(&document[at + FIELDS.needle().len()..], "fields.", &mut found);
+        }
         let places = Vec::from_iter(found.into_iter().map(|(value, kind)| (key_end(&document, value), kind)));
         places.into_iter().rev().for_each(|(at, kind)| document.insert_str(at, kind.suffix()));
         document

@@ -59,7 +59,10 @@ impl Entry {
     /// Adds a line if it belongs to the entry.
     pub(crate) fn extend(&mut self, number: u64, line: Line<'_>) -> bool {
         let is_next = number == self.end() && line.time.abs_diff(self.last_time) <= PAUSE_MS_MAX;
-        let is_same_writer = (line.stream, line.run, line.host) == (self.stream, &self.run, &self.host);
+        // Byte by byte: `memcmp` is slow for an empty string, whose address is not mapped.
+        let is_same_writer = line.stream == self.stream
+            && line.run.bytes().eq(self.run.bytes())
+            && line.host.bytes().eq(self.host.bytes());
         let fits = self.lines < LINES_MAX && self.text.len() + line.text.len() < BYTES_MAX;
         if self.is_complete() || !(is_next && is_same_writer && fits) {
             return false;
