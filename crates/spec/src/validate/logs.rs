@@ -83,7 +83,7 @@ fn headers(target: &LogTarget, at: &At<'_>, wrong: &mut Wrongs) {
     if target.protocol == LogProtocol::Syslog && !target.headers.is_empty() {
         return wrong.key(&written, "syslog has no headers", "leave them out");
     }
-    let written = written.entries();
+    let (target_at, written) = (at, written.entries());
     for (name, value) in &target.headers {
         let Some(at) = written.get(name.as_str()) else { continue };
         super::job::header(name, at, wrong);
@@ -93,9 +93,10 @@ fn headers(target: &LogTarget, at: &At<'_>, wrong: &mut Wrongs) {
             }
             TextOrSecret::Secret(secret) => access::secret(secret, at, wrong),
             TextOrSecret::Text(_) if name.eq_ignore_ascii_case("authorization") => {
+                // Not at its own line, which the message would quote.
                 wrong.key(
-                    at,
-                    "every reader of the cluster could see these credentials",
+                    target_at,
+                    "every reader of the cluster could see its header `Authorization`",
                     "use `token`, or `{secret: NAME}`",
                 );
             }
