@@ -105,7 +105,8 @@ echo "--- without HAProxy, Docker's names remain"
 regrow group scale front 0 --wait 1m
 mount --bind /dev/null /usr/sbin/haproxy
 stop TERM n1
-pids 1 haproxy | xargs -r kill -KILL
+# A worker can end with its master, before its own signal.
+pids 1 haproxy | xargs -r kill -KILL || true
 node 1
 sed -i '/API:/d' regrow.yaml
 regrow apply --wait 1m
