@@ -25,7 +25,7 @@
 #rpc-auth:
 # Whether listeners may accept other machines without TLS keys. These then have full access.
 #insecure: false
-# Folder of Consul's JSON service files, such as /etc/consul.d.
+# Folder of Consul's service files and settings, such as /etc/consul.d.
 #services:
 # Name of the datacenter in DNS and in Consul's API.
 #datacenter: dc1

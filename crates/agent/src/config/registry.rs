@@ -25,7 +25,7 @@ pub struct RegistryFlags {
     /// Folder of Consul's service files and settings in JSON or HCL, such as /etc/consul.d. Changes take effect within two seconds. Default: none
     #[arg(long, env = "REGROW_SERVICES", value_name = "FOLDER")]
     services: Option<PathBuf>,
-    /// Name of the datacenter in DNS and in Consul's API. Default: `datacenter` in the folder of --services, or dc1
+    /// Name of the datacenter in DNS and in Consul's API. Default: dc1, unless a file of --services has `datacenter`
     #[arg(long, env = "REGROW_DATACENTER", value_name = "NAME")]
     datacenter: Option<Name>,
     /// Address of DNS as IP:PORT, UDP and TCP, or `off`. DNS has no credentials. Default: 127.0.0.1:8600 if it is free and --http has port 8500; off with --local-users none
