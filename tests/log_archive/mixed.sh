@@ -36,3 +36,14 @@ done
 jq -r .message documents | cmp - all
 is $((lines / 2)) grep -c '"level_text"' documents
 is $((lines / 20)) grep -c 'Exception.*\(tat shop.*\)\{4\}' documents
+
+[ -n "${REGROW_FULL:-}" ] || exit 0
+echo "--- a data stream that does not exist yet"
+elastic _index_template/runs -X PUT -d '{"index_patterns": ["runs"], "data_stream": {}}'
+spec 'logs: {keep: 40}' <<END
+logs:
+  runs: {protocol: elasticsearch, url: "http://127.0.0.1:9200/runs", only: [report], bulk_settings: true}
+END
+soon is '["30s","0","async"]' settings runs
+regrow job run report
+soon has '"fields":\{"rows":7' stored runs

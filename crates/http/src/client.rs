@@ -21,7 +21,7 @@ pub struct Request<'a> {
     /// `Host` and `User-Agent` replace the defaults.
     pub headers: Vec<(HeaderName, HeaderValue)>,
     /// Empty for none.
-    pub body: &'a [u8],
+    pub body: Vec<u8>,
     /// For an `https://` target.
     pub tls: Tls,
 }
@@ -96,7 +96,7 @@ async fn exchange(
     let method: Method = method.parse().map_err(|_| format!("`{method}` is not a method of HTTP"))?;
     let length = (!body.is_empty() || !method.is_safe()).then(|| (CONTENT_LENGTH, body.len().into()));
     let url = format!("{}://{}{}", if target.is_secure { "https" } else { "http" }, target.authority, target.path);
-    let request = client.request(method, url).headers(headers.into_iter().chain(length).collect()).body(body.to_vec());
+    let request = client.request(method, url).headers(headers.into_iter().chain(length).collect()).body(body);
     let (mut response, mut body) = (request.send().await?, Vec::new());
     while body.len() < limit
         && let Some(chunk) = response.chunk().await?

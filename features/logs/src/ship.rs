@@ -5,6 +5,7 @@
 //! so each line arrives at least once.
 
 use crate::archive::file;
+use crate::archive::log::ReadBuffer;
 pub use crate::decide::clashes::Clashes;
 pub use crate::decide::delivery::{Delivery, Refused, Reply, Verdict};
 pub use crate::decide::encoder::Encoder;
@@ -32,6 +33,8 @@ pub struct Outbox {
     folder: PathBuf,
     only: Option<Vec<String>>,
     cursor: Mutex<Cursor>,
+    /// Of the source in which the last batch got full.
+    unfinished: Mutex<Option<(Source, ReadBuffer)>>,
 }
 
 /// Lines that are on their way.
@@ -80,7 +83,7 @@ impl Outbox {
         // A log that was removed counts from 0 again, and may pass its old position before it is read.
         let logs: BTreeMap<_, _> = archive.logs(|_| true).into_iter().collect();
         cursor.positions.retain(|source, position| logs.get(source).is_some_and(|log| *position <= log.numbers().end));
-        let outbox = Outbox { archive, folder, only, cursor: Mutex::default() };
+        let outbox = Outbox { archive, folder, only, cursor: Mutex::default(), unfinished: Mutex::default() };
         outbox.save(cursor)?;
         Ok(outbox)
     }
@@ -91,9 +94,13 @@ impl Outbox {
         let mut logs = self.logs();
         logs.retain(|(source, log)| batch.cursor.position(source, log) < log.numbers().end);
         logs.sort_by_key(|(source, _)| Some(source) <= batch.cursor.last.as_ref());
+        let mut unfinished = lock(&self.unfinished).take();
         for (source, log) in &logs {
-            if !batch.delivery.is_full() {
-                batch.add(source, log, encoder, now)?;
+            let mut buffer = unfinished.take_if(|(of, _)| of == source).map(|(_, buffer)| buffer).unwrap_or_default();
+            batch.add(source, log, &mut buffer, encoder, now)?;
+            if batch.delivery.is_full() {
+                *lock(&self.unfinished) = Some((source.clone(), buffer));
+                break;
             }
         }
         batch.has_more |= batch.delivery.is_full();
@@ -150,7 +157,14 @@ impl Outbox {
 
 impl Batch {
     /// Adds the next entries of a log. The last one waits if more of it may come.
-    fn add(&mut self, source: &Source, log: &Log, encoder: &Encoder, now: u64) -> io::Result<()> {
+    fn add(
+        &mut self,
+        source: &Source,
+        log: &Log,
+        buffer: &mut ReadBuffer,
+        encoder: &Encoder,
+        now: u64,
+    ) -> io::Result<()> {
         let (start, mut end) = (self.cursor.position(source, log), log.numbers().end);
         // After a power cut, a line that was shipped must not come back under another number.
         log.sync()?;
@@ -161,7 +175,7 @@ impl Batch {
             self.delivery.push(encoder.encode(&entry));
             self.delivery.is_full()
         };
-        log.for_each(start..end, |number, line| {
+        log.for_each(start..end, buffer, |number, line| {
             if !open.as_mut().is_some_and(|entry| entry.extend(number, line)) {
                 let is_full = open.take().is_some_and(&mut push);
                 if is_full || line.time.abs_diff(*first_time.get_or_insert(line.time)) > ms_max {

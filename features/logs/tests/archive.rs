@@ -347,7 +347,7 @@ fn lokis_limits_cost_few_requests_and_no_good_line() {
             _ if request.iter().any(|it| it.body.contains("old")) => (400, "entry has timestamp too old"),
             _ => (204, ""),
         };
-        let settled = batch.delivery.settle(Protocol::Loki.reply(status, text.as_bytes(), text.into(), false));
+        let settled = batch.delivery.settle(Protocol::Loki.reply(&[], status, text.as_bytes(), text.into(), 0));
         assert_eq!(settled.is_err(), matches!(status, 260 | 429));
     }
     outbox.commit(&batch).unwrap();

@@ -193,7 +193,13 @@ impl Provider {
         );
         headers.extend(authorization.and_then(|value| Some((AUTHORIZATION, value.parse().ok()?))));
         let (method, body) = form.as_ref().map_or(("GET", &[][..]), |form| ("POST", form.as_bytes()));
-        let request = Request { target: &Target::url(url)?, method, headers, body, tls: Tls::with_ca(self.ca.clone()) };
+        let request = Request {
+            target: &Target::url(url)?,
+            method,
+            headers,
+            body: body.to_vec(),
+            tls: Tls::with_ca(self.ca.clone()),
+        };
         let answer = tokio::time::timeout(ANSWER_MAX, regrow_http::send(request, ANSWER_BYTES_MAX)).await;
         let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {ANSWER_MAX:?}").into()));
         let answer = answer.map_err(|why| format!("cannot reach {url}: {why}"))?;

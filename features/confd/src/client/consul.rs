@@ -42,7 +42,7 @@ async fn list(target: &Target, tls: &Tls, token: Option<&Secret>) -> Result<Vec<
     let token =
         token.map(|it| it.expose().trim().parse()).transpose().map_err(|_| "the token has a control character")?;
     let headers = Vec::from_iter(token.map(|token| (http::HeaderName::from_static("x-consul-token"), token)));
-    let request = Request { target, method: "GET", headers, body: &[], tls: tls.clone() };
+    let request = Request { target, method: "GET", headers, body: Vec::new(), tls: tls.clone() };
     let response = tokio::time::timeout(TIMEOUT, regrow_http::send(request, RESPONSE_BYTES_MAX))
         .await
         .map_err(|_| "no answer")??;

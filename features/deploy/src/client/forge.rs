@@ -89,7 +89,7 @@ impl Statuses<'_> {
         let headers = vec![(AUTHORIZATION, bearer), (CONTENT_TYPE, HeaderValue::from_static("application/json"))];
         let tls = Tls::with_ca(self.deploy.spec.ca.as_ref().map(|ca| Path::new(&self.deploy.root).join(ca)));
         let target = &Target::url(url)?;
-        let request = Request { target, method, headers, body: body.as_bytes(), tls };
+        let request = Request { target, method, headers, body: body.as_bytes().to_vec(), tls };
         let answer = tokio::time::timeout(TIMEOUT, regrow_http::send(request, ANSWER_BYTES_MAX)).await;
         let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}").into()));
         answer.map_err(|why| format!("cannot reach {}: {why}", target.authority))
@@ -149,5 +149,25 @@ fn state(forge: Forge, verdict: Verdict) -> &'static str {
         (Verdict::Skipped, Forge::Gitlab) => "canceled",
         (Verdict::Skipped, Forge::Gitea | Forge::Forgejo) => "warning",
         (Verdict::Skipped, Forge::Github) => "error",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_used_up_rate_limit_makes_a_pause() {
+        let pause = |remaining: u64, body: &str| {
+            let mut headers = http::HeaderMap::new();
+            headers.insert("x-ratelimit-remaining", remaining.into());
+            headers.insert("x-ratelimit-reset", (regrow_node::clock::now().0 / 1_000 + 659).into());
+            let (status, body) = (String::new(), body.into());
+            let answer = Response { code: 403, status, location: None, retry_after: None, headers, body };
+            rate_limit_pause(&answer).map(|pause| pause.as_secs() / 60)
+        };
+        assert_eq!(pause(0, "API rate limit exceeded"), Some(10));
+        assert_eq!(pause(9, "You have exceeded a secondary rate limit"), Some(1));
+        assert_eq!(pause(9, "Resource not accessible"), None);
     }
 }

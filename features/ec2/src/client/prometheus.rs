@@ -17,7 +17,7 @@ pub(crate) async fn query(server: &str, query: &str, token: Option<Secret>) -> R
     let bearer = token.map(|token| format!("Bearer {}", token.expose().trim()).parse()).transpose();
     let headers =
         bearer.map_err(|_| "the token has more than one line")?.map(|it| (AUTHORIZATION, it)).into_iter().collect();
-    let request = Request { target, method: "GET", headers, body: &[], tls: Tls::default() };
+    let request = Request { target, method: "GET", headers, body: Vec::new(), tls: Tls::default() };
     let response = tokio::time::timeout(TIMEOUT, regrow_http::send(request, RESPONSE_BYTES_MAX)).await;
     let response = response.unwrap_or_else(|_| Err(format!("no answer within {} s", TIMEOUT.as_secs()).into()));
     let response = response.map_err(|why| format!("cannot reach {}: {why}", target.authority))?;

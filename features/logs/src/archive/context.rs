@@ -31,7 +31,7 @@ impl Search {
                 hits.iter().filter(|hit| hit.source == *source && !is_alone(hit)).map(|hit| hit.number).collect();
             for numbers in ranges(&matches, width + entry::LINES_MAX) {
                 let mut walk = Surroundings::new(&matches, width);
-                let read = log.for_each(numbers, |number, line| {
+                let read = log.for_each(numbers, &mut Default::default(), |number, line| {
                     let wanted = walk.take(Hit::new(&self.node, source, number, line), line);
                     found.extend(wanted.inspect(|hit| bytes += size_of::<Hit>() + hit.line.len()));
                     if bytes > TEXT_BYTES_MAX { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

@@ -32,6 +32,15 @@ struct Files {
     head: Head,
 }
 
+/// The lines of the file that was read last. A reader that stops in the middle of one goes on without reading it again.
+#[derive(Debug, Default)]
+pub(crate) struct ReadBuffer {
+    bytes: Vec<u8>,
+    /// The lines from `offset` on.
+    numbers: Range<u64>,
+    offset: usize,
+}
+
 impl Log {
     pub(crate) fn open(folder: PathBuf) -> io::Result<Log> {
         file::create_folder(&folder)?;
@@ -86,20 +95,21 @@ impl Log {
     pub(crate) fn for_each(
         &self,
         numbers: Range<u64>,
+        buffer: &mut ReadBuffer,
         mut visit: impl FnMut(u64, Line<'_>) -> ControlFlow<()>,
     ) -> io::Result<()> {
-        let mut bytes = Vec::new();
         for span in self.spans(numbers.start).into_iter().take_while(|span| span.first < numbers.end) {
-            let (start, all) = (span.first.max(numbers.start), Query::default());
-            let first = match self.read(start, &all, &mut bytes) {
-                Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
-                result => result?,
-            };
-            let Some(first) = first else { continue };
-            let skipped =
-                memchr::memchr_iter(b'\n', &bytes).take((start - first) as usize).last().map_or(0, |at| at + 1);
-            let mut lines = all.candidates(&bytes[skipped..], start).take_while(|(number, _)| *number < numbers.end);
-            if lines.try_for_each(|(number, line)| visit(number, line)).is_break() {
+            let wanted = span.first.max(numbers.start)..span.end().min(numbers.end);
+            if wanted.start < buffer.numbers.start || buffer.numbers.end < wanted.end {
+                (buffer.numbers, buffer.offset) = (0..0, 0);
+                let first = match self.read(wanted.start, &Query::default(), &mut buffer.bytes) {
+                    Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
+                    result => result?,
+                };
+                let Some(first) = first else { continue };
+                buffer.numbers = first..span.end();
+            }
+            if buffer.for_each(wanted, &mut visit).is_break() {
                 break;
             }
         }
@@ -165,5 +175,25 @@ impl Log {
             chunks.pop_front();
         }
         Ok(())
+    }
+}
+
+impl ReadBuffer {
+    fn for_each(
+        &mut self,
+        wanted: Range<u64>,
+        mut visit: impl FnMut(u64, Line<'_>) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        for number in self.numbers.start..wanted.end {
+            let rest = &self.bytes[self.offset..];
+            let Some(length) = memchr::memchr(b'\n', rest) else { break };
+            if number >= wanted.start
+                && let Some(line) = Line::parse(&rest[..length])
+            {
+                visit(number, line)?;
+            }
+            (self.numbers.start, self.offset) = (number + 1, self.offset + length + 1);
+        }
+        ControlFlow::Continue(())
     }
 }

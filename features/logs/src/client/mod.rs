@@ -84,9 +84,10 @@ impl LogServer {
             return Ok(Reply::All(Verdict::Accepted));
         };
         let url = format!("{}{path}", self.url);
-        let response = match self.request("POST", &url, content_type, &body).await {
+        let can_be_halved = documents.len() > 1 && body.len() > SMALL_BYTES;
+        let response = match self.request("POST", &url, content_type, body).await {
             // A server may answer 413 and close before it has read the body. Its answer is then lost, so the request is halved.
-            Err(Error { why, is_cut_off: true }) if documents.len() > 1 && body.len() > SMALL_BYTES => {
+            Err(Error { why, is_cut_off: true }) if can_be_halved => {
                 return Ok(Reply::All(Verdict::Refused(why)));
             }
             response => response?,
@@ -96,11 +97,10 @@ impl LogServer {
             let limits = self.victoria_limits().await;
             return Ok(Reply::Each(documents.iter().map(|document| limits.verdict(document, now)).collect()));
         }
-        let has_future_lines = documents.iter().any(|document| document.time > now);
-        let reply = self.protocol.reply(response.code, &response.body, response.summary(), has_future_lines);
+        let reply = self.protocol.reply(documents, response.code, &response.body, response.summary(), now);
         // A refusal that an empty request gets too is not about the line: HTTP to a TLS port, for example.
         if let (Reply::All(Verdict::Refused(why)), [_]) = (&reply, documents)
-            && self.request("POST", &url, content_type, &self.protocol.request(&[])).await?.summary() == *why
+            && self.request("POST", &url, content_type, self.protocol.request(&[])).await?.summary() == *why
         {
             return Err(why.clone());
         }
@@ -118,12 +118,12 @@ impl LogServer {
         method: &str,
         url: &str,
         content_type: &'static str,
-        body: &str,
+        body: impl Into<Vec<u8>>,
     ) -> Result<Response, Error> {
         let mut headers = vec![(header::CONTENT_TYPE, HeaderValue::from_static(content_type))];
         headers.extend(self.headers.iter().map(|(name, value)| (name.clone(), value.clone())));
         let (target, tls) = (&Target::url(url)?, self.tls.clone());
-        let request = Request { target, method, headers, body: body.as_bytes(), tls };
+        let request = Request { target, method, headers, body: body.into(), tls };
         let mut response = self.in_time(regrow_http::send(request, RESPONSE_BYTES_MAX)).await?;
         if !response.is_success() {
             response.status = self.mask.masked(response.status);

@@ -4,11 +4,6 @@
 //! refused. It is then sent as `level_text`, and if that does not help, the line is sent without its fields.
 
 use super::json;
-use memchr::memmem::Finder;
-use std::sync::LazyLock;
-
-/// Finds a document's fields without parsing its message, in which every quote is escaped.
-static FIELDS: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(r#","fields":"#));
 
 /// Most clashes that are remembered. Further ones cost a second request for each line.
 const CLASHES_MAX: usize = 64;
@@ -28,14 +23,31 @@ enum ValueType {
 }
 
 impl Clashes {
-    /// Renames the fields of a document that are known to clash.
-    pub(crate) fn avoid(&self, mut document: String) -> String {
+    /// Appends a line as the value of `fields`, with new names for those that clash. `false`: it is not a JSON object.
+    pub(crate) fn write_fields(&self, line: &str, out: &mut String) -> bool {
         let mut found = Vec::new();
-        if self.0.iter().any(|(path, _)| !path.starts_with("fields.")) {
-            self.find(&document, "", &mut found);
-        } else if let Some(at) = FIELDS.find(document.as_bytes()) {
-            self.find(&document[at + FIELDS.needle().len()..], "fields.", &mut found);
+        let Some(mut rest) = json::object(line, |key, value| self.find_in_member("fields.", key, value, &mut found))
+        else {
+            return false;
+        };
+        for (value, kind) in found {
+            let (before, after) = rest.split_at(key_end(rest, value));
+            out.extend([before, kind.suffix()]);
+            rest = after;
         }
+        out.push_str(rest);
+        true
+    }
+
+    /// Renames the labels of a document that are known to clash.
+    pub(crate) fn avoid_in_labels(&self, document: String) -> String {
+        if self.0.iter().all(|(path, _)| path.starts_with("fields.")) { document } else { self.avoid(document) }
+    }
+
+    /// Renames all members of a document that are known to clash.
+    fn avoid(&self, mut document: String) -> String {
+        let mut found = Vec::new();
+        self.find(&document, "", &mut found);
         let places = Vec::from_iter(found.into_iter().map(|(value, kind)| (key_end(&document, value), kind)));
         places.into_iter().rev().for_each(|(at, kind)| document.insert_str(at, kind.suffix()));
         document
@@ -63,20 +75,23 @@ impl Clashes {
 
     /// The values that clash in an object, in order. `prefix`: the object's path with a dot.
     fn find<'a>(&self, object: &'a str, prefix: &str, found: &mut Vec<(&'a str, ValueType)>) {
-        if self.0.is_empty() {
-            return;
-        }
-        json::for_each_member(object, |key, value| {
-            let mut below = None;
-            for (path, kind) in &self.0 {
-                match path.strip_prefix(prefix).and_then(|path| path.strip_prefix(key)) {
-                    Some("") if ValueType::of(value) == Some(*kind) => return found.push((value, *kind)),
-                    Some(rest) if rest.starts_with('.') => below = Some(&path[..=prefix.len() + key.len()]),
-                    Some(_) | None => {}
-                }
+        json::for_each_member(object, |key, value| self.find_in_member(prefix, key, value, found));
+    }
+
+    #[inline(always)]
+    fn find_in_member<'a>(&self, prefix: &str, key: &str, value: &'a str, found: &mut Vec<(&'a str, ValueType)>) {
+        let (mut below, length) = (None, prefix.len() + key.len());
+        // The length alone rules out most paths.
+        for (path, kind) in
+            self.0.iter().filter(|(path, _)| path.len() == length || path.as_bytes().get(length) == Some(&b'.'))
+        {
+            match path.strip_prefix(prefix).and_then(|path| path.strip_prefix(key)) {
+                Some("") if ValueType::of(value) == Some(*kind) => return found.push((value, *kind)),
+                Some(rest) if rest.starts_with('.') => below = Some(&path[..=length]),
+                Some(_) | None => {}
             }
-            below.into_iter().for_each(|prefix| self.find(value, prefix, found));
-        });
+        }
+        below.into_iter().for_each(|prefix| self.find(value, prefix, found));
     }
 }
 

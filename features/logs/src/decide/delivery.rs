@@ -112,6 +112,10 @@ impl Delivery {
                 self.requests.extend([sent, newer]);
                 return Ok(());
             }
+            Reply::All(Verdict::Accepted) => {
+                self.accepted += sent.iter().map(Document::lines).sum::<u64>();
+                return Ok(());
+            }
             Reply::All(verdict) => vec![verdict; sent.len()],
             Reply::Each(verdicts) if verdicts.len() == sent.len() => verdicts,
             Reply::Each(_) => vec![Verdict::Retry("the response does not list every line".to_owned()); sent.len()],

@@ -8,7 +8,6 @@ use super::source::Source;
 use super::{json, logfmt};
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::io::Write;
 
 /// Text in one syslog message. By default rsyslog cuts a message at 8 KiB, and loses the framing after one of 200 kB.
 const SYSLOG_TEXT_BYTES_MAX: usize = 7 << 10;
@@ -33,10 +32,25 @@ pub(crate) struct SourceEncoder<'a> {
     of_node: &'a Encoder,
     source: &'a Source,
     id_prefix: String,
+    /// The pairs of the last line of logfmt, as JSON.
+    pairs: String,
     /// A JSON object without its closing brace.
     labels: String,
-    /// The last time, and its text.
-    time: (u64, String),
+    /// Of the last entry. Many have the same.
+    time: Time,
+}
+
+/// A time in the forms that documents need.
+struct Time {
+    value: u64,
+    digits: String,
+    text: String,
+}
+
+impl Time {
+    fn new(value: u64) -> Time {
+        Time { value, digits: value.to_string(), text: rfc3339(value) }
+    }
 }
 
 impl Encoder {
@@ -49,24 +63,24 @@ impl Encoder {
             source,
             id_prefix: format!("{cluster}:{node}:{source}"),
             labels,
-            time: (0, rfc3339(0)),
+            pairs: String::new(),
+            time: Time::new(0),
         }
     }
 }
 
 impl SourceEncoder<'_> {
     pub(crate) fn encode(&mut self, entry: &Entry) -> Document {
-        if self.time.0 != entry.time {
-            self.time = (entry.time, rfc3339(entry.time));
+        if self.time.value != entry.time {
+            self.time = Time::new(entry.time);
         }
         // As the digits after the milliseconds, it keeps lines of the same time apart and in order.
         let nanoseconds = entry.number % 1_000_000;
-        let (id, time) = (self.id(entry), &self.time.1);
+        let number = entry.number.to_string();
+        let id = self.id(entry, &number);
         let (body, key) = match self.of_node.protocol {
-            Protocol::Elasticsearch => (self.of_node.clashes.avoid(self.json(entry, &id, time)), id),
-            Protocol::VictoriaLogs => {
-                (self.json(entry, &id, &format!("{}{nanoseconds:06}Z", time.trim_end_matches('Z'))), id)
-            }
+            Protocol::Elasticsearch => (self.of_node.clashes.avoid_in_labels(self.json(entry, &number, &id, "Z")), id),
+            Protocol::VictoriaLogs => (self.json(entry, &number, &id, &format!("{nanoseconds:06}Z")), id),
             Protocol::Loki => {
                 let body = json!([format!("{}{nanoseconds:06}", entry.time), entry.text]).to_string();
                 (body, format!(r#"{},"stream":"{}"}}"#, self.labels, entry.stream.as_str()))
@@ -78,33 +92,46 @@ impl SourceEncoder<'_> {
 
     /// With the time, ids stay unique when a node loses its disk and counts from 0 again. With the length, a trace that has grown
     /// since an earlier attempt is not taken for that.
-    fn id(&self, Entry { time, number, lines, .. }: &Entry) -> String {
-        let id = format!("{}:{time}:{number}", self.id_prefix);
+    fn id(&self, Entry { lines, .. }: &Entry, number: &str) -> String {
+        let id = [&self.id_prefix, &self.time.digits, number].join(":");
         if *lines == 1 { id } else { format!("{id}+{lines}") }
     }
 
-    /// `sequence` and `fields` come last, where [`Clashes`] can cut them off.
-    fn json(&self, entry: &Entry, id: &str, time: &str) -> String {
-        let mut out = Vec::with_capacity(LABELS_BYTES + 5 * entry.text.len() / 2);
-        out.extend_from_slice(self.labels.as_bytes());
-        let of_run = [("run", &*entry.run), ("run_host", &entry.host)].into_iter().filter(|(_, it)| !it.is_empty());
-        let own = [("stream", entry.stream.as_str()), ("@timestamp", time), ("id", id), ("message", &entry.text)];
-        for (key, value) in of_run.chain(own) {
-            [",\"", key, "\":"].iter().for_each(|part| out.extend_from_slice(part.as_bytes()));
-            json::write_string(&mut out, value);
+    /// `sequence` and `fields` come last, where [`Clashes`] can cut them off. `time_end` follows the milliseconds.
+    fn json(&mut self, entry: &Entry, number: &str, id: &str, time_end: &str) -> String {
+        let mut out = String::with_capacity(LABELS_BYTES + 5 * entry.text.len() / 2);
+        out.push_str(&self.labels);
+        for (key, value) in [(r#","run":"#, &entry.run), (r#","run_host":"#, &entry.host)] {
+            if !value.is_empty() {
+                out.push_str(key);
+                json::write_string(&mut out, value);
+            }
         }
-        // Writing to memory cannot fail.
-        let _ = write!(out, r#","sequence":{}"#, entry.number);
+        out.extend([r#","stream":""#, entry.stream.as_str()]);
+        out.extend([r#"","@timestamp":""#, self.time.text.trim_end_matches('Z'), time_end]);
+        out.push_str(r#"","id":"#);
+        json::write_string(&mut out, id);
+        out.push_str(r#","message":"#);
+        json::write_string(&mut out, &entry.text);
+        out.extend([r#","sequence":"#, number]);
         let without_fields = out.len();
         // Apart from the labels, so that a program cannot overwrite them.
-        out.extend_from_slice(br#","fields":"#);
-        if let Some(object) = json::object(&entry.text) {
-            out.extend_from_slice(object.get().as_bytes());
-        } else if !logfmt::write_object(entry.text.lines().next().unwrap_or_default(), &mut out) {
+        out.push_str(r#","fields":"#);
+        if !self.write_fields(&entry.text, &mut out) {
             out.truncate(without_fields);
         }
-        out.push(b'}');
-        String::from_utf8(out).expect("it is made of text")
+        out.push('}');
+        out
+    }
+
+    /// Returns whether the text has any.
+    fn write_fields(&mut self, text: &str, out: &mut String) -> bool {
+        if json::begins_object(text) {
+            return self.of_node.clashes.write_fields(text, out);
+        }
+        self.pairs.clear();
+        logfmt::write_object(text.lines().next().unwrap_or_default(), &mut self.pairs)
+            && self.of_node.clashes.write_fields(&self.pairs, out)
     }
 
     /// A message for each line of a trace, because servers escape line ends.
@@ -114,7 +141,7 @@ impl SourceEncoder<'_> {
             Stream::Stderr => 27, // daemon.err
             Stream::Regrow => 29, // daemon.notice
         };
-        let (time, node, application) = (&self.time.1, &self.of_node.node, self.source.owner().1);
+        let (time, node, application) = (&self.time.text, &self.of_node.node, self.source.owner().1);
         let process = if entry.run.is_empty() { self.source.name() } else { &entry.run };
         let header = format!("<{priority}>1 {time} {node} {application:.48} {process} {} - ", entry.stream.as_str());
         entry.text.split('\n').map(|line| syslog_messages(&header, line)).collect()

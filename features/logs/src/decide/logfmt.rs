@@ -27,20 +27,19 @@ pub(super) fn is_of_key(byte: u8) -> bool {
 
 /// Appends the pairs as a JSON object. Returns `false` for a line with other words too: its pairs may be accidental, and each
 /// would take one of the fields that an index can have.
-pub(super) fn write_object(line: &str, out: &mut Vec<u8>) -> bool {
+pub(super) fn write_object(line: &str, out: &mut String) -> bool {
+    if line.trim_ascii_start().bytes().find(|byte| !is_of_key(*byte)) != Some(b'=') {
+        return false;
+    }
     let mut count = 0;
     let has_only_pairs = for_each_pair(line, |key, value| {
-        out.push(if count == 0 { b'{' } else { b',' });
+        out.push(if count == 0 { '{' } else { ',' });
         count += 1;
         json::write_string(out, key);
-        out.push(b':');
-        if is_number(value) {
-            out.extend(value.bytes())
-        } else {
-            json::write_string(out, &super::fields::text_of(value))
-        }
+        out.push(':');
+        if is_number(value) { out.push_str(value) } else { json::write_string(out, &super::fields::text_of(value)) }
     });
-    out.push(b'}');
+    out.push('}');
     has_only_pairs && count > 1
 }
 
@@ -48,6 +47,9 @@ pub(super) fn write_object(line: &str, out: &mut Vec<u8>) -> bool {
 fn is_number(value: &str) -> bool {
     const DIGITS_MAX: usize = 15;
     let digits = value.strip_prefix('-').unwrap_or(value);
+    if !digits.starts_with(|c: char| c.is_ascii_digit()) {
+        return false;
+    }
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
     let are_digits = [whole, fraction].iter().all(|it| !it.is_empty() && it.bytes().all(|byte| byte.is_ascii_digit()));
     are_digits && digits.len() <= DIGITS_MAX && (whole == "0" || !whole.starts_with('0'))
@@ -80,8 +82,8 @@ mod tests {
             ("retrying a=1 b=2", None),
             ("c2VjcmV0==", None),
         ] {
-            let mut out = Vec::new();
-            assert_eq!(write_object(line, &mut out).then(|| String::from_utf8_lossy(&out)).as_deref(), expected);
+            let mut out = String::new();
+            assert_eq!(write_object(line, &mut out).then_some(out).as_deref(), expected);
         }
     }
 }

@@ -51,7 +51,7 @@ impl Document {
 
     /// For a bulk load: a JSON object on one line stays as it is, and other text becomes the field `message`.
     pub fn into_json(self) -> Document {
-        if json::object(&self.body).is_some() && !self.body.contains('\n') {
+        if json::object(&self.body, |_, _| {}).is_some() && !self.body.contains('\n') {
             return self;
         }
         Document { body: json!({"message": self.body}).to_string(), ..self }
@@ -79,13 +79,13 @@ impl Protocol {
         let each = documents.iter();
         match self {
             Protocol::Elasticsearch => {
-                let mut out = Vec::with_capacity(documents.iter().map(|it| it.key.len() + it.body.len() + 32).sum());
+                let mut out = String::with_capacity(documents.iter().map(|it| it.key.len() + it.body.len() + 32).sum());
                 for Document { key, body, .. } in each {
-                    out.extend_from_slice(br#"{"create":{"_id":"#);
+                    out.push_str(r#"{"create":{"_id":"#);
                     json::write_string(&mut out, key);
-                    ["}}\n", body, "\n"].iter().for_each(|part| out.extend_from_slice(part.as_bytes()));
+                    out.extend(["}}\n", body, "\n"]);
                 }
-                String::from_utf8(out).expect("it is made of text")
+                out
             }
             Protocol::VictoriaLogs => each.flat_map(|it| [&it.body, "\n"]).collect(),
             Protocol::Syslog => each.map(|it| it.body.as_str()).collect(),
@@ -108,10 +108,15 @@ impl Protocol {
         }
     }
 
-    /// Interprets an HTTP response. `summary`: its status and reason, for people. `has_future_lines`: by this node's clock.
-    pub fn reply(self, status: u16, body: &[u8], summary: String, has_future_lines: bool) -> Reply {
+    /// Interprets an HTTP response. `summary`: its status and reason, for people. `now`: by this node's clock.
+    pub fn reply(self, documents: &[Document], status: u16, body: &[u8], summary: String, now: u64) -> Reply {
         match (self, status) {
-            (Protocol::Loki, _) => Reply::All(loki_verdict(status, body, summary, has_future_lines)),
+            (Protocol::Loki, _) => {
+                Reply::All(loki_verdict(status, body, summary, documents.iter().any(|it| it.time > now)))
+            }
+            (Protocol::Elasticsearch, 200..300) if is_all_created(body, documents.len()) => {
+                Reply::All(Verdict::Accepted)
+            }
             (Protocol::Elasticsearch, 200..300) => match serde_json::from_slice(body) {
                 Ok(BulkResponse { items }) => Reply::Each(items.into_iter().map(BulkItem::verdict).collect()),
                 Err(error) => Reply::All(Verdict::Retry(format!("the response is not from a bulk API: {error}"))),
@@ -139,6 +144,14 @@ fn loki_verdict(status: u16, body: &[u8], summary: String, has_future_lines: boo
         429 if text.contains("rate limit exceeded") => Verdict::Throttled(summary),
         _ => Verdict::Retry(summary),
     }
+}
+
+/// Recognises the usual response without a parser.
+fn is_all_created(body: &[u8], count: usize) -> bool {
+    const ITEM: &[u8] = br#"{"create":{"status":201}}"#;
+    let items = body.strip_prefix(br#"{"items":["#).and_then(|rest| rest.strip_suffix(b"]}"));
+    let items = items.map(|items| items.chunks(ITEM.len() + ",".len()));
+    items.is_some_and(|mut items| items.len() == count && items.all(|item| item.starts_with(ITEM)))
 }
 
 #[derive(Deserialize)]

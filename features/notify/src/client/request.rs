@@ -42,7 +42,7 @@ pub(super) async fn send(
         Ok((HeaderName::from_static(name), value))
     });
     let (headers, tls) = (headers.collect::<Result<_, SendError>>()?, Tls::with_ca(credentials.ca.clone()));
-    let request = Request { target: &target, method, headers, body: body.as_bytes(), tls };
+    let request = Request { target: &target, method, headers, body: body.as_bytes().to_vec(), tls };
     let response = in_time(&target.authority, regrow_http::send(request, RESPONSE_BYTES_MAX)).await?;
     let response = response.map_err(|why| SendError::Unavailable(format!("{}: {why}", target.authority)))?;
     let why = format!("{} responded with status {}", target.authority, response.code);

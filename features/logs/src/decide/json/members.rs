@@ -7,20 +7,20 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// Visits each key, unescaped, with its value as written. Ignores what follows the object. `None`: the text does not
+/// Visits each key, unescaped, with its value as written. Returns the text after the object. `None`: the text does not
 /// begin with a valid object, which may show only after some visits.
-pub(super) fn for_each<'a>(object: &'a str, mut visit: impl FnMut(&str, &'a str)) -> Option<()> {
+pub(super) fn for_each<'a>(object: &'a str, mut visit: impl FnMut(&str, &'a str)) -> Option<&'a str> {
     let mut cursor = Cursor { text: object, at: 0 };
     cursor.skip(b'{')?;
-    if cursor.peek()? == b'}' {
-        return Some(());
+    if cursor.skip(b'}').is_some() {
+        return Some(&object[cursor.at..]);
     }
     loop {
         let key = cursor.string()?;
         cursor.skip(b':')?;
         visit(&key, cursor.value()?);
         if cursor.skip(b',').is_none() {
-            return cursor.skip(b'}');
+            return cursor.skip(b'}').map(|()| &object[cursor.at..]);
         }
     }
 }
@@ -87,7 +87,7 @@ fn plain_string_length(text: &[u8]) -> Option<usize> {
 
 /// Finds the first quote, backslash or control character, eight bytes at a time.
 #[inline(always)]
-fn find_special(text: &[u8]) -> Option<usize> {
+pub(super) fn find_special(text: &[u8]) -> Option<usize> {
     let repeat = |byte| u64::from_le_bytes([byte; 8]);
     // Sets the top bit of the first byte that is below `bound`, and of none before it.
     let below = |word: u64, bound| word.wrapping_sub(repeat(bound)) & !word & repeat(0x80);

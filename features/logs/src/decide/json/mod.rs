@@ -2,7 +2,6 @@
 
 mod members;
 
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// The values at dotted paths, as written, from one pass over the line. `a.b` is `{"a":{"b":…}}` or `{"a.b":…}`.
@@ -27,9 +26,10 @@ pub(crate) fn text_of(value: &str) -> Option<Cow<'_, str>> {
     if value.starts_with('"') { members::unescape(value) } else { Some(value.into()) }
 }
 
-/// The line, if it is a JSON object.
-pub(crate) fn object(line: &str) -> Option<&RawValue> {
-    begins_object(line).then(|| serde_json::from_str(without_mark(line)).ok())?
+/// The object without the space around it, if the line has nothing else. Visits its members on the way.
+pub(crate) fn object<'a>(line: &'a str, visit: impl FnMut(&str, &'a str)) -> Option<&'a str> {
+    let object = without_mark(line).trim_ascii();
+    members::for_each(object, visit)?.is_empty().then_some(object)
 }
 
 /// Whether a line is meant as a JSON object.
@@ -38,8 +38,22 @@ pub(crate) fn begins_object(line: &str) -> bool {
 }
 
 /// Appends a string with its quotes.
-pub(crate) fn write_string(out: &mut Vec<u8>, text: &str) {
-    serde_json::to_writer(out, text).expect("writing to memory cannot fail");
+pub(crate) fn write_string(out: &mut String, mut text: &str) {
+    out.push('"');
+    while let Some(at) = members::find_special(text.as_bytes()) {
+        out.push_str(&text[..at]);
+        match text.as_bytes()[at] {
+            b'"' => out.push_str("\\\""),
+            b'\\' => out.push_str("\\\\"),
+            b'\n' => out.push_str("\\n"),
+            b'\r' => out.push_str("\\r"),
+            b'\t' => out.push_str("\\t"),
+            control => out.push_str(&format!("\\u{control:04x}")),
+        }
+        text = &text[at + 1..];
+    }
+    out.push_str(text);
+    out.push('"');
 }
 
 /// Whether JSON encoders write this byte as it is. Some escape `/`, `<`, `+`, or all that is not ASCII.
@@ -104,7 +118,22 @@ mod tests {
     #[test]
     fn marks_and_repeated_keys() {
         let line = "\u{feff}{\"a\":2,\"a\":1}";
-        assert_eq!((fields(line, [Some("a")]), object(line).is_some()), ([Some("1")], true));
+        assert_eq!((fields(line, [Some("a")]), object(line, |_, _| {}).is_some()), ([Some("1")], true));
+    }
+
+    #[test]
+    fn objects_and_strings_agree_with_a_full_parser() {
+        let whole = r#" {"a":10,"b\"":[{"é":-1.5e3}],"c":"\u00e9","d":{}} "#;
+        for (at, old) in whole.char_indices() {
+            for new in ["", "\"", "\\", "0", ",", "}", "\t", "\r\n", "\0", "\u{7f}", "é"] {
+                let line = [&whole[..at], new, &whole[at + old.len_utf8()..]].concat();
+                let is_object = serde_json::from_str::<serde_json::Map<_, _>>(&line).is_ok();
+                assert_eq!(object(&line, |_, _| {}).is_some(), is_object, "{line}");
+                let mut written = String::new();
+                write_string(&mut written, &line);
+                assert_eq!(written, serde_json::to_string(&line).unwrap());
+            }
+        }
     }
 
     #[test]

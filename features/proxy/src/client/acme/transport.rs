@@ -28,7 +28,7 @@ async fn send(request: http::Request<BodyWrapper<Bytes>>, tls: Tls) -> Result<By
     let Ok(body) = body.collect().await.map(|body| body.to_bytes());
     let target = Target::url(&head.uri.to_string()).map_err(Failure::Unavailable)?;
     let headers = head.headers.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
-    let request = Request { target: &target, method: head.method.as_str(), headers, body: &body, tls };
+    let request = Request { target: &target, method: head.method.as_str(), headers, body: body.to_vec(), tls };
     let authority = &target.authority;
     let response = tokio::time::timeout(ANSWER_MAX, regrow_http::send(request, BODY_BYTES_MAX)).await;
     let response = response.unwrap_or_else(|_| Err("timed out".to_owned().into())).map_err(|why| {
