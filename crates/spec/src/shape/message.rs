@@ -52,6 +52,14 @@ pub(super) fn example(wanted: &Wanted<'_>, schema: &Json) -> String {
 
 pub(super) fn mismatch(wanted: &Wanted<'_>, schema: &Json, here: Here<'_>) -> Wrong {
     let Here { node, path, key } = here;
+    if let (Wanted::Object(object), Value::Scalar(..)) = (wanted, &node.value)
+        && ["file", "env", "secret"].iter().all(|source| !object["properties"][source].is_null())
+        && last(path) != "password"
+    {
+        let message = format!("`{}` is a secret, which a spec only names", last(path));
+        let help = "write `{secret: NAME}` after `regrow secret set NAME`, or `{file: PATH}` or `{env: NAME}`";
+        return Wrong::new(key, message).path(path).help(help);
+    }
     let message = match last(path) {
         "password" => format!("`password` must be {}", wording(wanted)),
         name => format!("`{name}` must be {}, found {}", wording(wanted), node.found()),

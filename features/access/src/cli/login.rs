@@ -8,6 +8,9 @@ use regrow_client::target::Target;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
+/// So many polls in a row may go unanswered while the user confirms a code.
+const POLL_FAILURES_MAX: u32 = 3;
+
 /// Log in to an agent with a company account
 ///
 /// With --user, it asks for the password of this account in the directory, or reads it from
@@ -102,10 +105,14 @@ async fn on_another_device(client: &Client) -> Result<Session, Failure> {
     let seconds = |key: &str, default| Duration::from_secs(device[key].as_u64().unwrap_or(default).clamp(1, 3_600));
     say(format!("Open {} in a browser, and enter the code {}", text("verification_uri"), text("user_code")));
     let (end, mut interval) = (Instant::now() + seconds("expires_in", 600), seconds("interval", 5));
+    let mut failures = 0;
     while Instant::now() < end {
         tokio::time::sleep(interval).await;
-        if let Some(session) = client.post("/api/login", &json!({"device_code": device["device_code"]})).await? {
-            return Ok(session);
+        match client.post("/api/login", &json!({"device_code": device["device_code"]})).await {
+            Ok(Some(session)) => return Ok(session),
+            Ok(None) => failures = 0,
+            Err(failure) if failure.code == Code::Unreachable && failures < POLL_FAILURES_MAX => failures += 1,
+            Err(failure) => return Err(failure),
         }
         // The provider may have asked to slow down.
         interval += Duration::from_secs(1);

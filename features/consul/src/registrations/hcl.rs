@@ -9,6 +9,8 @@ use serde_json::{Map, Value};
 const DEPTH_MAX: usize = 32;
 /// Far above any real file. The tree takes many times the size of its text.
 const BYTES_MAX: usize = 1 << 20;
+/// Blocks that are one map, also when they are repeated.
+const MERGED: [&str; 4] = ["meta", "node_meta", "header", "tagged_addresses"];
 
 /// The same content as JSON. Blocks with the same name become a list. As for Consul, the text may be JSON already.
 pub(crate) fn to_json(text: &str) -> Result<String, String> {
@@ -39,6 +41,9 @@ impl<'a> Parser<'a> {
             let (key, value) = self.member(depth)?;
             match all.get_mut(&key) {
                 None => _ = all.insert(key, value),
+                Some(Value::Object(earlier)) if MERGED.contains(&key.as_str()) && value.is_object() => {
+                    earlier.extend(value.as_object().cloned().unwrap_or_default());
+                }
                 Some(earlier) => {
                     let mut both = items(earlier.take())?;
                     both.extend(items(value)?);
@@ -76,7 +81,10 @@ impl<'a> Parser<'a> {
         } else if self.rest.starts_with("<<") {
             self.heredoc().map(Value::String)
         } else {
-            self.word().and_then(|word| word.parse().ok()).ok_or("expected a value; text needs double quotes")
+            let hexadecimal = |word: &str| Some(u64::from_str_radix(word.strip_prefix("0x")?, 16).ok()?.into());
+            self.word()
+                .and_then(|word| hexadecimal(word).or_else(|| word.parse().ok()))
+                .ok_or("expected a value; text needs double quotes")
         }
     }
 
@@ -188,6 +196,7 @@ mod tests {
             ("a { b = 1 }\na = { \"c.d\" = -1.5, e = true, }", json!({"a": [{"b": 1}, {"c.d": -1.5, "e": true}]})),
             (r#"a "b" { c = ["http://x/#", [], {},] }"#, json!({"a": {"b": {"c": ["http://x/#", [], {}]}}})),
             (r#"a = "\"\u00e9\n${B:-"\d"} %{x}""#, json!({"a": "\"é\n${B:-\"\\d\"} %{x}"})),
+            ("meta { a = 0x50 }\nmeta { b = 2 }", json!({"meta": {"a": 80, "b": 2}})),
             ("a = <<-END\n  x\n   y\n  END\nb = <<E\n z\nE", json!({"a": "x\n y\n", "b": " z\n"})),
         ] {
             assert_eq!(to_json(text), Ok(expected.to_string()), "{text}");
