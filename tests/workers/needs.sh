@@ -74,6 +74,9 @@ at 2 --token-file operator.token group scale db 1
 has 'cache.*db.*web' at 2 --token-file reader.token group ls
 is fast at 2 --token-file reader.token kv get /app/mode
 has '"Service": *"db"' curl -sS --cacert n1/keys/ca.pem -H "token: $(<reader.token)" https://10.77.0.2:8500/v1/health/service/db
+# Its local clients need no TLS, but a token.
+has '"Service": *"db"' on 2 curl -sS -H "x-consul-token: $(<reader.token)" http://127.0.0.1:8500/v1/health/service/db
+has 403 exits 22 on 2 curl -fsS http://127.0.0.1:8500/v1/health/service/db
 
 echo "--- a restart that fails"
 cp /bin/sleep nap

@@ -153,14 +153,13 @@ impl Listeners {
         })
     }
 
-    /// Starts to serve the HTTP API, and the listeners of features.
-    pub fn serve(&mut self, routes: Router, servers: Vec<BoxFuture<'static, ()>>) {
+    /// Starts to serve the HTTP API, and the listeners of features. `plain`: the prefixes that need no TLS on loopback.
+    pub fn serve(&mut self, routes: Router, plain: Arc<[&'static str]>, servers: Vec<BoxFuture<'static, ()>>) {
         if let Some(listener) = self.unix.take() {
             self.serving.spawn(http::serve(listener, routes.clone()));
         }
         if let Some(listener) = self.http.take() {
-            // Many of Consul's clients expect a local agent without TLS.
-            let listener = Listener::with_keys(listener, self.keys.clone()).plain_on_loopback("/v1/");
+            let listener = Listener::with_keys(listener, self.keys.clone()).plain_on_loopback(plain);
             self.serving.spawn_apart(http::serve(listener, routes));
         }
         servers.into_iter().for_each(|server| drop(self.serving.spawn(server)));

@@ -61,6 +61,7 @@ impl Setup {
             flush.extend(feature.flush);
         }
         tasks.into_iter().for_each(|task| self.joined.tasks.start(task));
+        let plain = apis.iter().filter(|api| api.is_plain_on_loopback()).map(Api::prefix).collect();
         let routes = match self.agent.records.uplink() {
             Some(uplink) => {
                 servers
@@ -70,7 +71,7 @@ impl Setup {
             None => mount(apis, self.guard),
         };
         let routes = routes.layer(map_response_with_state(self.agent.clone(), mark_outage));
-        self.listeners.serve(routes, servers);
+        self.listeners.serve(routes, plain, servers);
         service_manager::notify(State::Serving);
         let Setup { joined, settings, listeners, .. } = self;
         Runtime { joined, settings, listeners, drained, flush }

@@ -1,6 +1,6 @@
 //! Listeners: TCP, TCP with TLS, and Unix sockets.
 
-use std::{io, net::SocketAddr};
+use std::{io, net::SocketAddr, sync::Arc};
 use tokio_util::either::Either::{self, Left, Right};
 
 use http::Extensions;
@@ -15,8 +15,8 @@ use crate::access::{Keys, Origin, Peer, TlsSession, peer_user};
 pub struct Listener {
     listener: Socket,
     keys: Option<Keys>,
-    /// The start of the paths that clients on loopback may request without TLS, although there are keys.
-    pub(crate) plain_paths: Option<&'static str>,
+    /// The prefixes of the paths that clients on loopback may request without TLS, although there are keys.
+    pub(crate) plain_paths: Option<Arc<[&'static str]>>,
 }
 
 #[derive(Debug)]
@@ -43,8 +43,8 @@ impl Listener {
         Self { listener: Socket::Tcp(listener), keys, plain_paths: None }
     }
 
-    /// Lets clients on loopback request the paths with this start without TLS. They need the same credentials.
-    pub fn plain_on_loopback(self, paths: &'static str) -> Self {
+    /// Lets clients on loopback request the paths with these prefixes without TLS. They need the same credentials.
+    pub fn plain_on_loopback(self, paths: Arc<[&'static str]>) -> Self {
         Self { plain_paths: self.keys.as_ref().map(|_| paths), ..self }
     }
 

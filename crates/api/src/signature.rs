@@ -1,7 +1,34 @@
-//! Verifies that the sender of a webhook knows a secret. All comparisons take constant time.
+//! Signatures, by which the sender of a webhook shows that it knows a secret. All comparisons take constant time.
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use regrow_text::Secret;
 use ring::hmac;
+
+/// Computes the header `webhook-signature`. Source: Standard Webhooks 1.0.0.
+pub struct StandardSignature(hmac::Context);
+
+impl StandardSignature {
+    /// `None`: the secret begins with `whsec_`, and no key in base64 follows.
+    pub fn new(secret: &str, id: &str, timestamp: &str) -> Option<StandardSignature> {
+        let key = match secret.strip_prefix("whsec_") {
+            Some(key) => BASE64_STANDARD.decode(key).ok().filter(|key| !key.is_empty())?,
+            None => secret.into(),
+        };
+        let mut context = hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, &key));
+        context.update(format!("{id}.{timestamp}.").as_bytes());
+        Some(StandardSignature(context))
+    }
+
+    /// Adds a piece of the body.
+    pub fn update(&mut self, piece: &[u8]) {
+        self.0.update(piece);
+    }
+
+    /// The value of the header.
+    pub fn finish(self) -> String {
+        format!("v1,{}", BASE64_STANDARD.encode(self.0.sign()))
+    }
+}
 
 /// Whether `hex` is the HMAC-SHA256 of `message`. Without a secret it never is, and that takes as long.
 pub fn is_hmac(secret: Option<&Secret>, message: &[u8], hex: &[u8]) -> bool {

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 /// Each write wakes the watchers of the service, so a new note alone is stored this rarely. Source: Consul's `check_update_interval`.
 const NOTE_INTERVAL: Duration = Duration::from_secs(300);
 
-pub(crate) struct Heartbeat {
+pub(crate) struct LastHeartbeat {
     pub(crate) at: Instant,
     note: String,
     stored: Option<StoredNote>,
@@ -20,9 +20,9 @@ struct StoredNote {
     note: String,
 }
 
-impl Heartbeat {
-    pub(crate) fn new(at: Instant) -> Heartbeat {
-        Heartbeat { at, note: String::new(), stored: None }
+impl LastHeartbeat {
+    pub(crate) fn new(at: Instant) -> LastHeartbeat {
+        LastHeartbeat { at, note: String::new(), stored: None }
     }
 
     /// Takes the next one. Returns the note that the store is to have.
@@ -50,7 +50,7 @@ mod tests {
     #[test]
     fn a_note_is_stored_with_a_new_status_or_after_the_interval() {
         let start = Instant::now();
-        let mut last = Heartbeat::new(start);
+        let mut last = LastHeartbeat::new(start);
         assert_eq!(["", "a", "b"].map(|note| last.renew(Health::Passing, note, start)), ["", "a", "a"]);
         assert_eq!(last.note_after("a"), Some("b"));
         assert_eq!(last.renew(Health::Warning, "c", start), "c");

@@ -41,16 +41,17 @@ pub async fn start(setup: &mut Setup) -> Feature {
     // It fails only when the agent ends.
     let _ = agent.set_unsaved(registry.unsaved.lock().await.clone()).await;
     registry.until_listed().await;
+    let (read, files) = tokio::sync::watch::channel(Default::default());
     let mut tasks = vec![
         Task::new("registered-checks", registry.clone(), tasks::checks::run)
             .every(Duration::from_secs(10))
             .on_change(tasks::checks::LIST_PAUSE),
-        Task::new("service-files", (registry.clone(), settings.dns.clone()), tasks::files::follow),
+        Task::new("service-files", (registry.clone(), settings.dns.clone(), read), tasks::files::follow),
         Task::new("unsaved-registrations", registry.clone(), unsaved::save),
         Task::new("consul-sessions", registry.clone(), reap_sessions).on_leader(),
     ];
     if settings.folder.is_some() {
-        tasks.push(Task::new("consul-watches", registry.clone(), tasks::watches::run));
+        tasks.push(Task::new("consul-watches", (registry.clone(), files), tasks::watches::run));
     }
     tasks.extend(agent.gossip.clone().map(|gossip| {
         let state = (events.clone(), gossip, registry.clone());

@@ -1,6 +1,6 @@
 //! The registry as the APIs and its own tasks use it.
 
-use crate::heartbeat::Heartbeat;
+use crate::heartbeat::LastHeartbeat;
 use crate::registrations::Catalogs;
 use crate::tasks::files;
 use crate::unsaved;
@@ -24,14 +24,14 @@ use tokio::time::{Instant, timeout};
 const CATCH_UP_MAX: Duration = Duration::from_secs(5);
 
 /// It is locked while a heartbeat or an expiry is recorded, so that they are recorded in their order.
-type LastHeartbeat = tokio::sync::Mutex<Heartbeat>;
+type SharedHeartbeat = tokio::sync::Mutex<LastHeartbeat>;
 
 /// See the module.
 pub struct RegistryApi {
     pub(super) agent: Agent,
     /// The folder of service files.
     pub(super) folder: Option<PathBuf>,
-    heartbeats: Mutex<BTreeMap<Id, Weak<LastHeartbeat>>>,
+    heartbeats: Mutex<BTreeMap<Id, Weak<SharedHeartbeat>>>,
     pub(super) unsaved: tokio::sync::Mutex<Unsaved>,
 }
 
@@ -42,10 +42,10 @@ impl RegistryApi {
     }
 
     /// That of a check, for as long as it is held.
-    pub(super) fn heartbeat(&self, check: &Id) -> Arc<LastHeartbeat> {
+    pub(super) fn heartbeat(&self, check: &Id) -> Arc<SharedHeartbeat> {
         let mut all = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
         all.get(check).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let heartbeat = Arc::new(LastHeartbeat::new(Heartbeat::new(Instant::now())));
+            let heartbeat = Arc::new(SharedHeartbeat::new(LastHeartbeat::new(Instant::now())));
             all.retain(|_, other| other.strong_count() > 0);
             all.insert(check.clone(), Arc::downgrade(&heartbeat));
             heartbeat

@@ -100,7 +100,7 @@ pub async fn serve_each(listener: Listener, make_api: MakeApi) {
         };
         match accepted {
             Ok(incoming) => {
-                let (make_api, plain_paths) = (make_api.clone(), listener.plain_paths);
+                let (make_api, plain_paths) = (make_api.clone(), listener.plain_paths.clone());
                 connections.spawn(async move {
                     serve_connection(incoming, make_api, plain_paths).await;
                     drop(permit);
@@ -114,7 +114,7 @@ pub async fn serve_each(listener: Listener, make_api: MakeApi) {
     }
 }
 
-async fn serve_connection(mut incoming: Incoming, make_api: MakeApi, plain_paths: Option<&'static str>) {
+async fn serve_connection(mut incoming: Incoming, make_api: MakeApi, plain_paths: Option<Arc<[&'static str]>>) {
     let handshake = async {
         if plain_paths.is_some() {
             incoming.allow_plain_loopback().await?;
@@ -130,7 +130,8 @@ async fn serve_connection(mut incoming: Incoming, make_api: MakeApi, plain_paths
         return;
     }
     let service = hyper::service::service_fn(move |mut request: Request<hyper::body::Incoming>| {
-        if only_paths.is_some_and(|start| !request.uri().path().starts_with(start)) {
+        if only_paths.as_ref().is_some_and(|all| !all.iter().any(|it| crate::mount::is_below(it, request.uri().path())))
+        {
             return Router::new().fallback((http::StatusCode::BAD_REQUEST, NEEDS_TLS)).call(request);
         }
         request.extensions_mut().extend(extensions.clone());

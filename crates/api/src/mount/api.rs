@@ -11,6 +11,7 @@ pub struct Api<S = ()> {
     cross_origin: CrossOrigin,
     refusal_page: Option<RefusalPage>,
     dialect: Option<Dialect>,
+    streams_bodies: bool,
     paths: Vec<String>,
     routes: Router<S>,
 }
@@ -25,6 +26,8 @@ pub struct Dialect {
     pub token: fn(&axum::http::Uri, &axum::http::HeaderMap) -> Option<String>,
     /// Writes a refusal.
     pub refuse: fn(crate::wire::Refusal) -> axum::response::Response,
+    /// They expect a local agent without TLS, also in a cluster with keys. They need the same credentials.
+    pub is_plain_on_loopback: bool,
 }
 
 /// How an API keeps out requests that a web page of another origin sends from a user's browser.
@@ -54,6 +57,7 @@ impl<S: Clone + Send + Sync + 'static> Api<S> {
             cross_origin,
             refusal_page: None,
             dialect: None,
+            streams_bodies: false,
             paths: Vec::new(),
             routes: Router::new(),
         }
@@ -74,6 +78,11 @@ impl<S: Clone + Send + Sync + 'static> Api<S> {
         Api { dialect: Some(dialect), ..self }
     }
 
+    /// For handlers that never hold a whole body, and limit its size themselves. It does not count against the caller's share.
+    pub fn streaming_bodies(self) -> Api<S> {
+        Api { streams_bodies: true, ..self }
+    }
+
     /// Adds a route. `path`: whole, with the prefix, as axum writes it: `/api/groups/{name}/scale`.
     pub fn route(mut self, path: &str, methods: MethodRouter<S>) -> Api<S> {
         self.paths.push(path.to_owned());
@@ -82,8 +91,17 @@ impl<S: Clone + Send + Sync + 'static> Api<S> {
 
     /// Gives the handlers their state.
     pub fn with_state(self, state: S) -> Api {
-        let Api { prefix, permissions, cross_origin, refusal_page, dialect, paths, routes } = self;
-        Api { prefix, permissions, cross_origin, refusal_page, dialect, paths, routes: routes.with_state(state) }
+        let Api { prefix, permissions, cross_origin, refusal_page, dialect, streams_bodies, paths, routes } = self;
+        Api {
+            prefix,
+            permissions,
+            cross_origin,
+            refusal_page,
+            dialect,
+            streams_bodies,
+            paths,
+            routes: routes.with_state(state),
+        }
     }
 }
 
@@ -96,6 +114,15 @@ impl Api {
     /// The paths of its routes.
     pub fn paths(&self) -> &[String] {
         &self.paths
+    }
+
+    /// See [`Dialect::is_plain_on_loopback`].
+    pub fn is_plain_on_loopback(&self) -> bool {
+        self.dialect.is_some_and(|dialect| dialect.is_plain_on_loopback)
+    }
+
+    pub(super) fn streams_bodies(&self) -> bool {
+        self.streams_bodies
     }
 
     pub(super) fn permissions(&self) -> &'static [Permission] {

@@ -27,6 +27,7 @@ pub use body::usage;
 pub use forwarded::{TokenFinder, VIA_WORKER, via_worker};
 pub use guard::FailureReason;
 pub use guard::refuse;
+pub(crate) use permissions::is_below;
 pub use permissions::{Permission, Permissions, RequestLine, is_covered};
 pub use same_origin::host;
 pub use share::Share;
@@ -45,11 +46,12 @@ pub fn mount(apis: Vec<Api>, guard: Guard) -> Router {
     let (permissions, origins) = (Permissions::of(&apis), Origins::of(&apis));
     let browsers: guard::Browsers = apis.iter().filter_map(|api| Some((api.prefix(), api.refusal_page()?))).collect();
     let dialects = guard::dialects(&apis);
+    let streaming: share::Streaming = apis.iter().filter(|api| api.streams_bodies()).map(Api::prefix).collect();
     let routes = apis.into_iter().fold(Router::new(), |routes, api| routes.merge(api.into_routes()));
     routes
         .fallback(async |request: Request| not_found(format!("there is no {}", request.uri().path())))
         .layer(axum::middleware::map_request(body::with_deadline))
-        .layer(from_fn_with_state(permissions.clone(), share::wait))
+        .layer(from_fn_with_state((permissions.clone(), streaming), share::wait))
         .layer(from_fn_with_state((guard, permissions, browsers, dialects), guard::check))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(from_fn_with_state(origins, same_origin::check))

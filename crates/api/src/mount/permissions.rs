@@ -55,7 +55,7 @@ pub fn is_covered(entry: &str, path: &str) -> bool {
 }
 
 /// Whether a path is `above`, or below it.
-pub(super) fn is_below(above: &str, path: &str) -> bool {
+pub(crate) fn is_below(above: &str, path: &str) -> bool {
     path.strip_prefix(above).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 

@@ -1,7 +1,7 @@
 //! Makes a request wait for its caller's [share](crate::access::share) of the agent.
 
 use super::body::is_archive;
-use super::{FailureReason, Permissions, RequestLine, usage};
+use super::{FailureReason, Permissions, RequestLine, is_below, usage};
 use crate::access::RequestContext;
 use crate::access::share::{Claim, CostClass};
 use crate::access::unread::Unread;
@@ -43,7 +43,14 @@ impl Share {
     }
 }
 
-pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Request, next: Next) -> Response {
+/// The prefixes of the APIs that stream bodies.
+pub(super) type Streaming = Arc<[&'static str]>;
+
+pub(super) async fn wait(
+    State((permissions, streaming)): State<(Permissions, Streaming)>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let (method, uri) = (request.method(), request.uri());
     let line = RequestLine { method, path: uri.path(), query: uri.query().unwrap_or("") };
     let context = request.extensions().get::<RequestContext>();
@@ -56,8 +63,8 @@ pub(super) async fn wait(State(permissions): State<Permissions>, mut request: Re
     });
     let Some((claim, for_body, unread)) = claims else { return next.run(request).await };
     let place_of_body = Arc::new(OnceCell::new());
-    // An archive goes to the disk piece by piece, and the webhook of a forge into its signature.
-    let is_streamed = is_archive(&request) || request.uri().path().starts_with("/api/deploy-hooks/");
+    // An archive goes to the disk piece by piece.
+    let is_streamed = is_archive(&request) || streaming.iter().any(|prefix| is_below(prefix, request.uri().path()));
     if !is_streamed && !request.body().is_end_stream() {
         // Over HTTP/2 only the header tells it.
         let named = request.headers().get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());

@@ -69,7 +69,11 @@ pub fn api(consul: Consul) -> Api {
     let keys = get(kv::get).put(kv::put).delete(kv::delete);
     Api::new("/v1", PERMISSIONS)
         .cross_origin(CrossOrigin::LocalNames)
-        .with_dialect(Dialect { token, refuse: |refusal| Error::from(refusal).into_response() })
+        .with_dialect(Dialect {
+            token,
+            refuse: |refusal| Error::from(refusal).into_response(),
+            is_plain_on_loopback: true,
+        })
         .route("/v1/agent/self", get(agent::own))
         .route("/v1/agent/members", get(agent::members))
         .route("/v1/agent/metrics", get(agent::metrics))

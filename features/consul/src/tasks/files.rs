@@ -15,12 +15,18 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// A change counts when it has lasted so long: editors remove a file before they write it again.
 const SETTLE: Duration = Duration::from_millis(200);
 
 /// Follows the folder until the agent ends. Without one, it removes what files registered before.
-pub(crate) async fn follow((registry, dns): (Arc<RegistryApi>, DnsConfig), mut ticker: Ticker) {
+///
+/// `to_watches` gets the files after their services are registered, so that the first answer of a watch has them.
+pub(crate) async fn follow(
+    (registry, dns, to_watches): (Arc<RegistryApi>, DnsConfig, watch::Sender<Files>),
+    mut ticker: Ticker,
+) {
     let look = async || read(registry.folder.clone()).await.map_err(|error| error.to_string());
     let (mut applied, mut warned) = (None, Vec::new());
     while let Ok(joined) = registry.agent.inspect(|it| it.view().revision_of(&Key::Node(it.node().clone()))).await {
@@ -38,7 +44,9 @@ pub(crate) async fn follow((registry, dns): (Arc<RegistryApi>, DnsConfig), mut t
                         .filter(|it| !warned.contains(*it))
                         .for_each(|it| tracing::warn!("--services: {it}"));
                     warned = warnings;
-                    register(&registry, files).await
+                    let result = register(&registry, files).await;
+                    to_watches.send_replace(files.clone());
+                    result
                 }
                 Err(why) => Err(AgentError::Usage(why.clone())),
             };

@@ -1,8 +1,7 @@
 //! Runs the watches of Consul's settings. Each is a client of this agent's own API, so it gets the answers that others get.
 
 use crate::RegistryApi;
-use crate::settings::ConsulSettings;
-use crate::tasks::files;
+use crate::settings::{ConsulSettings, Files};
 use crate::watch::{Handler, Watch};
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, StatusCode};
@@ -17,6 +16,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
+use tokio::sync::watch::Receiver;
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
@@ -28,15 +28,12 @@ const RETRY_MAX: Duration = Duration::from_secs(10);
 const COMMAND_MAX: Duration = Duration::from_secs(3_600);
 
 /// Starts and stops watches as their files change. A file that cannot be read keeps those that it had.
-pub(crate) async fn run(registry: Arc<RegistryApi>, mut ticker: Ticker) {
-    // The first answer must not lack the services of the files. Their own task reports errors.
-    let _ = registry.reload().await;
-    let (mut tasks, mut known, mut wanted) = (TaskSet::new(), None, BTreeMap::new());
+pub(crate) async fn run((registry, mut changes): (Arc<RegistryApi>, Receiver<Files>), mut ticker: Ticker) {
+    let (mut tasks, mut wanted) = (TaskSet::new(), BTreeMap::new());
     let mut running: Vec<(Watch, AbortHandle)> = Vec::new();
     loop {
-        if let Ok(files) = files::read(registry.folder.clone()).await
-            && known.as_ref() != Some(&files)
-        {
+        if changes.has_changed().unwrap_or(false) {
+            let files = changes.borrow_and_update().clone();
             wanted.retain(|file: &String, _: &mut Vec<Watch>| files.contains_key(file));
             wanted.extend(ConsulSettings::of(&files).watches);
             let outdated = running.extract_if(.., |(watch, _)| !wanted.values().any(|all| all.contains(watch)));
@@ -49,7 +46,6 @@ pub(crate) async fn run(registry: Arc<RegistryApi>, mut ticker: Ticker) {
                     }
                 }
             }
-            known = Some(files);
         }
         tokio::select! {
             _ = ticker.tick() => {}

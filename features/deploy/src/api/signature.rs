@@ -1,8 +1,7 @@
 //! The signatures of forges. A body passes through them in pieces, so a stranger cannot fill the memory with one.
 
 use axum::http::HeaderMap;
-use base64::prelude::{BASE64_STANDARD, Engine};
-use regrow_api::signature::is_secret;
+use regrow_api::signature::{StandardSignature, is_secret};
 use regrow_text::Secret;
 use ring::hmac;
 
@@ -19,7 +18,7 @@ pub(super) struct Verifier<'a> {
     /// Gitea and Forgejo sign the JSON before they put it into a form.
     of_form: Option<(hmac::Context, FormValue)>,
     /// GitLab's signing tokens follow Standard Webhooks.
-    standard: Option<hmac::Context>,
+    standard: Option<StandardSignature>,
 }
 
 /// Decodes the value of [`FORM_FIELD`].
@@ -35,13 +34,8 @@ impl<'a> Verifier<'a> {
     pub(super) fn new(secret: Option<&'a Secret>, headers: &'a HeaderMap) -> Verifier<'a> {
         let key = secret.map_or("", Secret::expose);
         let start = |key: &[u8]| hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, key));
-        let standard = headers.contains_key("webhook-signature").then(|| {
-            let decoded = key.strip_prefix("whsec_").and_then(|key| BASE64_STANDARD.decode(key).ok());
-            let mut context = start(decoded.as_deref().filter(|key| !key.is_empty()).unwrap_or(key.as_bytes()));
-            context
-                .update(format!("{}.{}.", text(headers, "webhook-id"), text(headers, "webhook-timestamp")).as_bytes());
-            context
-        });
+        let standard = StandardSignature::new(key, text(headers, "webhook-id"), text(headers, "webhook-timestamp"))
+            .filter(|_| headers.contains_key("webhook-signature"));
         let of_form = (!regrow_api::mount::is_json(headers)).then(|| (start(key.as_bytes()), FormValue::default()));
         Verifier {
             secret: secret.filter(|it| !it.is_empty()),
@@ -64,9 +58,7 @@ impl<'a> Verifier<'a> {
         let in_hex = HEADERS.map(|name| header(name).trim_start_matches("sha256=").to_ascii_lowercase());
         let mut contexts = [self.of_body].into_iter().chain(self.of_form.map(|(context, _)| context));
         let is_signed = contexts.any(|it| is_among(hex::encode(it.sign()), in_hex.iter().map(String::as_str)))
-            || self.standard.is_some_and(|it| {
-                is_among(format!("v1,{}", BASE64_STANDARD.encode(it.sign())), header("webhook-signature").split(' '))
-            });
+            || self.standard.is_some_and(|it| is_among(it.finish(), header("webhook-signature").split(' ')));
         let token = self.headers.get("x-gitlab-token");
         is_signed && self.secret.is_some() || token.is_some_and(|token| is_secret(self.secret, token.as_bytes()))
     }

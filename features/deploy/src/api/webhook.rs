@@ -23,7 +23,7 @@ const BODY_BYTES_MAX: usize = 75 << 20;
 const PERMISSIONS: &[Permission] = &[("/api/deploy-hooks/*", |_| Asked::Signed)];
 
 pub(crate) fn api(backend: Backend) -> Api {
-    let api = Api::new("/api/deploy-hooks", PERMISSIONS).cross_origin(CrossOrigin::Signed);
+    let api = Api::new("/api/deploy-hooks", PERMISSIONS).cross_origin(CrossOrigin::Signed).streaming_bodies();
     api.route("/api/deploy-hooks/{name}", post(pushed).get(pushed)).with_state(backend)
 }
 
