@@ -35,6 +35,13 @@ is 'hosts (6): lite pg maria web9 web1 redis1' xargs < <(ansible all -i inventor
 ansible-inventory -i inventory --list | jq -c '._meta.hostvars | [.web9, .maria]' >variables
 is '[{"ansible_host":"10.0.0.99","ansible_port":2222,"note":"Köln, \"2\""},{"note":"a\tb"}]' cat variables
 
+echo "--- Ansible reads the same from a file of INI"
+printf 'name,a,b,c,d\nodd,True,007,"it'\''s #1 \\\n[x]",1.50\n' >odd.csv
+./inventory --from odd.csv --ini >hosts.ini
+is "$(./inventory --from odd.csv --list | jq -S ._meta.hostvars)" jq -S ._meta.hostvars <(ansible-inventory -i hosts.ini --list)
+printf 'name,note\na,{{ 1 }}\n' >odd.csv
+has 'as a template' exits 2 regrow inventory --from odd.csv --ini
+
 echo "--- a query can only read"
 for source in 'sqlite: cmdb.db' 'postgres: "postgres://postgres@127.0.0.1"' 'mariadb: maria.cnf'; do
     echo "sources: [{$source, query: DELETE FROM h}]" >writes

@@ -31,6 +31,9 @@ pub struct Inventory {
     /// Print the groups and their hosts. This is the default
     #[arg(long, group = "form")]
     graph: bool,
+    /// Print an inventory file in Ansible's INI format
+    #[arg(long, group = "form")]
+    ini: bool,
     /// Also list the failed nodes of the cluster, in the group `failed`
     #[arg(long)]
     with_failed: bool,
@@ -47,6 +50,7 @@ impl Inventory {
                 let unknown = || Failure::new(Code::NotFound, format!("there is no host {name:?}"));
                 print_json(&ansible::host(&inventory, name).ok_or_else(unknown)?)
             }
+            None if self.ini => print(&ansible::ini(&inventory).map_err(Failure::usage)?),
             None if self.list => print_json(&ansible::list(inventory)),
             None => print(&ansible::graph(&inventory)),
         }

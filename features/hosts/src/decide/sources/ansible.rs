@@ -30,6 +30,63 @@ pub fn graph(inventory: &Inventory) -> String {
     text
 }
 
+/// A file of INI. A host has its variables where it first appears.
+///
+/// Errors: a value that Ansible would evaluate, because this format cannot mark it as plain text.
+pub fn ini(inventory: &Inventory) -> Result<String, String> {
+    let (mut sections, mut written) = (Vec::new(), std::collections::HashSet::new());
+    for (group, hosts) in
+        groups(inventory).into_iter().filter(|(name, hosts)| *name != "ungrouped" || !hosts.is_empty())
+    {
+        let mut text = format!("[{group}]\n");
+        for host in hosts {
+            text += host;
+            for (name, value) in written.insert(host).then(|| &inventory.hosts[host].vars).into_iter().flatten() {
+                if literal(value.clone()) != *value {
+                    return Err(format!(
+                        "Ansible would evaluate the variable {name:?} of {host} as a template: use --list"
+                    ));
+                }
+                let _ = write!(text, " {}={}", super::identifier(name), ini_value(value));
+            }
+            text.push('\n');
+        }
+        sections.push(text);
+    }
+    Ok(sections.join("\n"))
+}
+
+/// Ansible splits a line as a shell does, and takes each value as a literal of Python if it is one.
+fn ini_value(value: &Value) -> String {
+    let is_word = |text: &str| {
+        let is_name = text.starts_with(|c: char| c.is_ascii_lowercase() || c == '/') || text.starts_with("~/");
+        text.parse::<std::net::IpAddr>().is_ok()
+            || is_name && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-./~@".contains(c))
+    };
+    match value {
+        Value::String(text) if is_word(text) => text.clone(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => python(value),
+        Value::String(_) | Value::Array(_) | Value::Object(_) => regrow_text::shell::quoted(&python(value)),
+    }
+}
+
+fn python(value: &Value) -> String {
+    match value {
+        Value::Null => "None".to_owned(),
+        Value::Bool(is) => if *is { "True" } else { "False" }.to_owned(),
+        Value::Number(number) => number.to_string(),
+        // Python ends a line at these too.
+        Value::String(_) => {
+            value.to_string().replace('\u{85}', "\\x85").replace('\u{2028}', "\\u2028").replace('\u{2029}', "\\u2029")
+        }
+        Value::Array(list) => format!("[{}]", Vec::from_iter(list.iter().map(python)).join(", ")),
+        Value::Object(map) => {
+            let members = map.iter().map(|(key, value)| format!("{}: {}", python(&json!(key)), python(value)));
+            format!("{{{}}}", Vec::from_iter(members).join(", "))
+        }
+    }
+}
+
 fn groups(Inventory { hosts, groups }: &Inventory) -> Vec<(&str, Vec<&String>)> {
     let mut ungrouped: Vec<_> = hosts.keys().map(Some).collect();
     groups.values().flatten().for_each(|at| ungrouped[*at] = None);

@@ -42,13 +42,19 @@ pub(crate) fn from_batch(text: &str) -> Result<Vec<Host>, String> {
 fn from_rows(rows: impl Iterator<Item = (u64, Vec<String>)>) -> Result<Vec<Host>, String> {
     let mut rows = rows.filter(|(_, row)| row.iter().any(|cell| !cell.is_empty()));
     let (_, titles) = rows.next().ok_or("it is empty")?;
-    let fields = Field::of_all(titles.iter().map(String::as_str));
-    if !fields.contains(&Field::Name) && !fields.contains(&Field::Variable(ADDRESS.to_owned())) {
+    let mut fields = Field::of_all(titles.iter().map(String::as_str));
+    let is_list = |title: &String| ["hosts", "addresses", "ips", "members"].contains(&title.to_lowercase().as_str());
+    let has_host = fields.contains(&Field::Name) || fields.contains(&Field::Variable(ADDRESS.to_owned()));
+    // A row for each group.
+    let list = titles.iter().position(is_list).filter(|_| !has_host);
+    list.into_iter().for_each(|column| fields[column] = Field::Name);
+    if !has_host && list.is_none() {
         return Err(
-            "its first row must name the columns, and one of them must be `name`, `host` or `address`".to_owned()
+            "its first row must name the columns, and one of them must be `name`, `host`, `hosts` or `address`"
+                .to_owned(),
         );
     }
-    let host = |row: Vec<String>| {
+    let hosts = |row: Vec<String>| {
         let mut host = Host::default();
         for (column, cell) in row.into_iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
             let field = fields.get(column).filter(|_| !titles[column].is_empty());
@@ -57,7 +63,13 @@ fn from_rows(rows: impl Iterator<Item = (u64, Vec<String>)>) -> Result<Vec<Host>
                 cell.into(),
             );
         }
-        host.checked()
+        if list.is_none() {
+            return Ok(vec![host.checked()?]);
+        }
+        let names = std::mem::take(&mut host.name);
+        let names = names.split(|c: char| c.is_whitespace() || ",;|".contains(c)).filter(|name| !name.is_empty());
+        names.map(|name| Host { name: name.to_owned(), ..host.clone() }.checked()).collect::<Result<_, String>>()
     };
-    rows.map(|(line, row)| host(row).map_err(|why| format!("line {line}: {why}"))).collect()
+    let each = rows.map(|(line, row)| hosts(row).map_err(|why| format!("line {line}: {why}")));
+    Ok(each.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
 }

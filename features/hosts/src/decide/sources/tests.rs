@@ -144,3 +144,34 @@ fn earlier_lines_of_the_hosts_file_are_noticed() {
     let file = format!("127.0.1.1 a\n10.9.9.9 old b # c\n10.0.0.3 c\nfd00::4 d\n{block}10.9.9.9 d\n");
     assert_eq!(lines::shadowed(&file, block), [("b", 2)]);
 }
+
+#[test]
+fn a_row_can_be_a_group() {
+    let inventory = merged(table::from_csv("Groups,hosts,user\nweb,\"a, b\",ops\nnone,,\ndb,b;c,dba\n"));
+    assert_eq!(
+        ansible::ini(&inventory).unwrap(),
+        "[web]\na ansible_user=ops\nb ansible_user=dba\n\n[db]\nb\nc ansible_user=dba\n"
+    );
+    assert!(table::from_csv("group,hosts\nweb,a,b\n").unwrap_err().contains("lack its quotes"));
+}
+
+#[test]
+fn old_states_and_azures_interfaces() {
+    let flat = |attributes| json!({"primary": {"attributes": attributes}});
+    let resources = json!({
+        "aws_instance.web.10": flat(json!({"private_ip": "10.0.0.10"})),
+        "aws_instance.web.2": flat(json!({"public_ip": "192.0.2.2", "tags.%": "1", "tags.a.b": "c"})),
+        "data.aws_instance.other": flat(json!({"public_ip": "192.0.2.9"})),
+        "azurerm_virtual_machine.db": flat(json!({"name": "db", "network_interface_ids.#": "1", "network_interface_ids.77": "nic"})),
+        "azurerm_network_interface.db": flat(json!({"id": "nic", "ip_configuration.#": "1", "ip_configuration.0.public_ip_address_id": "IP"})),
+        "azurerm_public_ip.db": flat(json!({"id": "ip", "ip_address": "192.0.2.3"})),
+    });
+    let state = json!({"version": 3, "modules": [{"path": ["root", "eu"], "resources": resources}]});
+    let hosts = terraform::hosts(&state.to_string(), false).unwrap().hosts;
+    assert_eq!(hosts[0].groups, ["eu-web", "tag_a.b_c"]);
+    assert_eq!(
+        lines::hosts(&merged(Ok(hosts)), None),
+        "192.0.2.2\teu-web-aws-2\n10.0.0.10\teu-web-aws-10\n192.0.2.3\tdb\n"
+    );
+    assert!(terraform::hosts(r#"{"version": 3, "backend": {}, "modules": []}"#, false).is_err());
+}

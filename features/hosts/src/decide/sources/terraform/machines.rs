@@ -9,10 +9,12 @@ use std::net::IpAddr;
 
 /// The types of resources that are machines, each with the paths of its public and its private addresses. A path leads through
 /// every item of a list.
-const MACHINES: [(&str, &[&str], &str); 13] = [
+const MACHINES: [(&str, &[&str], &str); 15] = [
     ("aws_instance", &["public_ip"], "private_ip"),
     ("aws_spot_instance_request", &["public_ip"], "private_ip"),
     ("azurerm_linux_virtual_machine", &["public_ip_address"], "private_ip_address"),
+    ("azurerm_virtual_machine", &[], "private_ip_address"),
+    ("azurerm_windows_virtual_machine", &["public_ip_address"], "private_ip_address"),
     ("digitalocean_droplet", &["ipv4_address"], "ipv4_address_private"),
     ("google_compute_instance", &["network_interface.access_config.nat_ip"], "network_interface.network_ip"),
     ("hcloud_server", &["ipv4_address", "ipv6_address"], "network.ip"),
@@ -35,7 +37,8 @@ const ATTACHED: [(&str, &str, &str, Reach); 5] = [
     ("openstack_networking_floatingip_associate_v2", "port_id", "floating_ip", Reach::Public),
 ];
 
-const IDS: [&str; 3] = ["id", "spot_instance_id", "network.port"];
+const IDS: [&str; 5] =
+    ["id", "primary_network_interface_id", "network_interface_ids", "spot_instance_id", "network.port"];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reach {
@@ -53,7 +56,7 @@ pub(super) fn of(state: &Value, prefers_private: bool) -> HostList {
         let text = |path| texts(&instance["attributes"], path).pop();
         Some(((provider(kind), text(id)?, *reach), text(address)?))
     });
-    let attached = attached.collect();
+    let attached = attached.chain(of_azure_interfaces(state)).collect();
     let all: Vec<_> = instances(state)
         .filter_map(|(resource, instance)| machine(resource, instance, &attached, prefers_private))
         .collect();
@@ -80,7 +83,7 @@ fn machine(
     let all = |paths: &[&str]| paths.iter().flat_map(|path| texts(attributes, path)).collect::<Vec<_>>();
     let attached = |reach| all(&IDS).into_iter().find_map(|id| attached.get(&(provider(kind), id, reach)).cloned());
     let public = attached(Reach::Public).or_else(|| best_address(all(public)));
-    let private = best_address(all(&[private])).or_else(|| attached(Reach::Private));
+    let private = best_address(all(&[private, "network_interface.address"])).or_else(|| attached(Reach::Private));
     // Not every network reaches IPv6.
     let is_private = prefers_private || public.as_ref().is_none_or(|address| address.contains(':'));
     let address = if is_private { private.as_ref().or(public.as_ref()) } else { public.as_ref() }.cloned();
@@ -101,6 +104,24 @@ fn machine(
         host.set(&Field::Variable(variable.to_owned()), value.into());
     }
     Some((host, place))
+}
+
+/// Azure's older type of machine names only its interfaces, and these name their public addresses.
+fn of_azure_interfaces(state: &Value) -> Attached<'_> {
+    let of_type =
+        |kind| instances(state).filter(move |(resource, _)| resource["type"] == kind).map(|(_, it)| &it["attributes"]);
+    let first = |attributes: &Value, path| texts(attributes, path).into_iter().next();
+    let public =
+        of_type("azurerm_public_ip").filter_map(|it| Some((first(it, "id")?.to_lowercase(), first(it, "ip_address")?)));
+    let (public, mut all) = (BTreeMap::from_iter(public), Attached::new());
+    for interface in of_type("azurerm_network_interface") {
+        let own = first(interface, "ip_configuration.public_ip_address_id")
+            .and_then(|id| public.get(&id.to_lowercase()).cloned());
+        for (reach, address) in [(Reach::Public, own), (Reach::Private, first(interface, "private_ip_address"))] {
+            all.extend(first(interface, "id").map(|id| ("azurerm", id, reach)).zip(address));
+        }
+    }
+    all
 }
 
 fn provider(kind: &str) -> &str {

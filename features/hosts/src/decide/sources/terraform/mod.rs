@@ -1,7 +1,8 @@
-//! Hosts from Terraform or OpenTofu: a state file of version 4, or the result of `terraform output -json`.
+//! Hosts from Terraform or OpenTofu: a state file, or the result of `terraform output -json`.
 //!
 //! A state has passwords, so only names, addresses and tags are taken from machines, and no sensitive output is read.
 
+mod legacy;
 mod machines;
 
 use super::host::{ADDRESS, Field};
@@ -12,6 +13,12 @@ use std::net::IpAddr;
 /// The `ansible_host` resources of a state; without any, its machines; without any, the addresses in its outputs.
 pub fn hosts(text: &str, prefers_private: bool) -> Result<HostList, String> {
     let file: Value = serde_json::from_str(text).map_err(|error| format!("it is not JSON: {error}"))?;
+    let file = match file["version"].as_u64() {
+        Some(1..=3) if file["modules"].is_array() => {
+            legacy::upgraded(&file).ok_or("it only names a backend: use the result of `terraform state pull`")?
+        }
+        _ => file,
+    };
     let is_outputs = file.as_object().is_some_and(|all| all.values().all(|output| output.get("value").is_some()));
     let found: Vec<HostList> = match file["version"].as_u64() {
         Some(4) => {
@@ -19,9 +26,7 @@ pub fn hosts(text: &str, prefers_private: bool) -> Result<HostList, String> {
         }
         None if is_outputs => vec![of_outputs(&file).into()],
         _ => {
-            return Err(
-                "it is not from `terraform state pull` or `terraform output -json` of version 0.12 or later".to_owned()
-            );
+            return Err("it is not from `terraform state pull` or `terraform output -json`".to_owned());
         }
     };
     let checked = |host: Host| {
