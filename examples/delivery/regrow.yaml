@@ -30,11 +30,12 @@ builds:
     images: {base.tar: "python:3-slim"}
     outputs: [dist/api.tar]
 
+  # Its version is the time of the build, so it changes only with its inputs.
   package:
     needs: [test-front]
-    command: [regrow, package, front, --name, shop-front, --format, deb, --out, dist/front]
+    command: [sh, -c, 'regrow package front --name shop-front --version "1.$(date +%s)" --check /healthz --format deb --out dist/front']
     inputs: [front]
-    programs: [node, npm, dpkg-deb]
+    programs: [regrow, node, npm, dpkg-deb, bwrap]
     outputs: [dist/front]
 
   # A replica is a sandbox of its own. As a build, it runs only when what it tests has changed.

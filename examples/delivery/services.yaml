@@ -1,4 +1,6 @@
-# What runs: a Python API in a container, and a Node front end from a Debian package.
+# What runs: a Python API in a container, and a Node front end from a Debian package. Both are behind HAProxy.
+proxy: {address: 127.0.0.1, http: 8080}
+
 services:
   api:
     checks: [{http: /, interval: 1s}]
@@ -11,14 +13,13 @@ groups:
     provider: docker
     image: shop-api:live
     port: 8080
-    host_port: 8081
     update: {health_within: 1m, rollback: true}
 
   front:
     service: front
     command: [shop-front, run, web]
-    port: 8080
-    environment: {API: "http://127.0.0.1:8081/"}
+    domain: "*"
+    environment: {API: "http://${service.api}/"}
     update: {health_within: 1m, rollback: true}
 
 replica:

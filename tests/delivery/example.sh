@@ -1,11 +1,12 @@
 #!/bin/bash
-# examples/delivery, set up as its guide says: from `git push` to the new version, with real git, dpkg and Docker.
-# With REGROW_FULL=1 also an update, a fault that the replica finds, kills, and a rollback.
+# examples/delivery, set up as its guide says: from `git push` to the new version, with real git, apt and Docker.
+# With REGROW_FULL=1 also an update under load, a fault that the replica finds, kills, and a rollback.
 # shellcheck source=tests/delivery/lib.sh disable=SC2016,SC2119,SC2164
 . "$REPOSITORY/tests/delivery/lib.sh"
 
 docker_with_base
-start_agent() { start 1 agent regrow agent --data /var/lib/regrow && soon regrow node ls; }
+export REGROW_DATA=/var/lib/agent
+start_agent() { start 1 agent env -u REGROW_DATA regrow agent --data /var/lib/agent && soon regrow node ls; }
 start_agent
 mkdir site && cp -r "$REPOSITORY/examples/delivery" shop && cd shop
 git config --global user.name Ada && git config --global user.email ada@example.org
@@ -35,16 +36,20 @@ is "$before" pids
 [ -n "${REGROW_FULL:-}" ] || exit 0
 
 sed -i 's/= 1000/= 2000/' api/prices.py && sed -i 's/Tea/Coffee/' front/page.js
+(while [ ! -e ../enough ]; do shop || true; sleep 0.05; done) >../answers 2>&1 &
 has 'release: done' push 'Sell coffee'
+touch ../enough && wait $!
+has 'Tea costs 12.00.*Coffee costs 24.00' uniq ../answers
+is '' exits 1 grep -v ' costs ' ../answers
 is 'Coffee costs 24.00' shop
 git push origin main:working
 
 # A fault that only the replica finds. Its containers end with it, also after a kill.
 before=$(pids)
-sed -i 's/8081\/"/8082\/"/' services.yaml
+sed -i 's/${service.api}/127.0.0.1:1/' services.yaml
 has 'package: cached.*smoke: failed.*step release skipped' push 'Use a wrong port'
 git revert --no-edit HEAD
-regrow build image package --cache /var/lib/regrow/cache
+regrow build image package --cache /var/lib/agent/cache
 sed -i 's/^    http: .*/    exec: {command: [sleep, "7777"]}/' services.yaml
 killed 'sleep 7777' regrow up . --as killed
 [ -n "$cgroup" ]
@@ -54,15 +59,15 @@ git checkout services.yaml
 things() { docker ps -aq && docker network ls -q && docker volume ls -q && ip netns list && pgrep -x dockerd; }
 known=$(things)
 for step in 'STEP checkout' {test-api,image,test-front,package,replica}': building' 'api-0 .*healthy'; do
-    regrow cache clean --all --cache /var/lib/regrow/cache
+    regrow cache clean --all --cache /var/lib/agent/cache
     : >../run.log && start 1 run regrow job run pipeline commit=working
     timeout 300 sh -c 'until grep -q "$0" ../run.log; do sleep 0.02; done' "$step"
     cgroup=$(replica_cgroup)
     stop KILL agent
     stop TERM run
     start_agent
-    soon is_clean /var/lib/regrow/cache
-    soon is "" ls -A /var/lib/regrow/runs
+    soon is_clean /var/lib/agent/cache
+    soon is "" ls -A /var/lib/agent/runs
     soon is "$known" things
 done
 is "$before" pids
@@ -73,5 +78,5 @@ sed -i 's/Coffee/Cocoa/' front/page.js
 has 'smoke: passed.*was rolled back' push 'Fail in production'
 is 'Coffee costs 24.00' shop
 has 'shop  healthy' regrow status
-is_clean /var/lib/regrow/cache
-is "" ls -A /var/lib/regrow/runs
+is_clean /var/lib/agent/cache
+is "" ls -A /var/lib/agent/runs

@@ -21,6 +21,16 @@ skopeo --insecure-policy copy -q oci-archive:one.tar:1 oci:layout:base
 mkdir plain && echo 'job: cat /opt/api/Procfile' >plain/Procfile
 regrow image build plain --base layout --tag plain
 is 'web: python3 server.py' docker run --rm plain
+mkdir -p site/uploads && echo hello >site/index.html && echo SECRET=1 >site/.env
+regrow image build site --base base.tar --at /srv/www --tag site -- sh -c 'cat index.html; test ! -e .env'
+is hello docker run --rm site
+cp /bin/busybox site && regrow image build site --base scratch --tag bare -- /busybox cat index.html
+is hello docker run --rm bare
+echo 'web: node server.js' >site/Procfile
+fails 'node: not found.*nothing was written' regrow image build site --base base.tar --tag site
+echo 'web: echo a >uploads/a && python -m http.server $PORT' >site/Procfile && touch site/uploads/.keep
+regrow image build site --base base.tar --tag site --check /uploads/a
+docker run --rm site sh -c 'echo a >uploads/a && test ! -w index.html'
 largest=$(find layout/blobs -size +1M) && echo damage >>"$largest"
 fails 'is damaged' alone --base layout --out three.tar
 fails 'not a whole image' alone --base ./api/Procfile --out three.tar
@@ -47,6 +57,7 @@ soon is "$containers" docker ps -aq
 
 mkdir -p www/greet-1.2/bin project/below && cd www
 printf '#!/bin/sh\necho "1.2 ${PWD##*/} $*"; exit "${CODE:-0}"\n' >single && install single greet-1.2/bin/greet
+printf '#!/bin/sh\nexec sh "$@"\n' >shell
 tar -czf greet.tgz greet-1.2 && python3 -m zipfile -c greet.zip single
 start 1 www python3 -m http.server 8001
 soon curl -fs http://127.0.0.1:8001/single
@@ -59,6 +70,8 @@ tools:
   bare: {$(pinned single)}
   changed: {$(pinned single /dev/null)}
   stamp: {image: "$image"}
+  limited: {$(pinned shell), folders: [~/.aws, "~/.kube:rw", ~/.none], variables: [AWS_*]}
+  boxed: {image: "$image", program: sh, folders: [~/.aws, "~/.kube:rw"], variables: [AWS_*]}
 builds:
   both: {command: [sh, -c, 'stamp "\$(greet)"'], tools: [greet, stamp], outputs: [made]}
 EOF2
@@ -68,6 +81,14 @@ has '1.2 below' regrow run zipped
 has '1.2 below' regrow run bare
 fails 'its SHA-256 is' regrow run changed
 fails 'no tool `other`' regrow run other
+mkdir ~/.{aws,kube,gnupg} && echo key >~/.aws/credentials
+for tool in limited boxed; do
+    AWS_PROFILE=prod TOKEN=secret has 'key prod unset$' regrow run $tool -ec \
+        'test ! -e ~/.gnupg; (: >~/.aws/credentials) 2>/dev/null || :; echo >~/.kube/$0 >$0; echo $(cat ~/.aws/credentials) $AWS_PROFILE ${TOKEN-unset}' $tool
+    test -e ~/.kube/$tool -a -e $tool
+done
+# As Ctrl-C, it reaches all processes of the command.
+is saved env --default-signal setsid -w regrow run limited -c 'trap "sleep 0.2; echo saved" INT; kill -INT 0'
 stop TERM www
 is 7 bash -c 'CODE=7 regrow run greet >/dev/null; echo $?'
 regrow run stamp 'a  b'

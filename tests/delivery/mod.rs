@@ -2,10 +2,15 @@
 
 use crate::support::needs::{DOCKER, SCRIPT, SSHD};
 use crate::support::script;
-use regrow_testing::needs;
+use regrow_testing::{Need, full, needs};
 
 fn run(script: &str, installed: &[&str]) {
-    script::run(&format!("delivery/{script}"), 1, installed, &[]);
+    script::run(
+        &format!("delivery/{script}"),
+        1,
+        installed,
+        &[("INSTALLED", regrow_testing::installed("").as_os_str())],
+    );
 }
 
 #[test]
@@ -47,6 +52,33 @@ fn packages_of_ruby_go_and_rust() {
 }
 
 #[test]
+fn apt_installs_and_upgrades_from_a_repository() {
+    let clean_debian =
+        if full() { Need::All(&[Need::Installed("debian"), Need::Package("lintian")]) } else { Need::All(&[]) };
+    needs!(SCRIPT, Installed("app-wheels"), Package("nodejs"), clean_debian, "bwrap", "gpg", "haproxy", "npm");
+    run("repository.sh", &[]);
+}
+
+#[test]
+#[ignore = "make soak: it installs six package managers"]
+fn every_form_of_requirements() {
+    needs!(SCRIPT, Installed("app-wheels"), Installed("manager-wheels"), Installed("manager-cache"), "npm");
+    run("managers.sh", &[]);
+}
+
+#[test]
+fn machine_images_are_shared_and_purged() {
+    needs!(SCRIPT, Installed("moto"), "packer");
+    run("purge.sh", &["moto"]);
+}
+
+#[test]
+fn mariadb_gets_the_keys_of_its_tables_from_a_secret() {
+    needs!(SCRIPT, "mariadbd", "openssl");
+    run("mariadb.sh", &[]);
+}
+
+#[test]
 fn images_and_tools() {
     needs!(SCRIPT, DOCKER, "bwrap", "skopeo", "unzip");
     run("images.sh", &[]);
@@ -73,6 +105,6 @@ fn images_by_digest_in_tools_and_replicas() {
 
 #[test]
 fn the_example_goes_from_a_push_to_a_new_version() {
-    needs!(SCRIPT, DOCKER, "bwrap", "dpkg-deb", "git", "node", "npm");
+    needs!(SCRIPT, DOCKER, "bwrap", "dpkg-deb", "git", "gpg", "haproxy", "node", "npm");
     run("example.sh", &[]);
 }

@@ -87,13 +87,24 @@ killed 'sleep 7777' regrow package front --out killed
 fails 'not the version' regrow package front --version '1
 Depends: x'
 fails 'cannot name a package' regrow package front --name 'a;b'
-touch front/yarn.lock && fails 'yarn.lock' regrow package front
+touch front/bun.lock && fails 'bun.lock' regrow package front
 ln -s ../other front/shared && fails 'leads out of front' regrow package front --no-install
 printf 'web node\n' >front/Procfile && fails 'line 1 is not' regrow package front
 mv front/Procfile front/Procfile.txt && fails 'rename Procfile.txt' regrow package front
 
 # A key would become readable for all.
 mkdir "$top/keyed" && cd "$top/keyed"
-echo 'web: sleep 1' >Procfile && chmod 644 Procfile && install -m 600 Procfile signing.key
+echo 'web: true' >Procfile && chmod 644 Procfile && install -m 600 Procfile signing.key
 fails 'only its owner may read .signing.key' regrow package . --format deb --out "$top/keyed-out"
 regrow package . --format deb --out "$top/keyed-out" --exclude signing.key
+
+# An app never gets an account that it has not asked for. Its data follows it to another user.
+rm signing.key && echo 'job: id -un' >Procfile
+install_as() { dpkg -i "$(regrow package . --format deb --name "$@")"; }
+install_as backup --user backup
+backup config:set A=1 && backup run touch /var/lib/backup/data
+install_as backup
+is app-backup backup run job
+backup run sh -c 'echo $A >/var/lib/backup/data'
+useradd deploy
+fails 'has a user deploy already' install_as deploy

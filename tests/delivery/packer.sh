@@ -1,48 +1,29 @@
 #!/bin/bash
-# examples/packer against moto. This host's sshd stands for the machines. Nothing temporary stays, however a build ends.
-# shellcheck source=tests/delivery/lib.sh disable=SC2016,SC2119,SC2164
-. "$REPOSITORY/tests/delivery/lib.sh"
-
-moto
-export AWS_SECRET_ACCESS_KEY=hunter2
-ec2() { # REGION CODE: prints a Python expression, with the client as `ec2`
-    "$(dirname "$(command -v moto_server)")/python" -c "import boto3; ec2 = boto3.client('ec2', '$1'); print($2)"
-}
-left() { # [REGION]: the numbers of living machines, key pairs, temporary security groups, and own images
-    ec2 "${1:-us-east-1}" "
-        sum(i['State']['Name'] != 'terminated' for r in ec2.describe_instances()['Reservations'] for i in r['Instances']),
-        len(ec2.describe_key_pairs()['KeyPairs']),
-        sum(g['GroupName'] != 'default' for g in ec2.describe_security_groups()['SecurityGroups']),
-        len(ec2.describe_images(Owners=['self'])['Images'])"
-}
-# The public addresses that moto makes up lead to this namespace.
-ip route add local 54.0.0.0/8 dev lo
-getent passwd admin || useradd --create-home --home-dir /var/lib/admin --no-user-group --password '*' admin
-mkdir -p /run/sshd /etc/sudoers.d && echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin
-printf '#!/bin/sh\nfind %s -name key.pub | xargs cat\n' "$top" >/etc/keys && chmod 755 /etc/keys
-ssh-keygen -q -t ed25519 -N '' -f host-key
-start 1 sshd unshare --mount sh -c "mount -t tmpfs none /var/tmp && exec /usr/sbin/sshd -De -f /dev/null -o SetEnv=HOME=$top/home -h $top/host-key \
-    -o AuthorizedKeysCommand=/etc/keys -o AuthorizedKeysCommandUser=root -o 'Subsystem sftp internal-sftp'"
+# examples/packer with its printed policy. Nothing temporary stays, however a build ends.
+# shellcheck source=tests/delivery/aws.sh disable=SC2016,SC2119,SC2164
+. "$REPOSITORY/tests/delivery/aws.sh"
+machines
 
 cp -r "$REPOSITORY/examples/"{packer,web} . && cd packer
 sed -i 's|/tmp/server.py|/var/tmp/server.py|g' web.json
 echo '{"source_name": "amzn2-ami-hvm-*", "source_owner": "amazon"}' >moto.json
 has $'version \\(required\\).*builders: virginia\nprovisioners: file, shell, ansible' regrow packer inspect web.json
 fails 'variable `version` is required' regrow packer validate web.json
-regrow packer validate web.json --var version=1.4
+regrow packer validate -var version=1.4 web.json
+regrow packer policy web.json --var version=1.4 >../policy.json
 image=$(regrow packer build web.json --var-file moto.json --var "version=1.4 it's \$HOME" --json | jq -r '.[0].image')
 is "1.4 it's \$HOME" cat /opt/web/version
 cmp ../web/server.py /opt/web/server.py
 is 'A web server, built by virginia' cat /etc/motd
 is "us-east-1:$image" jq -r '.builds[0].artifact_id' manifest.json
-is "['source', 'version']" ec2 us-east-1 "sorted(t['Key'] for t in ec2.describe_images(ImageIds=['$image'])['Images'][0]['Tags'])"
+is $'regrow:build\nsource\nversion' sort <(ec2 key DescribeImages "ImageId.1=$image")
 is '0 0 0 1' left
 
 variant() { # FILTER of jq, and a verb. The template is saved as on Windows.
     { printf '\xef\xbb\xbf' && jq "del(.\"post-processors\") | $1" web.json | sed 's/$/\r/'; } >variant.json
     regrow packer "$2" variant.json --var version=2 --var-file moto.json
 }
-fails '`encrypt_boot` is unknown' variant '.builders[0].encrypt_boot = true' validate
+fails '`vpc_filter` is unknown.*pin `packer`' variant '.builders[0].vpc_filter = {}' validate
 fails 'needs `owners`' variant 'del(.builders[0].source_ami_filter.owners)' validate
 fails 'two builders are called' variant '.builders += .builders' validate
 fails 'provisioner 1: there is no file' variant '.provisioners[0].source = "none"' validate
@@ -60,9 +41,8 @@ fails 'content <sensitive>.*virginia: us-east-1 ami-.*builder again: provisioner
         {type: "shell", script: "script.sh", environment_vars: "KEY={{user `aws_secret_key`}}"}]' build
 is '0 0 0 2' left
 
-# EC2 can list the tag of a build for a while after its removal. The clean-up of a complete build keeps the image all the same.
-ec2 us-east-1 "ec2.create_tags(Resources=['$image'], Tags=[{'Key': 'regrow:temporary', 'Value': 'regrow-packer-late'}])" >/dev/null
-regrow packer remove us-east-1 regrow-packer-late --keep-image
+# A later clean-up keeps a finished image.
+regrow packer remove us-east-1 "$(ec2 value DescribeImages "ImageId.1=$image" | grep regrow-packer)"
 is '0 0 0 2' left
 
 # The cleaner removes what a killed build leaves. If it is killed too, a later command does, with the build's variables.
@@ -86,3 +66,23 @@ is '1 1 1 2' left
 AWS_ENDPOINT_URL=http://127.0.0.1:1 regrow cache clean
 is '0 0 0 2' left
 is_clean
+
+echo "--- killed when EC2 has an image that it does not list yet"
+variant 'del(.provisioners)' validate
+touch ../slow-images && : >../calls.log
+start 1 build regrow packer build variant.json --var version=4 --var-file moto.json
+soon grep -q 'CreateImage 200' ../calls.log
+stop KILL build
+soon is '0 0 0 2' left
+soon is_clean || soon is_clean
+rm ../slow-images
+
+echo "--- Ansible on the machine, a script beside it, and a second try"
+mkdir -p roles/note/tasks && echo '- copy: {dest: /opt/note, content: "{{ packer_build_name }} {{ colour }}"}' >roles/note/tasks/main.yml
+echo '- {hosts: web, become: true, gather_facts: false, roles: [note]}' >local.yml
+variant '.builders[0].ssh_clear_authorized_keys = true | .provisioners = [
+    {type: "ansible-local", playbook_file: "local.yml", role_paths: "roles/note", inventory_groups: "web", staging_directory: "/var/tmp/play",
+        command: "HOME=/var/tmp LC_ALL=C.UTF-8 ansible-playbook", override: {virginia: {extra_arguments: ["-e", "\"colour=red\""]}}},
+    {type: "shell-local", inline: "! mkdir tried", max_retries: 1}]' build
+is 'virginia red' cat /opt/note
+is '0 0 0 3' left

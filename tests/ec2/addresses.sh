@@ -13,6 +13,7 @@ pools:
   office: {addresses: [$(seq -s, -f 10.9.0.%g 10)]}
   web-prod: {elastic: us-east-1, addresses: [$(IFS=,; echo "${addresses[*]}")]}
 END
+regrow ec2 policy >policy.json
 member 1
 member 2
 regrow apply

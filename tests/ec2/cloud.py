@@ -1,13 +1,16 @@
 """What moto lacks of EC2, as a proxy in front of it on port 5001.
 
-It checks signatures with botocore, honours client tokens, lists new instances late, and serves instance metadata below
-/ID/. It runs an instance's user data on a host of its own. Files in the current folder order faults:
+It checks signatures with botocore, and allows only what policy.json does, except to the key `admin`. It throttles calls, and
+answers 500 before or after it has carried one out. It honours client tokens, knows new objects late, drains targets, and serves
+instance metadata below /ID/. It runs an instance's user data on a host of its own. Files in the current folder order more faults:
 
   exhausted  types without spot capacity     throttled  actions whose next two calls fail
   denied     actions without permission      kill       the agent is killed before and after each kind of change
   ID.notice, ID.hint  what that instance's metadata announces
+  impaired, retiring  ids for the status checks and the scheduled events
+  slow-drain, slow-images  targets stay draining, and images pending
 
-Each call is a line of calls.log.
+Each call is a line of calls.log. violations.log has those that were outside the policy, or cut a connection.
 """
 
 import base64
@@ -25,7 +28,9 @@ import urllib.request
 from collections import Counter
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from xml.etree import ElementTree
 
+import iam
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -33,12 +38,16 @@ from botocore.credentials import Credentials
 MOTO = "http://127.0.0.1:5000/"
 CHANGES = {"RunInstances", "TerminateInstances", "RegisterTargets", "DeregisterTargets", "AssociateAddress"}
 ROLE = {"AccessKeyId": "role", "SecretAccessKey": "role-secret", "Token": "role-token"}
-SECRETS = {"testing": "testing", "role": ROLE["SecretAccessKey"]}
-LISTING_LAG = 2
+SECRETS = {"admin": "admin", "testing": "testing", "builder": "hunter2", "role": ROLE["SecretAccessKey"]}
+CREATED = {"CreateSecurityGroup": "groupId", "CreateImage": "imageId", "CopyImage": "imageId", "RunInstances": "instanceId"}
+LISTING_LAG, DRAIN_SECONDS = 2, 2
 
 lock = threading.Lock()
 tokens = {}
-launched = {}
+created = {}
+draining = {}
+sessions = {"role": ROLE["Token"]}
+made = Counter()
 attempts = Counter()
 killed = set()
 free_hosts = [int(name[4:]) for name in os.environ if re.fullmatch(r"HOST\d", name) and name != "HOST1"]
@@ -50,19 +59,23 @@ def ordered(name):
     return Path(name).read_text().split() if Path(name).exists() else []
 
 
-def error(status, code):
-    return status, f"<Response><Errors><Error><Code>{code}</Code><Message>No.</Message></Error></Errors></Response>"
+def error(status, code, message="No."):
+    return status, f"<Response><Errors><Error><Code>{code}</Code><Message>{message}</Message></Error></Errors></Response>"
 
 
-def is_signed(headers, body):
-    key, region, service, names, signature = re.search(
+def signed_with(headers):
+    return re.search(
         r"Credential=(\w+)/\d+/([\w-]+)/(\w+)/aws4_request, SignedHeaders=(\S+), Signature=(\w+)",
         headers["Authorization"],
     ).groups()
+
+
+def is_signed(headers, body):
+    key, region, service, names, signature = signed_with(headers)
     request = AWSRequest("POST", f"http://{headers['Host']}/", {name: headers[name] for name in names.split(";")}, body)
     request.context["timestamp"] = headers["X-Amz-Date"]
     signer = SigV4Auth(Credentials(key, SECRETS[key]), service, region)
-    has_token = key != "role" or headers["X-Amz-Security-Token"] == ROLE["Token"]
+    has_token = headers["X-Amz-Security-Token"] == sessions.get(key)
     return has_token and signature == signer.signature(
         signer.string_to_sign(request, signer.canonical_request(request)), request
     )
@@ -99,15 +112,26 @@ def boot(instance, address, user_data):
         machines[instance] = (host, subprocess.Popen([*command, "bash", script, instance], stdout=log, stderr=log))
 
 
+def ask(headers, action, name=None, value=None, **more):
+    form = {"Version": "2016-11-15", "Action": action, **more, **({"Filter.1.Name": name, "Filter.1.Value.1": value} if name else {})}
+    return forward({"Authorization": headers["Authorization"]}, urllib.parse.urlencode(form).encode())[1]
+
+
+def violation(text):
+    with open("violations.log", "a") as log:
+        print(text, file=log)
+
+
+def is_draining(instance):
+    return instance in draining and (Path("slow-drain").exists() or time.monotonic() - draining[instance] < DRAIN_SECONDS)
+
+
 def shut_down(headers, instance):
     """EC2 ends the association of a terminated instance's elastic IP, and moto does not."""
-
-    def ask(parameters):
-        return forward({"Authorization": headers["Authorization"]}, f"Version=2016-11-15&{parameters}".encode())[1]
-
-    own = ask(f"Action=DescribeAddresses&Filter.1.Name=instance-id&Filter.1.Value.1={instance}")
-    for association in re.findall("<associationId>(.*?)<", own):
-        ask(f"Action=DisassociateAddress&AssociationId={association}")
+    if is_draining(instance):
+        violation(f"{instance} was terminated while it was draining")
+    for association in re.findall("<associationId>(.*?)<", ask(headers, "DescribeAddresses", "instance-id", instance)):
+        ask(headers, "DisassociateAddress", AssociationId=association)
     if instance in machines:
         host, process = machines.pop(instance)
         process.kill()
@@ -115,42 +139,108 @@ def shut_down(headers, instance):
         free_hosts.append(host)
 
 
-def run_instances(headers, body, form):
-    if form["ClientToken"] in tokens:
-        first, answer = tokens[form["ClientToken"]]
-        return answer if first == form else error(400, "IdempotentParameterMismatch")
+def refusal(headers, form, unknown):
+    """The errors of EC2 that moto does not have."""
+    action = form["Action"]
+    for name in unknown & {value for key, value in form.items() if not key.startswith("Filter")}:
+        return error(400, {"i": "InvalidInstanceID", "sg": "InvalidGroup", "ami": "InvalidAMIID"}[name.split("-")[0]] + ".NotFound")
     if "InstanceMarketOptions.MarketType" in form and form["InstanceType"] in ordered("exhausted"):
         return error(500, "InsufficientInstanceCapacity")
-    status, text = forward(headers, body)
-    if status == 200:
-        tokens[form["ClientToken"]] = (form, (status, text))
-        instance = re.search("<instanceId>(.*?)<", text)[1]
-        launched[instance] = time.monotonic()
-        if "UserData" in form:
-            boot(instance, re.search("<privateIpAddress>(.*?)<", text)[1], form["UserData"])
-    return status, text
+    if form.get("IamInstanceProfile.Name") == "misspelt":
+        return error(400, "InvalidParameterValue", "Invalid IAM Instance Profile name")
+    if action in ("CreateImage", "CopyImage") and "<imageId>" in ask(headers, "DescribeImages", "name", form["Name"]):
+        return error(400, "InvalidAMIName.Duplicate")
+    template = form.get("LaunchTemplate.LaunchTemplateName")
+    if template and "SubnetId" in form and "<deviceIndex>" in ask(headers, "DescribeLaunchTemplateVersions", LaunchTemplateName=template):
+        return error(400, "InvalidParameterCombination")
+    return None
+
+
+def follow(headers, form, text):
+    """Takes note of a call that has succeeded."""
+    action = form["Action"]
+
+    def value(name):
+        return re.search(f"<{name}>(.*?)<", text)[1]
+
+    if action in CREATED:
+        created[value(CREATED[action])] = time.monotonic()
+    if action == "RunInstances" and "UserData" in form:
+        boot(value("instanceId"), value("privateIpAddress"), form["UserData"])
+    if action == "TerminateInstances":
+        shut_down(headers, form["InstanceId.1"])
+    if action == "DeregisterTargets":
+        draining.update({value: time.monotonic() for key, value in form.items() if key.endswith(".Id")})
+    if action.startswith("AssumeRole"):
+        SECRETS[value("AccessKeyId")], sessions[value("AccessKeyId")] = value("SecretAccessKey"), value("SessionToken")
+
+
+def as_in_ec2(text, unknown):
+    """The answer to a question, without new objects and with the ordered faults."""
+    root = ElementTree.fromstring(re.sub(' xmlns="[^"]*"', "", text))
+    for path, key in ((".//instancesSet", "instanceId"), ("imagesSet", "imageId"), ("securityGroupInfo", "groupId")):
+        for items in root.findall(path):
+            items[:] = [item for item in items if item.findtext(key) not in unknown]
+    for address in root.iter("privateIpAddress"):
+        address.text = addresses.get(address.text, address.text)
+    for image in root.findall("imagesSet/item"):
+        if Path("slow-images").exists() and image.findtext("imageId") in created:
+            image.find("imageState").text = "pending"
+    for item in root.findall("instanceStatusSet/item"):
+        instance = item.findtext("instanceId")
+        item.find("systemStatus/status").text = "impaired" if instance in ordered("impaired") else "insufficient-data"
+        description = "Degraded hardware" if instance in ordered("retiring") else "[Completed] Degraded hardware"
+        event = f"<code>instance-stop</code><description>{description}</description><notBefore>2099-01-01T00:00:00.000Z</notBefore>"
+        item.insert(0, ElementTree.fromstring(f"<eventsSet><item>{event}</item></eventsSet>"))
+    for targets in root.findall(".//TargetHealthDescriptions"):
+        targets[:] = [target for target in targets if target.findtext("Target/Id") not in draining]
+        target = "<member><Target><Id>{}</Id></Target><TargetHealth><State>draining</State></TargetHealth></member>"
+        targets.extend([ElementTree.fromstring(target.format(instance)) for instance in draining if is_draining(instance)])
+    return ElementTree.tostring(root, encoding="unicode")
+
+
+def carry_out(headers, body, form):
+    token = (form["Action"], form.get("ClientToken"))
+    if token in tokens:
+        first, answer = tokens[token]
+        return answer if first == form else error(400, "IdempotentParameterMismatch")
+    unknown = {name for name, at in created.items() if time.monotonic() - at < LISTING_LAG}
+    status, text = refusal(headers, form, unknown) or forward(headers, body)
+    if status != 200:
+        return status, text
+    if "ClientToken" in form:
+        tokens[token] = (form, (status, text))
+    follow(headers, form, text)
+    return status, as_in_ec2(text, unknown) if form["Action"].startswith("Describe") else text
 
 
 def call(headers, body, form):
     action = form["Action"]
-    attempts[action] += action in ordered("throttled")
+    if action == "AssumeRoleWithWebIdentity":
+        # It has no signature, by which moto would find the service.
+        headers = {"Authorization": "AWS4-HMAC-SHA256 Credential=none/20260101/us-east-1/sts/aws4_request"}
+        return carry_out(headers, body, form) if form["WebIdentityToken"] == "proof" else error(400, "InvalidIdentityToken")
     if not is_signed(headers, body):
         return error(401, "AuthFailure")
+    key, region, service, *_ = signed_with(headers)
+    if key == "admin":
+        return carry_out(headers, body, form)
+
+    def tags_of(instance):
+        return re.findall(r"<key>(.*?)</key>\s*<value>(.*?)<", ask(headers, "DescribeInstances", "instance-id", instance))
+
+    if service != "sts" and (missing := iam.refused(json.loads(Path("policy.json").read_text()), service, region, form, tags_of)):
+        violation(f"the policy lacks {missing}")
+        return error(403, "UnauthorizedOperation")
     if action in ordered("denied"):
         return error(403, "UnauthorizedOperation")
-    if action in ordered("throttled") and attempts[action] <= 2:
+    attempts[action] += action in ordered("throttled")
+    made[action] += 1
+    turn = made[action] % 12
+    if turn == 5 or (action in ordered("throttled") and attempts[action] <= 2):
         return error(503, "RequestLimitExceeded")
-    if action == "RunInstances":
-        return run_instances(headers, body, form)
-    status, text = forward(headers, body)
-    if action == "TerminateInstances":
-        shut_down(headers, form["InstanceId.1"])
-    if action == "DescribeInstances":
-        # Without its id, an instance is as good as not listed.
-        for instance in (instance for instance, at in launched.items() if time.monotonic() - at < LISTING_LAG):
-            text = text.replace(f"<instanceId>{instance}</instanceId>", "")
-        text = re.sub("(?<=<privateIpAddress>)[^<]*", lambda found: addresses.get(found[0], found[0]), text)
-    return status, text
+    answer = None if turn == 9 else carry_out(headers, body, form)
+    return error(500, "InternalError") if turn in (1, 9) else answer
 
 
 def metadata(instance, path):
@@ -182,13 +272,14 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
-        form = dict(urllib.parse.parse_qsl(body.decode()))
-        with lock:
+        form = dict(urllib.parse.parse_qsl(body.decode(), keep_blank_values=True))
+        # A call that waits for messages must not hold up the others.
+        with threading.Lock() if form["Action"] == "ReceiveMessage" else lock:
             if kill_once(form["Action"], "before"):
                 return
             status, text = call(self.headers, body, form)
             with open("calls.log", "a") as log:
-                print(int(time.time()), form["Action"], status, form.get("ClientToken", ""), file=log)
+                print(int(time.time()), form["Action"], status, form.get("ClientToken", "-"), *re.findall("<Code>(.*?)<", text), file=log)
             if kill_once(form["Action"], "after"):
                 return
         self.answer(status, text)

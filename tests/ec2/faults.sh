@@ -39,6 +39,7 @@ whole() { # SPOT ON-DEMAND: also the target group and the addresses have exactly
 soon regrow node ls
 
 echo "--- kills"
+regrow ec2 policy >policy.json
 touch kill
 regrow apply || true
 eventually whole 2 1
@@ -56,7 +57,7 @@ eventually whole 0 2
 has 'is lost: EC2 has terminated it' regrow events
 has '1 on demand until there is spot capacity.*InsufficientInstanceCapacity' regrow status
 grep -q 'RunInstances 503' calls.log
-is '' uniq -d <(awk '$2 == "RunInstances" && $3 == 500 { print $4 }' calls.log | sort)
+is '' uniq -d <(awk '$2 == "RunInstances" && $5 ~ /^Insufficient/ { print $4 }' calls.log | sort)
 
 echo "--- back to spot, without the permission to terminate"
 echo TerminateInstances >denied

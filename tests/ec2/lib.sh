@@ -7,7 +7,7 @@ aws() { # SERVICE ACTION NAME=VALUE…: asks moto itself, or with PORT=5001 the 
     local version=2016-11-15 fields=()
     [ "$1" = ec2 ] || version=2015-12-01
     for field in "Action=$2" "Version=$version" "${@:3}"; do fields+=(--data-urlencode "$field"); done
-    curl -fsS --aws-sigv4 "aws:amz:us-east-1:$1" -u testing:testing "${fields[@]}" "http://127.0.0.1:${PORT:-5000}/"
+    curl -fsS --aws-sigv4 "aws:amz:us-east-1:$1" -u admin:admin "${fields[@]}" "http://127.0.0.1:${PORT:-5000}/"
 }
 
 values() { # ELEMENT: the text of each on stdin
@@ -31,6 +31,7 @@ agrees() { # SPOT ON-DEMAND: the group has settled with so many, and moto runs e
 eventually() { # COMMAND…: as `soon`, for three minutes and without keeping the cores busy
     local end=$((SECONDS + 180))
     until "$@" >/dev/null 2>&1; do
+        [ ! -e violations.log ] || { cat violations.log; return 1; }
         [ $SECONDS -lt $end ] || { regrow status; regrow events; "$@"; return; }
         sleep 0.5
     done

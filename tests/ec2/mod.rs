@@ -24,6 +24,12 @@ fn kills_and_refusals_leak_no_machine() {
 }
 
 #[test]
+fn machines_without_an_agent_are_watched_and_drained() {
+    needs!(SCRIPT, Installed("moto"));
+    run("ec2/plain.sh", 1, &["moto"], &[]);
+}
+
+#[test]
 fn each_address_has_one_holder() {
     needs!(SCRIPT, Installed("moto"));
     run("ec2/addresses.sh", 2, &["moto"], &[]);

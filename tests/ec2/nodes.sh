@@ -65,6 +65,7 @@ jobs:
 END
 regrow init --data n1 --node n1 --address 10.77.0.1
 agent 1 --address 10.77.0.1 --etcd 0.0.0.0:2379 --http 0.0.0.0:8500 --gossip 0.0.0.0:7946
+regrow ec2 policy >policy.json
 regrow apply --wait 3m
 agrees 2 0
 has 'ready .* group=workers.*market=spot' regrow node ls

@@ -28,6 +28,7 @@ jobs:
 END
 unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
 export HOME=$PWD
+regrow ec2 policy >policy.json
 agent 1
 has 'launch 1 of 1 machines' regrow plan regrow.yaml
 regrow apply

@@ -10,6 +10,7 @@ pub mod credentials;
 pub mod each_node;
 pub mod exit;
 pub mod format;
+pub mod go_flags;
 pub mod imported;
 pub mod keys;
 pub mod node;

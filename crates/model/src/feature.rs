@@ -70,10 +70,12 @@ pub enum Feature {
     Decrypt,
     /// `fallback_urls` of a directory, and `device` of an OpenID provider.
     LoginOptions,
+    /// `ec2.queue` and `spot.zones` of a group of machines.
+    CloudOptions,
 }
 
 impl Feature {
-    const ALL: [Feature; 30] = [
+    const ALL: [Feature; 31] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -104,6 +106,7 @@ impl Feature {
         Feature::LogOptions,
         Feature::Decrypt,
         Feature::LoginOptions,
+        Feature::CloudOptions,
     ];
 
     /// Its name in records and messages.
@@ -129,6 +132,7 @@ impl Feature {
             Feature::LinkVariables => "${service.NAME}",
             Feature::PrivateNetwork => "network",
             Feature::LoginOptions => "ldap.fallback_urls, oidc.device",
+            Feature::CloudOptions => "ec2.queue, spot.zones",
             Feature::Decrypt => "deploy.decrypt",
             Feature::LogOptions => "logs: tenant, headers, cert, bulk_settings",
             Feature::OnCall => "remind_every, notify silence, slack_webhook, pagerduty, ntfy, heartbeat",
@@ -172,6 +176,7 @@ impl Feature {
             | Feature::OnCall
             | Feature::LoginOptions
             | Feature::Decrypt
+            | Feature::CloudOptions
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -254,7 +259,9 @@ impl Feature {
     }
 
     fn of_machines(group: &spec::MachineGroup) -> BTreeSet<Feature> {
-        group.join.iter().filter(|join| join.is_by_token()).map(|_| Feature::JoinByToken).collect()
+        let has_options = group.ec2.queue.is_some() || !group.capacity.zones().is_even();
+        let by_token = group.join.iter().filter(|join| join.is_by_token()).map(|_| Feature::JoinByToken);
+        by_token.chain(has_options.then_some(Feature::CloudOptions)).collect()
     }
 
     fn of_group(group: &spec::Group) -> BTreeSet<Feature> {

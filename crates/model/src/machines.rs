@@ -87,6 +87,9 @@ pub struct Machine {
     /// What EC2 has announced for it.
     #[serde(default)]
     pub notice: Notice,
+    /// The maintenance that EC2 has scheduled for it, for people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub maintenance: Option<String>,
     /// The chain that it belongs to.
     pub cause: CauseId,
 }
@@ -135,6 +138,9 @@ pub struct PoolId {
 pub struct CapacityPool {
     /// Which.
     pub id: PoolId,
+    /// The zone of its subnet, once that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
     /// `None`: not known yet, or there are no spot instances.
     pub spot_price: Option<Price>,
     /// When it has lately interrupted machines, oldest first. Several at once count as one.
@@ -206,6 +212,13 @@ impl MachineGroupState {
     }
 }
 
+impl Notice {
+    /// With the parts of a later notice that it lacks.
+    pub fn or(self, later: Notice) -> Notice {
+        Notice { interruption: self.interruption.or(later.interruption), rebalance: self.rebalance.or(later.rebalance) }
+    }
+}
+
 impl Machine {
     /// Whether it counts for the target now.
     pub fn serves(&self) -> bool {
@@ -231,6 +244,7 @@ impl desired::MachineGroup {
             types: _,
             subnets: _,
             on_demand_prices: _,
+            queue: _,
         } = &self.spec.ec2;
         Digest::of_json(&(
             (region, image, launch_template, security_groups, key_pair, instance_profile),

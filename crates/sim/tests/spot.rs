@@ -2,6 +2,7 @@
 
 #![allow(clippy::print_stderr, reason = "the figures of a run are its result")]
 
+use regrow_control::features::machines::QueueMessage;
 use regrow_model::event::EventKind;
 use regrow_model::machines::Market;
 use regrow_sim::Rng;
@@ -19,6 +20,7 @@ fn started(seed: u64, settings: Value) -> Simulation {
     let mut simulation = Simulation::new(seed, settings);
     simulation.pass(minutes(10));
     simulation.fewest_serving = simulation.serving();
+    simulation.fewest_without_a_zone = simulation.serving();
     simulation
 }
 
@@ -33,6 +35,8 @@ fn told(simulation: &Simulation, kind: EventKind) -> usize {
 /// For a day of each scenario, with faults: as many machines as the target always serve, nothing is leaked, calls stay within
 /// their limit, and the bill is within 10 % of the best one in hindsight. No controller can cover a machine that vanishes
 /// without a notice, so those traces have one spare; the best bill has none.
+///
+/// At no moment would the loss of a zone leave the target short by more than that zone's share.
 #[test]
 fn traces_keep_the_target_and_cost_little() {
     let default = regrow_testing::size(5, 1_000);
@@ -51,6 +55,10 @@ fn traces_keep_the_target_and_cost_little() {
         let ratio = simulation.cloud.bill / best;
         ratios.entry(scenario).or_default().push(ratio);
         let fewest = simulation.fewest_serving;
+        let (left, share) = (simulation.fewest_without_a_zone, (target + spare).div_ceil(3));
+        if left < (target - share) as usize {
+            faults.push(format!("seed {seed} {scenario:?} {capacity}: the loss of a zone would have left {left}"));
+        }
         simulation.facts.wanted = None;
         simulation.pass(minutes(15));
         let (left, calls) = (simulation.cloud.running().count(), simulation.most_calls);
@@ -104,8 +112,8 @@ fn strategies_choose_pools() {
         assert_eq!((simulation.serving(), simulation.cloud.launched), (14, 14));
         Vec::from_iter(by_price)
     };
-    assert_eq!(pools_used(json!({"strategy": "lowest-price"})), [(0, 12)]);
-    assert_eq!(pools_used(json!({"strategy": "lowest-price", "pools": 2})), [(0, 6), (1, 6)]);
+    assert_eq!(pools_used(json!({"strategy": "lowest-price", "zones": "any"})), [(0, 12)]);
+    assert_eq!(pools_used(json!({"strategy": "lowest-price", "pools": 2, "zones": "any"})), [(0, 6), (1, 6)]);
     assert_eq!(pools_used(json!({"strategy": "diversified"})), [(0, 2), (1, 2), (2, 2), (3, 2), (4, 2), (5, 2)]);
     assert_eq!(pools_used(json!({"max_price": 0.01})), []);
 }
@@ -114,7 +122,8 @@ fn strategies_choose_pools() {
 #[test]
 fn a_pool_that_interrupts_rests() {
     for (strategy, returns) in [("lowest-price", true), ("capacity-optimized", false)] {
-        let mut simulation = Simulation::new(4, json!({"capacity": {"target": 4, "spot": {"strategy": strategy}}}));
+        let mut simulation =
+            Simulation::new(4, json!({"capacity": {"target": 4, "spot": {"strategy": strategy, "zones": "any"}}}));
         let flaky = simulation.cloud.pools.keys().next().unwrap().clone();
         simulation.cloud.pools.insert(flaky.clone(), (0.01, true));
         for _ in 0..2 {
@@ -250,5 +259,68 @@ fn broken_subnets_are_avoided() {
         simulation.cloud.broken_subnets = [Some("subnet-1".to_owned()), Some("subnet-2".to_owned())];
         simulation.pass(minutes(12));
         assert!(simulation.serving() >= 6, "{capacity}: {}", simulation.serving());
+    }
+}
+
+/// The zone's machines hang. EC2 either launches more such machines there, or fails.
+#[test]
+fn a_lost_zone_takes_its_share_and_gets_it_back() {
+    for (capacity, fault) in
+        [(json!({"target": 9, "spot": {}}), 0), (json!({"target": 9, "spot": {}}), 1), (json!({"target": 9}), 0)]
+    {
+        let mut simulation = started(13, json!({"capacity": capacity}));
+        simulation.cloud.broken_subnets[fault] = Some("subnet-2".to_owned());
+        simulation.cloud.running_mut().for_each(|vm| vm.hangs = vm.pool.subnet == "subnet-2");
+        simulation.pass(minutes(4));
+        assert_eq!((simulation.fewest_serving, simulation.serving_by_zone()), (6, [0, 4, 5]), "{capacity} {fault}");
+        simulation.fewest_serving = 9;
+        simulation.pass(minutes(30));
+        simulation.cloud.broken_subnets = [None, None];
+        simulation.pass(minutes(70));
+        assert_eq!((simulation.fewest_serving, simulation.serving_by_zone()), (9, [3, 3, 3]), "{capacity} {fault}");
+        assert!(simulation.cloud.launched <= 18, "{capacity} {fault}: {}", simulation.cloud.launched);
+    }
+}
+
+#[test]
+fn a_group_in_one_zone_is_spread_and_shrinks_evenly() {
+    let mut simulation = started(14, json!({"capacity": {"target": 9, "spot": {"zones": "any"}}}));
+    assert_eq!(simulation.serving_by_zone(), [0, 0, 9]);
+    for (target, expected) in [(9, [3, 3, 3]), (4, [1, 1, 2])] {
+        simulation.apply(json!({"capacity": {"target": target, "spot": {}}}));
+        simulation.pass(minutes(15));
+        assert_eq!(
+            (simulation.serving_by_zone(), simulation.fewest_serving, simulation.cloud.launched),
+            (expected, target, 15)
+        );
+    }
+}
+
+#[test]
+fn scheduled_events_and_failed_checks_replace_machines() {
+    let mut simulation = started(15, json!({"capacity": {"target": 6}}));
+    simulation.faults_per_mille = 100;
+    simulation.cloud.running_mut().take(3).for_each(|vm| vm.status.maintenance = Some("instance-stop".to_owned()));
+    simulation.cloud.running_mut().skip(5).for_each(|vm| vm.status.impairment = Some("impaired"));
+    simulation.pass(minutes(15));
+    assert_eq!((count(&simulation, |vm| vm.status == Default::default()), simulation.cloud.running().count()), (6, 6));
+    assert_eq!((simulation.fewest_serving, told(&simulation, EventKind::MachineNotice)), (6, 3));
+}
+
+/// Answers and commits are lost, and the leader changes.
+#[test]
+fn no_notice_leaves_the_queue_before_it_is_recorded() {
+    for seed in 0..regrow_testing::size(5, 200) {
+        let mut simulation = started(seed, json!({"queue": "https://sqs/1/q", "capacity": {"target": 12, "spot": {}}}));
+        (simulation.faults_per_mille, simulation.cloud.faults_per_mille) = (300, 100);
+        let (now, cloud) = (simulation.now, &mut simulation.cloud);
+        for (name, vm) in &mut cloud.vms {
+            vm.interrupt(true, now);
+            let message = |id: String| (QueueMessage { receipt: id.clone(), notice: Some((id, vm.notice)) }, now);
+            cloud.queue.extend([name.to_string(), format!("not-{name}")].map(message));
+        }
+        simulation.pass(minutes(3));
+        let announced = simulation.events.iter().filter(|event| event.message.contains("is interrupted in")).count();
+        assert_eq!((announced, simulation.cloud.queue.len()), (12, 0), "seed {seed}");
     }
 }

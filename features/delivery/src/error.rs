@@ -10,6 +10,9 @@ pub enum Error {
     /// The user's input is not valid. Nothing was changed.
     #[error("{0}")]
     Input(String),
+    /// The input is another program's, and may be valid there. Nothing was changed.
+    #[error("{0}")]
+    Unsupported(String),
     /// A program, the disk or the network failed.
     #[error("{0}")]
     Failed(String),
@@ -20,9 +23,14 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 impl Error {
     /// The same error with its object in front.
     pub fn of(self, object: impl std::fmt::Display) -> Error {
+        self.map(|text| format!("{object}: {text}"))
+    }
+
+    pub(crate) fn map(self, reword: impl FnOnce(&str) -> String) -> Error {
         match self {
-            Error::Input(text) => Error::Input(format!("{object}: {text}")),
-            Error::Failed(text) => Error::Failed(format!("{object}: {text}")),
+            Error::Input(text) => Error::Input(reword(&text)),
+            Error::Unsupported(text) => Error::Unsupported(reword(&text)),
+            Error::Failed(text) => Error::Failed(reword(&text)),
         }
     }
 }
@@ -54,7 +62,7 @@ impl<T> Cannot<T> for io::Result<T> {
 impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         match error {
-            Error::Input(text) => Failure::usage(text),
+            Error::Input(text) | Error::Unsupported(text) => Failure::usage(text),
             Error::Failed(text) => Failure::failed(text),
         }
     }

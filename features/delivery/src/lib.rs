@@ -1,7 +1,7 @@
 //! From source code to something that runs. Nothing here needs an agent.
 //!
 //! - [`build`]: commands with declared inputs and outputs, in a sandbox, with a cache.
-//! - [`tool`]: pinned versions of programs.
+//! - [`tool`]: pinned versions of programs, such as the one that `bazel` runs.
 //! - [`app`]: an app with a Procfile and its dependencies; [`package`] and [`image`] pack it.
 //! - [`packer`]: machine images on EC2, from Packer's templates.
 //! - [`replica`]: a copy of the machine in which a spec is tested.
@@ -11,9 +11,12 @@
 
 pub mod api;
 pub mod app;
+mod bazel;
 pub mod build;
+mod bwrap;
 pub mod cache;
 pub mod cli;
+mod confinement;
 mod docker;
 mod download;
 mod error;

@@ -45,6 +45,7 @@ pub(crate) fn not_started(command: &Command, source: &io::Error) -> Error {
         "bwrap" => "the package bubblewrap",
         "rpmbuild" => "the package rpm or rpm-build",
         "dpkg-deb" => "the package dpkg",
+        "gpg" => "the packages gpg and gpg-agent",
         "ip" => "the package iproute2",
         _ => "it",
     };
@@ -57,6 +58,12 @@ pub(crate) fn not_started(command: &Command, source: &io::Error) -> Error {
 }
 
 fn shown(command: &Command) -> String {
-    let words = [command.get_program()].into_iter().chain(command.get_args().take(2));
-    words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
+    let words = Vec::from_iter([command.get_program()].into_iter().chain(command.get_args()));
+    let launcher = words.iter().position(|word| std::path::Path::new(word).ends_with(regrow_model::deploy::LAUNCHER));
+    words[launcher.map_or(0, |at| at + 1)..]
+        .iter()
+        .take(3)
+        .map(|word| word.to_string_lossy())
+        .collect::<Vec<_>>()
+        .join(" ")
 }

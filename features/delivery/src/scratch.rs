@@ -37,7 +37,7 @@ pub(crate) enum Leftover {
     /// The control groups with this name.
     Cgroup(String),
     /// The EC2 resources that the builder of a machine image creates.
-    Ec2(crate::packer::Resources),
+    Ec2(Box<crate::packer::Resources>),
 }
 
 impl Scratch {
@@ -121,7 +121,9 @@ impl Scratch {
             return tree::remove(&new);
         }
         // Nothing is there yet, or the file system cannot exchange.
-        tree::remove(&target)?;
+        if new.is_dir() || target.is_dir() {
+            tree::remove(&target)?;
+        }
         fs::rename(&new, &target).cannot("create", &target)
     }
 

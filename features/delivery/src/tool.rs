@@ -3,7 +3,9 @@
 //! A tool from an image runs in `bwrap`, with the image's files as its root. So it needs no container and no daemon, and its
 //! files belong to the user who runs it.
 
+use crate::bwrap::{NETWORK_SETTINGS, SYSTEM_PATH, mount, mount_host, mount_settings};
 use crate::cache::{Cache, Sha256};
+use crate::confinement::{Confinement, own_home};
 use crate::error::{Cannot, Error, Result};
 use crate::image::Archive;
 use crate::{Scratch, docker, download::download, program, tree};
@@ -11,7 +13,7 @@ use regrow_model::Name;
 use regrow_model::spec::{Tool, ToolSource};
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::Read;
+use std::io::{Read, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -25,6 +27,7 @@ pub struct Installed {
     pub folder: PathBuf,
     pub(crate) program: String,
     pub(crate) layout: Layout,
+    confinement: Option<Confinement>,
 }
 
 pub(crate) enum Layout {
@@ -71,7 +74,7 @@ fn find(cache: &Cache, program: String, tool: &Tool) -> Result<Installed> {
             Layout::Image(read.cannot("read", &home)?)
         }
     };
-    Ok(Installed { folder, program, layout })
+    Ok(Installed { folder, program, layout, confinement: Confinement::of(tool) })
 }
 
 /// Removes all tools from the cache.
@@ -101,30 +104,91 @@ impl Installed {
         }
     }
 
+    /// Its program, if it runs outside a sandbox.
+    pub(crate) fn plain_program(&self) -> Option<PathBuf> {
+        match (&self.layout, &self.confinement) {
+            (Layout::Archive(bin), None) => Some(self.folder.join(bin).join(&self.program)),
+            (Layout::Archive(_), Some(_)) | (Layout::Image(_), _) => None,
+        }
+    }
+
     fn command(&self, root: &Path) -> Result<Command> {
-        match &self.layout {
+        if let Some(program) = self.plain_program() {
+            let mut command = Command::new(&program);
+            command.env("PATH", in_front_of_path(regrow_sys::file::folder_of(&program)));
+            return Ok(command);
+        }
+        let here = std::env::current_dir().cannot("find", Path::new("."))?;
+        let (shown, below) = here.strip_prefix(root).map_or((&*here, Path::new("")), |below| (root, below));
+        let bwrap =
+            crate::bwrap::locate().ok_or_else(|| Error::Failed("this tool needs the package bubblewrap".to_owned()))?;
+        let (mut bwrap, home, work, prefix) = match &self.layout {
             Layout::Archive(bin) => {
-                let mut command = Command::new(self.folder.join(bin).join(&self.program));
-                command.env("PATH", in_front_of_path(&self.folder.join(bin)));
-                Ok(command)
+                (self.on_host(&bwrap, bin)?, own_home()?, shown, &["env", "--default-signal=INT"][..])
             }
             Layout::Image(environment) => {
-                let here = std::env::current_dir().cannot("find", Path::new("."))?;
-                let (shown, below) = here.strip_prefix(root).map_or((&*here, Path::new("")), |below| (root, below));
-                let mut bwrap = Command::new("bwrap");
-                bwrap.args(["--unshare-user", "--unshare-pid", "--die-with-parent", "--cap-drop", "ALL"]);
-                self.mount_root(&mut bwrap)?;
-                self.mount_resolver(&mut bwrap);
-                bwrap.args(["--proc", "/proc", "--dev", "/dev", "--tmpfs", "/tmp", "--bind"]).arg(shown).arg(WORK);
-                bwrap.args(["--setenv", "HOME", "/tmp", "--setenv", "TMPDIR", "/tmp", "--setenv", "PATH", SYSTEM_PATH]);
-                bwrap.args(environment.iter().flat_map(|(name, value)| ["--setenv", name, value]));
-                bwrap
-                    .arg("--chdir")
-                    .arg(Path::new(WORK).join(below).components().as_path())
-                    .args(["--", &self.program]);
-                Ok(bwrap)
+                (self.in_image(&bwrap, environment)?, "/tmp".into(), Path::new(WORK), &[][..])
             }
+        };
+        bwrap.args(["--unshare-user", "--unshare-pid", "--die-with-parent", "--cap-drop", "ALL"]);
+        bwrap.args(["--proc", "/proc", "--dev", "/dev", "--bind"]).args([shown, work]);
+        if let Some(confinement) = &self.confinement {
+            confinement.apply(&mut bwrap, &home)?;
+            self.mount_user(&mut bwrap, &home)?;
         }
+        bwrap.arg("--chdir").arg(work.join(below).components().as_path()).arg("--").args(prefix).arg(&self.program);
+        Ok(bwrap)
+    }
+
+    /// Ctrl-C reaches only the tool, which may have to save its state.
+    fn on_host(&self, program: &Path, bin: &str) -> Result<Command> {
+        let mut bwrap = Command::new("/usr/bin/env");
+        bwrap.arg("--ignore-signal=INT").arg(program).args(["--tmpfs", "/tmp", "--dir"]).arg(own_home()?);
+        mount_host(&mut bwrap);
+        mount_settings(&mut bwrap, &NETWORK_SETTINGS);
+        mount(&mut bwrap, &self.folder, &self.folder);
+        bwrap.args(["--setenv", "PATH", &format!("{}:{SYSTEM_PATH}", self.folder.join(bin).display())]);
+        Ok(bwrap)
+    }
+
+    fn in_image(&self, program: &Path, environment: &[(String, String)]) -> Result<Command> {
+        let mut bwrap = Command::new(program);
+        self.mount_root(&mut bwrap)?;
+        self.mount_resolver(&mut bwrap);
+        bwrap.args([
+            "--tmpfs",
+            "/tmp",
+            "--setenv",
+            "HOME",
+            "/tmp",
+            "--setenv",
+            "TMPDIR",
+            "/tmp",
+            "--setenv",
+            "PATH",
+            SYSTEM_PATH,
+        ]);
+        bwrap.args(environment.iter().flat_map(|(name, value)| ["--setenv", name, value]));
+        Ok(bwrap)
+    }
+
+    /// ssh finds its keys by `/etc/passwd`, not by `HOME`.
+    fn mount_user(&self, bwrap: &mut Command, home: &Path) -> Result<()> {
+        let (user, group) = (rustix::process::getuid().as_raw(), rustix::process::getgid().as_raw());
+        let line = format!(
+            "{}:x:{user}:{group}::{}:/bin/sh\n",
+            std::env::var("USER").unwrap_or_else(|_| "user".to_owned()),
+            home.display()
+        );
+        let file = self.folder.with_file_name(format!("passwd-{:.12}", Sha256::of(line.as_bytes()).as_str()));
+        if !file.exists() {
+            regrow_sys::file::replace_with(&file, |new| new.write_all(line.as_bytes())).cannot("write", &file)?;
+        }
+        if matches!(self.layout, Layout::Archive(_)) || self.folder.join("etc/passwd").is_file() {
+            mount(bwrap, &file, Path::new("/etc/passwd"));
+        }
+        bwrap.args(["--setenv", "HOME"]).arg(home);
+        Ok(())
     }
 
     /// Shows an image's files, read-only, entry by entry, so that the root can take more mounts.
@@ -143,18 +207,7 @@ impl Installed {
     }
 }
 
-/// Where a sandbox looks for programs.
-pub(crate) const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-
 const RESOLVER: [&str; 2] = ["/etc/resolv.conf", "/etc/hosts"];
-
-/// Shows a file or folder read-only. A link stays a link.
-pub(crate) fn mount(bwrap: &mut Command, source: &Path, target: &Path) {
-    match source.read_link() {
-        Ok(link) => bwrap.arg("--symlink").arg(link).arg(target),
-        Err(_) => bwrap.arg("--ro-bind-try").arg(source).arg(target),
-    };
-}
 
 /// This process's `PATH` with one more folder.
 pub(crate) fn in_front_of_path(folder: &Path) -> OsString {

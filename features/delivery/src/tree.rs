@@ -112,10 +112,21 @@ pub(crate) fn write(root: &Path, path: &str, text: &str, is_executable: bool) ->
 
 /// Writes a tar archive. The same content gives the same bytes.
 pub(crate) fn pack(root: &Path, listing: &Listing, time: u64, archive: &Path) -> Result<()> {
+    pack_with_open_folders(root, listing, &[], time, archive)
+}
+
+/// The same with folders in which every user may create files.
+pub(crate) fn pack_with_open_folders(
+    root: &Path,
+    listing: &Listing,
+    open: &[PathBuf],
+    time: u64,
+    archive: &Path,
+) -> Result<()> {
     let mut tar = tar::Builder::new(BufWriter::new(File::create(archive).cannot("create", archive)?));
     for (path, entry) in listing {
         let mut header = tar::Header::new_gnu();
-        header.set_mode(entry.mode());
+        header.set_mode(if open.contains(path) { 0o1777 } else { entry.mode() });
         header.set_mtime(time);
         header.set_uid(0);
         header.set_gid(0);

@@ -2,9 +2,9 @@
 //!
 //! The leader runs a task for each `group`. Each spot instance reads its own `notices`.
 
-/// `regrow pool`.
 pub mod cli;
 pub mod client;
+pub mod policy;
 mod tasks;
 
 use regrow_agent::task::TaskSet;

@@ -94,6 +94,12 @@ pub struct Tool {
     /// The name of the program in the archive or image. Default: the name of the tool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<String>,
+    /// The folders and files that `regrow run` shows it beside the spec's folder: `~/.aws`, or `~/.kube:rw` to let it write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folders: Option<Vec<String>>,
+    /// The caller's variables that `regrow run` gives it: `AWS_PROFILE`, `TF_*`. With this key or `folders`, it sees no others of either.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub variables: Option<Vec<String>>,
 }
 
 /// Where a tool comes from.

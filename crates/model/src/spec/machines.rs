@@ -22,7 +22,7 @@ pub struct MachineGroup {
     /// Changes `capacity.target` by time and by load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaling: Option<Scaling>,
-    /// Makes each machine a node of this cluster. Without it they run no agent, and get no warning of an interruption.
+    /// Makes each machine a node of this cluster. Without it they run no agent, and only `ec2.queue` warns of an interruption.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub join: Option<Join>,
     /// Jobs that accompany each machine.
@@ -34,7 +34,7 @@ pub struct MachineGroup {
     /// A machine that does not serve this long after its launch is terminated. Default 10 min.
     #[serde(default = "default_boot_within")]
     pub boot_within: Span,
-    /// Time between leaving the target groups and stopping anything, for requests in flight. Default 15 s.
+    /// Least time between leaving the target groups and stopping anything, for requests in flight. Default 15 s.
     #[serde(default = "default_drain")]
     pub drain: Span,
     /// A machine that has not served for so long is replaced. Default 2 min, which allows for a reboot.
@@ -107,6 +107,19 @@ pub struct Ec2 {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, f64>")]
     pub on_demand_prices: BTreeMap<String, Price>,
+    /// The URL of an SQS queue that gets EC2's notices from EventBridge. The group deletes all its messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue: Option<String>,
+}
+
+impl Ec2 {
+    /// The account and the name in the URL of `queue`.
+    pub fn queue_parts(&self) -> Option<(&str, &str)> {
+        let (_, path) = self.queue.as_ref()?.split_once("://")?.1.split_once('/')?;
+        let is_name =
+            |name: &str| !name.is_empty() && name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
+        path.split_once('/').filter(|(account, name)| account.parse::<u64>().is_ok() && is_name(name))
+    }
 }
 
 /// How many machines there are, and how they are paid for.
@@ -136,13 +149,41 @@ impl Default for Capacity {
     }
 }
 
+impl Capacity {
+    /// How the machines are spread. On demand every zone costs the same.
+    pub fn zones(&self) -> Zones {
+        self.spot.as_ref().map_or(Zones::Even, |spot| spot.zones)
+    }
+}
+
+/// How machines are spread over zones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Zones {
+    /// Each zone has its share, on demand if it has no spot capacity.
+    #[default]
+    Even,
+    /// The strategy alone decides, so one zone may have all.
+    Any,
+}
+
+impl Zones {
+    /// Whether it is the default.
+    pub fn is_even(&self) -> bool {
+        *self == Zones::Even
+    }
+}
+
 /// How spot instances are chosen.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Spot {
     /// Which capacity pools are preferred. Default `price-capacity-optimized`.
     pub strategy: Strategy,
-    /// Over how many of the best pools the machines are spread. Default: all with `diversified`, otherwise 1.
+    /// How the machines are spread over zones. Default `even`.
+    #[serde(skip_serializing_if = "Zones::is_even")]
+    pub zones: Zones,
+    /// Over how many of a zone's best pools its machines are spread. Default: all with `diversified`, otherwise 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = limits::CAPACITY_POOLS_MAX))]
     pub pools: Option<u32>,

@@ -34,7 +34,7 @@ pub(super) struct Image {
 
 #[derive(Subcommand)]
 enum Verb {
-    Build(regrow_delivery::cli::BuildImage),
+    Build(Box<regrow_delivery::cli::BuildImage>),
     Push(Push),
 }
 

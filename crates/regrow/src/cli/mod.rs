@@ -95,6 +95,7 @@ pub(crate) fn main() -> ExitCode {
 #[inline(never)]
 fn parse_and_run() -> ExitCode {
     let words = regrow_confd::cli::with_two_dashes(std::env::args_os().collect());
+    let words = regrow_delivery::cli::with_two_dashes(words);
     if words[1..] == ["help", "--all"] {
         return report(print(&help::all(command())));
     }

@@ -2,7 +2,8 @@
 
 use crate::Rng;
 use regrow_control::features::machines::{
-    Call, CloudError, CloudErrorKind, Instance, InstanceState, NodeFacts, NodeState, Reply,
+    Call, CloudError, CloudErrorKind, Instance, InstanceState, InstanceStatus, NodeFacts, NodeState, QueueMessage,
+    Reply,
 };
 use regrow_model::machines::{Machine, MachineGroupState, Market, Notice, PoolId};
 use regrow_model::{Name, Time};
@@ -26,6 +27,8 @@ pub struct Cloud {
     pub pools: BTreeMap<PoolId, (f64, bool)>,
     /// A subnet whose machines never reach the cluster, and one for which EC2 answers with server errors.
     pub broken_subnets: [Option<String>; 2],
+    /// The messages in the group's queue, each with the time until which it is hidden.
+    pub queue: Vec<(QueueMessage, Time)>,
     /// What Prometheus answers.
     pub load: Option<f64>,
     /// Calls that are throttled, and answers that are lost, of a thousand.
@@ -50,6 +53,8 @@ pub struct Vm {
     pub has_data: bool,
     /// Its agent has crashed.
     pub hangs: bool,
+    /// The results of EC2's checks.
+    pub status: InstanceStatus,
     /// What its metadata says.
     pub notice: Notice,
     /// When EC2 takes it away.
@@ -87,6 +92,7 @@ impl Cloud {
             vms: BTreeMap::new(),
             pools,
             broken_subnets: [None, None],
+            queue: Vec::new(),
             load: None,
             faults_per_mille: 0,
             bill: 0.0,
@@ -126,10 +132,10 @@ impl Cloud {
         vm.stopped = vm.stopped.or(stops.then(|| now.after(STOP_TIME)));
     }
 
-    pub(super) fn nodes(&self, now: Time) -> BTreeMap<Name, NodeFacts> {
+    pub(super) fn nodes(&self, read_notices: bool, now: Time) -> BTreeMap<Name, NodeFacts> {
         let node = |vm: &Vm| {
             // An agent reads its notices a moment after it has joined, and then every five seconds.
-            let has_read = now >= vm.booted.after(NOTICE_LAG / 2);
+            let has_read = read_notices && now >= vm.booted.after(NOTICE_LAG / 2);
             let interruption = vm.notice.interruption.filter(|end| now.after(WARNING) >= end.after(NOTICE_LAG));
             NodeFacts {
                 state: if vm.has_agent(now) { NodeState::Ready } else { NodeState::Absent },
@@ -160,6 +166,22 @@ impl Cloud {
             Call::List(_) => {
                 let listed = self.vms.iter().filter(|(_, vm)| vm.listed <= now);
                 Reply::Listed(listed.map(|(name, vm)| instance(name, vm)).collect(), None)
+            }
+            Call::Status(_, ids) => {
+                let status = |id: &String| Some((id.clone(), self.vms.get(&Name::new(id).ok()?)?.status.clone()));
+                Reply::Status(ids.iter().filter_map(status).collect())
+            }
+            Call::Receive => {
+                let shown = self.queue.iter_mut().filter(|(_, hidden)| *hidden <= now).take(10);
+                let hide = |(message, hidden): &mut (QueueMessage, Time)| {
+                    *hidden = now.after(2 * NOTICE_LAG);
+                    message.clone()
+                };
+                Reply::Received(shown.map(hide).collect())
+            }
+            Call::Acknowledge(receipts) => {
+                self.queue.retain(|(message, _)| !receipts.contains(&message.receipt));
+                Reply::Done
             }
             Call::Zones => Reply::Zones(SUBNETS.map(|subnet| (subnet.to_owned(), subnet.to_owned())).into()),
             Call::Prices => {
@@ -199,6 +221,7 @@ impl Cloud {
             market: machine.market,
             image,
             has_data: false,
+            status: InstanceStatus::default(),
             hangs: self.broken_subnets[0].as_ref() == Some(&machine.pool.subnet),
             notice: Notice::default(),
             interrupted: None,

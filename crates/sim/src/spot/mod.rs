@@ -41,6 +41,8 @@ pub struct Simulation {
     pub now: Time,
     /// The fewest machines that have served at once. Tests reset it.
     pub fewest_serving: usize,
+    /// The same if the fullest zone had been lost at the worst moment.
+    pub fewest_without_a_zone: usize,
     /// The most calls in any minute.
     pub most_calls: usize,
     /// Commits that fail, and rounds before which the leader changes, of a thousand.
@@ -63,6 +65,7 @@ impl Simulation {
             events: Vec::new(),
             now: START,
             fewest_serving: 0,
+            fewest_without_a_zone: 0,
             most_calls: 0,
             faults_per_mille: 0,
             controller: Controller::default(),
@@ -75,14 +78,15 @@ impl Simulation {
         simulation
     }
 
-    /// Changes the spec. `settings`: as for [`Simulation::new`]; `image` stands for `ec2.image`.
+    /// Changes the spec. `settings`: as for [`Simulation::new`]; `image` and `queue` are those of `ec2`.
     pub fn apply(&mut self, mut settings: Value) {
         let image = settings.as_object_mut().and_then(|all| all.remove("image")).unwrap_or(json!("ami-1"));
+        let queue = settings.as_object_mut().and_then(|all| all.remove("queue"));
         let prices = BTreeMap::from(cloud::TYPES);
         settings["provider"] = json!("ec2");
         settings["join"] = json!({"store": ["https://store"]});
         settings["ec2"] = json!({"region": "r-1", "image": image, "types": prices.keys().collect::<Vec<_>>(),
-            "subnets": cloud::SUBNETS, "on_demand_prices": prices});
+            "subnets": cloud::SUBNETS, "on_demand_prices": prices, "queue": queue});
         let spec = serde_json::from_value(settings).expect("a group");
         let group = desired::MachineGroup { spec, root: "/".to_owned(), replace: 0, cause: CauseId::new(self.now, 0) };
         self.facts.wanted = Some(Entry { revision: Revision(1), value: Arc::new(group) });
@@ -105,13 +109,23 @@ impl Simulation {
             let next = self.now.after(if is_busy { STEP } else { MINUTE }).min(end);
             self.cloud.advance(self.now, next);
             self.now = next;
-            self.fewest_serving = self.fewest_serving.min(self.serving());
+            let [few, more, most] = self.serving_by_zone();
+            self.fewest_serving = self.fewest_serving.min(few + more + most);
+            self.fewest_without_a_zone = self.fewest_without_a_zone.min(few + more);
         }
     }
 
     /// Machines that run, have booted, and are not being drained.
     pub fn serving(&self) -> usize {
         self.cloud.running().filter(|vm| vm.serves(self.now)).count()
+    }
+
+    /// The same for each zone, the emptiest first.
+    pub fn serving_by_zone(&self) -> [usize; 3] {
+        let mut counts = cloud::SUBNETS
+            .map(|subnet| self.cloud.running().filter(|vm| vm.pool.subnet == subnet && vm.serves(self.now)).count());
+        counts.sort();
+        counts
     }
 
     fn round(&mut self) {
@@ -122,7 +136,9 @@ impl Simulation {
         if self.now < self.leaderless_until {
             return;
         }
-        self.facts.nodes = self.cloud.nodes(self.now);
+        // With a queue, only that tells of notices.
+        let has_queue = self.facts.wanted.as_ref().is_some_and(|group| group.spec.ec2.queue.is_some());
+        self.facts.nodes = self.cloud.nodes(!has_queue, self.now);
         if let Some(update) = self.controller.decide(&self.facts, self.now) {
             if !update.events.is_empty() {
                 self.busy_until = self.now.after(3 * STEP);
@@ -139,9 +155,9 @@ impl Simulation {
             self.cloud.drain(name, machine.phase >= MachinePhase::Leaving, self.now);
         }
         for call in self.controller.calls(&state, self.now) {
-            self.calls.extend(call.is_to_aws().then_some(self.now));
+            self.calls.extend(std::iter::repeat_n(self.now, call.weight(&state)));
             let result = self.cloud.call(&call, &state, self.now);
-            if result.is_err() || !matches!(call, Call::List(_) | Call::Load | Call::Prices) {
+            if result.is_err() || !matches!(call, Call::List(_) | Call::Load | Call::Prices | Call::Status(..)) {
                 self.busy_until = self.busy_until.max(self.now.after(3 * STEP));
             }
             self.controller.answered(call, result, self.now);

@@ -1,6 +1,6 @@
 //! A day of what EC2 does to spot instances, and the least that it could have cost.
 
-use super::cloud::TYPES;
+use super::cloud::{Cloud, SUBNETS, TYPES};
 use super::{MINUTE, Simulation};
 use crate::Rng;
 use regrow_model::machines::{Market, PoolId};
@@ -91,14 +91,16 @@ impl Trace {
     }
 
     /// Plays the day. Returns the best cost in hindsight for `base` machines on demand and `spot` others: at every moment
-    /// they are in the cheapest pool that has capacity, and neither boots nor interruptions cost anything.
+    /// they are in the cheapest pools with capacity that the zones allow, and neither boots nor interruptions cost anything.
     pub fn play(mut self, simulation: &mut Simulation, base: u32, spot: u32) -> f64 {
         let (on_demand, mut best, mut passed) = (TYPES[0].1, 0.0, Duration::ZERO);
         let events = std::mem::take(&mut self.events).into_iter().map(|(at, event)| (at, Some(event)));
         for (at, event) in events.chain([(DAY + 15 * MINUTE, None)]) {
-            let open = simulation.cloud.pools.values().filter(|(_, has_capacity)| *has_capacity);
-            let cheapest = open.map(|(price, _)| *price).fold(on_demand, f64::min);
-            best += (f64::from(base) * on_demand + f64::from(spot) * cheapest) * (at - passed).as_secs_f64() / 3_600.0;
+            let is_even = simulation.state().spec().capacity.zones().is_even();
+            let share = if is_even { (base + spot).div_ceil(SUBNETS.len() as u32) } else { spot };
+            best += (f64::from(base) * on_demand + cheapest(&simulation.cloud, spot, share))
+                * (at - passed).as_secs_f64()
+                / 3_600.0;
             simulation.pass(at - std::mem::replace(&mut passed, at));
             event.into_iter().for_each(|event| self.happen(simulation, event));
         }
@@ -124,4 +126,14 @@ impl Trace {
             Event::Capacity(id, has_capacity) => _ = cloud.pools.entry(id).and_modify(|pool| pool.1 = has_capacity),
         }
     }
+}
+
+/// Dollars an hour for so many machines, with at most `share` in a zone.
+fn cheapest(cloud: &Cloud, count: u32, share: u32) -> f64 {
+    let mut prices = SUBNETS.map(|subnet| {
+        let open = cloud.pools.iter().filter(|(id, (_, has_capacity))| id.subnet == subnet && *has_capacity);
+        open.map(|(_, (price, _))| *price).fold(TYPES[0].1, f64::min)
+    });
+    prices.sort_by(f64::total_cmp);
+    prices.into_iter().flat_map(|price| (0..share).map(move |_| price)).take(count as usize).sum()
 }

@@ -125,6 +125,24 @@ fn tool(tool: &Tool, at: &At<'_>, wrong: &mut Wrongs) {
         },
         None => wrong.key(at, "the tool does not say where it comes from", "write `url` and `sha256`, or `image`"),
     }
+    for (index, folder) in tool.folders.iter().flatten().enumerate() {
+        let path = folder.strip_suffix(":rw").unwrap_or(folder);
+        let below = path.strip_prefix("~/").or(path.strip_prefix('/')).and_then(inner_path);
+        if below.is_none_or(|path| path.as_os_str().is_empty()) || path.contains([':', '\0']) {
+            let help = "write `~/.aws` or `/etc/ssl/company`, with `:rw` if the tool writes there";
+            wrong.value(&at.get("folders").index(index), format!("{} does not name a folder", quoted(folder)), help);
+        }
+    }
+    for (index, name) in tool.variables.iter().flatten().enumerate() {
+        if name != "*" && !group::is_variable(name.strip_suffix('*').unwrap_or(name)) {
+            // Not at its own place: it may be `NAME=SECRET`.
+            wrong.key(
+                at,
+                format!("entry {} of `variables` is not a name", index + 1),
+                "write `AWS_PROFILE`, or `AWS_*`",
+            );
+        }
+    }
     if let Some(name) = &tool.program {
         program(&at.get("program"), name, wrong);
     }

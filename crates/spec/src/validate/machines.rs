@@ -18,6 +18,7 @@ pub(super) fn check(spec: &Spec, name: &Name, at: &At<'_>, written: &Written<'_>
         wrong.key(at, format!("the group's name has {} characters", name.as_str().len()), help);
     }
     ec2(&group.ec2, &at.get("ec2"), wrong);
+    queue(spec, name, &at.get("ec2").get("queue"), wrong);
     user_data(group, &at.get("ec2").get("user_data"), wrong);
     group.join.iter().for_each(|settings| join(settings, &at.get("join"), wrong));
     group.scaling.iter().for_each(|settings| scaling(settings, &at.get("scaling"), wrong));
@@ -92,6 +93,23 @@ fn ec2(ec2: &Ec2, at: &At<'_>, wrong: &mut Wrongs) {
         } else if price.dollars() == 0.0 {
             wrong.value(&at, "the price is not above 0", "write dollars an hour: `0.096`");
         }
+    }
+}
+
+fn queue(spec: &Spec, name: &Name, at: &At<'_>, wrong: &mut Wrongs) {
+    let ec2 = &spec.machine_groups[name].ec2;
+    let Some(url) = &ec2.queue else { return };
+    if ec2.queue_parts().is_none() || url.contains("://sqs.") && !url.contains(&ec2.region) {
+        let help = format!("write `https://sqs.{}.amazonaws.com/ACCOUNT/NAME`", ec2.region);
+        wrong.value(at, "this is not the URL of a queue in the group's region", help);
+    } else if let Some((other, _)) =
+        spec.machine_groups.iter().find(|(other, it)| *other < name && it.ec2.queue == ec2.queue)
+    {
+        wrong.value(
+            at,
+            format!("group `{other}` would delete this group's notices"),
+            "give each group a queue of its own",
+        );
     }
 }
 

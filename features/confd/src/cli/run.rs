@@ -105,23 +105,10 @@ impl Run {
 }
 
 /// The command line with a second dash before the flags of `template run`: scripts that start confd write `-onetime`.
-pub fn with_two_dashes(mut words: Vec<OsString>) -> Vec<OsString> {
-    let Some(start) = words.windows(2).position(|pair| pair == ["template", "run"]) else { return words };
-    // After `--`, the words are those of another program.
-    if words[..start].iter().any(|word| word == "--") {
-        return words;
-    }
-    let command = Run::augment_args(clap::Command::new("run"));
-    for word in &mut words[start..] {
-        let Some(flag) = word.to_str().and_then(|word| word.strip_prefix('-')) else { continue };
-        let flag = flag.strip_prefix('-').unwrap_or(flag);
-        let name = flag.split('=').next();
-        if let Some(known) = command.get_arguments().find(|argument| argument.get_long() == name) {
-            let flag = if known.get_action().takes_values() { flag } else { flag.trim_end_matches("=true") };
-            *word = format!("--{flag}").into();
-        }
-    }
-    words
+pub fn with_two_dashes(words: Vec<OsString>) -> Vec<OsString> {
+    regrow_client::go_flags::with_two_dashes(words, ["template", "run"], || {
+        Run::augment_args(clap::Command::new("run"))
+    })
 }
 
 /// Reads the named file, or the folder's `confd.toml` if there is one.

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Written by Regrow. Runs a command with the dependencies that were installed into this release.
-app=$(cd "$(dirname "$0")" && pwd) || exit
-export PATH="$app/bin:$app/vendor/python/bin:$app/node_modules/.bin:$PATH"
+# Written by Regrow. Runs a command with the dependencies that were installed beside this file.
+app=$(CDPATH='' cd "${0%/*}" && pwd) || exit
+export PATH="$app/.runtime/bin:$app/bin:$app/vendor/python/bin:$app/vendor/node/bin:$app/node_modules/.bin:$PATH"
 if [ -e "$app/package.json" ]; then
     export NODE_ENV="${NODE_ENV:-production}"
 fi
@@ -10,5 +10,19 @@ if [ -e "$app/vendor/python" ]; then
 fi
 if [ -e "$app/vendor/bundle" ]; then
     export BUNDLE_PATH="$app/vendor/bundle" BUNDLE_WITHOUT=development:test BUNDLE_FROZEN=true
+    export RACK_ENV="${RACK_ENV:-${RAILS_ENV:-production}}"
+    export RAILS_ENV="${RAILS_ENV:-$RACK_ENV}" RAILS_LOG_TO_STDOUT="${RAILS_LOG_TO_STDOUT-1}" RAILS_SERVE_STATIC_FILES="${RAILS_SERVE_STATIC_FILES-1}"
+    for gems in "$app"/vendor/bundle/ruby/*; do
+        export PATH="$PATH:$gems/bin" GEM_PATH="$gems:${GEM_PATH-}"
+    done
+fi
+# These scripts are for bash, and take HOME for the app's folder.
+if [ -z "${REGROW_BUILDING-}" ] && { [ -f "$app/.profile" ] || [ -d "$app/.profile.d" ]; }; then
+    # shellcheck disable=SC2016 # for the inner shell
+    set -- "$(command -v bash || echo sh)" -c '
+        _home=$HOME HOME=$0
+        for _file in "$0"/.profile.d/*.sh "$0/.profile"; do [ ! -f "$_file" ] || . "$_file"; done
+        HOME=$_home
+        exec "$@"' "$app" "$@"
 fi
 exec "$@"

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs and configures an app that was packed by Regrow.
 set -eu
-app='' types='' place='' line='' # Replaced for each app.
+app='' user='' types='' place='' line='' # Replaced for each app.
 
 fail() {
     echo "$app: $1" >&2
@@ -12,7 +12,7 @@ fail() {
 load() {
     given=${PORT-}
     unset PORT
-    [ ! -d "/etc/$app/conf.d" ] || [ -r "/etc/$app/conf.d" ] || fail "cannot read its settings: run it as root or as $app"
+    [ ! -d "/etc/$app/conf.d" ] || [ -r "/etc/$app/conf.d" ] || fail "cannot read its settings: run it as root or as $user"
     set -a +u
     for file in "/etc/default/$app" "/etc/$app/conf.d"/*; do
         case $file in *~ | *.dpkg-* | *.rpmnew | *.rpmsave) continue ;; esac
@@ -33,12 +33,16 @@ run() {
         [ $# = 0 ] || line="$line \"\$@\""
         set -- /bin/sh -c "$line" "$app" "$@"
     fi
-    PATH=/opt/$app/.runtime/bin:/opt/$app/bin:/opt/$app/vendor/python/bin:/opt/$app/node_modules/.bin:$PATH
+    set -- "/opt/$app/.regrow-run" "$@"
+    # Files of all versions have the same time, so Python would take old bytecode for current.
+    export PYTHONDONTWRITEBYTECODE=1
+    unset PYTHONPATH
+    account=$user
     load
     cd "/opt/$app"
-    if [ -O / ] && [ -d "/var/lib/$app" ]; then
-        export HOME="/var/lib/$app" USER="$app"
-        exec setpriv --reuid "$app" --regid "$app" --init-groups "$@"
+    if [ -d "/var/lib/$app" ] && [ "$(command -p id -u || echo 0)" = 0 ]; then
+        export HOME="/var/lib/$app" USER="$account"
+        exec setpriv --reuid "$account" --regid "$account" --init-groups "$@"
     fi
     exec "$@"
 }
@@ -54,7 +58,7 @@ set_value() {
     if [ "$name" = "$1" ]; then value=$(sed 's/\r$//'); else value=${1#*=}; fi
     new=$(mktemp "/etc/$app/conf.d/.XXXXXX")
     printf "%s='%s'\n" "$name" "$(printf %s "$value" | sed "s/'/'\\\\''/g")" >"$new"
-    chgrp "$app" "$new"
+    chgrp "$user" "$new"
     chmod 640 "$new"
     mv "$new" "/etc/$app/conf.d/$name"
 }

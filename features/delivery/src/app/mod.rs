@@ -1,9 +1,18 @@
 //! An app with a Procfile, and the tree of files that runs it: `/opt/APP` with its dependencies, and `/usr/bin/APP`.
 
+mod installer;
+mod interpreter;
 mod language;
+pub(crate) mod node;
+pub(crate) mod probe;
 pub mod procfile;
+mod programs;
+mod python;
+mod ruby;
 mod shell;
 mod slug;
+pub(crate) mod trial;
+mod writable;
 
 pub use language::Language;
 pub use procfile::Process;
@@ -12,6 +21,8 @@ pub use slug::{Slug, SlugFile};
 use crate::Scratch;
 use crate::error::{Cannot, Error, Result};
 use crate::tree::{self, Entry, Listing};
+use installer::Installer;
+use interpreter::{Declared, Interpreter};
 use regrow_text::shell::quoted;
 use serde::Serialize;
 use std::io::Read;
@@ -19,10 +30,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 /// Patterns of files that are never packed: version control, local secrets, and files that are installed anew.
-const NEVER: [&str; 8] = [".git", ".hg", ".regrow", ".regrow-*", ".env", ".env*.local", "__pycache__", ".DS_Store"];
+pub(crate) const NEVER: [&str; 8] =
+    [".git", ".hg", ".regrow", ".regrow-*", ".env", ".env*.local", "__pycache__", ".DS_Store"];
 
-/// Where the tree has the files of `--runtime`.
-const RUNTIME: &str = ".runtime";
+/// Users and groups of common systems. An app with such a name gets another user.
+const ACCOUNTS: &str = "adm admin audio backup bin cdrom daemon debian dialout dip disk docker ec2-user fax floppy ftp games halt input irc \
+    kmem kvm list lock lp lxd mail man news nobody nogroup operator plugdev proxy regrow render sasl shadow shutdown src sshd staff sudo sync \
+    sys tape tty ubuntu users utmp uucp video voice wheel www-data";
 
 /// The user's options for an app.
 #[derive(Clone, Debug, Default)]
@@ -35,13 +49,31 @@ pub struct Options {
     pub runtime: Option<PathBuf>,
     /// The folder has its dependencies already.
     pub is_installed: bool,
+    /// Folders in which it may create files.
+    pub writable: Vec<String>,
+    /// How the result is tried.
+    pub check: TrialMode,
+}
+
+/// How much a trial asks of an app.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum TrialMode {
+    /// There is no trial, and any version of an interpreter will do.
+    Off,
+    /// It fails if a file is missing.
+    #[default]
+    Lenient,
+    /// It fails unless this path is answered.
+    Strict(String),
 }
 
 /// An app that was read and checked.
 #[derive(Clone, Debug, Serialize)]
 pub struct App {
-    /// The name of its package, its command and its user.
+    /// The name of its package and its command.
     pub name: String,
+    /// The user of its package.
+    pub user: String,
     /// The languages detected from its files.
     pub languages: Vec<Language>,
     /// The entries of its Procfile.
@@ -55,6 +87,13 @@ pub struct App {
 /// The files of an app as they are installed.
 pub(crate) struct Staged {
     pub(crate) root: PathBuf,
+    /// `opt/APP` in it.
+    pub(crate) home: PathBuf,
+    /// Paths from there, outer ones first.
+    pub(crate) writable: Vec<PathBuf>,
+    pub(crate) declared: Vec<Declared>,
+    /// The folders of those that this machine has.
+    interpreters: Vec<PathBuf>,
     /// It has machine code.
     pub(crate) is_native: bool,
     /// Its machine code is for this version of Python 3 only.
@@ -64,15 +103,8 @@ pub(crate) struct Staged {
 impl App {
     /// Reads the Procfile of a folder.
     pub fn read(folder: &Path, mut options: Options) -> Result<App> {
-        let real = |path: &Path| {
-            let found = path.canonicalize().ok().filter(|path| path.is_dir());
-            found.ok_or_else(|| Error::Input(format!("there is no folder {}", path.display())))
-        };
-        let folder = real(folder)?;
-        options.runtime = options.runtime.as_deref().map(real).transpose()?;
-        if let Some(runtime) = options.runtime.as_ref().filter(|runtime| !runtime.join("bin").is_dir()) {
-            return Err(Error::Input(format!("the runtime {} has no folder bin", runtime.display())));
-        }
+        let folder = real_folder(folder)?;
+        options.runtime = options.runtime.as_deref().map(runtime_folder).transpose()?;
         let of_folder =
             || folder.file_name().unwrap_or_default().to_string_lossy().to_lowercase().replace(['_', '.'], "-");
         let name = options.name.clone().unwrap_or_else(of_folder);
@@ -87,13 +119,41 @@ impl App {
         };
         let patterns = ignored.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         options.exclude.extend(patterns.map(str::to_owned));
-        Ok(App { name, languages: Language::of(&folder), processes: procfile::read(&folder)?, folder, options })
+        let user = if ACCOUNTS.split(' ').any(|taken| taken == name) { format!("app-{name}") } else { name.clone() };
+        Ok(App { name, user, languages: Language::of(&folder), processes: procfile::read(&folder)?, folder, options })
+    }
+
+    /// Whether `--runtime` takes the place of a language's packages. One without any known interpreter is taken for all.
+    pub(crate) fn has_runtime_for(&self, language: Language) -> bool {
+        let Some(runtime) = &self.options.runtime else { return false };
+        let known = [(Language::Node, "bin/node"), (Language::Python, "bin/python3"), (Language::Ruby, "bin/ruby")];
+        let packed = Vec::from_iter(known.iter().filter(|(_, file)| runtime.join(file).exists()).map(|(it, _)| *it));
+        packed.is_empty() || packed.contains(&language)
+    }
+
+    /// Returns the declared versions, and the folders of the interpreters that there are.
+    fn check_interpreters(&self, installer: &Installer<'_>) -> Result<(Vec<Declared>, Vec<PathBuf>)> {
+        let (mut all, mut folders) = (Vec::new(), Vec::new());
+        for language in self.interpreted().into_iter().filter(|_| self.options.check != TrialMode::Off) {
+            let declared = Declared::read(language, &self.folder);
+            let found = Interpreter::ask(language, |program, arguments| installer.command(program, arguments));
+            if let Some(why) =
+                declared.as_ref().zip(found.as_ref()).and_then(|(it, found)| it.objection(found, installer.place()))
+            {
+                return Err(Error::Input(format!(
+                    "{why}\n  pack the right one with --runtime, or accept this one with --no-check"
+                )));
+            }
+            all.extend(declared);
+            folders.extend(found.map(|it| it.folder));
+        }
+        Ok((all, folders))
     }
 
     /// Every user of a server can read what is installed. A file that is closed while most are open was closed on purpose;
     /// if most are closed, that is only the umask.
-    fn refuse_private_files(&self, listing: &Listing) -> Result<()> {
-        let is_private = |path: &&PathBuf| self.folder.join(path).metadata().is_ok_and(|it| it.mode() & 0o044 == 0);
+    pub(crate) fn refuse_private_files(folder: &Path, listing: &Listing) -> Result<()> {
+        let is_private = |path: &&PathBuf| folder.join(path).metadata().is_ok_and(|it| it.mode() & 0o044 == 0);
         let files = listing.iter().filter(|(_, entry)| matches!(entry, Entry::File { .. })).map(|(path, _)| path);
         let (private, public): (Vec<_>, Vec<_>) = files.partition(is_private);
         match private.first().filter(|_| private.len() <= public.len()) {
@@ -121,16 +181,21 @@ impl App {
         let mut listing = tree::list(&self.folder, Path::new(""), &skip)?;
         // Git has no empty folders, so they differ between checkouts. Those with files are created for their files.
         listing.retain(|_, entry| *entry != Entry::Folder);
-        self.refuse_private_files(&listing)?;
+        App::refuse_private_files(&self.folder, &listing)?;
         std::fs::create_dir_all(&home).cannot("create", &home)?;
         tree::copy(&self.folder, &listing, &home)?;
-        if let Some(runtime) = &self.options.runtime {
-            tree::copy(runtime, &tree::list_all(runtime)?, &home.join(RUNTIME))?;
-        }
+        let installer =
+            Installer { scratch, home: &home, runtime: self.options.runtime.as_deref(), compiles_assets: true };
+        let (declared, interpreters) = self.check_interpreters(&installer)?;
+        installer.prepare()?;
         for language in self.languages.iter().filter(|_| !self.options.is_installed) {
-            let installed = language.install(scratch, &home, self.options.runtime.as_deref());
+            let installed = language.install(&installer);
             installed.map_err(|error| error.of(format!("cannot install the dependencies of {}", self.name)))?;
         }
+        if self.interpreted().contains(&Language::Python) {
+            python::add_alias(&home)?;
+        }
+        let writable = self.create_writable(&home)?;
         // The installation needs it, and it may hold the token of a registry.
         tree::remove(&home.join(".npmrc"))?;
         tree::write(&root, &format!("usr/bin/{}", self.name), &self.launcher(), true)?;
@@ -138,11 +203,11 @@ impl App {
         self.check_links(&listing)?;
         let mut files = listing.iter().filter(|(_, entry)| matches!(entry, Entry::File { .. })).map(|(path, _)| path);
         let python_minor = files.clone().find_map(|path| {
-            let name = path.to_str()?.strip_suffix(".so").filter(|_| self.options.runtime.is_none())?;
+            let name = path.to_str()?.strip_suffix(".so").filter(|_| !self.has_runtime_for(Language::Python))?;
             name.split_once(".cpython-3")?.1.split('-').next()?.parse().ok()
         });
         let is_native = files.any(|path| is_machine_code(&root.join(path)));
-        Ok(Staged { root, is_native, python_minor })
+        Ok(Staged { root, home, writable, declared, interpreters, is_native, python_minor })
     }
 
     /// A relative link out of the app, such as one to a sibling's library, would lead nowhere on the server.
@@ -165,8 +230,7 @@ impl App {
     }
 
     fn launcher(&self) -> String {
-        let mut settings = format!("app={}\n", self.name);
-        settings.extend(self.languages.iter().map(|language| language.environment()));
+        let mut settings = format!("app={}\nuser={}\n", self.name, self.user);
         settings +=
             "\n# Sets the command of a process type, and its place in the Procfile.\nprocess() {\n    case $1 in\n";
         for (place, process) in self.processes.iter().enumerate() {
@@ -175,11 +239,21 @@ impl App {
         let types: Vec<&str> = self.processes.iter().map(|process| process.name.as_str()).collect();
         settings += &format!("    *) return 1 ;;\n    esac\n}}\ntypes='{}'\n", types.join(" "));
         include_str!("launcher.sh").replacen(
-            "app='' types='' place='' line='' # Replaced for each app.\n",
+            "app='' user='' types='' place='' line='' # Replaced for each app.\n",
             &settings,
             1,
         )
     }
+}
+
+pub(crate) fn real_folder(path: &Path) -> Result<PathBuf> {
+    let found = path.canonicalize().ok().filter(|path| path.is_dir());
+    found.ok_or_else(|| Error::Input(format!("there is no folder {}", path.display())))
+}
+
+fn runtime_folder(path: &Path) -> Result<PathBuf> {
+    let found = Some(real_folder(path)?).filter(|runtime| runtime.join("bin").is_dir());
+    found.ok_or_else(|| Error::Input(format!("the runtime {} has no folder bin", path.display())))
 }
 
 /// The time of packed files: `SOURCE_DATE_EPOCH`, or a fixed one.

@@ -5,6 +5,9 @@ use crate::error::{Error, Result};
 use serde::Serialize;
 use std::path::Path;
 
+/// On Heroku the shell is bash. A command with one of these needs it.
+const OF_BASH: [&str; 6] = [" source ", " [[ ", " &>", " <(", " <<<", " wait -n"];
+
 /// A type of process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Process {
@@ -27,8 +30,27 @@ impl Process {
         if let Some(at) = program.filter(|at| is_single && words[*at] != "exec") {
             words.insert(at, "exec");
         }
-        words.join(" ")
+        let line = words.join(" ");
+        let unquoted = String::from_iter(words.iter().filter(|it| !it.contains(['"', '\''])).flat_map(|it| [" ", it]));
+        if OF_BASH.iter().any(|it| unquoted.contains(it)) {
+            format!("exec bash -c {} bash", regrow_text::shell::quoted(&line))
+        } else {
+            line
+        }
     }
+
+    /// The first word of each of its commands.
+    pub(super) fn programs(&self) -> Vec<&str> {
+        let words = ShellWords::of(&self.command).words;
+        let is_program = |word: &&&str| !is_assignment(word) && !["exec", "env"].contains(word);
+        let commands = words.split_inclusive(|word| word.ends_with([';', '&', '|']));
+        commands.filter_map(|words| Some(words.iter().find(is_program)?.trim_end_matches([';', '&', '|']))).collect()
+    }
+}
+
+/// Whether a folder has a script `start`, which is its process `web` if it has no Procfile.
+pub fn has_default(folder: &Path) -> bool {
+    super::node::manifest(folder)["scripts"]["start"].is_string()
 }
 
 /// Reads the Procfile of a folder.
@@ -36,14 +58,21 @@ pub fn read(folder: &Path) -> Result<Vec<Process>> {
     let path = folder.join("Procfile");
     match regrow_text::read(&path) {
         Err(error) if error.is_missing() => {
-            let lookalike =
-                ["procfile", "Procfile.txt", "ProcFile"].into_iter().find(|name| folder.join(name).exists());
+            let lookalike = lookalike(folder);
+            if lookalike.is_none() && has_default(folder) {
+                return Ok(vec![Process { name: "web".to_owned(), command: "npm start".to_owned() }]);
+            }
             let help =
                 lookalike.map_or("write one, as `web: python3 server.py`".to_owned(), |it| format!("rename {it}"));
             Err(Error::Input(format!("there is no Procfile in {}: {help}", folder.display())))
         }
         text => parse(&text?).map_err(|why| Error::Input(format!("{}: {why}", path.display()))),
     }
+}
+
+/// A Procfile under a wrong name.
+pub(crate) fn lookalike(folder: &Path) -> Option<&'static str> {
+    ["procfile", "Procfile.txt", "ProcFile"].into_iter().find(|name| folder.join(name).exists())
 }
 
 fn parse(text: &str) -> std::result::Result<Vec<Process>, String> {

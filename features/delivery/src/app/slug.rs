@@ -1,6 +1,8 @@
 //! A slug: the files of an app, with its dependencies and its image, in a form that runs from any folder.
 
-use super::{Language, NEVER};
+use super::installer::{ENVIRONMENT, Installer};
+use super::interpreter::{Declared, Interpreter};
+use super::{Language, NEVER, runtime_folder};
 use crate::error::{Cannot, Error, Result};
 use crate::image::{self, Destination};
 use crate::tree::{self, Entry, Listing};
@@ -47,20 +49,27 @@ impl<'a> Slug<'a> {
     }
 
     /// Adds the app's files, after its dependencies are installed if `installs`, and after `build` if that is not empty.
-    pub fn add_app(&mut self, installs: bool, build: &[String]) -> Result<()> {
+    pub fn add_app(&mut self, installs: bool, runtime: Option<&Path>, build: &[String]) -> Result<()> {
+        let runtime = runtime.map(runtime_folder).transpose()?;
         let languages = Language::of(self.folder);
         let installed = if installs { &languages[..] } else { &[] };
         let (mut root, mut listing) = (self.folder.to_owned(), self.sources(installed)?);
-        if !installed.is_empty() || !build.is_empty() {
+        if !installed.is_empty() || !build.is_empty() || runtime.is_some() {
             root = self.scratch.folder("app")?;
             tree::copy(self.folder, &listing, &root)?;
-            self.build(&root, installed, build)?;
+            let installer = Installer {
+                scratch: self.scratch,
+                home: &root,
+                runtime: runtime.as_deref(),
+                compiles_assets: build.is_empty(),
+            };
+            Slug::build(&installer, installed, build)?;
             listing = tree::list(&root, Path::new(""), &|path| NEVER.iter().any(|it| tree::matches(it, path)))?;
         }
         // The installation needs it, and it may hold the token of a registry.
         listing.retain(|path, _| !path.ends_with(".npmrc"));
         self.add("", &root, listing)?;
-        if languages.is_empty() { Ok(()) } else { self.add_text(LAUNCHER, include_str!("slug_launcher.sh"), true) }
+        if languages.is_empty() && runtime.is_none() { Ok(()) } else { self.add_text(LAUNCHER, ENVIRONMENT, true) }
     }
 
     /// Builds and adds the image of the Dockerfile in `source`, a folder of the app that is empty for the top one. Returns the
@@ -118,21 +127,23 @@ impl<'a> Slug<'a> {
         Ok(())
     }
 
-    fn build(&self, root: &Path, languages: &[Language], command: &[String]) -> Result<()> {
+    fn build(installer: &Installer<'_>, languages: &[Language], command: &[String]) -> Result<()> {
+        installer.prepare()?;
         for language in languages {
             say(format!("Installing the dependencies for {language:?}."));
-            language.install(self.scratch, root, None).map_err(|error| error.of("cannot install the dependencies"))?;
-        }
-        // Debian has no `python`.
-        if languages.contains(&Language::Python) {
-            tree::write(root, "vendor/python/bin/python", "#!/bin/sh\nexec python3 \"$@\"\n", true)?;
+            let found = || Interpreter::ask(*language, |program, arguments| installer.command(program, arguments));
+            if let Some(why) =
+                Declared::read(*language, installer.home).and_then(|it| it.objection(&found()?, installer.place()))
+            {
+                say(format!("warning: {why}: ship the right one with --runtime"));
+            }
+            language.install(installer).map_err(|error| error.of("cannot install the dependencies"))?;
         }
         if command.is_empty() {
             return Ok(());
         }
         say("Running `build`.");
-        tree::write(root, LAUNCHER, include_str!("slug_launcher.sh"), true)?;
-        match program::status(self.scratch.command("sh").arg(LAUNCHER).args(command).current_dir(root))? {
+        match program::status(&mut installer.launched(command))? {
             status if status.success() => Ok(()),
             status => {
                 Err(Error::Failed(format!("`build` failed with {}; nothing was changed", program::ending(status))))

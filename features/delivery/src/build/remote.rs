@@ -37,6 +37,20 @@ impl RemoteCache {
         })
     }
 
+    /// The same cache as options of Bazel. They may have secrets.
+    pub(crate) fn for_bazel(&self) -> Vec<String> {
+        let Credentials { token, ca, certificate, key } = &self.credentials;
+        let mut options =
+            vec![format!("--remote_cache={}", self.url), format!("--remote_upload_local_results={}", self.uploads)];
+        options.extend(token.iter().map(|token| format!("--remote_header=Authorization=Bearer {}", token.expose())));
+        for (name, file) in [("tls_certificate", ca), ("tls_client_certificate", certificate), ("tls_client_key", key)]
+        {
+            options
+                .extend(file.iter().flat_map(std::path::absolute).map(|file| format!("--{name}={}", file.display())));
+        }
+        options
+    }
+
     /// Copies a result into the local cache, and returns the hash of its archive.
     pub(super) fn fetch(&self, scratch: &Scratch, key: &Sha256) -> Option<Sha256> {
         let file = scratch.root().join("fetched");

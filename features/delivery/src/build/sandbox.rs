@@ -5,9 +5,10 @@
 
 use super::Builder;
 use super::inputs::{Inputs, locate};
+use crate::bwrap::{NETWORK_SETTINGS, SYSTEM_PATH, mount, mount_host, mount_settings};
 use crate::error::{Cannot, Error, Result};
 use crate::scratch::MARK;
-use crate::tool::{self, Installed, Layout, SYSTEM_PATH, WORK, mount};
+use crate::tool::{self, Installed, Layout, WORK};
 use crate::{program, tree};
 use regrow_model::Name;
 use regrow_model::spec::{Build, Sandbox};
@@ -19,12 +20,6 @@ use std::process::Command;
 const BASIC: &str = "[ awk basename bash cat chmod cmp comm cp cut date diff dirname du echo env expr false find grep gzip \
     head id install ln ls mkdir mktemp mv od printf pwd readlink realpath rm rmdir sed seq sh sha256sum sleep sort stat tail \
     tar tee test touch tr true uname uniq wc xargs";
-
-/// The entries of `/etc` that programs need to start.
-const SETTINGS: [&str; 5] = ["alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "os-release"];
-
-/// The entries of `/etc` that programs need to reach servers.
-const NETWORK_SETTINGS: [&str; 5] = ["resolv.conf", "hosts", "ssl/certs", "pki/tls/certs", "pki/ca-trust/extracted"];
 
 /// The same user on every machine.
 const PASSWD: &str = "root:x:0:0::/:/bin/sh\nbuild:x:1000:1000::/tmp:/bin/sh\n";
@@ -77,9 +72,7 @@ fn closed(
     tools: &[(&Name, Installed)],
     folder: &Path,
 ) -> Result<Command> {
-    // Not by the PATH of the build.
-    let found = locate("bwrap", &std::env::var("PATH").unwrap_or_default());
-    let mut bwrap = Command::new(found.unwrap_or_else(|| "bwrap".into()));
+    let mut bwrap = Command::new(crate::bwrap::locate().unwrap_or_else(|| "bwrap".into()));
     bwrap.env_clear().env(MARK, builder.scratch.root());
     bwrap.envs([("HOME", "/tmp"), ("LANG", "C.UTF-8"), ("TZ", "UTC"), ("SOURCE_DATE_EPOCH", &tree::EPOCH.to_string())]);
     bwrap.args(["--unshare-all", "--unshare-user", "--uid", "1000", "--gid", "1000", "--hostname", "build"]);
@@ -122,9 +115,7 @@ fn closed(
 }
 
 fn mount_system(builder: &Builder<'_>, inputs: &Inputs<'_>, bwrap: &mut Command) -> Result<()> {
-    for folder in ["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"].map(Path::new) {
-        mount(bwrap, folder, folder);
-    }
+    mount_host(bwrap);
     let is_real = |folder: &&Path| folder.is_dir() && !folder.is_symlink();
     let hidden: Vec<&Path> =
         SYSTEM_PATH.split(':').chain(["/usr/src", "/usr/local/src"]).map(Path::new).filter(is_real).collect();
@@ -148,7 +139,6 @@ fn mount_system(builder: &Builder<'_>, inputs: &Inputs<'_>, bwrap: &mut Command)
         bwrap.arg(if is_link { "--symlink" } else { "--ro-bind" }).arg(file).arg(path);
     }
 
-    mount_settings(bwrap, &SETTINGS);
     let etc = builder.scratch.folder("etc")?;
     for (name, text) in [("passwd", PASSWD), ("group", GROUP), ("hosts", "127.0.0.1 localhost build\n::1 localhost\n")]
     {
@@ -156,12 +146,6 @@ fn mount_system(builder: &Builder<'_>, inputs: &Inputs<'_>, bwrap: &mut Command)
         mount(bwrap, &etc.join(name), &Path::new("/etc").join(name));
     }
     Ok(())
-}
-
-fn mount_settings(bwrap: &mut Command, names: &[&str]) {
-    for path in names.iter().map(|name| Path::new("/etc").join(name)) {
-        bwrap.arg("--ro-bind-try").args([&path, &path]);
-    }
 }
 
 /// A folder in which `regrow` is the program that runs, if the build uses it.

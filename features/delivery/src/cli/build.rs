@@ -1,10 +1,8 @@
-use super::{CacheFolder, SpecFile};
-use crate::build::{Builder, Mode, RemoteCache, Report, State};
+use super::{CacheFolder, RemoteFlags, SpecFile};
+use crate::build::{Builder, Mode, Report, State};
 use clap::Args;
-use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Failure, print, print_json};
 use regrow_client::target::Target;
-use regrow_http::transfer::Credentials;
 use regrow_model::Name;
 
 /// Run the builds of a spec, or take their results from the cache
@@ -26,12 +24,8 @@ pub struct Build {
     spec: SpecFile,
     #[command(flatten)]
     cache: CacheFolder,
-    /// Also look for results in this cache: an agent's /cache, or another server of Bazel's HTTP cache
-    #[arg(long, env = "REGROW_REMOTE_CACHE", value_name = "URL", hide_env_values = true)]
-    remote_cache: Option<String>,
-    /// Write results to the remote cache
-    #[arg(long, requires = "remote_cache")]
-    upload: bool,
+    #[command(flatten)]
+    remote: RemoteFlags,
     /// Run the builds even if they are cached
     #[arg(long, conflicts_with = "dry_run")]
     force: bool,
@@ -50,14 +44,7 @@ impl Build {
         if spec.builds.is_empty() {
             return Err(Failure::usage(format!("the spec in {} has no `builds`", root.display())));
         }
-        let remote = |url: &String| {
-            let access = target.access.clone().or_of(&data_folder(target.data.as_deref(), false));
-            let token = access.token()?;
-            let credentials =
-                Credentials { token, ca: access.tls_ca, certificate: access.tls_cert, key: access.tls_key };
-            Ok::<_, Failure>(RemoteCache::new(url, credentials, self.upload)?)
-        };
-        let remote = self.remote_cache.as_ref().map(remote).transpose()?;
+        let remote = self.remote.open(target)?;
         let mode = match (self.dry_run, self.force) {
             (true, _) => Mode::DryRun,
             (false, true) => Mode::Force,

@@ -1,20 +1,25 @@
 use super::{AppFlags, CacheFolder, described};
-use crate::image::{self, Destination};
+use crate::app::procfile;
+use crate::image::{self, Destination, PlainFolder};
 use clap::Args;
-use regrow_client::exit::{Failure, print, print_json};
+use regrow_client::exit::{Failure, print, print_json, say};
 use std::path::PathBuf;
 
-/// Build a container image of an app
+/// Build a container image of an app or a folder
 ///
 /// With --base, an app with a Procfile and its dependencies become one layer on that
 /// image. No container runs, and with files for --base and --out no Docker is needed.
 /// The base must have /bin/sh and the app's interpreter. The app listens on port 8080.
+///
+/// With --at, a command, or no Procfile, the folder's files become that layer as they are.
 ///
 /// Without --base, `docker build` builds the folder's Dockerfile.
 ///
 /// Examples:
 ///   regrow image build web --base python:3.13-slim --tag shop-web:1.4
 ///   regrow image build web --base python.tar --tag shop-web:1.4 --out web.tar
+///   regrow image build site --base nginx:1.27 --at /usr/share/nginx/html --tag site:3
+///   regrow image build dist --base scratch --tag tool:1 -- /tool --serve
 ///   regrow image build proxy --tag shop-proxy:2
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
@@ -41,14 +46,25 @@ pub struct BuildImage {
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
+    /// Where the image has the folder's files. Default: /
+    #[arg(long, value_name = "PATH", requires = "base", value_parser = place)]
+    at: Option<PathBuf>,
+    /// The command of a folder's image. Default: that of the base
+    #[arg(last = true, requires = "base")]
+    command: Vec<String>,
 }
 
 impl BuildImage {
     /// Runs the command.
     pub fn run(self) -> Result<(), Failure> {
         let (destination, folder) = (Destination::new(&self.tag, self.out.as_deref())?, self.folder.display());
-        let AppFlags { name, exclude, runtime, no_install } = &self.app;
-        let has_app_flags = name.is_some() || !exclude.is_empty() || runtime.is_some() || *no_install;
+        let is_app = self.folder.join("Procfile").exists()
+            || procfile::has_default(&self.folder)
+            || procfile::lookalike(&self.folder).is_some();
+        if let Some(base) = self.base.as_ref().filter(|_| !is_app || self.at.is_some() || !self.command.is_empty()) {
+            return self.of_folder(base, &destination);
+        }
+        let has_app_flags = self.app != AppFlags::default();
         let app = match &self.base {
             Some(base) => Some((self.app.read(&self.folder)?, base)),
             None if has_app_flags => return Err(Failure::usage("a Dockerfile takes no options of an app: add --base")),
@@ -72,4 +88,29 @@ impl BuildImage {
             (None, None) => print(&format!("{tag} from the Dockerfile in {folder}\n")),
         }
     }
+
+    fn of_folder(&self, base: &str, destination: &Destination<'_>) -> Result<(), Failure> {
+        let (exclude, at, tag) = (&self.app.exclude, &self.at.clone().unwrap_or_default(), destination.tag());
+        if self.app != (AppFlags { exclude: exclude.clone(), ..AppFlags::default() }) {
+            return Err(Failure::usage(
+                "of the options of an app, a plain folder takes only --exclude; an app needs a Procfile",
+            ));
+        }
+        let folder = PlainFolder { path: &self.folder, at, exclude, command: &self.command };
+        say(format!("The files of {} go to /{} as they are.", self.folder.display(), at.display()));
+        let id = if self.dry_run {
+            None
+        } else {
+            Some(image::of_folder(&self.cache.scratch()?, &folder, base, destination)?)
+        };
+        match id {
+            id if self.json => print_json(&serde_json::json!({"tag": tag, "id": id, "app": null})),
+            Some(id) => print(&format!("{tag} {id}\n")),
+            None => print(&format!("{tag} on {base}\n")),
+        }
+    }
+}
+
+fn place(text: &str) -> Result<PathBuf, &'static str> {
+    text.strip_prefix('/').and_then(regrow_model::spec::inner_path).ok_or("write an absolute path without `..`")
 }

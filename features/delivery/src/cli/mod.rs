@@ -1,24 +1,34 @@
 //! The commands that lead from source code to something that runs, and what they share.
 
+mod bazel;
 mod build;
 mod cache;
 mod image;
 mod package;
 mod packer;
+mod purge;
 mod run;
+mod trial;
 
+pub use bazel::Bazel;
 pub use build::Build;
 pub use cache::Cache;
 pub use image::BuildImage;
 pub use package::Package;
-pub use packer::Packer;
+pub use packer::{Packer, with_two_dashes};
 pub use run::Run;
+pub use trial::Trial;
 
 use crate::Scratch;
 use crate::app::{self, App};
+use crate::build::RemoteCache;
+use crate::tool::Installed;
 use clap::Args;
 use regrow_client::bundle;
-use regrow_client::exit::Failure;
+use regrow_client::credentials::data_folder;
+use regrow_client::exit::{Code, Failure};
+use regrow_client::target::Target;
+use regrow_http::transfer::Credentials;
 use regrow_model::spec::Spec;
 use std::path::{Path, PathBuf};
 
@@ -61,9 +71,48 @@ struct SpecFile {
 impl SpecFile {
     /// The spec and its real folder.
     fn read(&self) -> Result<(Spec, PathBuf), Failure> {
-        let here = std::env::current_dir().unwrap_or_default();
-        let nearest = || here.ancestors().map(|folder| folder.join(bundle::DEFAULT)).find(|file| is_trusted(file));
-        read_spec(&self.file.clone().or_else(nearest).unwrap_or_else(|| bundle::DEFAULT.into()))
+        read_spec(&self.file.clone().or_else(SpecFile::nearest).unwrap_or_else(|| bundle::DEFAULT.into()))
+    }
+
+    fn nearest() -> Option<PathBuf> {
+        std::env::current_dir()
+            .ok()?
+            .ancestors()
+            .map(|folder| folder.join(bundle::DEFAULT))
+            .find(|file| is_trusted(file))
+    }
+
+    /// One of its tools, and its real folder.
+    fn tool(&self, cache: &CacheFolder, wanted: &str) -> Result<(Installed, PathBuf), Failure> {
+        let (spec, root) = self.read()?;
+        let Some((name, tool)) = spec.tools.iter().find(|(name, _)| name.as_str() == wanted) else {
+            let known: Vec<&str> = spec.tools.keys().map(|name| name.as_str()).collect();
+            let known =
+                if known.is_empty() { "it has none".to_owned() } else { format!("it has {}", known.join(", ")) };
+            let message = format!("there is no tool `{wanted}` in the spec in {}: {known}", root.display());
+            return Err(Failure::new(Code::NotFound, message));
+        };
+        Ok((crate::tool::install(&cache.open()?, name, tool)?, root))
+    }
+}
+
+#[derive(Args)]
+struct RemoteFlags {
+    /// Also look for results in this cache: an agent's /cache, or another server of Bazel's HTTP cache
+    #[arg(long, env = "REGROW_REMOTE_CACHE", value_name = "URL", hide_env_values = true)]
+    remote_cache: Option<String>,
+    /// Write results to the remote cache
+    #[arg(long, requires = "remote_cache")]
+    upload: bool,
+}
+
+impl RemoteFlags {
+    fn open(&self, target: &Target) -> Result<Option<RemoteCache>, Failure> {
+        let Some(url) = &self.remote_cache else { return Ok(None) };
+        let access = target.access.clone().or_of(&data_folder(target.data.as_deref(), false));
+        let token = access.token()?;
+        let credentials = Credentials { token, ca: access.tls_ca, certificate: access.tls_cert, key: access.tls_key };
+        Ok(Some(RemoteCache::new(url, credentials, self.upload)?))
     }
 }
 
@@ -81,7 +130,7 @@ pub fn read_spec(path: &Path) -> Result<(Spec, PathBuf), Failure> {
     Ok((resolved.spec, resolved.real_root.unwrap_or(resolved.root).into()))
 }
 
-#[derive(Args)]
+#[derive(Args, Default, PartialEq)]
 struct AppFlags {
     /// The app's name. Default: that of its folder
     #[arg(long, value_name = "NAME")]
@@ -95,13 +144,29 @@ struct AppFlags {
     /// Pack the folder as it is, without installing dependencies
     #[arg(long)]
     no_install: bool,
+    /// A folder of the app in which it may create files, or `.`; can be repeated
+    #[arg(long, value_name = "DIR")]
+    writable: Vec<String>,
+    /// Fail unless the process `web` answers this path with a status below 400
+    #[arg(long, value_name = "PATH", value_parser = http_path)]
+    check: Option<String>,
+    /// Do not try the result, and accept any version of the interpreter
+    #[arg(long, conflicts_with = "check")]
+    no_check: bool,
 }
 
 impl AppFlags {
     fn read(self, folder: &Path) -> Result<App, Failure> {
-        let AppFlags { name, exclude, runtime, no_install } = self;
-        Ok(App::read(folder, app::Options { name, exclude, runtime, is_installed: no_install })?)
+        let AppFlags { name, exclude, runtime, no_install, writable, check, no_check } = self;
+        let check =
+            if no_check { app::TrialMode::Off } else { check.map_or(app::TrialMode::Lenient, app::TrialMode::Strict) };
+        Ok(App::read(folder, app::Options { name, exclude, runtime, is_installed: no_install, writable, check })?)
     }
+}
+
+fn http_path(text: &str) -> Result<String, &'static str> {
+    let is_path = text.starts_with('/') && text.bytes().all(|byte| byte.is_ascii_graphic());
+    is_path.then(|| text.to_owned()).ok_or("write a path without spaces, as /healthz")
 }
 
 /// The description of an app that `--dry-run` prints.

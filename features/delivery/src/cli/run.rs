@@ -1,7 +1,6 @@
 use super::{CacheFolder, SpecFile};
 use clap::Args;
-use regrow_client::exit::{Code, Failure, print};
-use regrow_model::Name;
+use regrow_client::exit::{Failure, print};
 use std::ffi::OsString;
 
 /// Run the version of a tool that the spec pins
@@ -31,16 +30,7 @@ pub struct Run {
 impl Run {
     /// Runs the command.
     pub fn run(self) -> Result<(), Failure> {
-        let (spec, root) = self.spec.read()?;
-        let wanted = self.words[0].to_string_lossy();
-        let Some((name, tool)) = spec.tools.iter().find(|(name, _)| name.as_str() == wanted) else {
-            let known: Vec<&str> = spec.tools.keys().map(Name::as_str).collect();
-            let known =
-                if known.is_empty() { "it has none".to_owned() } else { format!("it has {}", known.join(", ")) };
-            let message = format!("there is no tool `{wanted}` in the spec in {}: {known}", root.display());
-            return Err(Failure::new(Code::NotFound, message));
-        };
-        let installed = crate::tool::install(&self.cache.open()?, name, tool)?;
+        let (installed, root) = self.spec.tool(&self.cache, &self.words[0].to_string_lossy())?;
         if self.locate {
             return print(&format!("{}\n", installed.folder.display()));
         }

@@ -53,6 +53,15 @@ impl Archive {
         if is_whole { Ok(Archive { config, layers }) } else { Err(no_image()) }
     }
 
+    /// One without files.
+    pub(super) fn empty() -> Archive {
+        Archive { config: json!({"architecture": architecture()}), layers: Vec::new() }
+    }
+
+    pub(crate) fn is_for_this_machine(&self) -> bool {
+        self.config["architecture"] == architecture()
+    }
+
     /// The variables that it sets.
     pub(crate) fn environment(&self) -> Vec<(String, String)> {
         let all = self.config["config"]["Env"].as_array().into_iter().flatten();

@@ -1,4 +1,4 @@
-//! Container images. An app becomes one layer on a base image, without a daemon and without running a container. A folder with
+//! Container images. An app or any folder becomes one layer on a base image, without a daemon and without running a container. A folder with
 //! a Dockerfile goes to `docker build`.
 
 mod archive;
@@ -6,16 +6,27 @@ mod flatten;
 
 pub(crate) use archive::Archive;
 
-use crate::app::{App, source_date};
+use crate::app::probe::PORT;
+use crate::app::trial::{Surroundings, USER};
+use crate::app::{App, NEVER, real_folder, source_date};
 use crate::cache::Sha256;
 use crate::error::{Cannot, Error, Result};
-use crate::{Scratch, docker, program, tool, tree};
+use crate::{Scratch, docker, program, tree};
 use regrow_model::image::ImageName;
 use serde_json::{Value, json};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-/// The port of an app in its container.
-const PORT: u16 = 8080;
+/// A folder that is no app, and its place in an image.
+pub struct PlainFolder<'a> {
+    /// On this machine.
+    pub path: &'a Path,
+    /// In the image, from its root.
+    pub at: &'a Path,
+    /// Patterns of files to leave out.
+    pub exclude: &'a [String],
+    /// If it is empty, that of the base stays.
+    pub command: &'a [String],
+}
 
 /// An image's name, and where it goes.
 pub struct Destination<'a> {
@@ -54,14 +65,7 @@ pub fn of_dockerfile(scratch: &Scratch, folder: &Path, destination: &Destination
 ///
 /// `base`: the path of an archive or of an OCI layout, or the name of an image for Docker.
 pub fn of_app(scratch: &Scratch, app: &App, base: &str, destination: &Destination<'_>) -> Result<String> {
-    let time = source_date()?;
-    let is_path = base.starts_with(['.', '/']) || base.ends_with(".tar") || Path::new(base).join("index.json").exists();
-    let found = match is_path {
-        true => Archive::read(scratch, Path::new(base)),
-        false => docker::pulled(scratch, base).and_then(|id| Archive::of_docker(scratch, &id)),
-    };
-    let mut image = found.map_err(|error| error.of(format!("the base image {base}")))?;
-    let results: Vec<_> = destination.file.into_iter().chain([Path::new(base)]).flat_map(Path::canonicalize).collect();
+    let (mut image, results) = (read_base(scratch, base)?, results(base, destination));
     let staged = app.stage(scratch, &|path| results.iter().any(|result| result == path))?;
     let (own, theirs) = (archive::architecture(), image.config["architecture"].as_str().unwrap_or_default());
     if staged.is_native && theirs != own {
@@ -73,11 +77,65 @@ pub fn of_app(scratch: &Scratch, app: &App, base: &str, destination: &Destinatio
     let mut listing = tree::list_all(&staged.root)?;
     // In the base they may be links, which an entry would replace.
     listing.retain(|path, _| !["opt", "usr", "usr/bin"].iter().any(|shared| path == Path::new(shared)));
-    let layer = scratch.root().join("layer.tar");
-    tree::pack(&staged.root, &listing, time, &layer)?;
-    configure(&mut image, app, &Sha256::of_file(&layer).cannot("read", &layer)?, time);
-    image.layers.push(layer);
+    let open = Vec::from_iter(staged.writable.iter().map(|it| Path::new("opt").join(&app.name).join(it)));
+    image.config["config"] = settings(&image, app);
+    app.try_out(scratch, &staged, Surroundings::Image(&image))?;
+    add_layer(scratch, &mut image, &staged.root, &listing, &open)?;
+    deliver(scratch, &image, destination)
+}
 
+/// The same for the files of any folder. The base keeps its user, its variables and its ports.
+pub fn of_folder(
+    scratch: &Scratch,
+    folder: &PlainFolder<'_>,
+    base: &str,
+    destination: &Destination<'_>,
+) -> Result<String> {
+    let (source, mut results) = (real_folder(folder.path)?, results(base, destination));
+    results.extend(scratch.cache().root().canonicalize());
+    let patterns = || NEVER.into_iter().chain([".npmrc"]).chain(folder.exclude.iter().map(String::as_str));
+    let files = tree::list(&source, Path::new(""), &|path| {
+        patterns().any(|it| tree::matches(it, path)) || results.contains(&source.join(path))
+    })?;
+    App::refuse_private_files(&source, &files)?;
+    let (mut image, root) = (read_base(scratch, base)?, scratch.folder("root")?);
+    tree::copy(&source, &files, &root.join(folder.at))?;
+    let mut listing = tree::list_all(&root)?;
+    // An entry would replace a link of the base, such as /bin, or the owner and mode of its folder.
+    let parents =
+        std::collections::BTreeSet::from_iter(listing.keys().filter_map(|path| path.parent()).map(Path::to_owned));
+    listing.retain(|path, _| !parents.contains(path));
+    if !folder.command.is_empty() {
+        let settings = &mut image.config["config"];
+        (settings["Entrypoint"], settings["Cmd"]) = (Value::Null, json!(folder.command));
+        settings["WorkingDir"] = json!(format!("/{}", folder.at.display()));
+    }
+    add_layer(scratch, &mut image, &root, &listing, &[])?;
+    deliver(scratch, &image, destination)
+}
+
+fn read_base(scratch: &Scratch, base: &str) -> Result<Archive> {
+    let is_path = base.starts_with(['.', '/']) || base.ends_with(".tar") || Path::new(base).join("index.json").exists();
+    let found = match is_path {
+        true => Archive::read(scratch, Path::new(base)),
+        false if base == "scratch" => Ok(Archive::empty()),
+        false => docker::pulled(scratch, base).and_then(|id| Archive::of_docker(scratch, &id)),
+    };
+    let mut image = found.map_err(|error| error.of(format!("the base image {base}")))?;
+    if !image.config["config"].is_object() {
+        image.config["config"] = json!({});
+    }
+    Ok(image)
+}
+
+/// The files of the command itself, which may lie in the folder.
+fn results(base: &str, destination: &Destination<'_>) -> Vec<PathBuf> {
+    let base = Some(Path::new(base))
+        .filter(|path| path.is_file() || path.join("index.json").exists() || path.join("manifest.json").exists());
+    destination.file.into_iter().chain(base).flat_map(Path::canonicalize).collect()
+}
+
+fn deliver(scratch: &Scratch, image: &Archive, destination: &Destination<'_>) -> Result<String> {
     let written = scratch.root().join("image.tar");
     let id = image.write(scratch, destination.tag(), &written)?;
     match destination.file {
@@ -88,14 +146,36 @@ pub fn of_app(scratch: &Scratch, app: &App, base: &str, destination: &Destinatio
 }
 
 /// Source: the OCI image specification, `config.md`.
-fn configure(image: &mut Archive, app: &App, layer: &Sha256, time: u64) {
+fn settings(image: &Archive, app: &App) -> Value {
     let mut environment: Vec<(String, String)> = image.environment();
     environment.retain(|(name, _)| name != "PORT" && name != "HOME");
     if environment.iter().all(|(name, _)| name != "PATH") {
-        environment.push(("PATH".to_owned(), tool::SYSTEM_PATH.to_owned()));
+        environment.push(("PATH".to_owned(), crate::bwrap::SYSTEM_PATH.to_owned()));
     }
     let environment = environment.iter().map(|(name, value)| format!("{name}={value}"));
     let first = app.processes.iter().find(|process| process.name == "web").or(app.processes.first());
+    json!({
+        "User": format!("{USER}:{USER}"),
+        "Env": environment.chain([format!("PORT={PORT}"), "HOME=/tmp".to_owned()]).collect::<Vec<_>>(),
+        "Entrypoint": [format!("/usr/bin/{}", app.name), "run"],
+        "Cmd": [first.map(|process| &process.name)],
+        "WorkingDir": format!("/opt/{}", app.name),
+        "ExposedPorts": {format!("{PORT}/tcp"): {}},
+    })
+}
+
+/// `open`: the folders in which every user may create files.
+fn add_layer(
+    scratch: &Scratch,
+    image: &mut Archive,
+    root: &Path,
+    listing: &tree::Listing,
+    open: &[PathBuf],
+) -> Result<()> {
+    let (time, file) = (source_date()?, scratch.root().join("layer.tar"));
+    tree::pack_with_open_folders(root, listing, open, time, &file)?;
+    let layer = Sha256::of_file(&file).cannot("read", &file)?;
+    image.layers.push(file);
     let created = humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + std::time::Duration::from_secs(time));
     let base = &image.config;
     let list = |known: &Value, more: Value| [known.as_array().cloned().unwrap_or_default(), vec![more]].concat();
@@ -103,14 +183,7 @@ fn configure(image: &mut Archive, app: &App, layer: &Sha256, time: u64) {
         "architecture": base["architecture"],
         "os": "linux",
         "created": created.to_string(),
-        "config": {
-            "User": "10001:10001",
-            "Env": environment.chain([format!("PORT={PORT}"), "HOME=/tmp".to_owned()]).collect::<Vec<_>>(),
-            "Entrypoint": [format!("/usr/bin/{}", app.name), "run"],
-            "Cmd": [first.map(|process| &process.name)],
-            "WorkingDir": format!("/opt/{}", app.name),
-            "ExposedPorts": {format!("{PORT}/tcp"): {}},
-        },
+        "config": base["config"],
         "rootfs": {"type": "layers", "diff_ids": list(&base["rootfs"]["diff_ids"], json!(format!("sha256:{layer}")))},
     });
     if base["history"].is_array() {
@@ -120,4 +193,5 @@ fn configure(image: &mut Archive, app: &App, layer: &Sha256, time: u64) {
         config["variant"] = base["variant"].clone();
     }
     image.config = config;
+    Ok(())
 }

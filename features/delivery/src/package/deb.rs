@@ -7,6 +7,10 @@ use crate::tree::{self, Entry};
 use crate::{Scratch, program};
 use std::path::PathBuf;
 
+/// The errors that lintian finds in wheels, modules and run-times.
+const OF_DEPENDENCIES: &str = "custom-library-search-path embedded-library library-not-linked-against-libc missing-dep-for-interpreter \
+    shared-library-is-executable statically-linked-binary unstripped-binary-or-object wrong-path-for-interpreter";
+
 pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time: u64) -> Result<PathBuf> {
     let (Package { version, maintainer, .. }, name) = (package, &package.app.name);
     let architecture = match std::env::consts::ARCH {
@@ -18,6 +22,7 @@ pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time:
         "powerpc64" => "ppc64el",
         other => other,
     };
+    add_documents(scratch, package, staged, time)?;
     // Not the blocks on this disk, which depend on its file system.
     let kib = |(path, entry): (PathBuf, Entry)| match entry {
         Entry::File { .. } => staged.root.join(path).metadata().map_or(0, |file| file.len().div_ceil(1024)),
@@ -26,7 +31,8 @@ pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time:
     let size: u64 = tree::list_all(&staged.root)?.into_iter().map(kib).sum();
     let control = format!(
         "Package: {name}\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {maintainer}\n\
-         Installed-Size: {size}\nDepends: {}\nSection: misc\nPriority: optional\nDescription: The app {name}\n",
+         Installed-Size: {size}\nDepends: {}\nSection: misc\nPriority: optional\nDescription: The app {name}\n \
+         Its files are in /opt/{name}. The command of the same name runs it.\n",
         package.dependencies(Format::Deb, staged)
     );
     let folder = staged.root.join("DEBIAN");
@@ -34,14 +40,18 @@ pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time:
     tree::set_mode(&folder, &Entry::Folder)?;
     tree::write(&folder, "conffiles", &format!("/etc/default/{name}\n"), false)?;
     for (script, line) in [
-        ("postinst", r#"if [ "$1" = configure ]; then configure; restart; fi"#),
+        ("preinst", r#"if [ "$1" = install ] && [ -z "${2-}" ]; then prepare; fi"#),
+        ("postinst", r#"if [ "$1" = configure ]; then set_up; restart; fi"#),
         ("prerm", r#"if [ "$1" = remove ]; then stop; fi"#),
         ("postrm", r#"if [ "$1" = purge ]; then rm -rf "/etc/$app/conf.d"; rmdir "/etc/$app" 2>/dev/null || true; fi"#),
     ] {
         tree::write(
             &folder,
             script,
-            &format!("#!/bin/sh\nset -e\n{}{line}\n", service::functions(&package.app)),
+            &format!(
+                "#!/bin/sh\nset -e\n{}{line}\n",
+                service::functions(&package.app, staged, !package.has_chosen_user)
+            ),
             true,
         )?;
     }
@@ -51,5 +61,30 @@ pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time:
     dpkg.args(["--root-owner-group", "-Zgzip", "-z6", "--build"]).args([&staged.root, &file]);
     program::output(dpkg.env("SOURCE_DATE_EPOCH", time.to_string()), "")?;
     tree::remove(&folder)?;
+    tree::remove(&staged.root.join("usr/share"))?;
     Ok(file)
+}
+
+/// The files that Debian's policy asks of every package.
+fn add_documents(scratch: &Scratch, package: &Package, staged: &Staged, time: u64) -> Result<()> {
+    let (Package { version, maintainer, .. }, name, root) = (package, &package.app.name, &staged.root);
+    let (date, folder) = (super::repository::date(time).replace("UTC", "+0000"), format!("usr/share/doc/{name}"));
+    let changes =
+        format!("{name} ({version}) stable; urgency=medium\n\n  * Version {version}.\n\n -- {maintainer}  {date}\n");
+    tree::write(root, &format!("{folder}/changelog"), &changes, false)?;
+    program::output(scratch.command("gzip").arg("-9n").arg(root.join(&folder).join("changelog")), "")?;
+    let terms = format!(
+        "Copyright: the authors of {name} and of its dependencies.\nTheir licences are among their files in /opt/{name}.\n"
+    );
+    tree::write(root, &format!("{folder}/copyright"), &terms, false)?;
+    let overrides = String::from_iter(OF_DEPENDENCIES.split(' ').map(|tag| format!("{tag} *opt/{name}/*\n")));
+    tree::write(
+        root,
+        &format!("usr/share/lintian/overrides/{name}"),
+        &format!("# Dependencies are packed as their makers publish them.\n{overrides}"),
+        false,
+    )?;
+    tree::list(root, "usr/share".as_ref(), &|_| false)?
+        .iter()
+        .try_for_each(|(path, entry)| tree::set_mode(&root.join(path), entry))
 }

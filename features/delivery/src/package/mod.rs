@@ -1,9 +1,13 @@
 //! An app as `.deb` and `.rpm`, with a systemd unit for each type of process. `dpkg-deb` and `rpmbuild` write the files.
 
 mod deb;
+mod repository;
 mod rpm;
 mod service;
 
+pub use repository::Repository;
+
+use crate::app::trial::Surroundings;
 use crate::app::{App, Language, Staged, source_date};
 use crate::error::{Error, Result};
 use crate::{Scratch, tree};
@@ -32,15 +36,15 @@ pub struct Package {
     maintainer: String,
     #[serde(skip)]
     depends: Vec<String>,
+    /// Its user may be one that the server has already.
+    #[serde(skip)]
+    has_chosen_user: bool,
 }
 
 impl Package {
     /// `version`: default that of `package.json`, else `0.0.0`. `depends`: more packages that it needs.
     pub fn new(app: App, version: Option<&str>, maintainer: &str, depends: &[String]) -> Result<Package> {
-        let of_node = || {
-            let text = regrow_text::read(&app.folder.join("package.json")).ok()?;
-            Some(serde_json::from_str::<serde_json::Value>(&text).ok()?["version"].as_str()?.to_owned())
-        };
+        let of_node = || crate::app::node::manifest(&app.folder)["version"].as_str().map(str::to_owned);
         let given = version.map(str::to_owned).or_else(of_node).unwrap_or_else(|| "0.0.0".to_owned());
         // In both formats `1.0~rc1` is older than `1.0`.
         let version = given.trim_start_matches('v').replace('-', "~");
@@ -55,7 +59,25 @@ impl Package {
         if let Some(name) = depends.iter().find(|it| !it.starts_with(char::is_alphanumeric) || !has_only(it, ".+-_")) {
             return Err(Error::Input(format!("`{name}` is not the name of a package: give --depends once for each")));
         }
-        Ok(Package { app, version, maintainer: maintainer.to_owned(), depends: depends.to_vec() })
+        Ok(Package {
+            app,
+            version,
+            maintainer: maintainer.to_owned(),
+            depends: depends.to_vec(),
+            has_chosen_user: false,
+        })
+    }
+
+    /// Lets the app run as another user than its own.
+    pub fn set_user(&mut self, user: &str) -> Result<()> {
+        let is_plain = user.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_'));
+        if !is_plain || user.len() > 32 || !user.starts_with(char::is_alphabetic) || user == "root" {
+            return Err(Error::Input(format!(
+                "`{user}` cannot be the app's user: use up to 32 of a-z, 0-9, - and _, and not root"
+            )));
+        }
+        (self.app.user, self.has_chosen_user) = (user.to_owned(), true);
+        Ok(())
     }
 
     /// Writes a file for each format into `folder`, and returns their paths. The same source gives the same bytes.
@@ -64,8 +86,10 @@ impl Package {
         let is_package = |path: &Path| path.extension().is_some_and(|end| end == "deb" || end == "rpm");
         let is_own =
             |path: &Path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&self.app.name));
-        let staged =
-            self.app.stage(scratch, &|path| is_package(path) && (path.parent() == Some(&real) || is_own(path)))?;
+        let staged = self.app.stage(scratch, &|path| {
+            is_package(path) && (path.parent() == Some(&real) || is_own(path)) || Repository::is_at(path)
+        })?;
+        self.app.try_out(scratch, &staged, Surroundings::Host { is_incomplete: !self.depends.is_empty() })?;
         service::add_files(&self.app, &staged.root)?;
         tree::set_mode(&staged.root, &tree::Entry::Folder)?;
         for (path, entry) in tree::list_all(&staged.root)? {
@@ -85,8 +109,10 @@ impl Package {
 
     /// The packages that it needs, in the syntax of a format.
     fn dependencies(&self, format: Format, staged: &Staged) -> String {
-        let languages = self.app.languages.iter().filter(|_| self.app.options.runtime.is_none());
-        let interpreters = languages.copied().flat_map(Language::interpreters);
+        let languages = Vec::from_iter(self.app.interpreted().into_iter().filter(|it| !self.app.has_runtime_for(*it)));
+        let npm = (self.app.needs_npm() && languages.contains(&Language::Node)).then_some(&("npm", "npm"));
+        let libc = staged.is_native.then_some(&("libc6", "glibc"));
+        let interpreters = languages.iter().copied().flat_map(Language::interpreters).chain(npm).chain(libc);
         let mut all: Vec<String> = match format {
             Format::Deb => interpreters.map(|names| names.0).chain(["passwd"]).map(str::to_owned).collect(),
             Format::Rpm => {
@@ -97,6 +123,19 @@ impl Package {
             Format::Deb => format!("python3 (>= 3.{minor}), python3 (<< 3.{})", minor + 1),
             Format::Rpm => format!("python(abi) = 3.{minor}"),
         }));
+        for declared in staged.declared.iter().filter(|it| languages.contains(&it.language)) {
+            let series = declared.series();
+            let bounds =
+                series.start.map(|it| (">=", ">=", it)).into_iter().chain(series.end.map(|it| ("<<", "<", it)));
+            all.extend(bounds.filter_map(|(deb, rpm, series)| match (format, declared.language) {
+                (_, Language::Python) if staged.python_minor.is_some() => None,
+                (Format::Deb, Language::Python) => Some(format!("python3 ({deb} 3.{series})")),
+                (Format::Rpm, Language::Python) => Some(format!("python3 {rpm} 3.{series}")),
+                (Format::Deb, Language::Node) => Some(format!("nodejs ({deb} {series})")),
+                // The epochs of these packages differ between their makers.
+                (Format::Rpm, Language::Node) | (_, Language::Ruby | Language::Go | Language::Rust) => None,
+            }));
+        }
         [all, self.depends.clone()].concat().join(", ")
     }
 }

@@ -34,14 +34,16 @@ pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time:
         "powerpc64" => "ppc64le",
         other => other,
     };
-    let (maintainer, functions) = (maintainer.replace('%', "%%"), service::functions(&package.app));
+    let functions = service::functions(&package.app, staged, !package.has_chosen_user);
+    let [maintainer, functions] = [maintainer, &functions].map(|text| text.replace('%', "%%"));
     let (requires, units) = (package.dependencies(Format::Rpm, staged), service::UNITS);
     let spec = format!(
         "Name: {name}\nVersion: {version}\nRelease: 1\nSummary: The app {name}\nLicense: Unspecified\n\
          Packager: {maintainer}\nBuildArch: {architecture}\nAutoReqProv: no\nRequires: {requires}\n\n\
          %description\nThe app {name}\n\n\
          %install\nmkdir -p \"$RPM_BUILD_ROOT\"\ncp -a \"$STAGED/.\" \"$RPM_BUILD_ROOT\"\n\n\
-         %post\n{functions}configure\n\n\
+         %pre\n{functions}if [ \"$1\" = 1 ]; then prepare; fi\n\n\
+         %post\n{functions}set_up\n\n\
          %preun\n{functions}if [ \"$1\" = 0 ]; then stop; fi\n\n\
          %posttrans\n{functions}restart\n\n\
          %files\n%defattr(-,root,root,-)\n/opt/{name}\n/usr/bin/{name}\n/{units}/*.service\n\

@@ -14,6 +14,9 @@ pub(super) const PATH: &str = "\0path";
 /// Longest text that `{{…}}` may make. Variables that repeat each other would else grow past any memory.
 const TEXT_BYTES_MAX: usize = 1 << 20;
 
+/// Most parentheses within each other.
+const DEPTH_MAX: usize = 16;
+
 /// The values that template functions return.
 #[derive(Clone)]
 pub(super) struct Context {
@@ -41,28 +44,35 @@ impl Context {
         let (mut out, mut rest) = (String::new(), text);
         while let Some((before, action)) = rest.split_once("{{") {
             out.push_str(before);
-            let (mut piped, mut words) = (None, Vec::new());
-            rest = action.trim_start();
-            loop {
-                let end = rest.strip_prefix("}}");
-                if let Some(after) = end.or_else(|| rest.strip_prefix('|')) {
-                    words.extend(piped.map(Word::Text));
-                    (piped, rest) = (Some(self.call(&std::mem::take(&mut words))?), after);
-                    if end.is_some() {
-                        break;
-                    }
-                } else {
-                    let (word, after) =
-                        word(rest).ok_or_else(|| Error::Input("a `{{` or a quote is not closed".into()))?;
-                    words.push(word);
-                    rest = after;
-                }
-                rest = rest.trim_start();
-            }
-            out.extend(piped);
+            let (result, after) = self.pipeline(action, "}}", 0)?;
+            out.push_str(&result);
+            rest = after;
             check_length(out.len().saturating_sub(text.len()))?;
         }
         Ok(out + rest)
+    }
+
+    /// Returns its result, and the text after its `closing` sign.
+    fn pipeline<'a>(&self, mut rest: &'a str, closing: &str, depth: usize) -> Result<(String, &'a str)> {
+        let (mut piped, mut words) = (None, Vec::new());
+        loop {
+            rest = rest.trim_start();
+            if let Some(after) = rest.strip_prefix(closing).or_else(|| rest.strip_prefix('|')) {
+                words.extend(piped.map(Word::Text));
+                let result = self.call(&std::mem::take(&mut words))?;
+                if rest.starts_with(closing) {
+                    return Ok((result, after));
+                }
+                (piped, rest) = (Some(result), after);
+                continue;
+            }
+            let (word, after) = match rest.strip_prefix('(').filter(|_| depth < DEPTH_MAX) {
+                Some(inner) => self.pipeline(inner, ")", depth + 1).map(|(text, after)| (Word::Text(text), after))?,
+                None => word(rest).ok_or_else(|| Error::Input("a `{{`, a `(` or a quote is not closed".into()))?,
+            };
+            words.push(word);
+            rest = after;
+        }
     }
 
     fn call(&self, words: &[Word<'_>]) -> Result<String> {
@@ -72,6 +82,11 @@ impl Context {
         let time = |layout| format_time(Time(since_epoch.as_millis() as u64), layout);
         Ok(match words {
             [Text(text)] => text.clone(),
+            [Name(name), .., Text(text)] if text.contains('\0') => {
+                return Err(Error::Unsupported(format!(
+                    "`{name}` is not supported for a value that only the build knows"
+                )));
+            }
             [Name(name)] if self.constants.contains_key(name) => self.constants[name].clone(),
             [Name("user"), Text(name)] => self.variables.get(name).cloned().ok_or_else(|| {
                 Error::Input(format!("the variable `{name}` is not set: add it to `variables`, or give it with --var"))
@@ -80,6 +95,14 @@ impl Context {
             [Name("timestamp")] => since_epoch.as_secs().to_string(),
             [Name("isotime")] => time("2006-01-02T15:04:05Z07:00"),
             [Name("isotime"), Text(layout)] => time(layout),
+            [Name("strftime"), Text(layout)] => {
+                let time = jiff::Timestamp::try_from(self.now).and_then(|now| jiff::fmt::strtime::format(layout, now));
+                time.map_err(|error| Error::Input(error.to_string()))?
+            }
+            [Name("split"), Text(text), Text(separator), Name(index)] if !text.contains('\0') => {
+                let part = index.parse().ok().and_then(|index| text.split(separator).nth(index));
+                part.ok_or_else(|| Error::Input(format!("`split` finds no part {index}")))?.to_owned()
+            }
             [Name("lower"), Text(text)] => text.to_lowercase(),
             [Name("upper"), Text(text)] => text.to_uppercase(),
             [Name("clean_resource_name" | "clean_ami_name"), Text(text)] => text.replace(|c| !is_allowed(c), "-"),
@@ -88,7 +111,9 @@ impl Context {
                 text.replace(old, new)
             }
             [Name(name), ..] => {
-                return Err(Error::Input(format!("`{name}` in `{{{{…}}}}` is not supported, or has wrong arguments")));
+                return Err(Error::Unsupported(format!(
+                    "`{name}` in `{{{{…}}}}` is not supported, or has wrong arguments"
+                )));
             }
             _ => return Err(Error::Input("a `{{…}}` does not begin with a function".to_owned())),
         })
@@ -109,10 +134,18 @@ enum Word<'a> {
 
 /// The first word, and what follows it.
 fn word(text: &str) -> Option<(Word<'_>, &str)> {
-    if let Some(quote) = text.chars().next().filter(|c| matches!(c, '`' | '"')) {
-        return text[1..].split_once(quote).map(|(inner, rest)| (Word::Text(inner.to_owned()), rest));
+    // Some templates have their quotes escaped once too often.
+    if let Some(quote) = ["`", "\\\""].into_iter().find(|quote| text.starts_with(quote)) {
+        return text[quote.len()..].split_once(quote).map(|(inner, rest)| (Word::Text(inner.to_owned()), rest));
     }
-    let end = text.find(|c: char| c.is_whitespace() || "|}`\"".contains(c)).filter(|end| *end > 0)?;
+    if text.starts_with('"') {
+        let mut strings = serde_json::Deserializer::from_str(text).into_iter::<String>();
+        let unescaped =
+            strings.next()?.ok().filter(|it| !it.contains('\0')).map(|it| (it, &text[strings.byte_offset()..]));
+        let (inner, rest) = unescaped.or_else(|| text[1..].split_once('"').map(|(it, rest)| (it.to_owned(), rest)))?;
+        return Some((Word::Text(inner), rest));
+    }
+    let end = text.find(|c: char| c.is_whitespace() || "|}()`\"".contains(c)).filter(|end| *end > 0)?;
     Some((Word::Name(&text[..end]), &text[end..]))
 }
 

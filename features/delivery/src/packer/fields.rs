@@ -25,6 +25,33 @@ impl Fields {
         self.take(key).map(|value| scalar(key, value)).transpose()
     }
 
+    /// Whether a key has this value. It is not taken.
+    pub(super) fn has(&self, key: &str, value: &str) -> bool {
+        self.0.get(key).cloned().is_some_and(|given| scalar(key, given).is_ok_and(|it| it == value))
+    }
+
+    /// Takes keys that are supported with one value only.
+    pub(super) fn allow_only(&mut self, values: &[(&str, &str)]) -> Result<()> {
+        for (key, value) in values {
+            if let (false, Some(_)) = (self.has(key, value), self.take(key)) {
+                return Err(Error::Unsupported(format!("this value of `{key}` is not supported by Regrow")));
+            }
+        }
+        Ok(())
+    }
+
+    /// A missing one is empty.
+    pub(super) fn object(&mut self, key: &str) -> Result<Fields> {
+        self.take(key).map_or(Ok(Fields(Map::new())), Fields::of).map_err(|error| error.of(format!("`{key}`")))
+    }
+
+    /// Applies the settings that `override` has for a builder.
+    pub(super) fn override_for(&mut self, builder: &str) -> Result<()> {
+        let own = self.object("override")?.object(builder)?;
+        self.0.extend(own.0);
+        Ok(())
+    }
+
     pub(super) fn required(&mut self, key: &str) -> Result<String> {
         self.text(key)?.ok_or_else(|| Error::Input(format!("`{key}` is missing or empty")))
     }
@@ -62,19 +89,24 @@ impl Fields {
     }
 
     pub(super) fn map(&mut self, key: &str) -> Result<BTreeMap<String, String>> {
-        let Some(value) = self.take(key) else { return Ok(BTreeMap::new()) };
-        let entries = Fields::of(value).map_err(|error| error.of(format!("`{key}`")))?.0;
-        entries.into_iter().map(|(name, value)| Ok((name, scalar(key, value)?))).collect()
+        self.object(key)?.0.into_iter().map(|(name, value)| Ok((name, scalar(key, value)?))).collect()
     }
 
     /// Keys that begin with `_` are comments.
     pub(super) fn end(self) -> Result<()> {
-        let left: Vec<String> =
-            self.0.keys().filter(|key| !key.starts_with('_')).map(|key| format!("`{key}`")).collect();
+        let left: Vec<String> = self
+            .0
+            .iter()
+            .filter(|(key, value)| !key.starts_with('_') && *value != "")
+            .map(|(key, _)| format!("`{key}`"))
+            .collect();
         if left.is_empty() {
             return Ok(());
         }
-        Err(Error::Input(format!("{} is unknown, or not supported by Regrow: correct or remove it", left.join(", "))))
+        Err(Error::Unsupported(format!(
+            "{} is unknown, or not supported by Regrow: correct or remove it",
+            left.join(", ")
+        )))
     }
 }
 

@@ -16,8 +16,41 @@ const DISCONNECTED: i32 = 255;
 impl Machine<'_> {
     pub(super) fn provision(&self, provisioner: &Provisioner) -> Result<()> {
         std::thread::sleep(provisioner.pause_before);
-        self.wait()?;
-        match &provisioner.kind {
+        let attempt = || self.wait().and_then(|()| self.step(&provisioner.kind));
+        let again = |result: Result<()>, _| {
+            result.inspect_err(|why| self.log.say(format!("{why}; it is tried again"))).or_else(|_| attempt())
+        };
+        (0..provisioner.retries).fold(attempt(), again)?;
+        std::thread::sleep(provisioner.pause_after);
+        Ok(())
+    }
+
+    /// EC2 writes the name of the key pair behind its key. Root's copy is removed only where `sudo` allows that.
+    pub(super) fn remove_key(&self, name: &str) -> Result<()> {
+        let remove = format!("[ ! -e ~/.ssh/authorized_keys ] || sed -i '/ {name}$/d' ~/.ssh/authorized_keys");
+        program::output(&mut self.command(&format!("sudo -nH sh -c {}; {remove}", quoted(&remove)), false), "")
+            .map(drop)
+    }
+
+    fn variables<'a>(&'a self, shell: &'a Shell) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let given = [("PACKER_BUILD_NAME", self.log.builder), ("PACKER_BUILDER_TYPE", "amazon-ebs")];
+        given.into_iter().chain(shell.environment.iter().map(|(name, value)| (&**name, &**value)))
+    }
+
+    fn local_shell(&self, shell: &Shell, script: &str) -> Result<()> {
+        tree::write(self.folder, "local", script, true)?;
+        let mut command = self.scratch.command("sh");
+        command.args(["-c", r#""$0""#]).arg(self.folder.join("local")).envs(self.variables(shell)).stdin(Stdio::null());
+        match self.logged(&mut command)? {
+            ended if ended.code().is_some_and(|code| shell.exit_codes.contains(&code.to_string())) => Ok(()),
+            ended => Err(Error::Failed(format!("the script failed with {}", program::ending(ended)))),
+        }
+    }
+
+    fn step(&self, kind: &Kind) -> Result<()> {
+        match kind {
+            Kind::Steps(steps) => steps.iter().try_for_each(|step| self.step(step)),
+            Kind::LocalShell(shell) => shell.scripts.iter().try_for_each(|script| self.local_shell(shell, script)),
             Kind::Shell(shell) => shell.scripts.iter().try_for_each(|script| self.shell(shell, script)),
             Kind::File { source, is_content, destination } => self.upload(source, *is_content, destination),
             Kind::Ansible(ansible) => self.ansible(ansible),
@@ -27,9 +60,8 @@ impl Machine<'_> {
     /// The command goes there as a file too, because its variables can be secrets.
     fn shell(&self, shell: &Shell, script: &str) -> Result<()> {
         let path = format!("{}/{}.sh", shell.folder, self.folder.file_name().unwrap_or_default().display());
-        let given = [("PACKER_BUILD_NAME", self.log.builder), ("PACKER_BUILDER_TYPE", "amazon-ebs")];
-        let variables = given.into_iter().chain(shell.environment.iter().map(|(name, value)| (&**name, &**value)));
-        let variables: Vec<String> = variables.map(|(name, value)| format!("{name}={}", quoted(value))).collect();
+        let variables: Vec<String> =
+            self.variables(shell).map(|(name, value)| format!("{name}={}", quoted(value))).collect();
         let command = shell.command.replace(PATH, &path).replace(VARS, &variables.join(" "));
         let (script_file, command_file) = (quoted(&path), quoted(&format!("{path}.run")));
         for (text, file, mode) in [(script, &script_file, 755), (&*command, &command_file, 600)] {

@@ -37,11 +37,21 @@ pub struct Summary {
     pub provisioners: Vec<String>,
 }
 
+/// The choices of the command line.
+pub struct Selection<'a> {
+    /// The builders to run; all if it is empty.
+    pub only: &'a [String],
+    /// Those to leave out.
+    pub except: &'a [String],
+    /// As if each builder had `force_deregister`.
+    pub replaces: bool,
+}
+
 /// A template that was checked, with its variables filled in.
 pub struct Plan {
     pub(super) builders: Vec<Builder>,
-    /// The files of `manifest` post-processors.
-    manifests: Vec<PathBuf>,
+    /// The files of `manifest` post-processors, each with its `custom_data`.
+    manifests: Vec<(PathBuf, BTreeMap<String, String>)>,
     /// Values that are never printed, the longest first.
     secrets: Vec<String>,
 }
@@ -49,8 +59,8 @@ pub struct Plan {
 impl Template {
     /// Reads the file, and checks its sections.
     pub fn read(path: &Path) -> Result<Template> {
-        if path.extension().is_some_and(|end| end == "hcl") {
-            return Err(Error::Input(format!("{} is HCL: Regrow reads Packer's JSON templates", path.display())));
+        if path.is_dir() || [".hcl", ".pkr.json"].iter().any(|end| path.to_string_lossy().ends_with(end)) {
+            return Err(Error::Unsupported(format!("{} is HCL: Regrow reads Packer's JSON templates", path.display())));
         }
         let document = read_json(path)?;
         let read = || {
@@ -86,9 +96,7 @@ impl Template {
     }
 
     /// Checks all that needs no connection to AWS. Later `files` and then `given` override the defaults.
-    ///
-    /// `only`: the builders to run; all if it is empty.
-    pub fn plan(&self, files: &[PathBuf], given: &[(String, String)], only: &[String]) -> Result<Plan> {
+    pub fn plan(&self, files: &[PathBuf], given: &[(String, String)], selection: &Selection<'_>) -> Result<Plan> {
         let mut values = BTreeMap::new();
         for file in files {
             let read = variables(read_json(file)?).map_err(|error| error.of(file.display()))?;
@@ -101,40 +109,44 @@ impl Template {
         let mut secrets: Vec<String> = secrets.filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
         let mut plan = Plan { builders: Vec::new(), manifests: Vec::new(), secrets };
-        match self.fill(&mut plan, &context, only) {
+        match self.fill(&mut plan, &context, selection) {
             Ok(()) => Ok(plan),
-            Err(error) => Err(Error::Input(plan.masked(&error.of(self.path.display()).to_string()))),
+            Err(error) => Err(error.of(self.path.display()).map(|text| plan.masked(text))),
         }
     }
 
-    fn fill(&self, plan: &mut Plan, context: &Context, only: &[String]) -> Result<()> {
+    fn fill(&self, plan: &mut Plan, context: &Context, selection: &Selection<'_>) -> Result<()> {
+        let Selection { only, except, replaces } = *selection;
         let names = self.builders.iter().map(|it| context.text(name_of(it))).collect::<Result<Vec<String>>>()?;
         let known = |name: &String| match names.iter().filter(|known| *known == name).count() {
             1 => Ok(()),
             0 => Err(Error::Input(format!("there is no builder `{name}`; the builders are: {}", names.join(", ")))),
             _ => Err(Error::Input(format!("two builders are called `{name}`: give each a `name`"))),
         };
-        names.iter().chain(only).try_for_each(known)?;
-        for (name, written) in
-            names.iter().zip(&self.builders).filter(|(name, _)| only.is_empty() || only.contains(name))
-        {
+        names.iter().chain(only).chain(except).try_for_each(known)?;
+        for (name, written) in names.iter().zip(&self.builders).filter(|(name, _)| is_chosen(name, only, except)) {
             let mut context = context.clone();
             context.constants.extend([("build_name", name.clone()), ("build_type", "amazon-ebs".to_owned())]);
             let mut builder = Builder::read(name, written, &context).map_err(|it| it.of(format!("builder {name}")))?;
+            builder.image.replaces |= replaces;
             context.constants.extend([(".Vars", VARS.to_owned()), (".Path", PATH.to_owned())]);
             for (number, written) in (1..).zip(&self.provisioners) {
                 let mut read = || {
                     let mut fields = Fields::of(context.value(written)?)?;
                     let (only, except) = (fields.list("only")?, fields.list("except")?);
                     only.iter().chain(&except).try_for_each(known)?;
-                    let is_used = (only.is_empty() || only.contains(name)) && !except.contains(name);
-                    builder.provisioners.extend(Some(Provisioner::read(fields)?).filter(|_| is_used));
+                    fields.override_for(name)?;
+                    if is_chosen(name, &only, &except) {
+                        builder.provisioners.push(Provisioner::read(fields)?);
+                    }
                     Ok(())
                 };
                 read().map_err(|error: Error| error.of(format!("provisioner {number}")))?;
             }
             if builder.ssh.is_none() && !builder.provisioners.is_empty() {
-                return Err(Error::Input(format!("builder {name} has provisioners, and `communicator` is `none`")));
+                return Err(Error::Unsupported(format!(
+                    "builder {name} has provisioners, and `communicator` is `none`"
+                )));
             }
             plan.builders.push(builder);
         }
@@ -187,16 +199,16 @@ impl Plan {
     /// Adds the images to the files of its `manifest` post-processors.
     pub fn write_manifests(&self, scratch: &Scratch, artifacts: &[Artifact]) -> Result<()> {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        let entry = |it: &Artifact| {
-            let id = format!("{}:{}", it.region, it.image.as_ref()?);
-            let run = scratch.id();
-            Some(
-                json!({"name": it.builder, "builder_type": "amazon-ebs", "build_time": now, "artifact_id": id, "packer_run_uuid": run}),
-            )
+        let entry = |it: &Artifact, custom: &BTreeMap<String, String>| {
+            let ids = Vec::from_iter(it.images().map(|(region, id)| format!("{region}:{id}"))).join(",");
+            json!({"name": it.builder, "builder_type": "amazon-ebs", "build_time": now, "artifact_id": ids,
+                "packer_run_uuid": scratch.id(), "custom_data": custom})
         };
-        for path in self.manifests.iter().filter(|_| artifacts.iter().any(|it| it.image.is_some())) {
+        let succeeded = || artifacts.iter().filter(|it| it.error.is_none());
+        for (path, custom) in self.manifests.iter().filter(|_| succeeded().next().is_some()) {
             let earlier = if path.exists() { read_json(path)?["builds"].as_array().cloned() } else { None };
-            let builds: Vec<Value> = earlier.into_iter().flatten().chain(artifacts.iter().filter_map(entry)).collect();
+            let builds: Vec<Value> =
+                earlier.into_iter().flatten().chain(succeeded().map(|it| entry(it, custom))).collect();
             let text = format!("{:#}\n", json!({"builds": builds, "last_run_uuid": scratch.id()}));
             scratch.replace_file(path, |new| std::fs::write(new, text).cannot("write", path))?;
         }
@@ -204,16 +216,21 @@ impl Plan {
     }
 }
 
-fn manifest(context: &Context, written: &Value) -> Result<PathBuf> {
+fn is_chosen(builder: &String, only: &[String], except: &[String]) -> bool {
+    (only.is_empty() || only.contains(builder)) && !except.contains(builder)
+}
+
+fn manifest(context: &Context, written: &Value) -> Result<(PathBuf, BTreeMap<String, String>)> {
     let mut fields = Fields::of(context.value(written)?)?;
     let kind = fields.required("type")?;
     if kind != "manifest" {
-        return Err(Error::Input(format!("the type `{kind}` is not supported: Regrow has only `manifest`")));
+        return Err(Error::Unsupported(format!("the type `{kind}` is not supported: Regrow has only `manifest`")));
     }
     // An image of EC2 has no files.
     fields.take("strip_path");
     let output = fields.text("output")?.unwrap_or_else(|| "packer-manifest.json".to_owned());
-    fields.end().map(|()| output.into())
+    let custom = fields.map("custom_data")?;
+    fields.end().map(|()| (output.into(), custom))
 }
 
 fn name_of(builder: &Value) -> &str {

@@ -70,7 +70,7 @@ pub fn run(scratch: &Scratch, spec: &Spec, arguments: &[OsString]) -> Result<Exi
         unshare.env_remove(name);
     }
     let mut path = tool::in_front_of_path(own.parent().unwrap_or(&own));
-    path.push(format!(":{}", tool::SYSTEM_PATH));
+    path.push(format!(":{}", crate::bwrap::SYSTEM_PATH));
     unshare.env_remove("NOTIFY_SOCKET").env_remove("TMPDIR").env("PATH", path);
     unshare.env("REGROW_DATA", DATA).env("DOCKER_HOST", engine::URL);
     unshare.env("REGROW_LOG", std::env::var_os("REGROW_LOG").unwrap_or_else(|| "error".into()));

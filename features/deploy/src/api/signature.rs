@@ -89,6 +89,7 @@ fn text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base64::prelude::{BASE64_STANDARD, Engine};
 
     fn is_valid(secret: Option<&str>, headers: &[(&str, &str)], body: &str) -> bool {
         let headers = headers

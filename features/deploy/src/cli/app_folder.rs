@@ -39,6 +39,9 @@ pub(super) struct AppFlags {
     /// Do not install dependencies
     #[arg(long)]
     no_install: bool,
+    /// Ship this folder with a bin/, such as a pinned Python, and use it instead of the nodes' interpreter
+    #[arg(long, value_name = "DIR")]
+    runtime: Option<PathBuf>,
 }
 
 pub(super) struct AppFolder<'a> {
@@ -108,13 +111,15 @@ impl<'a> AppFolder<'a> {
     pub(super) fn build(&self, slug: &mut Slug<'_>, text: &str) -> Result<Option<Resolved>, Failure> {
         let resolved = match self.file {
             AppFile::Spec(..) | AppFile::Compose(_) => Some(self.resolve(text)?),
-            AppFile::Procfile(_) => slug.add_app(!self.flags.no_install, &[]).map(|()| None)?,
+            AppFile::Procfile(_) => {
+                slug.add_app(!self.flags.no_install, self.flags.runtime.as_deref(), &[]).map(|()| None)?
+            }
             // Its spec has needed the image already.
             AppFile::Dockerfile => None,
         };
         if let Some(Resolved { spec, .. }) = &resolved {
             let has_processes = spec.groups.values().any(|group| group.provider == Provider::Process);
-            slug.add_app(has_processes && !self.flags.no_install, &spec.build)?;
+            slug.add_app(has_processes && !self.flags.no_install, self.flags.runtime.as_deref(), &spec.build)?;
             for source in BTreeSet::from_iter(spec.groups.values().filter_map(Group::image_folder)) {
                 slug.add_image(&self.deploy, &source)?;
             }
@@ -204,7 +209,8 @@ fn default_file(folder: &Path, is_printed: bool) -> Result<&'static str, Failure
              add `--file Procfile` or `--file Dockerfile`",
         ))
     } else {
-        ["Procfile", "Dockerfile"].into_iter().find(has).or(compose_file(folder)).ok_or_else(|| {
+        let by_script = || procfile::has_default(folder).then_some("Procfile");
+        ["Procfile", "Dockerfile"].into_iter().find(has).or(compose_file(folder)).or_else(by_script).ok_or_else(|| {
             Failure::usage(format!(
                 "there is no {DEFAULT}, Procfile, Dockerfile or compose.yaml in {}\n  \
                  write a Procfile with a line like `web: node server.js`, or see `regrow deploy --help`",

@@ -1,7 +1,9 @@
 //! Launching, listing and terminating instances.
 
 use super::aws::{Element, Service};
-use super::{Ec2, Parameters, classify, incomplete};
+use super::launch_template::{LaunchTemplate, with_network};
+use super::{Ec2, Parameters, incomplete};
+use crate::policy::{CLUSTER_TAG, GROUP_TAG};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use regrow_control::features::machines::{CloudError, Instance, InstanceState, user_data};
@@ -9,9 +11,6 @@ use regrow_model::Name;
 use regrow_model::machines::{MachineGroupState, Market};
 use regrow_text::Secret;
 
-/// The tags by which a group finds its machines.
-const CLUSTER_TAG: &str = "regrow:cluster";
-const GROUP_TAG: &str = "regrow:group";
 const MACHINE_TAG: &str = "regrow:machine";
 /// The largest page that EC2 gives.
 const PAGE: u32 = 1_000;
@@ -25,7 +24,14 @@ impl Ec2 {
         name: &Name,
         join_token: Option<&Secret>,
     ) -> Result<String, CloudError> {
-        let answer = self.call(Service::Ec2, "RunInstances", launch_parameters(group, state, name, join_token)).await?;
+        let machine = &state.machines[name];
+        let ec2 = &state.spec_of(machine).ec2;
+        let (mut parameters, mut interfaces) = (launch_parameters(group, state, name, join_token), Vec::new());
+        if let Some(template) = ec2.launch_template.as_deref().map(LaunchTemplate::of) {
+            (parameters, interfaces) = (template.add_to(parameters), self.interfaces(template).await?);
+        }
+        let parameters = with_network(parameters, &interfaces, &machine.pool.subnet, &ec2.security_groups);
+        let answer = self.call(Service::Ec2, "RunInstances", parameters).await?;
         let id = answer.items("instancesSet").find_map(|instance| instance.text("instanceId"));
         id.map(str::to_owned).ok_or_else(|| incomplete("instance"))
     }
@@ -49,7 +55,7 @@ impl Ec2 {
         match self.0.call(Service::Ec2, ACTION, &Parameters::default().with("InstanceId.1", id).0).await {
             Ok(answer) => Ok(Some(state(answer.text("instancesSet/item/currentState/name")))),
             Err(error) if error.code() == Some("InvalidInstanceID.NotFound") => Ok(None),
-            Err(error) => Err(classify(Service::Ec2, ACTION, &error)),
+            Err(error) => Err(error.explained(Service::Ec2, ACTION)),
         }
     }
 
@@ -65,19 +71,10 @@ fn launch_parameters(group: &Name, state: &MachineGroupState, name: &Name, join_
     let (spec, ec2) = (state.spec_of(machine), &state.spec_of(machine).ec2);
     let mut parameters = (Parameters::default().with("ClientToken", name).with("MinCount", 1).with("MaxCount", 1))
         .with("InstanceType", &machine.pool.instance_type)
-        .with("SubnetId", &machine.pool.subnet)
         .with_some("ImageId", ec2.image.as_ref())
         .with_some("KeyName", ec2.key_pair.as_ref())
         .with_some("IamInstanceProfile.Name", ec2.instance_profile.as_ref())
-        .with_some("UserData", user_data(spec, group, name, machine, join_token).map(|text| STANDARD.encode(text)))
-        .with_list("SecurityGroupId.#", &ec2.security_groups);
-    if let Some(template) = &ec2.launch_template {
-        let (template, version) =
-            template.split_once(':').map_or((&**template, None), |(it, version)| (it, Some(version)));
-        let key = if template.starts_with("lt-") { "LaunchTemplateId" } else { "LaunchTemplateName" };
-        parameters =
-            parameters.with(format!("LaunchTemplate.{key}"), template).with_some("LaunchTemplate.Version", version);
-    }
+        .with_some("UserData", user_data(spec, group, name, machine, join_token).map(|text| STANDARD.encode(text)));
     if machine.market == Market::Spot {
         parameters = (parameters.with("InstanceMarketOptions.MarketType", "spot"))
             .with_some("InstanceMarketOptions.SpotOptions.MaxPrice", machine.max_price.map(|price| price.dollars()));

@@ -6,31 +6,18 @@
 mod addresses;
 pub mod aws;
 mod instances;
+pub mod launch_template;
 mod notice;
 mod prices;
 pub(crate) mod prometheus;
+mod queue;
+mod status;
 mod targets;
 
 pub use notice::notice;
 
-use aws::{AwsError, Client, Element, Service};
+use aws::{Client, Element, Service};
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
-
-/// Codes which say that another pool or the other market may have a machine.
-const NO_CAPACITY: [&str; 12] = [
-    "AuthFailure.ServiceLinkedRoleCreationNotPermitted",
-    "IdempotentInstanceTerminated",
-    "InstanceLimitExceeded",
-    "InsufficientCapacity",
-    "InsufficientFreeAddressesInSubnet",
-    "InsufficientHostCapacity",
-    "InsufficientInstanceCapacity",
-    "MaxSpotInstanceCountExceeded",
-    "SpotMaxPriceTooLow",
-    "UnfulfillableCapacity",
-    "Unsupported",
-    "VcpuLimitExceeded",
-];
 
 /// EC2 in one region.
 #[derive(Clone)]
@@ -47,7 +34,7 @@ impl Ec2 {
     }
 
     async fn call(&self, service: Service, action: &str, parameters: Parameters) -> Result<Element, CloudError> {
-        self.0.call(service, action, &parameters.0).await.map_err(|error| classify(service, action, &error))
+        self.0.call(service, action, &parameters.0).await.map_err(|error| error.explained(service, action))
     }
 }
 
@@ -68,34 +55,6 @@ impl Parameters {
 
     fn with_filter(self, number: u32, name: &str, values: impl IntoIterator<Item: ToString>) -> Parameters {
         self.with(format!("Filter.{number}.Name"), name).with_list(&format!("Filter.{number}.Value.#"), values)
-    }
-}
-
-fn classify(service: Service, action: &str, error: &AwsError) -> CloudError {
-    let (kind, mut why) = (kind(error), error.to_string());
-    // Where AWS names the permission, it may be another one, such as iam:PassRole.
-    if kind == CloudErrorKind::Denied && !why.contains("to perform:") {
-        let prefix = if service == Service::Ec2 { "ec2" } else { "elasticloadbalancing" };
-        why += &format!(" The agent's credentials need {prefix}:{action}.");
-    }
-    CloudError { kind, why }
-}
-
-fn kind(error: &AwsError) -> CloudErrorKind {
-    if error.is_about_credentials() {
-        return CloudErrorKind::Credentials;
-    }
-    let AwsError::Refused { status, code, message } = error else { return CloudErrorKind::Transient };
-    match code.as_str() {
-        _ if error.is_throttled() => CloudErrorKind::Transient,
-        // An earlier call with this token has launched an instance, which a listing will show.
-        "IdempotentParameterMismatch" => CloudErrorKind::Transient,
-        // A profile that was just created takes a while to reach EC2.
-        "InvalidParameterValue" if message.contains("IAM Instance Profile") => CloudErrorKind::Transient,
-        "UnauthorizedOperation" | "AccessDenied" => CloudErrorKind::Denied,
-        code if NO_CAPACITY.contains(&code) => CloudErrorKind::NoCapacity,
-        _ if (400..500).contains(status) => CloudErrorKind::Invalid,
-        _ => CloudErrorKind::Internal,
     }
 }
 
@@ -123,8 +82,8 @@ mod tests {
             (403, "UnauthorizedOperation", Denied),
             (400, "AuthFailure.ServiceLinkedRoleCreationNotPermitted", NoCapacity),
         ] {
-            let error = AwsError::Refused { status, code: code.to_owned(), message: String::new() };
-            assert_eq!(classify(Service::Ec2, "RunInstances", &error).kind, kind, "{code}");
+            let error = aws::AwsError::Refused { status, code: code.to_owned(), message: String::new() };
+            assert_eq!(error.explained(Service::Ec2, "RunInstances").kind, kind, "{code}");
         }
     }
 }

@@ -6,7 +6,7 @@ use regrow_model::machines::Notice;
 use std::time::Duration;
 
 /// How long before an interruption its notice appears.
-const WARNING: Duration = Duration::from_secs(120);
+pub(super) const WARNING: Duration = Duration::from_secs(120);
 
 /// Reads the notices. Errors: for people.
 pub async fn notice(metadata: &mut Metadata, now: Time) -> Result<Notice, String> {
@@ -21,5 +21,10 @@ pub async fn notice(metadata: &mut Metadata, now: Time) -> Result<Notice, String
 /// Of `{"action": "terminate", "time": "2026-01-31T12:00:00Z"}`.
 fn end(action: &str) -> Option<Time> {
     let action: serde_json::Value = serde_json::from_str(action).ok()?;
-    u64::try_from(action["time"].as_str()?.parse::<jiff::Timestamp>().ok()?.as_millisecond()).ok().map(Time)
+    time_of(&action)
+}
+
+/// The member `time` of a notice or an event.
+pub(super) fn time_of(event: &serde_json::Value) -> Option<Time> {
+    u64::try_from(event["time"].as_str()?.parse::<jiff::Timestamp>().ok()?.as_millisecond()).ok().map(Time)
 }

@@ -1,7 +1,7 @@
 //! Target groups of load balancers.
 
 use super::aws::{Element, Service};
-use super::{Ec2, Parameters, classify};
+use super::{Ec2, Parameters};
 use regrow_control::features::machines::{CloudError, TargetHealth};
 use std::collections::BTreeMap;
 
@@ -16,13 +16,13 @@ impl Ec2 {
         const ACTION: &str = "DeregisterTargets";
         match self.0.call(Service::LoadBalancing, ACTION, &targets(target_group, ids).0).await {
             Err(error) if !matches!(error.code(), Some("TargetGroupNotFound" | "InvalidTarget")) => {
-                Err(classify(Service::LoadBalancing, ACTION, &error))
+                Err(error.explained(Service::LoadBalancing, ACTION))
             }
             Ok(_) | Err(_) => Ok(()),
         }
     }
 
-    /// DescribeTargetHealth, by the id of the instance. Those that are being removed are left out.
+    /// DescribeTargetHealth, by the id of the instance.
     pub async fn health(&self, target_group: &str) -> Result<BTreeMap<String, TargetHealth>, CloudError> {
         let answer = self.call(Service::LoadBalancing, "DescribeTargetHealth", targets(target_group, &[])).await?;
         Ok(answer.items("DescribeTargetHealthResult/TargetHealthDescriptions").filter_map(health).collect())
@@ -37,7 +37,8 @@ fn health(item: &Element) -> Option<(String, TargetHealth)> {
     let description = item.text("TargetHealth/Description");
     let is_in_unused_zone = description.is_some_and(|text| text.contains("Availability Zone"));
     let health = match (item.text("TargetHealth/State")?, item.text("TargetHealth/Reason")) {
-        ("draining", _) | (_, Some("Target.NotRegistered")) => return None,
+        ("draining", _) => TargetHealth::Draining,
+        (_, Some("Target.NotRegistered")) => return None,
         // Nothing is checked while no load balancer uses the group, or checks are off.
         ("healthy", _) | (_, Some("Target.NotInUse" | "Target.HealthCheckDisabled")) if !is_in_unused_zone => {
             TargetHealth::Healthy

@@ -29,6 +29,7 @@ pub(super) struct Caller {
 impl Caller {
     pub(super) async fn make(&self, call: Call) -> Result<Reply, CloudError> {
         let (Caller { ec2, group, state, .. }, spec) = (self, self.state.spec());
+        let queue = || spec.ec2.queue.as_deref().ok_or_else(|| transient("the group has no queue"));
         Ok(match call {
             Call::Launch(name) => {
                 let token = self.join_token(&name).await.map_err(transient)?;
@@ -42,6 +43,9 @@ impl Caller {
                 Reply::Listed(instances, next_page)
             }
             Call::Health(target_group) => Reply::Health(ec2.health(&target_group).await?),
+            Call::Status(_, ids) => Reply::Status(ec2.statuses(&ids).await?),
+            Call::Receive => Reply::Received(ec2.receive(queue()?).await?),
+            Call::Acknowledge(receipts) => ec2.acknowledge(queue()?, &receipts).await.map(|()| Reply::Done)?,
             Call::Zones => Reply::Zones(ec2.zones(&spec.ec2.subnets).await?),
             Call::Prices => Reply::Prices(ec2.spot_prices(&spec.ec2.types, now()).await?),
             Call::Load => Reply::Load(self.load().await.map_err(transient)?),

@@ -262,6 +262,7 @@ impl Try<'_> {
         all.insert(MARK.to_owned(), self.folder.display().to_string());
         all.insert("REGROW_ARTEFACTS".to_owned(), self.artefacts().display().to_string());
         all.insert("REGROW_SPEC_FOLDER".to_owned(), self.run.order.root.clone());
+        all.insert("REGROW_WORKER_DATA".to_owned(), self.runs.data().display().to_string());
         all.insert("REGROW_RUN".to_owned(), self.run.id.to_string());
         all.insert("REGROW_ATTEMPT".to_owned(), self.run.attempt.to_string());
         all.insert("REGROW_JOB".to_owned(), self.run.order.job.to_string());

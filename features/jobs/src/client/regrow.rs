@@ -47,7 +47,7 @@ impl Runs {
     }
 
     /// The worker's data folder, which has the folder of the runs.
-    fn data(&self) -> &Path {
+    pub(super) fn data(&self) -> &Path {
         self.folder.parent().unwrap_or(&self.folder)
     }
 }

@@ -1,6 +1,6 @@
 //! Which calls a state needs, and when each may be made.
 
-use super::cloud::Call;
+use super::cloud::{Call, TargetHealth};
 use super::cloud_view::CloudView;
 use regrow_backoff::Backoff;
 use regrow_model::Time;
@@ -12,9 +12,14 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// Time between two listings while machines change, and otherwise.
 const BUSY_INTERVAL: Duration = Duration::from_secs(2);
 const IDLE_INTERVAL: Duration = Duration::from_secs(10);
+const STATUS_INTERVAL: Duration = Duration::from_secs(20);
 const PRICE_INTERVAL: Duration = Duration::from_secs(300);
 /// The wait after a failure doubles from 1 s up to this.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// The most that DescribeInstanceStatus and DeleteMessageBatch take.
+const STATUS_IDS_MAX: usize = 100;
+const RECEIPTS_MAX: usize = 10;
+
 /// Calls under way at a time.
 const IN_FLIGHT_MAX: usize = 16;
 
@@ -38,7 +43,7 @@ struct Timer {
 
 /// All calls that would bring a state forward, the most urgent first.
 pub(super) fn needed(state: &MachineGroupState, seen: &CloudView) -> Vec<Call> {
-    let (mut launches, mut others) = (Vec::new(), Vec::new());
+    let (mut launches, mut running, mut others) = (Vec::new(), Vec::new(), Vec::new());
     let mut add = BTreeMap::<&String, Vec<String>>::new();
     let (mut remove, mut watched) = (add.clone(), BTreeSet::new());
     for (name, machine) in &state.machines {
@@ -54,7 +59,14 @@ pub(super) fn needed(state: &MachineGroupState, seen: &CloudView) -> Vec<Call> {
             }
             MachinePhase::Booting | MachinePhase::Serving => {
                 watched.extend(&machine.registered);
-                let lacks = |group: &&String| seen.health.get(*group).is_some_and(|known| !known.contains_key(id));
+                // An id that EC2 does not know would fail its whole batch.
+                running
+                    .extend((machine.address.is_some() && !seen.missing_since.contains_key(name)).then(|| id.clone()));
+                let lacks = |group: &&String| {
+                    seen.health
+                        .get(*group)
+                        .is_some_and(|known| matches!(known.get(id), None | Some(TargetHealth::Draining)))
+                };
                 machine
                     .registered
                     .iter()
@@ -62,6 +74,7 @@ pub(super) fn needed(state: &MachineGroupState, seen: &CloudView) -> Vec<Call> {
                     .for_each(|group| add.entry(group).or_default().push(id.clone()));
             }
             MachinePhase::Draining | MachinePhase::Leaving => {
+                watched.extend(&state.spec_of(machine).ec2.target_groups);
                 machine.registered.iter().for_each(|group| remove.entry(group).or_default().push(id.clone()));
             }
             MachinePhase::Terminating => others.push(Call::Terminate(id.clone())),
@@ -70,13 +83,19 @@ pub(super) fn needed(state: &MachineGroupState, seen: &CloudView) -> Vec<Call> {
     }
     let spec = state.spec();
     let mut calls = vec![Call::List(seen.next_page.clone())];
-    calls.extend(spec.capacity.spot.as_ref().map(|_| if seen.zones.is_some() { Call::Prices } else { Call::Zones }));
+    if spec.ec2.queue.is_some() {
+        let receipts = Vec::from_iter(seen.recorded_in(state).take(RECEIPTS_MAX));
+        calls.push(Call::Receive);
+        calls.extend((!receipts.is_empty()).then_some(Call::Acknowledge(receipts)));
+    }
+    calls.extend(seen.needs_zones(state).then_some(Call::Zones).or(spec.capacity.spot.as_ref().map(|_| Call::Prices)));
     calls.extend(watched.into_iter().cloned().map(Call::Health));
     calls.extend(add.into_iter().map(|(group, ids)| Call::Register(group.clone(), ids)));
     calls.extend(remove.into_iter().map(|(group, ids)| Call::Deregister(group.clone(), ids)));
     calls.extend(launches);
     calls.extend(spec.scaling.iter().filter(|scaling| scaling.prometheus.is_some()).map(|_| Call::Load));
     calls.extend(others);
+    calls.extend(running.chunks(STATUS_IDS_MAX).enumerate().map(|(number, ids)| Call::Status(number, ids.to_vec())));
     calls
 }
 
@@ -87,7 +106,8 @@ impl Pacer {
         self.timers.retain(|key, timer| timer.is_in_flight || keys.contains(key));
         self.forget_old(now);
         let budget = state.spec().capacity.calls_per_minute;
-        let polls = needed.iter().filter(|call| matches!(call, Call::List(_) | Call::Health(_))).count();
+        let polls =
+            needed.iter().filter(|call| matches!(call, Call::List(_) | Call::Health(_) | Call::Status(..))).count();
         let is_busy = state.machines.values().any(|machine| !machine.serves());
         // Polls come first, so they are spaced to take at most half of the budget.
         let share = MINUTE * 2 * u32::try_from(polls).unwrap_or(u32::MAX) / budget;
@@ -102,10 +122,11 @@ impl Pacer {
             };
             // After a step of the clock backwards, the last call seems to be in the future.
             let is_due = timer.ended.is_none_or(|ended| now.since(ended) >= wait || ended > now);
-            let fits = !call.is_to_aws() || self.made.len() < budget as usize;
+            let weight = call.weight(state);
+            let fits = weight == 0 || self.made.len() + weight <= budget as usize;
             if is_due && fits && room > 0 && !timer.is_in_flight {
                 (timer.is_in_flight, room) = (true, room - 1);
-                self.made.extend(call.is_to_aws().then_some(now));
+                self.made.extend(std::iter::repeat_n(now, weight));
                 admitted.push(call);
             }
         }
@@ -144,7 +165,8 @@ fn key(call: &Call) -> (&'static str, String) {
         Call::Launch(name) | Call::SetUp(name) => name.as_str(),
         Call::Terminate(id) => id,
         Call::Register(group, _) | Call::Deregister(group, _) | Call::Health(group) => group,
-        Call::List(_) | Call::Zones | Call::Prices | Call::Load => "",
+        Call::List(_) | Call::Zones | Call::Prices | Call::Load | Call::Receive | Call::Acknowledge(_) => "",
+        Call::Status(number, _) => &number.to_string(),
     };
     (call.purpose(), object.to_owned())
 }
@@ -152,7 +174,8 @@ fn key(call: &Call) -> (&'static str, String) {
 /// The wait after a success, if the call is still needed.
 fn interval(call: &Call, state: &MachineGroupState, poll: Duration) -> Duration {
     match call {
-        Call::List(Some(_)) => Duration::ZERO,
+        Call::List(Some(_)) | Call::Receive | Call::Acknowledge(_) => Duration::ZERO,
+        Call::Status(..) => poll.max(STATUS_INTERVAL),
         Call::List(None) | Call::Health(_) => poll,
         Call::Prices => PRICE_INTERVAL,
         Call::Terminate(_) => MINUTE,

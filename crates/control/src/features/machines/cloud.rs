@@ -1,7 +1,7 @@
 //! What a controller asks of the world, and what it is answered.
 
 use regrow_model::Name;
-use regrow_model::machines::{HOOK_VARIABLES, Machine};
+use regrow_model::machines::{HOOK_VARIABLES, Machine, MachineGroupState, Notice};
 use regrow_model::price::Price;
 use regrow_model::spec::{Hook, command};
 use serde_json::Value;
@@ -22,6 +22,12 @@ pub enum Call {
     List(Option<String>),
     /// Ask for the health of a target group's instances.
     Health(String),
+    /// Ask for the status checks and scheduled events of a batch of instances, which has this number.
+    Status(usize, Vec<String>),
+    /// Wait for messages in the group's queue.
+    Receive,
+    /// Delete the messages with these receipts.
+    Acknowledge(Vec<String>),
     /// Ask for the zones of the subnets.
     Zones,
     /// Ask for the spot prices of the types.
@@ -39,8 +45,12 @@ pub enum Reply {
     Launched(String),
     /// The state of the instance after the call; `None`: EC2 does not know it.
     Terminated(Option<InstanceState>),
-    /// Instances were added to a target group, or removed from it.
+    /// The change is made.
     Done,
+    /// By the id of the instance.
+    Status(BTreeMap<String, InstanceStatus>),
+    /// They come again until they are acknowledged.
+    Received(Vec<QueueMessage>),
     /// Instances, and the token of the next page.
     Listed(Vec<Instance>, Option<String>),
     /// By the id of the instance.
@@ -70,6 +80,24 @@ pub struct Instance {
     pub reason: Option<String>,
 }
 
+/// The results of EC2's own checks of an instance. Both are for people.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct InstanceStatus {
+    /// The check that fails.
+    pub impairment: Option<&'static str>,
+    /// The next event that will stop, reboot or retire it.
+    pub maintenance: Option<String>,
+}
+
+/// A message in a group's queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QueueMessage {
+    /// For its deletion.
+    pub receipt: String,
+    /// With the id of the instance. `None`: it is about something else.
+    pub notice: Option<(String, Notice)>,
+}
+
 /// The state of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InstanceState {
@@ -92,6 +120,8 @@ pub enum TargetHealth {
     Healthy,
     /// It does not, and why.
     Unhealthy(String),
+    /// It was removed, and may still have open requests.
+    Draining,
 }
 
 /// Why a call failed.
@@ -110,6 +140,8 @@ pub enum CloudErrorKind {
     Transient,
     /// EC2 has failed, perhaps in one zone only. The call is repeated; a launch only a few times.
     Internal,
+    /// It names something that is wrong, or too new to be known everywhere. It is repeated for a while, and then invalid.
+    Lagging,
     /// The credentials are missing or wrong. The call is repeated as it is.
     Credentials,
     /// The pool has no machine now, or a quota is used up.
@@ -130,6 +162,9 @@ impl Call {
             Call::Deregister(..) => "remove machines from a target group",
             Call::List(_) => "list the machines",
             Call::Health(_) => "read the health of a target group",
+            Call::Status(..) => "read the status checks",
+            Call::Receive => "read the queue of notices",
+            Call::Acknowledge(_) => "delete notices from their queue",
             Call::Zones => "look up the subnets",
             Call::Prices => "read spot prices",
             Call::Load => "query the load",
@@ -137,9 +172,15 @@ impl Call {
         }
     }
 
-    /// Whether it counts for `calls_per_minute`.
-    pub fn is_to_aws(&self) -> bool {
-        !matches!(self, Call::Load | Call::SetUp(_))
+    /// How much of `calls_per_minute` it takes. A queue has no part in the account's limits.
+    pub fn weight(&self, state: &MachineGroupState) -> usize {
+        match self {
+            Call::Load | Call::SetUp(_) | Call::Receive | Call::Acknowledge(_) => 0,
+            // A template is read first.
+            Call::Launch(name) => 1 + usize::from(state.spec_of(&state.machines[name]).ec2.launch_template.is_some()),
+            Call::Terminate(_) | Call::Register(..) | Call::Deregister(..) => 1,
+            Call::List(_) | Call::Health(_) | Call::Status(..) | Call::Zones | Call::Prices => 1,
+        }
     }
 }
 

@@ -29,6 +29,7 @@ impl Controller {
         for answer in std::mem::take(&mut self.answers) {
             observe::take(&mut round, &mut self.seen, answer);
         }
+        observe::record_zones(&mut round, &self.seen);
         scaling::follow(&mut round, &mut self.seen);
         lifecycle::advance(&mut round, &self.seen);
         if self.seen.listed_at.is_some() {

@@ -1,8 +1,9 @@
 //! Which machines are launched: those that are missing, and those that replace others on purpose.
 
-use super::capacity::{batch, has_hint, kept, wanted, wanted_with_hints};
+use super::capacity::{batch, kept, wanted, wanted_with_hints};
 use super::cloud_view::CloudView;
-use super::placement::{Pools, has_waited};
+use super::placement::Pools;
+use super::pool_history::has_waited;
 use super::round::{BOOT, CAPACITY, Round};
 use regrow_model::machines::{Machine, MachinePhase, Market, Notice, PoolId};
 use regrow_model::{Digest, Name};
@@ -28,8 +29,9 @@ struct Launch {
 
 pub(super) fn missing(round: &mut Round<'_>, seen: &CloudView) {
     let state = &round.state;
-    let has_prices = seen.has_asked_prices || state.pools.iter().any(|pool| pool.spot_price.is_some());
-    if state.spec().capacity.spot.is_some() && !has_prices {
+    let lacks_prices = state.spec().capacity.spot.is_some() && state.pools.iter().all(|pool| pool.spot_price.is_none());
+    let lacks_zones = seen.needs_zones(state) && state.pools.iter().all(|pool| pool.zone.is_none());
+    if (lacks_prices || lacks_zones) && !seen.has_asked_pools {
         return;
     }
     while let Some(launch) = next(round) {
@@ -60,15 +62,16 @@ fn next(round: &Round<'_>) -> Option<Launch> {
         return None;
     }
     let kept = kept(state, now);
-    let pools = Pools { state, kept: kept.values().copied().collect(), now };
-    let mut movable = kept.iter().filter(|(name, machine)| machine.serves() && round.node(name).holds.is_none());
+    let pools = Pools::new(state, kept.values().copied(), now);
+    let movable = kept.iter().filter(|(name, machine)| machine.serves() && round.node(name).holds.is_none());
     let (good, may_change) = (state.good.unwrap_or(state.version), !round.facts.is_paused);
     let is_untried = good != state.version && state.failure.is_none();
     // A new version is tried on one machine. Until that serves, what is missing comes from the good version.
     if is_untried && may_change && !kept.values().any(|machine| machine.version == state.version) {
-        let old = movable.clone().next().map(|(name, machine)| (*name, *machine));
+        let old = movable.clone().next();
         if old.is_some() || kept.len() < wanted(state) {
-            return place(&pools, state.version, old, false);
+            let others = old.map_or_else(|| pools.clone(), |(_, machine)| pools.without(machine));
+            return place(&others, state.version, old.map(|(name, _)| *name), false);
         }
     }
     if kept.len() < wanted_with_hints(state, &kept, now) {
@@ -81,40 +84,58 @@ fn next(round: &Round<'_>) -> Option<Launch> {
     if !may_change || is_untried || under_way >= batch(state) {
         return None;
     }
-    let spot = pools.spot();
-    let (name, old) = movable.find(|(_, machine)| should_move(&pools, spot, machine, good))?;
-    place(&pools, good, Some((name, old)), false)
+    // Machines that are alike get the same answer.
+    let mut asked = BTreeSet::new();
+    let mut movable = movable.map(|(name, machine)| (*name, *machine, urge(&pools, machine, good)));
+    movable.find_map(|(name, old, urge)| {
+        let others = asked.insert((&old.pool, old.market, urge)).then(|| pools.without(old))?;
+        let launch = place(&others, good, Some(name), false)?;
+        // A zone in which nothing serves may be down, so one machine tries it.
+        let may_enter = under_way == 0 || pools.serves_in_zone(&launch.pool);
+        (may_enter && is_worth_it(&others, old, urge, &launch)).then_some(launch)
+    })
 }
 
-/// `spot`: the pool that the next spot instance would get.
-fn should_move(pools: &Pools<'_>, spot: Option<&PoolId>, machine: &Machine, version: Digest) -> bool {
-    let (on_demand, base) = on_demand(pools);
-    let is_settled = pools.now.since(machine.since) >= SETTLED && !pools.kept.iter().any(|it| has_hint(it, pools.now));
-    let is_misplaced = match machine.market {
-        Market::OnDemand => on_demand > base && spot.is_some(),
-        Market::Spot if on_demand < base => pools.on_demand().is_some(),
-        Market::Spot => {
-            is_settled && spot.is_some_and(|other| *other != machine.pool && pools.is_better(other, &machine.pool))
-        }
+/// How readily a machine that serves is replaced.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Urge {
+    /// Only if it is in the wrong market or zone.
+    Stay,
+    /// Also for a better pool.
+    MayMove,
+    MustMove,
+}
+
+fn urge(pools: &Pools<'_>, machine: &Machine, version: Digest) -> Urge {
+    if machine.version != version || machine.maintenance.is_some() || pools.state.pool(&machine.pool).is_none() {
+        Urge::MustMove
+    } else if pools.now.since(machine.since) >= SETTLED && !pools.has_hints() {
+        Urge::MayMove
+    } else {
+        Urge::Stay
+    }
+}
+
+/// `others`: without the old machine.
+fn is_worth_it(others: &Pools<'_>, old: &Machine, urge: Urge, new: &Launch) -> bool {
+    let is_better = match (old.market, new.market) {
+        (Market::OnDemand, Market::OnDemand) => false,
+        (Market::OnDemand, Market::Spot) => !others.is_below_base(),
+        (Market::Spot, Market::OnDemand) => others.is_below_base(),
+        (Market::Spot, Market::Spot) => urge == Urge::MayMove && others.is_better(&new.pool, &old.pool),
     };
-    machine.version != version || pools.state.pool(&machine.pool).is_none() || is_misplaced
-}
-
-/// How many machines are on demand, and how many must be.
-fn on_demand(pools: &Pools<'_>) -> (usize, usize) {
-    let capacity = &pools.state.spec().capacity;
-    let base = capacity.spot.as_ref().map_or(usize::MAX, |_| capacity.on_demand_base as usize);
-    (pools.kept.iter().filter(|machine| machine.market == Market::OnDemand).count(), base)
+    let keeps_base = new.market == Market::OnDemand || !others.is_below_base();
+    let evens_zones =
+        keeps_base && !others.has_hints() && others.is_crowded(&old.pool) && !others.is_crowded(&new.pool);
+    urge == Urge::MustMove || is_better || evens_zones
 }
 
 /// Chooses the market and the pool. Either market stands in for the other.
-fn place(pools: &Pools<'_>, version: Digest, old: Option<(&Name, &Machine)>, is_urgent: bool) -> Option<Launch> {
-    let (count, base) = on_demand(pools);
-    let staying = count - usize::from(old.is_some_and(|(_, old)| old.market == Market::OnDemand));
+fn place(pools: &Pools<'_>, version: Digest, replaces: Option<&Name>, is_urgent: bool) -> Option<Launch> {
     let spot = pools.spot().map(|pool| (Market::Spot, pool));
     let on_demand = pools.on_demand().map(|pool| (Market::OnDemand, pool));
-    let (market, pool) = if staying < base || is_urgent { on_demand.or(spot) } else { spot.or(on_demand) }?;
-    Some(Launch { version, market, pool: pool.clone(), replaces: old.map(|(name, _)| name.clone()) })
+    let (market, pool) = if pools.is_below_base() || is_urgent { on_demand.or(spot) } else { spot.or(on_demand) }?;
+    Some(Launch { version, market, pool: pool.clone(), replaces: replaces.cloned() })
 }
 
 /// Writes the intent.
@@ -145,6 +166,7 @@ fn record(round: &mut Round<'_>, Launch { version, market, pool, replaces }: Lau
         registered: BTreeSet::new(),
         failing: None,
         notice: Notice::default(),
+        maintenance: None,
         cause,
     };
     state.machines.insert(name, machine);

@@ -3,7 +3,7 @@
 use super::cloud::{CloudError, CloudErrorKind, TargetHealth};
 use super::cloud_view::CloudView;
 use super::nodes::NodeState;
-use super::placement;
+use super::pool_history;
 use super::round::Round;
 use crate::features::span;
 use regrow_model::event::EventKind;
@@ -15,6 +15,9 @@ use std::time::Duration;
 pub(super) const LEAVE_TIME: Duration = Duration::from_secs(15);
 /// A terminated machine is forgotten after so long, even if its node is not.
 const FORGET_WITHIN: Duration = Duration::from_secs(600);
+/// The longest deregistration delay of a target group. A machine does not wait longer for one that gives no answer.
+const DEREGISTRATION_MAX: Duration = Duration::from_secs(3_600);
+
 /// Refused launches that are remembered.
 const REFUSED_MAX: usize = 200;
 
@@ -29,7 +32,8 @@ enum Readiness {
 pub(super) fn advance(round: &mut Round<'_>, seen: &CloudView) {
     let names: Vec<Name> = round.state.machines.keys().cloned().collect();
     for name in &names {
-        take_notice(round, name);
+        take_notice(round, seen, name);
+        take_maintenance(round, seen, name);
         let (machine, node, now) = (&round.state.machines[name], round.node(name), round.now);
         let (spec, age) = (round.state.spec(), now.since(machine.since));
         // A new leader first looks what has become of it.
@@ -42,8 +46,11 @@ pub(super) fn advance(round: &mut Round<'_>, seen: &CloudView) {
             MachinePhase::Booting => boot(round, seen, name, is_late),
             MachinePhase::Serving => watch(round, seen, name),
             MachinePhase::Draining => {
-                let has_balancer = !round.state.spec_of(machine).ec2.target_groups.is_empty();
-                let is_drained = machine.registered.is_empty() && (!has_balancer || age >= spec.drain.0);
+                let has_drained = |group: &String| {
+                    age >= spec.drain.0 && (seen.has_drained(group, machine) || age >= DEREGISTRATION_MAX)
+                };
+                let is_drained = machine.registered.is_empty()
+                    && round.state.spec_of(machine).ec2.target_groups.iter().all(has_drained);
                 if is_drained || node.state == NodeState::Ready && ends_within(machine, LEAVE_TIME, now) {
                     round.enter(name, MachinePhase::Leaving);
                 }
@@ -71,9 +78,10 @@ pub(super) fn refuse_launch(round: &mut Round<'_>, name: &Name, error: &CloudErr
     round.state.refused.push(name.clone());
     let excess = round.state.refused.len().saturating_sub(REFUSED_MAX);
     round.state.refused.drain(..excess);
-    let is_in_request = matches!(error.kind, CloudErrorKind::Invalid | CloudErrorKind::Denied);
+    let is_in_request =
+        matches!(error.kind, CloudErrorKind::Invalid | CloudErrorKind::Lagging | CloudErrorKind::Denied);
     if !is_in_request || !fail_version(round, &machine, &error.why) {
-        placement::refused(round, &machine, &error.why);
+        pool_history::refused(round, &machine, &error.why);
     }
 }
 
@@ -84,7 +92,7 @@ pub(super) fn fail_boot(round: &mut Round<'_>, name: &Name, why: &str) {
     let machine = round.machine(name).clone();
     if !fail_version(round, &machine, why) {
         let count = round.state.failed_boots.as_ref().map_or(0, |failed| failed.count).saturating_add(1);
-        round.state.failed_boots = Some(placement::failures(count, why, round.now));
+        round.state.failed_boots = Some(pool_history::failures(count, why, round.now));
         let now = round.now;
         round.pool(&machine.pool).into_iter().for_each(|pool| pool.failed_boot = Some(now));
     }
@@ -123,8 +131,18 @@ fn fail_version(round: &mut Round<'_>, machine: &Machine, why: &str) -> bool {
     true
 }
 
-fn take_notice(round: &mut Round<'_>, name: &Name) {
-    let (new, now) = (round.node(name).notice, round.now);
+fn take_maintenance(round: &mut Round<'_>, seen: &CloudView, name: &Name) {
+    let machine = round.machine(name);
+    let Some(status) = seen.status(machine).filter(|status| status.maintenance != machine.maintenance) else { return };
+    machine.maintenance.clone_from(&status.maintenance);
+    if let Some(what) = &status.maintenance {
+        round.machine(name).cause = round.new_cause();
+        round.machine_event(EventKind::MachineNotice, name, &format!("has a scheduled event: {what}"));
+    }
+}
+
+fn take_notice(round: &mut Round<'_>, seen: &CloudView, name: &Name) {
+    let (new, now) = (round.node(name).notice.or(seen.notice(&round.state.machines[name])), round.now);
     let Machine { notice: old, phase, .. } = *round.machine(name);
     if phase >= MachinePhase::Terminating || old.interruption.is_some() {
         return;
@@ -139,7 +157,7 @@ fn take_notice(round: &mut Round<'_>, name: &Name) {
     (machine.notice, machine.cause) = (new, cause);
     round.machine_event(EventKind::MachineNotice, name, &what);
     if new.interruption.is_some() {
-        placement::interrupted(round, name);
+        pool_history::interrupted(round, name);
     }
 }
 
@@ -174,13 +192,15 @@ fn serve(round: &mut Round<'_>, name: &Name) {
 }
 
 fn watch(round: &mut Round<'_>, seen: &CloudView, name: &Name) {
+    // A new leader first asks for all that can be wrong with it.
+    let is_known = seen.listed_at.is_some() && round.machine(name).id.iter().all(|id| seen.statuses.contains_key(id));
     match (readiness(round, seen, name), round.machine(name).failing.is_some()) {
         (Readiness::Not(why), false) => {
             round.machine(name).cause = round.new_cause();
             round.machine_event(EventKind::Failing, name, &format!("does not serve: {why}"));
             round.machine(name).failing = Some((round.now, why));
         }
-        (Readiness::Ready, true) if seen.listed_at.is_some() => {
+        (Readiness::Ready, true) if is_known => {
             round.machine(name).failing = None;
             round.machine_event(EventKind::Passing, name, "serves again");
         }
@@ -197,7 +217,9 @@ fn readiness(round: &Round<'_>, seen: &CloudView, name: &Name) -> Readiness {
         match seen.health.get(group).map(|health| machine.id.as_ref().and_then(|id| health.get(id))) {
             Some(Some(TargetHealth::Healthy)) => {}
             Some(Some(TargetHealth::Unhealthy(why))) => return Readiness::Not(format!("its target group says: {why}")),
-            Some(None) => return Readiness::Not("it is not in its target group".to_owned()),
+            Some(None | Some(TargetHealth::Draining)) => {
+                return Readiness::Not("it is not in its target group".to_owned());
+            }
             None => return Readiness::Unknown,
         }
     }
@@ -208,6 +230,9 @@ fn readiness(round: &Round<'_>, seen: &CloudView, name: &Name) -> Readiness {
 fn own_fault(round: &Round<'_>, seen: &CloudView, name: &Name) -> Option<&'static str> {
     let machine = &round.state.machines[name];
     let (spec, is_new) = (round.state.spec_of(machine), machine.phase == MachinePhase::Booting);
+    if let Some(why) = seen.status(machine).and_then(|status| status.impairment) {
+        return Some(why);
+    }
     match round.node(name).state {
         _ if seen.stopped.contains(name) => Some("its instance is stopped"),
         _ if machine.address.is_none() => Some("its instance does not run yet"),

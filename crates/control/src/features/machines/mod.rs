@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Flow of a round: take in the spec (`round`), the cloud's replies (`observe`) and the load (`scaling`); move each machine on
-//! (`lifecycle`); then `retire` what is too much and `launch` what is missing, in the pools that `placement` chooses.
+//! (`lifecycle`); then `retire` what is too much and `launch` what is missing, in the pools that `placement` chooses by `zones` and prices.
 //! [`plan`] does what that means for nodes.
 //!
 //! Guarantees: calls follow only from committed state, and each can be repeated. A launch has its name as its client
@@ -29,19 +29,24 @@ mod nodes;
 mod observe;
 mod pending;
 mod placement;
+mod pool_history;
 mod request;
 mod retire;
 mod round;
 mod scaling;
 mod status;
 mod user_data;
+mod zones;
 
-pub use cloud::{Call, CloudError, CloudErrorKind, Instance, InstanceState, Reply, TargetHealth, hook_parameters};
+pub use cloud::{
+    Call, CloudError, CloudErrorKind, Instance, InstanceState, InstanceStatus, QueueMessage, Reply, TargetHealth,
+    hook_parameters,
+};
 pub use controller::Controller;
 pub use group_view::GroupView;
 pub use nodes::{NodeFacts, NodeState, plan, watches_notices};
 pub use request::{MachineError, Request, Update};
 pub(crate) use request::{replace, scale};
 pub(crate) use status::statuses;
-pub use status::{MachineGroupStatus, MachineStatus};
+pub use status::{LaunchSource, MachineGroupStatus, MachineStatus};
 pub use user_data::user_data;

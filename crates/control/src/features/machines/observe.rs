@@ -3,7 +3,7 @@
 use super::cloud::{Call, CloudError, CloudErrorKind, Instance, InstanceState, Reply, TargetHealth};
 use super::cloud_view::CloudView;
 use super::round::{Round, UNKNOWN};
-use super::{lifecycle, placement};
+use super::{lifecycle, pool_history};
 use regrow_model::Name;
 use regrow_model::event::EventKind;
 use regrow_model::machines::{Machine, MachinePhase, Market, Notice};
@@ -11,6 +11,12 @@ use std::collections::BTreeSet;
 
 /// Transient failures in a row that make a problem.
 const FAILURES_REPORTED: u32 = 4;
+/// So many failures take half a minute, in which a new instance profile or security group has reached all of EC2.
+const LAGGING_FAILURES_MAX: u32 = 6;
+
+/// Messages that wait to be deleted. Those that are forgotten come again.
+const MESSAGES_MAX: usize = 200;
+
 /// Unknown instances that a message names.
 const NAMED_MAX: usize = 5;
 
@@ -33,6 +39,13 @@ pub(super) fn take(round: &mut Round<'_>, seen: &mut CloudView, Answer { call, r
     }
 }
 
+/// In every round, because zones are asked for only once, and a commit can fail.
+pub(super) fn record_zones(round: &mut Round<'_>, seen: &CloudView) {
+    if let Some(zones) = &seen.zones {
+        round.state.pools.iter_mut().for_each(|pool| pool.zone = zones.get(&pool.id.subnet).cloned());
+    }
+}
+
 fn replied(round: &mut Round<'_>, seen: &mut CloudView, call: Call, reply: Reply) {
     let phase = |round: &Round<'_>, name: &Name| round.state.machines.get(name).map(|machine| machine.phase);
     match (call, reply) {
@@ -51,6 +64,9 @@ fn replied(round: &mut Round<'_>, seen: &mut CloudView, call: Call, reply: Reply
             seen.health.entry(group).or_default().extend(new);
         }
         (Call::Deregister(group, ids), Reply::Done) => {
+            if let Some(health) = seen.health.get_mut(&group) {
+                health.extend(ids.iter().map(|id| (id.clone(), TargetHealth::Draining)));
+            }
             let is_named = |machine: &&mut Machine| machine.id.as_ref().is_some_and(|id| ids.contains(id));
             for machine in round.state.machines.values_mut().filter(is_named) {
                 // Requests in flight get their time from now on.
@@ -66,7 +82,20 @@ fn replied(round: &mut Round<'_>, seen: &mut CloudView, call: Call, reply: Reply
                 listed(round, seen);
             }
         }
-        (Call::Health(group), Reply::Health(health)) => drop(seen.health.insert(group, health)),
+        (Call::Health(group), Reply::Health(health)) => {
+            seen.deleted.remove(&group);
+            seen.health.insert(group, health);
+        }
+        (Call::Status(_, ids), Reply::Status(mut statuses)) => {
+            let known = BTreeSet::from_iter(round.state.machines.values().flat_map(|machine| &machine.id));
+            seen.statuses.retain(|id, _| known.contains(id));
+            seen.statuses.extend(ids.iter().map(|id| (id.clone(), Some(statuses.remove(id).unwrap_or_default()))));
+        }
+        (Call::Receive, Reply::Received(messages)) => {
+            seen.messages.extend(messages);
+            seen.messages.drain(..seen.messages.len().saturating_sub(MESSAGES_MAX));
+        }
+        (Call::Acknowledge(receipts), Reply::Done) => seen.messages.retain(|it| !receipts.contains(&it.receipt)),
         (Call::Zones, Reply::Zones(zones)) => seen.zones = Some(zones),
         (Call::Prices, Reply::Prices(prices)) => {
             let Some(zones) = &seen.zones else { return };
@@ -74,7 +103,7 @@ fn replied(round: &mut Round<'_>, seen: &mut CloudView, call: Call, reply: Reply
                 let key = zones.get(&pool.id.subnet).map(|zone| (pool.id.instance_type.clone(), zone.clone()));
                 pool.spot_price = key.and_then(|key| prices.get(&key).copied());
             }
-            seen.has_asked_prices = true;
+            seen.has_asked_pools = true;
         }
         (Call::Load, Reply::Load(load)) => seen.load = Some(load),
         (Call::SetUp(name), Reply::SetUp(Some(end))) if phase(round, &name) == Some(MachinePhase::Booting) => match end
@@ -92,14 +121,17 @@ fn failed(round: &mut Round<'_>, seen: &mut CloudView, call: &Call, error: Cloud
     let (is_final, is_problem) = match error.kind {
         CloudErrorKind::Transient => (false, is_lasting),
         CloudErrorKind::Internal => (is_lasting, is_lasting),
+        CloudErrorKind::Lagging => (failures >= LAGGING_FAILURES_MAX, is_lasting),
         CloudErrorKind::Credentials => (false, true),
         CloudErrorKind::NoCapacity | CloudErrorKind::Denied | CloudErrorKind::Invalid => (true, true),
     };
     match call {
         Call::Launch(name) if is_final => return lifecycle::refuse_launch(round, name, &error),
         Call::List(_) => (seen.next_page, seen.pages) = (None, Vec::new()),
-        Call::Zones | Call::Prices => seen.has_asked_prices |= is_final || is_lasting,
+        Call::Zones | Call::Prices => seen.has_asked_pools |= is_final || is_lasting,
         Call::Load => seen.load = None,
+        Call::Health(group) if error.kind == CloudErrorKind::Invalid => _ = seen.deleted.insert(group.clone()),
+        Call::Status(_, ids) if is_problem => seen.statuses.extend(ids.iter().map(|id| (id.clone(), None))),
         _ => {}
     }
     if is_problem {
@@ -169,7 +201,7 @@ fn follow(round: &mut Round<'_>, name: &Name, instance: &Instance) {
             let (now, machine) = (round.now, round.machine(name));
             if reason.starts_with("Server.Spot") && machine.notice.interruption.is_none() {
                 machine.notice.interruption = Some(now);
-                placement::interrupted(round, name);
+                pool_history::interrupted(round, name);
             }
             lifecycle::lose(round, name, &format!("EC2 has terminated it: {reason}"));
             if instance.state == InstanceState::Terminated {
@@ -196,6 +228,7 @@ fn take_late(round: &mut Round<'_>, name: &Name, instance: &Instance) {
         registered: BTreeSet::new(),
         failing: None,
         notice: Notice::default(),
+        maintenance: None,
         cause: round.state.cause.clone(),
     };
     round.state.machines.insert(name.clone(), machine);

@@ -1,19 +1,14 @@
-//! Which capacity pool gets the next machine, and which pools rest.
+//! Which capacity pool gets the next machine: first the zone with the fewest machines, then the best pool in it.
 
-use super::round::Round;
-use regrow_backoff::Backoff;
-use regrow_model::event::EventKind;
-use regrow_model::machines::{CapacityPool, Failures, Machine, MachineGroupState, MachinePhase, Market, PoolId};
+use super::capacity::has_hint;
+use super::pool_history::{has_waited, recent, rest_end};
+use super::zones::Spread;
+use regrow_model::Time;
+use regrow_model::machines::{CapacityPool, Machine, MachineGroupState, MachinePhase, Market, PoolId};
 use regrow_model::spec::{Spot, Strategy};
-use regrow_model::{Name, Time};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How long a pool gets no spot instances after one, two, three and more interruptions within [`HISTORY`], in minutes.
-const REST_MINUTES: [u64; 4] = [2, 10, 30, 60];
-const HISTORY: Duration = Duration::from_secs(3 * 3_600);
-/// Interruptions or refusals that are this close together count as one.
-const SAME_INTERRUPTION: Duration = Duration::from_secs(120);
-const SAME_REFUSAL: Duration = Duration::from_secs(10);
 /// The wait after a refusal doubles from the first of these to the second.
 const REFUSAL_WAIT: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(240));
 /// How long other pools are preferred after a failed boot.
@@ -24,35 +19,84 @@ const INTERRUPTION_SURCHARGE: f64 = 0.05;
 const WORTH_MOVING: f64 = 0.95;
 
 /// The pools as they stand for the next launch.
+#[derive(Clone)]
 pub(super) struct Pools<'a> {
     pub(super) state: &'a MachineGroupState,
-    /// The machines that stay.
-    pub(super) kept: Vec<&'a Machine>,
     pub(super) now: Time,
+    /// The machines that stay, by pool and by zone.
+    counts: BTreeMap<(&'a PoolId, Market), usize>,
+    spread: Spread<'a>,
+    serving: Spread<'a>,
+    /// A spare is of little use in a pool that is at risk.
+    hinted: BTreeSet<&'a PoolId>,
+    /// Zones in which machines have failed, and none serves.
+    down: BTreeSet<&'a str>,
+    /// The pools that each zone's spot instances are spread over, the best first.
+    best: Vec<&'a PoolId>,
 }
 
 impl<'a> Pools<'a> {
-    /// The first type that has an open pool, in the subnet with the fewest machines.
+    pub(super) fn new(
+        state: &'a MachineGroupState,
+        kept: impl Iterator<Item = &'a Machine> + Clone,
+        now: Time,
+    ) -> Pools<'a> {
+        let mut pools = Pools {
+            state,
+            now,
+            counts: BTreeMap::new(),
+            spread: Spread::of_lasting(state, kept.clone(), now),
+            serving: Spread::of(state, state.machines.values().filter(|machine| machine.serves())),
+            hinted: kept.clone().filter(|machine| has_hint(machine, now)).map(|machine| &machine.pool).collect(),
+            down: BTreeSet::new(),
+            best: Vec::new(),
+        };
+        kept.for_each(|machine| *pools.counts.entry((&machine.pool, machine.market)).or_default() += 1);
+        let failing = state.machines.values().filter(|machine| machine.failing.is_some()).map(|machine| &machine.pool);
+        let failed = state.pools.iter().filter(|pool| pools.failed_boot(pool).is_some()).map(|pool| &pool.id);
+        let down = failing.chain(failed).filter(|pool| !pools.serves_in_zone(pool));
+        pools.down = down.filter_map(|pool| pools.spread.zone(pool)).collect();
+        pools.best = state.spec().capacity.spot.iter().flat_map(|spot| pools.rank(spot)).collect();
+        pools
+    }
+
+    /// The same for the replacement of a machine.
+    pub(super) fn without(&self, machine: &'a Machine) -> Pools<'a> {
+        let mut others = self.clone();
+        others.counts.entry((&machine.pool, machine.market)).and_modify(|count| *count -= 1);
+        others.spread.change(&machine.pool, -isize::from(!has_hint(machine, self.now)));
+        others
+    }
+
+    /// In the emptiest zone the first type that has an open pool, in the subnet with the fewest machines.
     pub(super) fn on_demand(&self) -> Option<&'a PoolId> {
         let open = self.state.pools.iter().filter(|pool| self.is_open(pool, Market::OnDemand));
-        // If boots have failed in all of them, the one in which that is longest ago.
-        let failed_boot = open.clone().map(|pool| self.failed_boot(pool)).min()?;
-        let mut open = open.filter(|pool| self.failed_boot(pool) == failed_boot).peekable();
-        let kind = &open.peek()?.id.instance_type;
-        let in_subnet = |id: &&PoolId| self.kept.iter().filter(|machine| machine.pool.subnet == id.subnet).count();
-        open.map(|pool| &pool.id).filter(|id| id.instance_type == *kind).min_by_key(in_subnet)
+        let rank = |pool: &&CapacityPool| {
+            let kind = self.state.spec().ec2.types.iter().position(|kind| *kind == pool.id.instance_type);
+            let in_subnet = self.count(|other, _| other.subnet == pool.id.subnet);
+            // If boots have failed in all of them, the one in which that is longest ago.
+            (self.failed_boot(pool), self.zone_rank(&pool.id), kind, in_subnet)
+        };
+        open.min_by_key(rank).map(|pool| &pool.id)
     }
 
-    /// Of the best pools, the one with the fewest spot instances.
+    /// In the emptiest zone, the one of its best pools with the fewest spot instances. `None`: that zone has none.
     pub(super) fn spot(&self) -> Option<&'a PoolId> {
-        self.best().into_iter().map(|pool| &pool.id).min_by_key(|id| self.count(id))
+        let emptiest = self.zone_rank(self.in_emptiest_zone()?);
+        let zone = self.spread.zone(self.best.iter().find(|pool| self.zone_rank(pool) == emptiest)?);
+        self.best.iter().copied().filter(|pool| self.spread.zone(pool) == zone).min_by_key(|pool| self.spot_count(pool))
     }
 
-    /// Whether a spot instance is better off in another pool. `kept` has it.
+    /// Whether another machine in this pool would go to a zone that has more than others.
+    pub(super) fn is_crowded(&self, pool: &PoolId) -> bool {
+        self.in_emptiest_zone().is_some_and(|other| self.zone_rank(other) < self.zone_rank(pool))
+    }
+
+    /// Whether a spot instance is better off in another pool. It is not among the counts.
     pub(super) fn is_better(&self, other: &PoolId, own: &PoolId) -> bool {
         let Some(spot) = &self.state.spec().capacity.spot else { return false };
-        if self.best().iter().any(|pool| pool.id == *own) {
-            return self.count(own) > self.count(other) + 1;
+        if self.best.contains(&own) && pools_per_zone(spot) > 1 {
+            return self.spread.zone(own) == self.spread.zone(other) && self.spot_count(own) > self.spot_count(other);
         }
         let price = |id| self.state.pool(id).and_then(|pool| self.weighted_price(pool, spot));
         let by_price = matches!(spot.strategy, Strategy::LowestPrice | Strategy::PriceCapacityOptimized);
@@ -65,14 +109,42 @@ impl<'a> Pools<'a> {
         refusals.any(|refusal| self.now.since(refusal.at) < within)
     }
 
-    fn count(&self, id: &PoolId) -> usize {
-        self.kept.iter().filter(|machine| machine.market == Market::Spot && machine.pool == *id).count()
+    pub(super) fn has_hints(&self) -> bool {
+        !self.hinted.is_empty()
     }
 
-    /// The pools that spot instances are spread over, the best first.
-    fn best(&self) -> Vec<&'a CapacityPool> {
+    pub(super) fn serves_in_zone(&self, pool: &PoolId) -> bool {
+        self.serving.count(pool) > 0
+    }
+
+    /// Whether the next machine must be on demand.
+    pub(super) fn is_below_base(&self) -> bool {
+        let capacity = &self.state.spec().capacity;
+        capacity.spot.is_none() || self.count(|_, market| market == Market::OnDemand) < capacity.on_demand_base as usize
+    }
+
+    fn count(&self, is_counted: impl Fn(&PoolId, Market) -> bool) -> usize {
+        self.counts.iter().filter(|((pool, market), _)| is_counted(pool, *market)).map(|(_, count)| count).sum()
+    }
+
+    fn spot_count(&self, pool: &PoolId) -> usize {
+        self.counts.get(&(pool, Market::Spot)).copied().unwrap_or(0)
+    }
+
+    /// The zone with the lowest gets the next machine.
+    fn zone_rank(&self, pool: &PoolId) -> (bool, usize) {
+        (self.spread.zone(pool).is_none_or(|zone| self.down.contains(zone)), self.spread.count(pool))
+    }
+
+    /// Of the pools that can take a machine in either market.
+    fn in_emptiest_zone(&self) -> Option<&'a PoolId> {
+        let is_usable = |pool: &&CapacityPool| self.is_open(pool, Market::OnDemand) && self.failed_boot(pool).is_none();
+        let on_demand = self.state.pools.iter().filter(is_usable).map(|pool| &pool.id);
+        on_demand.chain(self.best.iter().copied()).min_by_key(|pool| self.zone_rank(pool))
+    }
+
+    fn rank(&self, spot: &Spot) -> Vec<&'a PoolId> {
         let spec = self.state.spec();
-        let Some(spot) = &spec.capacity.spot else { return Vec::new() };
         let usable = |pool: &'a CapacityPool| {
             let price = pool.spot_price.filter(|price| spot.max_price.is_none_or(|max| *price <= max))?;
             let saves = spec.ec2.on_demand_prices.get(&pool.id.instance_type).is_none_or(|list| price < *list);
@@ -83,12 +155,21 @@ impl<'a> Pools<'a> {
                 Strategy::CapacityOptimized => recent(pool, self.now),
                 Strategy::LowestPrice | Strategy::Diversified | Strategy::PriceCapacityOptimized => 0,
             };
-            (saves && is_open).then_some(((self.has_hint(pool), risk), self.weighted_price(pool, spot)?, pool))
+            (saves && is_open).then_some((
+                (self.hinted.contains(&pool.id), risk),
+                self.weighted_price(pool, spot)?,
+                pool,
+            ))
         };
         let mut ranked: Vec<_> = self.state.pools.iter().filter_map(usable).collect();
         ranked.sort_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
-        let default = if spot.strategy == Strategy::Diversified { usize::MAX } else { 1 };
-        ranked.into_iter().map(|(.., pool)| pool).take(spot.pools.map_or(default, |count| count as usize)).collect()
+        let mut taken = BTreeMap::<_, usize>::new();
+        let is_among_best = |pool: &&PoolId| {
+            let count = taken.entry(self.spread.zone(pool)).or_default();
+            *count += 1;
+            *count <= pools_per_zone(spot)
+        };
+        ranked.into_iter().map(|(.., pool)| &pool.id).filter(is_among_best).collect()
     }
 
     fn weighted_price(&self, pool: &CapacityPool, spot: &Spot) -> Option<f64> {
@@ -101,11 +182,6 @@ impl<'a> Pools<'a> {
         pool.failed_boot.filter(|at| self.now.since(*at) < AVOIDED_FOR)
     }
 
-    /// A spare is of little use in the pool that is at risk.
-    fn has_hint(&self, pool: &CapacityPool) -> bool {
-        self.kept.iter().any(|machine| super::capacity::has_hint(machine, self.now) && machine.pool == pool.id)
-    }
-
     /// After a refusal a pool waits, and is then tried with one machine.
     fn is_open(&self, pool: &CapacityPool, market: Market) -> bool {
         let Some(refusal) = pool.refusals.get(&market) else { return true };
@@ -114,48 +190,6 @@ impl<'a> Pools<'a> {
     }
 }
 
-/// Until when a pool rests; `None` if it does not.
-pub(super) fn rest_end(pool: &CapacityPool, now: Time) -> Option<Time> {
-    let minutes = REST_MINUTES[pool.interruptions.len().min(REST_MINUTES.len()).checked_sub(1)?];
-    Some(pool.interruptions.last()?.after(Duration::from_secs(60 * minutes))).filter(|end| *end > now)
-}
-
-/// Whether a wait is over that doubles with each failure, from the first time to the second.
-pub(super) fn has_waited(failures: &Failures, (first, longest): (Duration, Duration), now: Time) -> bool {
-    now.since(failures.at) >= Backoff::new(first, longest).after(failures.count)
-}
-
-pub(super) fn failures(count: u32, why: &str, at: Time) -> Failures {
-    Failures { count, at, why: why.to_owned() }
-}
-
-/// Counts the interruption of a machine against its pool.
-pub(super) fn interrupted(round: &mut Round<'_>, name: &Name) {
-    let (now, Machine { pool: id, cause, .. }) = (round.now, round.machine(name).clone());
-    let Some(pool) = round.pool(&id) else { return };
-    if pool.interruptions.last().is_some_and(|last| now.since(*last) < SAME_INTERRUPTION) {
-        return;
-    }
-    pool.interruptions.retain(|at| now.since(*at) < HISTORY);
-    pool.interruptions.push(now);
-    if let (count @ 2.., Some(end)) = (pool.interruptions.len(), rest_end(pool, now)) {
-        let message = format!("{id} has interrupted {count} times, and rests until {}", end.utc());
-        round.event(EventKind::MachineNotice, message, &cause);
-    }
-}
-
-/// Counts a refused launch against its pool.
-pub(super) fn refused(round: &mut Round<'_>, machine: &Machine, why: &str) {
-    let now = round.now;
-    let Some(pool) = round.pool(&machine.pool) else { return };
-    let before = pool.refusals.get(&machine.market);
-    let count = before.map_or(1, |before| before.count.saturating_add(u32::from(now.since(before.at) >= SAME_REFUSAL)));
-    if pool.refusals.insert(machine.market, failures(count, why, now)).is_none() {
-        let message = format!("no {} machine of {}: {why}", machine.market, machine.pool);
-        round.event(EventKind::LaunchRefused, message, &machine.cause);
-    }
-}
-
-fn recent(pool: &CapacityPool, now: Time) -> usize {
-    pool.interruptions.iter().filter(|at| now.since(**at) < HISTORY).count()
+fn pools_per_zone(spot: &Spot) -> usize {
+    spot.pools.map_or(if spot.strategy == Strategy::Diversified { usize::MAX } else { 1 }, |count| count as usize)
 }

@@ -57,9 +57,7 @@ impl Request {
             Request::Notice(node, new) => {
                 // Each notice counts once, with the time at which it was first seen.
                 let old = view.notices.get(node).map(|old| **old).unwrap_or_default();
-                let (interruption, rebalance) =
-                    (old.interruption.or(new.interruption), old.rebalance.or(new.rebalance));
-                let notice = Some(Notice { interruption, rebalance }).filter(|notice| *notice != old);
+                let notice = Some(old.or(*new)).filter(|notice| *notice != old);
                 let changes = notice.map(|notice| Change::Put(Record::Notice(node.clone(), notice)));
                 Ok(Recorded { changes: changes.into_iter().collect(), events: Vec::new() })
             }

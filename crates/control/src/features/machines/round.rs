@@ -147,6 +147,7 @@ impl<'a> Round<'a> {
         let ids = ec2.types.iter().flat_map(|kind| ec2.subnets.iter().map(move |subnet| id(kind, subnet)));
         let new = |id| CapacityPool {
             id,
+            zone: None,
             spot_price: None,
             interruptions: Vec::new(),
             failed_boot: None,

@@ -1,7 +1,7 @@
 //! Groups of machines as `regrow status` shows them.
 
 use super::nodes::NodeFacts;
-use super::{capacity, cost, placement};
+use super::{capacity, cost, pool_history};
 use regrow_model::machines::{Cost, Machine, MachineGroupState, MachinePhase, Market, PoolId};
 use regrow_model::price::Price;
 use regrow_model::{Name, Time, View};
@@ -39,6 +39,20 @@ pub struct MachineGroupStatus {
     pub cost: Cost,
     /// What the next hour costs if nothing changes.
     pub cost_per_hour: Cost,
+    /// Of all versions that it may still launch. Earlier releases name none.
+    #[serde(default)]
+    pub sources: BTreeSet<LaunchSource>,
+}
+
+/// The settings that decide the image of a machine.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct LaunchSource {
+    /// `ec2.region`.
+    pub region: String,
+    /// `ec2.image`.
+    pub image: Option<String>,
+    /// `ec2.launch_template`.
+    pub launch_template: Option<String>,
 }
 
 /// One machine.
@@ -69,6 +83,12 @@ impl MachineGroupStatus {
     /// `None`: there is no such group of machines.
     pub fn of(view: &View, name: &Name, now: Time) -> Option<MachineGroupStatus> {
         let wanted = view.machine_groups.get(name);
+        let versions = view.machine_states.get(name).into_iter().flat_map(|state| state.versions.values());
+        let sources = versions.chain(wanted.map(|wanted| &wanted.spec)).map(|spec| LaunchSource {
+            region: spec.ec2.region.clone(),
+            image: spec.ec2.image.clone(),
+            launch_template: spec.ec2.launch_template.clone(),
+        });
         let mut status = MachineGroupStatus {
             name: name.clone(),
             target: wanted.map_or(0, |wanted| wanted.spec.capacity.target),
@@ -84,6 +104,7 @@ impl MachineGroupStatus {
             calls_per_minute: wanted.map_or(0, |wanted| wanted.spec.capacity.calls_per_minute),
             cost: Cost::default(),
             cost_per_hour: Cost::default(),
+            sources: sources.collect(),
         };
         let Some(state) = view.machine_states.get(name) else { return wanted.map(|_| status) };
         let nodes = NodeFacts::of(view, state.machines.keys());
@@ -146,6 +167,7 @@ fn machine(
     let reason = (failing.map(|(_, why)| why.clone()))
         .or_else(|| machine.notice.interruption.map(|end| format!("interrupted at {}", end.utc())))
         .or_else(|| capacity::has_hint(machine, now).then(|| "may be interrupted soon".to_owned()))
+        .or_else(|| machine.maintenance.clone())
         .or_else(|| machine.replaces.as_ref().map(|old| format!("replaces {old}")));
     let kept = holds.map(|what| format!("is never retired: it has {what}"));
     MachineStatus {
@@ -179,7 +201,7 @@ fn notes(state: &MachineGroupState, now: Time) -> Vec<String> {
             notes.push(format!("no spot from {}: {why}", pool.id));
         }
     }
-    let rests = state.pools.iter().filter_map(|pool| Some((&pool.id, placement::rest_end(pool, now)?)));
+    let rests = state.pools.iter().filter_map(|pool| Some((&pool.id, pool_history::rest_end(pool, now)?)));
     notes.extend(rests.map(|(id, end)| format!("{id} rests until {} after an interruption", end.utc())));
     if let Some(((since, target), scaling)) = state.lower.zip(spec.scaling.as_ref()) {
         notes.push(format!("the target falls to {target} at {}", since.after(scaling.cooldown.0).utc()));

@@ -5,11 +5,16 @@
 //! is safe.
 
 mod credentials;
+mod error;
 mod metadata;
 mod profile;
+mod role;
 mod xml;
 
+pub use credentials::{Identity, Keys};
+pub use error::AwsError;
 pub use metadata::Metadata;
+pub use role::Role;
 pub use xml::Element;
 
 use aws_credential_types::Credentials;
@@ -17,9 +22,9 @@ use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningSettings, si
 use aws_sigv4::sign::v4::SigningParams;
 use credentials::CredentialChain;
 use http::{HeaderName, HeaderValue};
+use regrow_control::features::machines::CloudErrorKind;
 use regrow_http::tls::Tls;
 use regrow_http::{Request, Response, Target};
-use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -36,6 +41,10 @@ pub enum Service {
     Ec2,
     /// Target groups of load balancers.
     LoadBalancing,
+    /// Queues.
+    Sqs,
+    /// Roles.
+    Sts,
 }
 
 /// Calls the APIs of one region. Clones share their credentials.
@@ -45,29 +54,13 @@ pub struct Client {
     credentials: Arc<CredentialChain>,
 }
 
-/// Why a call failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AwsError {
-    /// No credentials were found. Nothing was sent.
-    Credentials(String),
-    /// There was no answer, or none of this API. The call may have been carried out.
-    Unavailable(String),
-    /// AWS answered with an error.
-    Refused {
-        /// The HTTP status.
-        status: u16,
-        /// Such as `InvalidInstanceID.NotFound`.
-        code: String,
-        /// For people.
-        message: String,
-    },
-}
-
 impl Service {
     /// Its name in host names and signatures, its version, and the variable that replaces its URL.
     fn facts(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Service::Ec2 => ("ec2", "2016-11-15", "AWS_ENDPOINT_URL_EC2"),
+            Service::Sqs => ("sqs", "2012-11-05", "AWS_ENDPOINT_URL_SQS"),
+            Service::Sts => ("sts", "2011-06-15", "AWS_ENDPOINT_URL_STS"),
             Service::LoadBalancing => {
                 ("elasticloadbalancing", "2015-12-01", "AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2")
             }
@@ -81,10 +74,14 @@ impl Client {
         Client { region: region.to_owned(), credentials: Arc::default() }
     }
 
-    /// With these credentials only.
-    pub fn with_keys(region: &str, access_key: &str, secret_key: &str, session_token: Option<&str>) -> Client {
-        let keys = Credentials::new(access_key, secret_key, session_token.map(str::to_owned), None, "given");
-        Client { region: region.to_owned(), credentials: Arc::new(CredentialChain::fixed(keys)) }
+    /// With other credentials than the usual ones.
+    pub fn with_identity(region: &str, identity: Identity) -> Client {
+        Client { region: region.to_owned(), credentials: Arc::new(CredentialChain::new(identity)) }
+    }
+
+    /// The same credentials for another region.
+    pub fn in_region(&self, region: &str) -> Client {
+        Client { region: region.to_owned(), credentials: self.credentials.clone() }
     }
 
     /// Calls `action` once, and returns the root of the answer. `parameters`: as in the API's reference, such as
@@ -95,63 +92,38 @@ impl Client {
         action: &str,
         parameters: &[(String, String)],
     ) -> Result<Element, AwsError> {
-        let (name, version, _) = service.facts();
-        let credentials = self.credentials.get().await.map_err(AwsError::Credentials)?;
-        let body = form_urlencoded::Serializer::new(String::new())
-            .extend_pairs([("Action", action), ("Version", version)])
-            .extend_pairs(parameters)
-            .finish();
-        let url = self.url(service);
-        let headers = signed(credentials, &self.region, name, &url, &body, SystemTime::now())
-            .map_err(|why| AwsError::Credentials(format!("cannot sign a request to {url}: {why}")))?;
-        let response = send("POST", &url, &headers, &body, TIMEOUT).await.map_err(AwsError::Unavailable)?;
-        let result = read(&response);
-        if result.as_ref().is_err_and(AwsError::is_about_credentials) {
+        let credentials = self.credentials.get(&self.region).await?;
+        let result = post(&self.region, Some(credentials), service, action, parameters).await;
+        if result.as_ref().is_err_and(|error| error.kind(action) == CloudErrorKind::Credentials) {
             self.credentials.forget().await;
         }
         result
     }
-
-    fn url(&self, service: Service) -> String {
-        let (name, _, own) = service.facts();
-        let domain = if self.region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
-        let given = variable(own).or_else(|| variable("AWS_ENDPOINT_URL"));
-        given.unwrap_or_else(|| format!("https://{name}.{}.{domain}/", self.region))
-    }
 }
 
-impl AwsError {
-    /// AWS's code of the error, if it answered.
-    pub fn code(&self) -> Option<&str> {
-        match self {
-            AwsError::Refused { code, .. } => Some(code),
-            AwsError::Credentials(_) | AwsError::Unavailable(_) => None,
-        }
-    }
-
-    /// Whether the account makes too many calls.
-    pub fn is_throttled(&self) -> bool {
-        matches!(self.code(), Some("RequestLimitExceeded" | "Throttling" | "ThrottlingException"))
-    }
-
-    /// Whether the credentials are missing, wrong or expired.
-    pub fn is_about_credentials(&self) -> bool {
-        const CODES: [&str; 5] =
-            ["AuthFailure", "ExpiredToken", "InvalidClientTokenId", "RequestExpired", "SignatureDoesNotMatch"];
-        matches!(self, AwsError::Credentials(_)) || self.code().is_some_and(|code| CODES.contains(&code))
-    }
+/// Without credentials the call is not signed.
+async fn post(
+    region: &str,
+    credentials: Option<Credentials>,
+    service: Service,
+    action: &str,
+    parameters: &[(String, String)],
+) -> Result<Element, AwsError> {
+    let (name, version, own_url) = service.facts();
+    let body = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs([("Action", action), ("Version", version)])
+        .extend_pairs(parameters)
+        .finish();
+    let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+    let given = variable(own_url).or_else(|| variable("AWS_ENDPOINT_URL"));
+    let url = given.unwrap_or_else(|| format!("https://{name}.{region}.{domain}/"));
+    let headers = match credentials {
+        Some(credentials) => signed(credentials, region, name, &url, &body, SystemTime::now())
+            .map_err(|why| AwsError::Credentials(format!("cannot sign a request to {url}: {why}")))?,
+        None => vec![("content-type", FORM.to_owned())],
+    };
+    read(&send("POST", &url, &headers, &body, TIMEOUT).await.map_err(AwsError::Unavailable)?)
 }
-
-impl fmt::Display for AwsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AwsError::Credentials(why) | AwsError::Unavailable(why) => f.write_str(why),
-            AwsError::Refused { code, message, .. } => write!(f, "{code}: {message}"),
-        }
-    }
-}
-
-impl std::error::Error for AwsError {}
 
 type Headers = Vec<(&'static str, String)>;
 
@@ -185,7 +157,8 @@ fn read(response: &Response) -> Result<Element, AwsError> {
     let error = root.find("Errors/Error").or_else(|| root.find("Error")).ok_or_else(foreign)?;
     // The encoded part is long, and differs with each call.
     let message = error.text("Message").unwrap_or_default().split(" Encoded authorization").next().unwrap_or_default();
-    let code = error.text("Code").ok_or_else(foreign)?.to_owned();
+    let code =
+        error.text("Code").ok_or_else(foreign)?.trim_start_matches("Client.").trim_start_matches("Server.").to_owned();
     Err(AwsError::Refused { status: response.code, code, message: message.to_owned() })
 }
 
@@ -230,7 +203,7 @@ mod tests {
                    <Message>No. Encoded authorization failure message: xyz</Message></Error></Errors></Response>";
         assert_eq!(answer(403, ec2).unwrap_err().to_string(), "UnauthorizedOperation: No.");
         let balancer = "<ErrorResponse><Error><Code>Throttling</Code></Error></ErrorResponse>";
-        assert!(answer(400, balancer).unwrap_err().is_throttled());
+        assert_eq!(answer(400, balancer).unwrap_err().code(), Some("Throttling"));
         for (code, page) in [(200, "<html>Log in</html>"), (200, "<DescribeInstancesResponse>"), (502, "Bad gateway")] {
             assert!(matches!(answer(code, page), Err(AwsError::Unavailable(_))), "{page}");
         }

@@ -53,6 +53,11 @@ impl Element {
         Some(self.find(path)?.text.trim()).filter(|text| !text.is_empty())
     }
 
+    /// Its text, as an item of a list has it.
+    pub fn own_text(&self) -> &str {
+        self.text.trim()
+    }
+
     /// The items of the list at a path; none if it is missing.
     pub fn items<'a>(&'a self, path: &str) -> impl Iterator<Item = &'a Element> + use<'a> {
         self.find(path).into_iter().flat_map(|list| &list.children)

@@ -1,0 +1,60 @@
+//! The commands that run in the copy of an app.
+
+use crate::error::Result;
+use crate::tool::in_front_of_path;
+use crate::{Scratch, tree};
+use regrow_model::deploy::LAUNCHER;
+use std::ffi::OsStr;
+use std::path::Path;
+use std::process::Command;
+
+/// The text of [`LAUNCHER`].
+pub(super) const ENVIRONMENT: &str = include_str!("environment.sh");
+
+/// Where an app has the files of `--runtime`.
+pub(crate) const RUNTIME: &str = ".runtime";
+
+pub(super) struct Installer<'a> {
+    pub(super) scratch: &'a Scratch,
+    /// The copy.
+    pub(super) home: &'a Path,
+    pub(super) runtime: Option<&'a Path>,
+    /// Django's and Rails' steps run. An app with a `build` of its own does that there.
+    pub(super) compiles_assets: bool,
+}
+
+impl Installer<'_> {
+    /// Adds the run-time and the launcher to the copy.
+    pub(super) fn prepare(&self) -> Result<()> {
+        if let Some(runtime) = self.runtime {
+            // Python adds to these whenever it runs.
+            let files = tree::list(runtime, Path::new(""), &|path| path.ends_with("__pycache__"))?;
+            tree::copy(runtime, &files, &self.home.join(RUNTIME))?;
+        }
+        tree::write(self.home, LAUNCHER, ENVIRONMENT, true)
+    }
+
+    /// Where its interpreters are, for messages.
+    pub(super) fn place(&self) -> &'static str {
+        self.runtime.map_or("this machine", |_| "the run-time")
+    }
+
+    pub(super) fn has(&self, file: &str) -> bool {
+        self.home.join(file).exists()
+    }
+
+    /// A program of this machine or of the run-time.
+    pub(super) fn command(&self, program: impl AsRef<OsStr>, arguments: &[&str]) -> Command {
+        let mut command = self.scratch.command(program);
+        command.args(arguments).current_dir(self.home).env("PYTHONDONTWRITEBYTECODE", "1");
+        command.envs(self.runtime.map(|runtime| ("PATH", in_front_of_path(&runtime.join("bin")))));
+        command
+    }
+
+    /// One that also has the dependencies that are installed so far.
+    pub(super) fn launched(&self, words: &[impl AsRef<OsStr>]) -> Command {
+        let mut command = self.command("/bin/sh", &[&format!("./{LAUNCHER}")]);
+        command.args(words).env("REGROW_BUILDING", "1");
+        command
+    }
+}

@@ -1,0 +1,91 @@
+//! Launch templates.
+
+use super::aws::{Element, Service};
+use super::{Ec2, Parameters};
+use regrow_control::features::machines::{CloudError, CloudErrorKind};
+
+/// The settings of a network interface that hold in any subnet.
+const INTERFACE_SETTINGS: [&str; 12] = [
+    "associateCarrierIpAddress",
+    "associatePublicIpAddress",
+    "deleteOnTermination",
+    "description",
+    "deviceIndex",
+    "interfaceType",
+    "ipv4PrefixCount",
+    "ipv6AddressCount",
+    "ipv6PrefixCount",
+    "networkCardIndex",
+    "primaryIpv6",
+    "secondaryPrivateIpAddressCount",
+];
+
+/// `ec2.launch_template` of a spec.
+#[derive(Clone, Copy)]
+pub struct LaunchTemplate<'a> {
+    name_or_id: &'a str,
+    version: Option<&'a str>,
+}
+
+impl<'a> LaunchTemplate<'a> {
+    /// Reads `NAME`, `lt-…` or either with `:VERSION`.
+    pub fn of(text: &'a str) -> LaunchTemplate<'a> {
+        let (name_or_id, version) = text.split_once(':').map_or((text, None), |(it, version)| (it, Some(version)));
+        LaunchTemplate { name_or_id, version }
+    }
+
+    /// The parameters for DescribeLaunchTemplateVersions.
+    pub fn query(self) -> Vec<(String, String)> {
+        Parameters::default()
+            .with(self.key(), self.name_or_id)
+            .with("LaunchTemplateVersion.1", self.version.unwrap_or("$Default"))
+            .0
+    }
+
+    pub(super) fn add_to(self, launch: Parameters) -> Parameters {
+        launch
+            .with(format!("LaunchTemplate.{}", self.key()), self.name_or_id)
+            .with_some("LaunchTemplate.Version", self.version)
+    }
+
+    fn key(self) -> &'static str {
+        if self.name_or_id.starts_with("lt-") { "LaunchTemplateId" } else { "LaunchTemplateName" }
+    }
+}
+
+impl Ec2 {
+    /// DescribeLaunchTemplateVersions. A template without network interfaces works without the right to that.
+    pub(super) async fn interfaces(&self, template: LaunchTemplate<'_>) -> Result<Vec<Element>, CloudError> {
+        const PATH: &str = "launchTemplateVersionSet/item/launchTemplateData/networkInterfaceSet";
+        match self.call(Service::Ec2, "DescribeLaunchTemplateVersions", Parameters(template.query())).await {
+            Err(error) if error.kind == CloudErrorKind::Denied => Ok(Vec::new()),
+            answer => Ok(answer?.items(PATH).cloned().collect()),
+        }
+    }
+}
+
+/// Beside a template's interfaces EC2 refuses a subnet and security groups. So the launch repeats the interfaces with these.
+pub(super) fn with_network(
+    mut launch: Parameters,
+    interfaces: &[Element],
+    subnet: &str,
+    groups: &[String],
+) -> Parameters {
+    if interfaces.is_empty() {
+        return launch.with("SubnetId", subnet).with_list("SecurityGroupId.#", groups);
+    }
+    for (number, interface) in (1..).zip(interfaces) {
+        let name = |key: &str| format!("NetworkInterface.{number}.{}{}", key[..1].to_uppercase(), &key[1..]);
+        for key in INTERFACE_SETTINGS {
+            launch = launch.with_some(&name(key), interface.text(key).or((key == "deviceIndex").then_some("0")));
+        }
+        let is_first = interface.text("deviceIndex").is_none_or(|index| index == "0");
+        launch = launch.with(name("subnetId"), interface.text("subnetId").filter(|_| !is_first).unwrap_or(subnet));
+        launch = if is_first && !groups.is_empty() {
+            launch.with_list(&name("securityGroupId.#"), groups)
+        } else {
+            launch.with_list(&name("securityGroupId.#"), interface.items("groupSet").map(Element::own_text))
+        };
+    }
+    launch
+}

@@ -1,0 +1,145 @@
+//! IAM policies that allow the calls of a spec, and no others. Source: AWS, "Service Authorization Reference".
+
+use regrow_model::spec::{MachineGroup, Spec};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// The tags by which a group finds its machines.
+pub(crate) const CLUSTER_TAG: &str = "regrow:cluster";
+pub(crate) const GROUP_TAG: &str = "regrow:group";
+
+/// The statements of a policy. It is displayed as JSON.
+#[derive(Default)]
+pub struct IamPolicy {
+    /// Each condition with the resources of each action.
+    rights: Vec<(Value, BTreeMap<String, BTreeSet<String>>)>,
+}
+
+impl IamPolicy {
+    /// Allows an action on all resources of a region.
+    pub fn allow_in(&mut self, region: &str, action: &str) {
+        self.allow(action, "*", json!({"StringEquals": {"aws:RequestedRegion": region}}));
+    }
+
+    /// Allows to launch machines that have this role.
+    pub fn allow_passing(&mut self, region: &str, role: &str) {
+        let arn = if role.starts_with("arn:") {
+            role.to_owned()
+        } else {
+            format!("arn:{}:iam::*:role/{role}", partition(region))
+        };
+        self.allow("iam:PassRole", &arn, json!({"StringLike": {"iam:PassedToService": "ec2.amazonaws.com*"}}));
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rights.is_empty()
+    }
+
+    fn allow(&mut self, action: &str, resource: &str, condition: Value) {
+        let at = self.rights.iter().position(|(known, _)| *known == condition).unwrap_or_else(|| {
+            self.rights.push((condition, BTreeMap::new()));
+            self.rights.len() - 1
+        });
+        self.rights[at].1.entry(action.to_owned()).or_default().insert(resource.to_owned());
+    }
+}
+
+impl fmt::Display for IamPolicy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut statements = Vec::new();
+        for (condition, rights) in &self.rights {
+            let mut by_resources = BTreeMap::<_, Vec<_>>::new();
+            rights.iter().for_each(|(action, resources)| by_resources.entry(resources).or_default().push(action));
+            for (resources, actions) in by_resources {
+                let mut statement = json!({"Effect": "Allow", "Action": actions, "Resource": resources});
+                if !condition.is_null() {
+                    statement["Condition"] = condition.clone();
+                }
+                statements.push(statement);
+            }
+        }
+        write!(f, "{:#}", json!({"Version": "2012-10-17", "Statement": statements}))
+    }
+}
+
+/// `roles`: those of the instance profiles, if their names differ.
+pub(crate) fn of_spec(spec: &Spec, roles: &[String]) -> IamPolicy {
+    let mut policy = IamPolicy::default();
+    for group in spec.machine_groups.values() {
+        allow_machines(&mut policy, group, spec.cluster.as_str());
+        allow_watching(&mut policy, group);
+        let roles = if roles.is_empty() { group.ec2.instance_profile.as_slice() } else { roles };
+        roles.iter().for_each(|role| policy.allow_passing(&group.ec2.region, role));
+    }
+    for region in spec.pools.values().flat_map(|pool| &pool.elastic) {
+        // Any instance can claim an address.
+        for action in ["DescribeAddresses", "DescribeInstances", "AssociateAddress", "DisassociateAddress"] {
+            policy.allow_in(region, &format!("ec2:{action}"));
+        }
+    }
+    policy
+}
+
+/// Any image and type are allowed, so that a release needs no new policy.
+fn allow_machines(policy: &mut IamPolicy, MachineGroup { ec2, capacity, .. }: &MachineGroup, cluster: &str) {
+    let (region, partition) = (&ec2.region, partition(&ec2.region));
+    let arn = |kind: &str, id: &str| format!("arn:{partition}:ec2:{region}:*:{kind}/{id}");
+    let tagged = |source: &str| json!({"StringEquals": {format!("aws:{source}/{CLUSTER_TAG}"): cluster}});
+    for kind in ["instance", "volume"] {
+        policy.allow("ec2:RunInstances", &arn(kind, "*"), tagged("RequestTag"));
+    }
+    policy.allow("ec2:CreateTags", &arn("*", "*"), json!({"StringEquals": {"ec2:CreateAction": "RunInstances"}}));
+    policy.allow("ec2:TerminateInstances", &arn("instance", "*"), tagged("ResourceTag"));
+    let mut used = vec![arn("image", "*"), arn("network-interface", "*")];
+    used.extend(ec2.subnets.iter().map(|id| arn("subnet", id)));
+    used.extend(ec2.security_groups.iter().map(|id| arn("security-group", id)));
+    used.extend(ec2.security_groups.is_empty().then(|| arn("security-group", "*")));
+    used.extend(ec2.key_pair.iter().map(|name| arn("key-pair", name)));
+    used.extend(capacity.spot.iter().map(|_| arn("spot-instances-request", "*")));
+    if ec2.launch_template.is_some() {
+        used.push(arn("launch-template", "*"));
+        for kind in ["capacity-reservation", "key-pair", "placement-group", "security-group", "snapshot"] {
+            policy.allow(
+                "ec2:RunInstances",
+                &arn(kind, "*"),
+                json!({"Bool": {"ec2:IsLaunchTemplateResource": "true"}}),
+            );
+        }
+        policy.allow_in(region, "ec2:DescribeLaunchTemplateVersions");
+    }
+    used.iter().for_each(|resource| policy.allow("ec2:RunInstances", resource, Value::Null));
+    if let Some(parameter) = ec2.image.as_ref().and_then(|image| image.strip_prefix("resolve:ssm:")) {
+        let name = parameter.rsplit(":parameter").next().and_then(|it| it.split(':').next()).unwrap_or(parameter);
+        let arn = format!("arn:{partition}:ssm:{region}:*:parameter/{}", name.trim_start_matches('/'));
+        policy.allow("ssm:GetParameters", &arn, Value::Null);
+    }
+}
+
+fn allow_watching(policy: &mut IamPolicy, MachineGroup { ec2, capacity, .. }: &MachineGroup) {
+    let questions = [
+        ("ec2:DescribeInstances", true),
+        ("ec2:DescribeInstanceStatus", true),
+        ("ec2:DescribeSubnets", capacity.spot.is_some() || ec2.subnets.len() > 1),
+        ("ec2:DescribeSpotPriceHistory", capacity.spot.is_some()),
+        ("elasticloadbalancing:DescribeTargetHealth", !ec2.target_groups.is_empty()),
+    ];
+    questions.iter().filter(|(_, is_asked)| *is_asked).for_each(|(action, _)| policy.allow_in(&ec2.region, action));
+    for arn in &ec2.target_groups {
+        policy.allow("elasticloadbalancing:RegisterTargets", arn, Value::Null);
+        policy.allow("elasticloadbalancing:DeregisterTargets", arn, Value::Null);
+    }
+    if let Some((account, name)) = ec2.queue_parts() {
+        let arn = format!("arn:{}:sqs:{}:{account}:{name}", partition(&ec2.region), ec2.region);
+        policy.allow("sqs:ReceiveMessage", &arn, Value::Null);
+        policy.allow("sqs:DeleteMessage", &arn, Value::Null);
+    }
+}
+
+fn partition(region: &str) -> &'static str {
+    match region {
+        _ if region.starts_with("cn-") => "aws-cn",
+        _ if region.starts_with("us-gov-") => "aws-us-gov",
+        _ => "aws",
+    }
+}

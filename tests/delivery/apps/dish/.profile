@@ -1,0 +1,1 @@
+export DISH=soup
