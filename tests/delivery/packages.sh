@@ -76,10 +76,13 @@ echo '{"version": "2.1.0", "scripts": {"build": "node node_modules/tool >page"},
   "dependencies": {"left": "file:left.tgz"}, "devDependencies": {"tool": "file:tool.tgz"}}' >package.json
 echo "web: node -p 'require(\"left\") + process.env.PINNED' && cat page && ls node_modules" >Procfile
 cd .. && printf '#!/bin/sh\nPINNED=1 exec /usr/bin/node "$@"\n' >runtime/bin/node && chmod +x runtime/bin/node
+printf '#!%s/runtime/bin/node\nconsole.log(process.env.PYTHONTZPATH)\n' "$top" | install /dev/stdin runtime/bin/zones
+mkdir -p runtime/share/zoneinfo
 is ./front_2.1.0_all.deb bash -c 'regrow package front --format deb --runtime runtime 2>/dev/null'
 is passwd dpkg-deb --field front_2.1.0_all.deb Depends
 dpkg -i front_2.1.0_all.deb
 is $'padded1\nbuilt\nleft' front run web
+rm -r runtime && has /opt/front/.runtime/share/zoneinfo front run zones
 
 echo '{"scripts": {"build": "sleep 7777"}}' >front/package.json
 killed 'sleep 7777' regrow package front --out killed
@@ -91,6 +94,7 @@ touch front/bun.lock && fails 'bun.lock' regrow package front
 ln -s ../other front/shared && fails 'leads out of front' regrow package front --no-install
 printf 'web node\n' >front/Procfile && fails 'line 1 is not' regrow package front
 mv front/Procfile front/Procfile.txt && fails 'rename Procfile.txt' regrow package front
+echo '{"a": 1,}' >front/package.json && fails 'not JSON: trailing comma' regrow package front
 
 # A key would become readable for all.
 mkdir "$top/keyed" && cd "$top/keyed"

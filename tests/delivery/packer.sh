@@ -24,6 +24,9 @@ variant() { # FILTER of jq, and a verb. The template is saved as on Windows.
     regrow packer "$2" variant.json --var version=2 --var-file moto.json
 }
 fails '`vpc_filter` is unknown.*pin `packer`' variant '.builders[0].vpc_filter = {}' validate
+fails 'copies with .kms_key_id' variant '.builders[0] += {encrypt_boot: true, kms_key_id: "a", ami_regions: "eu-west-1"}' validate
+has 'warning: the variable `none`' variant '.variables.DB_PASSWORD = "x" | .builders[0].vpc_id = "{{user `none`}}"' validate
+has 'DB_PASSWORD = <sensitive>' regrow packer inspect variant.json
 fails 'needs `owners`' variant 'del(.builders[0].source_ami_filter.owners)' validate
 fails 'two builders are called' variant '.builders += .builders' validate
 fails 'provisioner 1: there is no file' variant '.provisioners[0].source = "none"' validate
@@ -77,12 +80,17 @@ soon is '0 0 0 2' left
 soon is_clean || soon is_clean
 rm ../slow-images
 
-echo "--- Ansible on the machine, a script beside it, and a second try"
+echo "--- Ansible on the machine, a script beside it, a second try, and uploads after the key is gone"
 mkdir -p roles/note/tasks && echo '- copy: {dest: /opt/note, content: "{{ packer_build_name }} {{ colour }}"}' >roles/note/tasks/main.yml
 echo '- {hosts: web, become: true, gather_facts: false, roles: [note]}' >local.yml
+install -m 600 /dev/null files/private && ln -s ../local.yml files/link
 variant '.builders[0].ssh_clear_authorized_keys = true | .provisioners = [
     {type: "ansible-local", playbook_file: "local.yml", role_paths: "roles/note", inventory_groups: "web", staging_directory: "/var/tmp/play",
         command: "HOME=/var/tmp LC_ALL=C.UTF-8 ansible-playbook", override: {virginia: {extra_arguments: ["-e", "\"colour=red\""]}}},
-    {type: "shell-local", inline: "! mkdir tried", max_retries: 1}]' build
+    {type: "shell-local", inline: "! mkdir tried", max_retries: 1},
+    {type: "shell", inline: "sudo rm /etc/keys", remote_folder: "/var/tmp"},
+    {type: "file", source: "files", destination: "/var/lib/admin"}, {type: "file", source: "files/private", destination: "/var/lib/admin/"}]' build
+is $'600\n600' stat -c %a /var/lib/admin/{,files/}private
+cmp local.yml /var/lib/admin/files/link
 is 'virginia red' cat /opt/note
 is '0 0 0 3' left

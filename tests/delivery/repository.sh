@@ -37,6 +37,8 @@ echo 'deb [signed-by=/etc/apt/keyrings/team.asc] http://127.0.0.1:8001 ./' >"$ro
 update && apt install guestbook dish
 answers guestbook 8002 first
 answers dish 8003 'first soup in production'
+kill "$(pgrep -f '^npm start')"
+soon exits 7 curl -s 127.0.0.1:8003
 fails 'denied' server guestbook run touch settings.py new
 
 echo "--- an upgrade"

@@ -90,6 +90,9 @@ pub struct Machine {
     /// The maintenance that EC2 has scheduled for it, for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<String>,
+    /// Its node has data or a member of the store, so it is never retired.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_data: bool,
     /// The chain that it belongs to.
     pub cause: CauseId,
 }

@@ -114,7 +114,11 @@ fn strategies_choose_pools() {
     };
     assert_eq!(pools_used(json!({"strategy": "lowest-price", "zones": "any"})), [(0, 12)]);
     assert_eq!(pools_used(json!({"strategy": "lowest-price", "pools": 2, "zones": "any"})), [(0, 6), (1, 6)]);
-    assert_eq!(pools_used(json!({"strategy": "diversified"})), [(0, 2), (1, 2), (2, 2), (3, 2), (4, 2), (5, 2)]);
+    assert_eq!(
+        pools_used(json!({"strategy": "diversified", "zones": "any"})),
+        [(0, 2), (1, 2), (2, 2), (3, 2), (4, 2), (5, 2)]
+    );
+    assert_eq!(["lowest-price", "diversified"].map(|it| pools_used(json!({"strategy": it})).len()), [3, 6]);
     assert_eq!(pools_used(json!({"max_price": 0.01})), []);
 }
 
@@ -323,4 +327,44 @@ fn no_notice_leaves_the_queue_before_it_is_recorded() {
         let announced = simulation.events.iter().filter(|event| event.message.contains("is interrupted in")).count();
         assert_eq!((announced, simulation.cloud.queue.len()), (12, 0), "seed {seed}");
     }
+}
+
+/// EC2 calls an instance `running` whether or not its system boots.
+#[test]
+fn plain_machines_that_do_not_boot_replace_nothing_and_get_rarer() {
+    let settings = |image| json!({"image": image, "join": null, "capacity": {"target": 4}});
+    let mut simulation = started(16, settings("ami-1"));
+    for image in ["ami-broken", "ami-2"] {
+        simulation.apply(settings(image));
+        simulation.pass(minutes(20));
+    }
+    assert_eq!(
+        (simulation.fewest_serving, simulation.cloud.launched, count(&simulation, |vm| vm.image == "ami-2")),
+        (4, 9, 4)
+    );
+    let mut simulation = Simulation::new(17, settings("ami-broken"));
+    for _ in 0..60 {
+        simulation.pass(minutes(1));
+        simulation.cloud.running_mut().for_each(|vm| vm.status.impairment = Some("impaired"));
+    }
+    assert!(
+        simulation.cloud.launched < 15 && told(&simulation, EventKind::CloudFailed) == 1,
+        "{}",
+        simulation.cloud.launched
+    );
+}
+
+#[test]
+fn neither_a_failed_machine_with_data_nor_throttling_keeps_an_impaired_one() {
+    let mut simulation = started(18, json!({"capacity": {"target": 3}}));
+    simulation.cloud.running_mut().take(1).for_each(|vm| (vm.has_data, vm.hangs) = (true, true));
+    simulation.cloud.running_mut().skip(2).for_each(|vm| vm.status.impairment = Some("impaired"));
+    for (faults, time) in [(0, 1), (1_000, 3), (0, 10)] {
+        simulation.cloud.faults_per_mille = faults;
+        simulation.pass(minutes(time));
+    }
+    assert_eq!(
+        (count(&simulation, |vm| vm.status.impairment.is_some()), told(&simulation, EventKind::Failing)),
+        (0, 2)
+    );
 }

@@ -24,12 +24,15 @@ impl IamPolicy {
 
     /// Allows to launch machines that have this role.
     pub fn allow_passing(&mut self, region: &str, role: &str) {
-        let arn = if role.starts_with("arn:") {
-            role.to_owned()
-        } else {
-            format!("arn:{}:iam::*:role/{role}", partition(region))
-        };
-        self.allow("iam:PassRole", &arn, json!({"StringLike": {"iam:PassedToService": "ec2.amazonaws.com*"}}));
+        // A role can have a path, such as `service-role/`.
+        for path in ["", "*/"] {
+            let arn = if role.starts_with("arn:") {
+                role.to_owned()
+            } else {
+                format!("arn:{}:iam::*:role/{path}{role}", partition(region))
+            };
+            self.allow("iam:PassRole", &arn, json!({"StringLike": {"iam:PassedToService": "ec2.amazonaws.com*"}}));
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -168,7 +168,10 @@ impl Cloud {
                 Reply::Listed(listed.map(|(name, vm)| instance(name, vm)).collect(), None)
             }
             Call::Status(_, ids) => {
-                let status = |id: &String| Some((id.clone(), self.vms.get(&Name::new(id).ok()?)?.status.clone()));
+                let status = |id: &String| {
+                    let vm = self.vms.get(&Name::new(id).ok()?)?;
+                    Some((id.clone(), InstanceStatus { is_reachable: vm.has_agent(now), ..vm.status.clone() }))
+                };
                 Reply::Status(ids.iter().filter_map(status).collect())
             }
             Call::Receive => {

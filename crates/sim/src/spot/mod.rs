@@ -84,7 +84,7 @@ impl Simulation {
         let queue = settings.as_object_mut().and_then(|all| all.remove("queue"));
         let prices = BTreeMap::from(cloud::TYPES);
         settings["provider"] = json!("ec2");
-        settings["join"] = json!({"store": ["https://store"]});
+        settings["join"] = settings.get("join").cloned().unwrap_or(json!({"store": ["https://store"]}));
         settings["ec2"] = json!({"region": "r-1", "image": image, "types": prices.keys().collect::<Vec<_>>(),
             "subnets": cloud::SUBNETS, "on_demand_prices": prices, "queue": queue});
         let spec = serde_json::from_value(settings).expect("a group");

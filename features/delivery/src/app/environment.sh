@@ -4,6 +4,18 @@ app=$(CDPATH='' cd "${0%/*}" && pwd) || exit
 export PATH="$app/.runtime/bin:$app/bin:$app/vendor/python/bin:$app/vendor/node/bin:$app/node_modules/.bin:$PATH"
 if [ -e "$app/package.json" ]; then
     export NODE_ENV="${NODE_ENV:-production}"
+    # npm passes signals to a script's shell. Unlike dash, bash makes way for the server.
+    [ -n "${REGROW_BUILDING-}" ] || [ ! -x /bin/bash ] || export npm_config_script_shell="${npm_config_script_shell:-/bin/bash}"
+fi
+# A run-time from conda looks for these where it was first installed.
+if [ -d "$app/.runtime/ssl" ]; then
+    authorities=/etc/ssl/certs/ca-certificates.crt
+    [ -e $authorities ] || authorities=$app/.runtime/ssl/cert.pem
+    export SSL_CERT_FILE="${SSL_CERT_FILE:-$authorities}" SSL_CERT_DIR="${SSL_CERT_DIR:-/etc/ssl/certs}"
+    export OPENSSL_CONF="${OPENSSL_CONF:-$app/.runtime/ssl/openssl.cnf}"
+fi
+if [ -d "$app/.runtime/share/zoneinfo" ]; then
+    export PYTHONTZPATH="${PYTHONTZPATH:-/usr/share/zoneinfo:$app/.runtime/share/zoneinfo}"
 fi
 if [ -e "$app/vendor/python" ]; then
     export PYTHONPATH="$app/vendor/python${PYTHONPATH:+:$PYTHONPATH}" PYTHONUNBUFFERED=1

@@ -1,6 +1,6 @@
 //! The commands that run in the copy of an app.
 
-use crate::error::Result;
+use crate::error::{Cannot, Result};
 use crate::tool::in_front_of_path;
 use crate::{Scratch, tree};
 use regrow_model::deploy::LAUNCHER;
@@ -30,6 +30,15 @@ impl Installer<'_> {
             // Python adds to these whenever it runs.
             let files = tree::list(runtime, Path::new(""), &|path| path.ends_with("__pycache__"))?;
             tree::copy(runtime, &files, &self.home.join(RUNTIME))?;
+            let programs = files.iter().filter(|(path, entry)| {
+                path.starts_with("bin") && **entry == tree::Entry::File { is_executable: true }
+            });
+            for file in programs.map(|(path, _)| self.home.join(RUNTIME).join(path)) {
+                let script = std::fs::read(&file).cannot("read", &file)?;
+                if let Some(rest) = script.strip_prefix(format!("#!{}/bin/", runtime.display()).as_bytes()) {
+                    std::fs::write(&file, [b"#!/usr/bin/env ", rest].concat()).cannot("write", &file)?;
+                }
+            }
         }
         tree::write(self.home, LAUNCHER, ENVIRONMENT, true)
     }

@@ -83,9 +83,10 @@ impl Declared {
     }
 
     /// Why an interpreter does not fit. `place`: where it is.
-    pub(super) fn objection(&self, Interpreter { version, .. }: &Interpreter, place: &str) -> Option<String> {
+    pub(super) fn objection(&self, Interpreter { version, folder }: &Interpreter, place: &str) -> Option<String> {
         let Declared { language, file, text, .. } = self;
-        (!self.allows(version)).then(|| format!("{file} asks for {language:?} {text}, but {place} has {version}"))
+        (!self.allows(version))
+            .then(|| format!("{file} asks for {language:?} {text}, but {place} has {version} in {}", folder.display()))
     }
 
     /// The first series that it allows, and the one after the last: major versions of Node, minor versions of Python 3.

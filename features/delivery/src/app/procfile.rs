@@ -62,6 +62,14 @@ pub fn read(folder: &Path) -> Result<Vec<Process>> {
             if lookalike.is_none() && has_default(folder) {
                 return Ok(vec![Process { name: "web".to_owned(), command: "npm start".to_owned() }]);
             }
+            if let Ok(Err(error)) =
+                regrow_text::read(&folder.join("package.json")).map(|it| serde_json::from_str::<serde_json::Value>(&it))
+            {
+                return Err(Error::Input(format!(
+                    "{} has no Procfile, and its package.json is not JSON: {error}",
+                    folder.display()
+                )));
+            }
             let help =
                 lookalike.map_or("write one, as `web: python3 server.py`".to_owned(), |it| format!("rename {it}"));
             Err(Error::Input(format!("there is no Procfile in {}: {help}", folder.display())))

@@ -82,10 +82,10 @@ impl<'a> Repository<'a> {
         create_folder(&pool)?;
         let files = tree::list_all(&pool)?.into_keys().filter(|path| tree::matches("/*.deb", path));
         let mut all = files.map(|path| self.read(&pool.join(path))).collect::<Result<Vec<_>>>()?;
-        let is_rival = |it: &&PackageFile| {
-            it.competes_with(&new) && it.field("Version") == new.field("Version") && it.hash != new.hash
-        };
-        if let Some(other) = all.iter().find(is_rival) {
+        for other in all.iter().filter(|it| it.competes_with(&new) && it.hash != new.hash) {
+            if !self.compares(other, "eq", &new)? {
+                continue;
+            }
             let help = "servers that have it would not upgrade, so choose a higher version";
             return Err(Error::Input(format!("{} is published with other content: {help}", other.path.display())));
         }
@@ -151,20 +151,27 @@ impl<'a> Repository<'a> {
 
     fn read(&self, path: &Path) -> Result<PackageFile> {
         let control = program::output(self.scratch.command("dpkg-deb").args(["--field", "--"]).arg(path), "")?;
+        let is_of_index = |line: &str| {
+            ["filename:", "size:", "md5sum:", "sha1:", "sha256:", "sha512:"]
+                .iter()
+                .any(|it| line.to_lowercase().starts_with(it))
+        };
+        let control = Vec::from_iter(control.lines().filter(|line| !is_of_index(line))).join("\n");
         Ok(PackageFile { path: path.to_owned(), control, hash: Sha256::of_file(path).cannot("read", path)? })
     }
 
+    fn compares(&self, one: &PackageFile, relation: &str, other: &PackageFile) -> Result<bool> {
+        let versions = ["--compare-versions", one.field("Version"), relation, other.field("Version")];
+        program::status(self.scratch.command("dpkg").args(versions)).map(|ended| ended.success())
+    }
+
     fn outdated(&self, others: &[PackageFile], new: &PackageFile, keep: usize) -> Result<Vec<PathBuf>> {
-        let is_lower = |one: &PackageFile, other: &PackageFile| {
-            let versions = ["--compare-versions", one.field("Version"), "lt", other.field("Version")];
-            program::status(self.scratch.command("dpkg").args(versions)).map(|ended| ended.success())
-        };
         let mut highest_first = vec![new];
         for file in
             others.iter().filter(|it| ["Package", "Architecture"].iter().all(|name| it.field(name) == new.field(name)))
         {
             let mut at = 0;
-            while at < highest_first.len() && is_lower(file, highest_first[at])? {
+            while at < highest_first.len() && self.compares(file, "lt", highest_first[at])? {
                 at += 1;
             }
             highest_first.insert(at, file);

@@ -155,6 +155,11 @@ impl Builder {
             network,
             ssh,
         };
+        if !builder.image.regions.is_empty() && builder.encryption.iter().any(|(name, _)| name == "Ebs.KmsKeyId") {
+            return Err(Error::Unsupported(
+                "copies with `kms_key_id` are not supported: they would get their region's default key".to_owned(),
+            ));
+        }
         fields.end().map(|()| builder)
     }
 
@@ -229,7 +234,7 @@ fn source(fields: &mut Fields) -> Result<(Parameters, bool)> {
 }
 
 fn launch(fields: &mut Fields) -> Result<Parameters> {
-    use base64::Engine;
+    use base64::prelude::{BASE64_STANDARD, Engine};
     fields.allow_only(&[("spot_instance_types", "")])?;
     let mut launch = vec![("InstanceType".to_owned(), fields.required("instance_type")?)];
     for (key, parameter) in [
@@ -253,7 +258,12 @@ fn launch(fields: &mut Fields) -> Result<Parameters> {
     }
     metadata.end()?;
     let file = fields.text("user_data_file")?.map(|path| regrow_text::read(path.as_ref())).transpose()?;
-    let user_data = fields.text("user_data")?.or(file).map(|text| base64::prelude::BASE64_STANDARD.encode(text));
+    // As in Packer, it may be encoded already.
+    let encoded = |text: String| match text.replace('\n', "") {
+        joined if BASE64_STANDARD.decode(&joined).is_ok() => joined,
+        _ => BASE64_STANDARD.encode(text),
+    };
+    let user_data = fields.text("user_data")?.or(file).map(encoded);
     Ok([launch, numbered("UserData", user_data)].concat())
 }
 
@@ -279,6 +289,14 @@ fn devices(fields: &mut Fields, key: &str, is_temporary: bool) -> Result<Vec<Dev
         let is_volume = own.iter().all(|(name, _)| !matches!(*name, "VirtualName" | "NoDevice"));
         let deletes = device.flag("delete_on_termination")?.or((is_temporary && is_volume).then_some(true));
         own.extend(deletes.map(|deletes| ("Ebs.DeleteOnTermination", deletes.to_string())));
+        // Packer leaves out what EC2 would refuse.
+        let kind = own.iter().find(|(name, _)| *name == "Ebs.VolumeType").map(|(_, kind)| kind.clone());
+        own.retain(|(name, _)| match (*name, kind.as_deref()) {
+            _ if !is_volume => !name.starts_with("Ebs."),
+            ("Ebs.Iops", Some(kind)) => matches!(kind, "gp3" | "io1" | "io2"),
+            ("Ebs.Throughput", Some(kind)) => kind == "gp3",
+            _ => true,
+        });
         device.end().map_err(|error| error.of(key))?;
         all.push(own.into_iter().map(|(name, value)| (name.to_owned(), value)).collect());
     }

@@ -49,7 +49,7 @@ impl ImageBuild<'_> {
             let address = settings.address_fields.iter().find_map(|field| instance.text(field)).map(str::to_owned);
             let address =
                 address.ok_or_else(|| Error::Failed(format!("{id} has no such address: change `ssh_interface`")))?;
-            let machine = Machine { scratch, folder: &folder, settings, address, key, log };
+            let machine = Machine { scratch, folder: &folder, settings, address, key, log, is_locked: false.into() };
             log.say(format!("waiting for ssh at {}", machine.address));
             machine.wait()?;
             for (number, provisioner) in (1..).zip(&builder.provisioners) {

@@ -24,6 +24,8 @@ pub(super) struct Context {
     /// Functions without arguments, and fields such as `.BuildRegion`.
     pub(super) constants: BTreeMap<&'static str, String>,
     pub(super) now: SystemTime,
+    /// From then on an unknown one is empty, as in Packer.
+    pub(super) has_all_variables: bool,
 }
 
 impl Context {
@@ -88,6 +90,10 @@ impl Context {
                 )));
             }
             [Name(name)] if self.constants.contains_key(name) => self.constants[name].clone(),
+            [Name("user"), Text(name)] if self.has_all_variables && !self.variables.contains_key(name) => {
+                crate::say(format!("warning: the variable `{name}` is not set, and counts as empty"));
+                String::new()
+            }
             [Name("user"), Text(name)] => self.variables.get(name).cloned().ok_or_else(|| {
                 Error::Input(format!("the variable `{name}` is not set: add it to `variables`, or give it with --var"))
             })?,
@@ -157,6 +163,7 @@ mod tests {
     #[test]
     fn functions() {
         let context = Context {
+            has_all_variables: false,
             variables: [("name".to_owned(), "Web:{{uuid}}".to_owned()), ("long".to_owned(), "x".repeat(500_000))]
                 .into(),
             constants: [("build_name", "east".to_owned())].into(),

@@ -3,10 +3,11 @@
 use super::expand::{PATH, VARS};
 use super::provisioner::{Ansible, Kind, Provisioner, Shell};
 use super::ssh::Machine;
-use crate::error::{Error, Result};
+use crate::error::{Cannot, Error, Result};
 use crate::{program, tree};
 use regrow_text::shell::quoted;
 use serde_json::{Map, Value, json};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Stdio;
 
@@ -89,17 +90,17 @@ impl Machine<'_> {
         // The shell finds `~` only without quotes, and begins in that folder anyway.
         let target = quoted(&destination.strip_prefix("~/").map_or(destination.to_owned(), |rest| format!("./{rest}")));
         if !source.is_dir() {
-            let is_executable = rustix::fs::stat(source).is_ok_and(|file| file.st_mode & 0o100 != 0);
-            let mode = if is_executable { r#" && chmod +x "$to""# } else { "" };
+            let mode = source.metadata().cannot("read", source)?.mode() & 0o777;
+            let mode = format!(r#" && {{ [ ! -O "$to" ] || chmod {mode:o} "$to"; }}"#);
             return self.send(
                 source,
                 &format!(r#"to={target}; [ ! -d "$to" ] || to=$to/{}; cat >"$to"{mode}"#, quoted(&name)),
             );
         }
         let archive = self.folder.join("upload");
-        tree::pack(source, &tree::list_all(source)?, tree::EPOCH, &archive)?;
+        pack(source, &tree::list_all(source)?, &archive).cannot("pack", source)?;
         let target = if is_content { target } else { format!("{target}/{}", quoted(&name)) };
-        self.send(&archive, &format!("mkdir -p {target} && tar -xmf - -C {target}"))
+        self.send(&archive, &format!("mkdir -p {target} && tar -xmof - -C {target}"))
     }
 
     fn ansible(&self, ansible: &Ansible) -> Result<()> {
@@ -131,4 +132,21 @@ impl Machine<'_> {
             ended => Err(Error::Failed(format!("ansible-playbook failed with {}", program::ending(ended)))),
         }
     }
+}
+
+/// With the files' own modes. A relative link out of the folder would lead nowhere on the machine, so it is followed.
+fn pack(folder: &Path, listing: &tree::Listing, archive: &Path) -> std::io::Result<()> {
+    let (mut tar, folder) = (tar::Builder::new(std::fs::File::create(archive)?), folder.canonicalize()?);
+    for (path, entry) in listing {
+        let file = folder.join(path);
+        let leads_out = matches!(entry, tree::Entry::Link(to) if to.is_relative())
+            && file.canonicalize().is_ok_and(|it| !it.starts_with(&folder));
+        tar.follow_symlinks(leads_out);
+        if leads_out && file.is_dir() {
+            tar.append_dir_all(path, file)?
+        } else {
+            tar.append_path_with_name(file, path)?
+        }
+    }
+    tar.finish()
 }

@@ -54,7 +54,7 @@ impl Provisioner {
         let kind = match fields.required("type")?.as_str() {
             "shell" => Kind::Shell(shell(&mut fields)?),
             "shell-local" => {
-                fields.allow_only(&[("execute_command", ""), ("command", "")])?;
+                fields.allow_only(&[("execute_command", "")])?;
                 Kind::LocalShell(shell(&mut fields)?)
             }
             "ansible-local" => Kind::Steps(ansible_local(&mut fields)?),
@@ -149,7 +149,10 @@ fn ansible_local(fields: &mut Fields) -> Result<Vec<Kind>> {
 fn shell(fields: &mut Fields) -> Result<Shell> {
     // `ssh_timeout` takes its place.
     fields.take("start_retry_timeout");
-    let (inline, files) = (fields.list("inline")?, [fields.list("script")?, fields.list("scripts")?].concat());
+    let (inline, files) = (
+        [fields.list("inline")?, fields.list("command")?].concat(),
+        [fields.list("script")?, fields.list("scripts")?].concat(),
+    );
     let shebang = fields.text("inline_shebang")?.unwrap_or_else(|| "/bin/sh -e".to_owned());
     let scripts = match (inline.is_empty(), files.is_empty()) {
         (false, true) => vec![format!("#!{shebang}\n{}\n", inline.join("\n"))],

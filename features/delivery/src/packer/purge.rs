@@ -92,7 +92,12 @@ impl Purge {
 /// One user of each image that has any.
 fn users(api: &Api, region: &str, groups: &[MachineGroupStatus]) -> Result<BTreeMap<String, String>> {
     const IMAGE: &str = "launchTemplateData/imageId";
-    let versions = |query: &[_]| api.list("DescribeLaunchTemplateVersions", "launchTemplateVersionSet", query);
+    let list = |query: &[_]| api.list("DescribeLaunchTemplateVersions", "launchTemplateVersionSet", query);
+    // Resolving takes the right to read the parameters.
+    let versions = |query: &[_]| match list(query)? {
+        all if all.iter().filter_map(|it| it.text(IMAGE)).all(is_known) => Ok(all),
+        _ => list(&[query, &pairs(&[("ResolveAlias", "true")])].concat()),
+    };
     let mut users = BTreeMap::new();
     let mut add = |image: Option<&str>, user: String| users.extend(image.map(|id| (id.to_owned(), user)));
     for instance in api.instances(&pairs(&[("MaxResults", "1000")]))?.iter().filter(|it| state(it) != "terminated") {
@@ -100,7 +105,11 @@ fn users(api: &Api, region: &str, groups: &[MachineGroupStatus]) -> Result<BTree
     }
     for version in versions(&pairs(&[("LaunchTemplateVersion.1", "$Latest"), ("LaunchTemplateVersion.2", "$Default")]))?
     {
-        add(version.text(IMAGE), format!("the launch template {}", text(&version, "launchTemplateName")?));
+        let user = format!("the launch template {}", text(&version, "launchTemplateName")?);
+        if !version.text(IMAGE).is_none_or(is_known) {
+            return Err(Error::Failed(format!("the image of {user} is not known: EC2 does not resolve its parameter")));
+        }
+        add(version.text(IMAGE), user);
     }
     for MachineGroupStatus { name, sources, .. } in groups {
         if sources.is_empty() {
@@ -113,9 +122,7 @@ fn users(api: &Api, region: &str, groups: &[MachineGroupStatus]) -> Result<BTree
                 }
                 (image, _) => image.clone(),
             };
-            // The parameters below /aws name Amazon's own images.
-            if image.as_ref().is_none_or(|image| !image.starts_with("ami-") && !image.starts_with("resolve:ssm:/aws/"))
-            {
+            if !image.as_deref().is_some_and(is_known) {
                 return Err(Error::Failed(format!(
                     "the image of group/{name} is not known: name it by its id in `ec2.image`"
                 )));
@@ -124,4 +131,9 @@ fn users(api: &Api, region: &str, groups: &[MachineGroupStatus]) -> Result<BTree
         }
     }
     Ok(users)
+}
+
+/// The parameters below `/aws` name Amazon's own images.
+fn is_known(image: &str) -> bool {
+    image.starts_with("ami-") || image.starts_with("resolve:ssm:/aws/")
 }

@@ -1,14 +1,21 @@
 //! The connection to a temporary machine, by the system's `ssh`.
+//!
+//! Each step logs in anew, and so has the groups that earlier steps gave its user. One connection is held beside these, because a
+//! step may remove the machine's host keys or `authorized_keys`.
 
 use super::Log;
 use super::builder::Ssh;
 use crate::error::{Cannot, Error, Result};
 use crate::{Scratch, program};
+use std::cell::Cell;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
+
+/// Relative, because the path of a socket must be short.
+const HELD: &str = "-oControlPath=held";
 
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -20,6 +27,14 @@ pub(super) struct Machine<'a> {
     pub(super) address: String,
     pub(super) key: PathBuf,
     pub(super) log: &'a Log<'a>,
+    /// Only the held connection works.
+    pub(super) is_locked: Cell<bool>,
+}
+
+impl Drop for Machine<'_> {
+    fn drop(&mut self) {
+        let _ = program::output(&mut self.ssh(&[HELD, "-Oexit"], "true"), "");
+    }
 }
 
 impl Machine<'_> {
@@ -33,8 +48,13 @@ impl Machine<'_> {
 
     /// `line`: for the shell of the machine.
     pub(super) fn command(&self, line: &str, has_terminal: bool) -> Command {
+        let terminal = if has_terminal { "-tt" } else { "-T" };
+        if self.is_locked.get() { self.ssh(&[HELD, terminal], line) } else { self.ssh(&[terminal], line) }
+    }
+
+    fn ssh(&self, options: &[&str], line: &str) -> Command {
         let mut ssh = self.scratch.command("ssh");
-        ssh.args(self.options()).arg(if has_terminal { "-tt" } else { "-T" }).arg("-i").arg(&self.key);
+        ssh.current_dir(self.folder).args(options).args(self.options()).arg("-i").arg(&self.key);
         ssh.args(["-l", &self.settings.user, "-p", &self.settings.port.to_string(), "--", &self.address, line]);
         ssh.stdin(Stdio::null());
         ssh
@@ -43,9 +63,20 @@ impl Machine<'_> {
     /// Waits until the machine lets its user in.
     pub(super) fn wait(&self) -> Result<()> {
         let start = Instant::now();
+        let hold = || {
+            program::output(&mut self.ssh(&[HELD, "-oControlMaster=auto", "-oControlPersist=yes"], "true"), "").is_ok()
+        };
+        // A machine that reboots can keep its connections for a moment.
+        let is_down = |error: &Error| ["connect to host", "going down"].iter().any(|it| error.to_string().contains(it));
         loop {
-            match program::output(&mut self.command("true", false), "") {
-                Ok(_) => return Ok(()),
+            let login = program::output(&mut self.ssh(&["-T"], "true"), "");
+            self.is_locked.set(login.is_err());
+            match login {
+                Ok(_) => {
+                    hold();
+                    return Ok(());
+                }
+                Err(error) if !is_down(&error) && self.folder.join("held").exists() && hold() => return Ok(()),
                 Err(error) if start.elapsed() > self.settings.timeout => {
                     let help = "check `ssh_username`, `ssh_interface` and the route to it";
                     return Err(Error::Failed(format!("cannot log in at {}: {error}; {help}", self.address)));

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 const MASK: &str = "<sensitive>";
+const SECRET_ENDINGS: [&str; 5] = ["password", "secret", "secret_access_key", "secret_key", "token"];
 
 /// A template before its variables are filled in.
 pub struct Template {
@@ -164,7 +165,7 @@ impl Template {
         let folder = here.join(&self.path).parent().map(|folder| folder.display().to_string()).unwrap_or_default();
         let uuid = regrow_text::read(Path::new("/proc/sys/kernel/random/uuid"))?.trim().to_owned();
         let constants = [("pwd", here.display().to_string()), ("template_dir", folder), ("uuid", uuid)].into();
-        let mut context = Context { variables: given, constants, now: SystemTime::now() };
+        let mut context = Context { variables: given, constants, now: SystemTime::now(), has_all_variables: false };
         loop {
             let (before, mut failure) = (context.variables.len(), None);
             for (name, default) in &self.variables {
@@ -178,7 +179,7 @@ impl Template {
                 }
             }
             match failure {
-                None => return Ok(context),
+                None => return Ok(Context { has_all_variables: true, ..context }),
                 Some(error) if context.variables.len() == before => return Err(error),
                 Some(_) => {}
             }
@@ -187,7 +188,8 @@ impl Template {
 
     /// Older templates have keys of AWS without marking them.
     fn is_sensitive(&self, name: &str) -> bool {
-        self.sensitive.iter().any(|it| it == name) || ["secret_key", "password"].iter().any(|end| name.ends_with(end))
+        self.sensitive.iter().any(|it| it == name)
+            || SECRET_ENDINGS.iter().any(|end| name.to_lowercase().ends_with(end))
     }
 }
 

@@ -28,5 +28,8 @@ fn status(item: &Element) -> Option<(String, InstanceStatus)> {
     let open = item.items("eventsSet").filter(|event| !event.text("description").is_some_and(is_over));
     let next = open.filter_map(|event| event.text("notBefore").zip(event.text("code"))).min();
     let maintenance = next.map(|(start, code)| format!("{code} from {start} on"));
-    Some((item.text("instanceId")?.to_owned(), InstanceStatus { impairment, maintenance }))
+    Some((
+        item.text("instanceId")?.to_owned(),
+        InstanceStatus { is_reachable: item.text("instanceStatus/status") == Some("ok"), impairment, maintenance },
+    ))
 }

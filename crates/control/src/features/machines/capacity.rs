@@ -29,7 +29,10 @@ pub(super) fn kept(state: &MachineGroupState, now: Time) -> BTreeMap<&Name, &Mac
     let has_failed =
         |it: &Machine| it.failing.as_ref().is_some_and(|(at, _)| now.since(*at) >= state.spec().replace_failing.0);
     // When all fail at once, the cause is rarely in the machines: only some are replaced at a time.
-    let failed = kept.iter().filter(|(_, machine)| has_failed(machine)).map(|(name, _)| *name).take(batch(state));
+    let failed =
+        |has_data| kept.iter().filter(move |(_, it)| has_failed(it) && it.has_data == has_data).map(|(name, _)| *name);
+    // Those with data stay, so their turn never ends.
+    let failed = failed(false).take(batch(state)).chain(failed(true).take(batch(state)));
     let replaced = kept.values().filter(|machine| machine.failing.is_none()).filter_map(|it| it.replaces.as_ref());
     let others: BTreeSet<&Name> = failed.chain(replaced).collect();
     kept.retain(|name, _| !others.contains(name));

@@ -80,9 +80,11 @@ pub struct Instance {
     pub reason: Option<String>,
 }
 
-/// The results of EC2's own checks of an instance. Both are for people.
+/// The results of EC2's own checks of an instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InstanceStatus {
+    /// Its system answers on the network. That takes some minutes after a launch.
+    pub is_reachable: bool,
     /// The check that fails.
     pub impairment: Option<&'static str>,
     /// The next event that will stop, reboot or retire it.

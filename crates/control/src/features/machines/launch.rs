@@ -167,6 +167,7 @@ fn record(round: &mut Round<'_>, Launch { version, market, pool, replaces }: Lau
         failing: None,
         notice: Notice::default(),
         maintenance: None,
+        has_data: false,
         cause,
     };
     state.machines.insert(name, machine);

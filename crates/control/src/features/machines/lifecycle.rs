@@ -34,6 +34,7 @@ pub(super) fn advance(round: &mut Round<'_>, seen: &CloudView) {
     for name in &names {
         take_notice(round, seen, name);
         take_maintenance(round, seen, name);
+        round.machine(name).has_data = round.node(name).holds.is_some();
         let (machine, node, now) = (&round.state.machines[name], round.node(name), round.now);
         let (spec, age) = (round.state.spec(), now.since(machine.since));
         // A new leader first looks what has become of it.
@@ -91,10 +92,29 @@ pub(super) fn fail_boot(round: &mut Round<'_>, name: &Name, why: &str) {
     round.enter(name, MachinePhase::Terminating);
     let machine = round.machine(name).clone();
     if !fail_version(round, &machine, why) {
-        let count = round.state.failed_boots.as_ref().map_or(0, |failed| failed.count).saturating_add(1);
-        round.state.failed_boots = Some(pool_history::failures(count, why, round.now));
+        count_failed_boot(round, why);
         let now = round.now;
         round.pool(&machine.pool).into_iter().for_each(|pool| pool.failed_boot = Some(now));
+    }
+}
+
+fn count_failed_boot(round: &mut Round<'_>, why: &str) {
+    let count = round.state.failed_boots.as_ref().map_or(0, |failed| failed.count).saturating_add(1);
+    round.state.failed_boots = Some(pool_history::failures(count, why, round.now));
+}
+
+/// Whether only EC2's status checks can show that a machine has booted.
+fn is_unchecked(round: &Round<'_>, machine: &Machine) -> bool {
+    let spec = round.state.spec_of(machine);
+    spec.join.is_none() && spec.ec2.target_groups.is_empty() && round.state.spec().hooks.on_boot.is_none()
+}
+
+/// Such a machine serves as soon as it runs, so its boot can still fail after that.
+fn count_early_failure(round: &mut Round<'_>, name: &Name, why: &str) {
+    let machine = &round.state.machines[name];
+    let is_early = round.now.since(machine.since) < round.state.spec().boot_within.0;
+    if is_early && is_unchecked(round, machine) && machine.serves() && machine.notice.interruption.is_none() {
+        count_failed_boot(round, why);
     }
 }
 
@@ -107,6 +127,7 @@ pub(super) fn lose(round: &mut Round<'_>, name: &Name, why: &str) {
         MachinePhase::Serving => {
             round.machine(name).cause = round.new_cause();
             round.machine_event(EventKind::MachineFailed, name, &format!("is lost: {why}"));
+            count_early_failure(round, name, why);
         }
         MachinePhase::Launching | MachinePhase::Booting | MachinePhase::Draining | MachinePhase::Leaving => {}
     }
@@ -182,7 +203,9 @@ fn serve(round: &mut Round<'_>, name: &Name) {
     let Machine { since, version, .. } = *round.machine(name);
     round.machine_event(EventKind::Passing, name, &format!("serves {} after its launch", span(round.now.since(since))));
     round.enter(name, MachinePhase::Serving);
-    round.state.failed_boots = None;
+    if !is_unchecked(round, &round.state.machines[name]) {
+        round.state.failed_boots = None;
+    }
     let pool = round.machine(name).pool.clone();
     round.pool(&pool).into_iter().for_each(|pool| pool.failed_boot = None);
     if version == round.state.version && round.state.good.replace(version).is_some_and(|good| good != version) {
@@ -192,12 +215,17 @@ fn serve(round: &mut Round<'_>, name: &Name) {
 }
 
 fn watch(round: &mut Round<'_>, seen: &CloudView, name: &Name) {
+    let machine = &round.state.machines[name];
+    let has_lasted = seen.status(machine).is_some_and(|it| it.is_reachable)
+        || round.now.since(machine.since) >= round.state.spec().boot_within.0;
+    round.state.failed_boots.take_if(|failed| has_lasted && machine.serves() && machine.since > failed.at);
     // A new leader first asks for all that can be wrong with it.
     let is_known = seen.listed_at.is_some() && round.machine(name).id.iter().all(|id| seen.statuses.contains_key(id));
     match (readiness(round, seen, name), round.machine(name).failing.is_some()) {
         (Readiness::Not(why), false) => {
             round.machine(name).cause = round.new_cause();
             round.machine_event(EventKind::Failing, name, &format!("does not serve: {why}"));
+            count_early_failure(round, name, &why);
             round.machine(name).failing = Some((round.now, why));
         }
         (Readiness::Ready, true) if is_known => {
@@ -230,6 +258,10 @@ fn readiness(round: &Round<'_>, seen: &CloudView, name: &Name) -> Readiness {
 fn own_fault(round: &Round<'_>, seen: &CloudView, name: &Name) -> Option<&'static str> {
     let machine = &round.state.machines[name];
     let (spec, is_new) = (round.state.spec_of(machine), machine.phase == MachinePhase::Booting);
+    // A machine that is missing cannot wait for EC2's checks. One that would take the place of others can.
+    let displaces = machine.replaces.is_some() || round.state.good.is_some_and(|good| good != machine.version);
+    let status = machine.id.as_ref().and_then(|id| seen.statuses.get(id));
+    let awaits_check = status.is_none_or(|answer| answer.as_ref().is_some_and(|status| !status.is_reachable));
     if let Some(why) = seen.status(machine).and_then(|status| status.impairment) {
         return Some(why);
     }
@@ -238,6 +270,9 @@ fn own_fault(round: &Round<'_>, seen: &CloudView, name: &Name) -> Option<&'stati
         _ if machine.address.is_none() => Some("its instance does not run yet"),
         _ if is_new && !machine.is_set_up && round.state.spec().hooks.on_boot.is_some() => {
             Some("its on_boot job has not ended")
+        }
+        _ if is_new && displaces && awaits_check && is_unchecked(round, machine) => {
+            Some("it has not passed EC2's status check")
         }
         _ if spec.join.is_none() => None,
         NodeState::Absent if is_new => Some("its agent has not joined; see /var/log/cloud-init-output.log there"),

@@ -131,7 +131,9 @@ fn failed(round: &mut Round<'_>, seen: &mut CloudView, call: &Call, error: Cloud
         Call::Zones | Call::Prices => seen.has_asked_pools |= is_final || is_lasting,
         Call::Load => seen.load = None,
         Call::Health(group) if error.kind == CloudErrorKind::Invalid => _ = seen.deleted.insert(group.clone()),
-        Call::Status(_, ids) if is_problem => seen.statuses.extend(ids.iter().map(|id| (id.clone(), None))),
+        Call::Status(_, ids) if is_problem => {
+            ids.iter().for_each(|id| _ = seen.statuses.entry(id.clone()).or_default())
+        }
         _ => {}
     }
     if is_problem {
@@ -203,6 +205,14 @@ fn follow(round: &mut Round<'_>, name: &Name, instance: &Instance) {
                 machine.notice.interruption = Some(now);
                 pool_history::interrupted(round, name);
             }
+            // EC2 can accept a launch, and then find that it has no machine. That is no fault of the version.
+            let machine = round.machine(name).clone();
+            if machine.phase == MachinePhase::Booting
+                && matches!(reason, "Server.InsufficientInstanceCapacity" | "Server.InternalError")
+            {
+                pool_history::refused(round, &machine, reason);
+                round.enter(name, MachinePhase::Terminating);
+            }
             lifecycle::lose(round, name, &format!("EC2 has terminated it: {reason}"));
             if instance.state == InstanceState::Terminated {
                 lifecycle::terminated(round, name);
@@ -229,6 +239,7 @@ fn take_late(round: &mut Round<'_>, name: &Name, instance: &Instance) {
         failing: None,
         notice: Notice::default(),
         maintenance: None,
+        has_data: false,
         cause: round.state.cause.clone(),
     };
     round.state.machines.insert(name.clone(), machine);

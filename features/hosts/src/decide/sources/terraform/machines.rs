@@ -83,7 +83,8 @@ fn machine(
     let all = |paths: &[&str]| paths.iter().flat_map(|path| texts(attributes, path)).collect::<Vec<_>>();
     let attached = |reach| all(&IDS).into_iter().find_map(|id| attached.get(&(provider(kind), id, reach)).cloned());
     let public = attached(Reach::Public).or_else(|| best_address(all(public)));
-    let private = best_address(all(&[private, "network_interface.address"])).or_else(|| attached(Reach::Private));
+    let private = best_address(all(&[private, "network_interface.address", "network_interface.ipv4_address"]))
+        .or_else(|| attached(Reach::Private));
     // Not every network reaches IPv6.
     let is_private = prefers_private || public.as_ref().is_none_or(|address| address.contains(':'));
     let address = if is_private { private.as_ref().or(public.as_ref()) } else { public.as_ref() }.cloned();
