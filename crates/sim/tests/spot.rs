@@ -42,7 +42,9 @@ fn traces_keep_the_target_and_cost_little() {
     let default = regrow_testing::size(5, 1_000);
     let seeds = std::env::var("SEEDS").map_or(default, |seeds| seeds.parse::<u64>().expect("a number").min(10_000));
     let (mut ratios, mut faults) = (BTreeMap::<Scenario, Vec<f64>>::new(), Vec::new());
-    for (seed, scenario) in (0..seeds).zip(Scenario::ALL.into_iter().cycle()) {
+    // On this day a move to another zone is called off, after a machine of the first zone was replaced.
+    let called_off = (seeds <= 68).then_some((68, Scenario::NoSpot));
+    for (seed, scenario) in (0..seeds).zip(Scenario::ALL.into_iter().cycle()).chain(called_off) {
         let mut rng = Rng::new(seed);
         let spare = u32::from(scenario == Scenario::LostNotices);
         let target = rng.between(if spare == 1 { 20 } else { 4 }, 30) as u32;
@@ -352,6 +354,9 @@ fn plain_machines_that_do_not_boot_replace_nothing_and_get_rarer() {
         "{}",
         simulation.cloud.launched
     );
+    simulation.apply(settings("ami-2"));
+    simulation.pass(minutes(30));
+    assert_eq!((simulation.serving(), simulation.cloud.running().count()), (4, 4));
 }
 
 #[test]

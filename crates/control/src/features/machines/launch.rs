@@ -56,7 +56,9 @@ fn next(round: &Round<'_>) -> Option<Launch> {
     let (state, now) = (&round.state, round.now);
     let count = |phases: &[MachinePhase]| state.machines.values().filter(|it| phases.contains(&it.phase)).count();
     let may_boot = state.failed_boots.as_ref().filter(|failed| failed.count >= FAILED_BOOTS_MAX).is_none_or(|failed| {
-        has_waited(failed, BOOT_WAIT, now) && count(&[MachinePhase::Launching, MachinePhase::Booting]) == 0
+        // One that serves without a check is still on trial. When it has passed, the failures are forgotten.
+        let is_on_trial = |it: &Machine| it.phase < MachinePhase::Serving || it.serves() && it.since > failed.at;
+        has_waited(failed, BOOT_WAIT, now) && !state.machines.values().any(is_on_trial)
     });
     if wanted(state) == 0 || !may_boot || count(&[MachinePhase::Launching]) >= LAUNCHING_MAX {
         return None;

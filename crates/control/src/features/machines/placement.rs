@@ -26,6 +26,8 @@ pub(super) struct Pools<'a> {
     /// The machines that stay, by pool and by zone.
     counts: BTreeMap<(&'a PoolId, Market), usize>,
     spread: Spread<'a>,
+    /// The pools of machines that are moving to another zone. They count in both, because a move can be called off.
+    vacated: Vec<&'a PoolId>,
     serving: Spread<'a>,
     /// A spare is of little use in a pool that is at risk.
     hinted: BTreeSet<&'a PoolId>,
@@ -48,10 +50,21 @@ impl<'a> Pools<'a> {
             spread: Spread::of_lasting(state, kept.clone(), now),
             serving: Spread::of(state, state.machines.values().filter(|machine| machine.serves())),
             hinted: kept.clone().filter(|machine| has_hint(machine, now)).map(|machine| &machine.pool).collect(),
+            vacated: Vec::new(),
             down: BTreeSet::new(),
             best: Vec::new(),
         };
-        kept.for_each(|machine| *pools.counts.entry((&machine.pool, machine.market)).or_default() += 1);
+        for machine in kept {
+            *pools.counts.entry((&machine.pool, machine.market)).or_default() += 1;
+            if let Some(old) = machine.replaces.as_ref().and_then(|name| state.machines.get(name))
+                && old.serves()
+                && old.notice.interruption.is_none()
+                && pools.spread.zone(&old.pool) != pools.spread.zone(&machine.pool)
+            {
+                pools.spread.change(&old.pool, 1);
+                pools.vacated.push(&old.pool);
+            }
+        }
         let failing = state.machines.values().filter(|machine| machine.failing.is_some()).map(|machine| &machine.pool);
         let failed = state.pools.iter().filter(|pool| pools.failed_boot(pool).is_some()).map(|pool| &pool.id);
         let down = failing.chain(failed).filter(|pool| !pools.serves_in_zone(pool));
@@ -65,6 +78,9 @@ impl<'a> Pools<'a> {
         let mut others = self.clone();
         others.counts.entry((&machine.pool, machine.market)).and_modify(|count| *count -= 1);
         others.spread.change(&machine.pool, -isize::from(!has_hint(machine, self.now)));
+        // Staying in its zone is safe, however those moves end.
+        let nearby = self.vacated.iter().filter(|pool| self.spread.zone(pool) == self.spread.zone(&machine.pool));
+        nearby.for_each(|pool| others.spread.change(pool, -1));
         others
     }
 
