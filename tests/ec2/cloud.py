@@ -200,6 +200,9 @@ def as_in_ec2(text, unknown):
 
 
 def carry_out(headers, body, form):
+    # A page can be empty without being the last.
+    if form["Action"] == "DescribeSpotPriceHistory" and "NextToken" not in form:
+        return 200, "<Response><spotPriceHistorySet/><nextToken>next</nextToken></Response>"
     token = (form["Action"], form.get("ClientToken"))
     if token in tokens:
         first, answer = tokens[token]

@@ -7,6 +7,9 @@ use regrow_model::Time;
 use regrow_model::price::Price;
 use std::collections::BTreeMap;
 
+/// A group has at most 100 types, whose prices need far fewer.
+const PAGES_MAX: usize = 20;
+
 impl Ec2 {
     /// DescribeSubnets: the zone of each.
     pub async fn zones(&self, subnets: &[String]) -> Result<BTreeMap<String, String>, CloudError> {
@@ -22,11 +25,15 @@ impl Ec2 {
         types: &[String],
         now: Time,
     ) -> Result<BTreeMap<(String, String), Price>, CloudError> {
-        let parameters =
-            (Parameters::default().with("StartTime", now.utc()).with("ProductDescription.1", "Linux/UNIX"))
-                .with_list("InstanceType.#", types);
-        let answer = self.call(Service::Ec2, "DescribeSpotPriceHistory", parameters).await?;
-        let mut items: Vec<&Element> = answer.items("spotPriceHistorySet").collect();
+        let mut pages = Vec::<Element>::new();
+        while pages.len() < PAGES_MAX && pages.last().is_none_or(|page| page.text("nextToken").is_some()) {
+            let parameters =
+                (Parameters::default().with("StartTime", now.utc()).with("ProductDescription.1", "Linux/UNIX"))
+                    .with_list("InstanceType.#", types)
+                    .with_some("NextToken", pages.last().and_then(|page| page.text("nextToken")));
+            pages.push(self.call(Service::Ec2, "DescribeSpotPriceHistory", parameters).await?);
+        }
+        let mut items: Vec<&Element> = pages.iter().flat_map(|page| page.items("spotPriceHistorySet")).collect();
         items.sort_by_key(|item| item.text("timestamp"));
         let price = |item: &Element| {
             let key = (item.text("instanceType")?.to_owned(), item.text("availabilityZone")?.to_owned());
