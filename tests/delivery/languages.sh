@@ -8,7 +8,11 @@ mkdir -p in-ruby/vendor/cache in-go in-rust/src gem/lib
 echo 'GREETING = "hello"' >gem/lib/greeting.rb
 echo 'Gem::Specification.new("greeting", "1") { |s| s.summary = s.author = "a"; s.files = ["lib/greeting.rb"] }' >gem/a.gemspec
 (cd gem && gem build -q a.gemspec -o ../in-ruby/vendor/cache/greeting-1.gem)
-printf 'source "http://127.0.0.1:1"\ngem "greeting"\n' >in-ruby/Gemfile
+cp -r "$(ruby -e 'puts Gem::Specification.find_by_name("rake").gem_dir')" rake
+echo 'Gem::Specification.new("rake", "99") { |s| s.summary = s.author = "a"; s.files = Dir["lib/**/*"]; s.bindir = "exe"; s.executable = "rake" }' >rake/a.gemspec
+(cd rake && gem build -q a.gemspec -o ../in-ruby/vendor/cache/rake-99.gem)
+echo 'task("assets:precompile") { ENV.fetch("SECRET_KEY_BASE"); File.write("assets", ENV["RAILS_ENV"]) }' >in-ruby/Rakefile
+printf 'source "http://127.0.0.1:1"\ngem "greeting"\ngem "rake"\n' >in-ruby/Gemfile
 (cd in-ruby && bundle install --local --path ../gems && rm -r .bundle)
 echo 'web: bundle exec ruby -e "require %q[greeting]; puts GREETING"' >in-ruby/Procfile
 
@@ -25,4 +29,5 @@ for app in in-ruby in-go in-rust; do
     is hello "$app" run web
 done
 diff -r first second
+is production cat /opt/in-ruby/assets
 is "$(dpkg --print-architecture)" dpkg-deb --field first/in-go*.deb Architecture

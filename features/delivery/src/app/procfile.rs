@@ -33,7 +33,8 @@ impl Process {
         let line = words.join(" ");
         let unquoted = String::from_iter(words.iter().filter(|it| !it.contains(['"', '\''])).flat_map(|it| [" ", it]));
         if OF_BASH.iter().any(|it| unquoted.contains(it)) {
-            format!("exec bash -c {} bash", regrow_text::shell::quoted(&line))
+            // Only arguments that there are may follow: nothing can stand after a `fi`.
+            format!(r#"exec bash -c 'eval "shift; $1 ${{2+\"\$@\"}}"' bash {}"#, regrow_text::shell::quoted(&line))
         } else {
             line
         }
@@ -105,6 +106,19 @@ fn parse(text: &str) -> std::result::Result<Vec<Process>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_line_for_bash_takes_arguments() {
+        for (command, arguments, expect) in [
+            ("[[ a ]] && printf '<%s>' a", "'b c' '$(d)'", "<a><b c><$(d)>"),
+            ("if [[ a ]]; then printf $#; fi", "", "0"),
+        ] {
+            let line = Process { name: "web".to_owned(), command: command.to_owned() }.shell_line();
+            let output =
+                std::process::Command::new("sh").args(["-c", &format!("{line} {arguments}")]).output().unwrap();
+            assert_eq!(String::from_utf8_lossy(&output.stdout), expect);
+        }
+    }
 
     /// Shows which commands replace their shell.
     #[test]
