@@ -34,7 +34,7 @@ pub fn graph(inventory: &Inventory) -> String {
 ///
 /// Errors: a value that Ansible would evaluate, because this format cannot mark it as plain text.
 pub fn ini(inventory: &Inventory) -> Result<String, String> {
-    let (mut sections, mut written) = (Vec::new(), std::collections::HashSet::new());
+    let (mut sections, mut written) = (Vec::new(), std::collections::BTreeSet::new());
     for (group, hosts) in
         groups(inventory).into_iter().filter(|(name, hosts)| *name != "ungrouped" || !hosts.is_empty())
     {
