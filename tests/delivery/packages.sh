@@ -112,3 +112,11 @@ is app-backup backup run job
 backup run sh -c 'echo $A >/var/lib/backup/data'
 useradd deploy
 fails 'has a user deploy already' install_as deploy
+
+# Only the server of Next.js itself refuses the default port.
+install -D /dev/null node_modules/next/dist/lib/helpers/get-reserved-port.js
+echo '{"scripts": {"start": "echo next start $PORT", "own": "echo $PORT"}}' >package.json
+echo 'job: npm -s start' >Procfile && install_as pages --no-install
+is 'next start 3000' pages run job
+echo 'job: npm -s run own' >Procfile && install_as pages --no-install
+is 6000 pages run job

@@ -198,7 +198,7 @@ impl App {
         let writable = self.create_writable(&home)?;
         // The installation needs it, and it may hold the token of a registry.
         tree::remove(&home.join(".npmrc"))?;
-        tree::write(&root, &format!("usr/bin/{}", self.name), &self.launcher(), true)?;
+        tree::write(&root, &format!("usr/bin/{}", self.name), &self.launcher(&home), true)?;
         let listing = tree::list_all(&root)?;
         self.check_links(&listing)?;
         let mut files = listing.iter().filter(|(_, entry)| matches!(entry, Entry::File { .. })).map(|(path, _)| path);
@@ -229,12 +229,16 @@ impl App {
         Ok(())
     }
 
-    fn launcher(&self) -> String {
+    fn launcher(&self, home: &Path) -> String {
         let mut settings = format!("app={}\nuser={}\n", self.name, self.user);
         settings +=
             "\n# Sets the command of a process type, and its place in the Procfile.\nprocess() {\n    case $1 in\n";
         for (place, process) in self.processes.iter().enumerate() {
-            settings += &format!("    {}) place={place} line={} ;;\n", process.name, quoted(&process.shell_line()));
+            let mut line = process.shell_line();
+            if node::refuses_blocked_ports(home, &process.command) {
+                line.insert_str(0, "[ \"$PORT\" != 6000 ] || PORT=3000; ");
+            }
+            settings += &format!("    {}) place={place} line={} ;;\n", process.name, quoted(&line));
         }
         let types: Vec<&str> = self.processes.iter().map(|process| process.name.as_str()).collect();
         settings += &format!("    *) return 1 ;;\n    esac\n}}\ntypes='{}'\n", types.join(" "));

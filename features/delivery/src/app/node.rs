@@ -52,6 +52,14 @@ pub(crate) fn manifest(folder: &Path) -> Value {
         .unwrap_or_default()
 }
 
+/// Whether a command starts a version of Next.js that refuses the ports which browsers block, such as 6000.
+pub(super) fn refuses_blocked_ports(home: &Path, command: &str) -> bool {
+    let manifest = manifest(home);
+    let scripts = command.split_whitespace().filter_map(|word| manifest["scripts"][word].as_str());
+    scripts.chain([command]).any(|line| line.contains("next start"))
+        && home.join("node_modules/next/dist/lib/helpers/get-reserved-port.js").exists()
+}
+
 pub(super) fn install(installer: &Installer<'_>) -> Result<()> {
     let manifest = manifest(installer.home);
     let manager = Manager::of(installer, &manifest)?;

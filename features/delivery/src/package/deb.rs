@@ -7,10 +7,11 @@ use crate::tree::{self, Entry};
 use crate::{Scratch, program};
 use std::path::PathBuf;
 
-/// The errors that lintian finds in wheels, modules and run-times.
-const OF_DEPENDENCIES: &str = "custom-library-search-path embedded-library library-not-linked-against-libc missing-dep-for-interpreter \
-    package-contains-eslint-config-file package-contains-npm-ignore-file python3-script-but-no-python3-dep \
-    shared-library-is-executable statically-linked-binary unstripped-binary-or-object wrong-path-for-interpreter";
+/// The errors that lintian finds in wheels, modules, run-times, and pages that load a script from elsewhere.
+const OF_DEPENDENCIES: &str = "custom-library-search-path embedded-library lengthy-symlink library-not-linked-against-libc \
+    missing-dep-for-interpreter package-contains-eslint-config-file package-contains-npm-ignore-file \
+    privacy-breach-uses-embedded-file python3-script-but-no-python3-dep shared-library-is-executable statically-linked-binary \
+    symlink-contains-spurious-segments unstripped-binary-or-object wrong-path-for-interpreter";
 
 pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time: u64) -> Result<PathBuf> {
     let (Package { version, maintainer, .. }, name) = (package, &package.app.name);
