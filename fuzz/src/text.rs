@@ -18,6 +18,7 @@ pub fn all() -> Vec<Target> {
         text("go", PLAN, regrow_fuzz_text::go),
         Target { samples: vec![compose], ..text("compose", PLAN, regrow_fuzz_text::compose) },
         text("filter", QUERY, regrow_fuzz_text::filter),
+        text("hcl", QUERY, regrow_fuzz_text::hcl),
         text("log-query", QUERY, regrow_fuzz_text::log_query),
         Target {
             name: "dns",

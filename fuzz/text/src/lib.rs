@@ -3,18 +3,24 @@
 extern crate self as regrow_agent;
 
 #[path = "../../../crates/agent/src/config"]
+#[allow(dead_code, reason = "here no settings are read")]
 mod config {
     pub mod dns;
 }
 pub mod dns;
 #[path = "../../../features/consul/src/api/filter.rs"]
 mod filter;
+#[path = "../../../features/consul/src/registrations/hcl.rs"]
+mod hcl;
 #[path = "../../../features/logs/src/decide"]
 #[allow(dead_code, reason = "here only queries are matched")]
 mod decide {
+    pub mod counts;
+    pub mod fields;
     pub mod index;
     pub mod json;
     pub mod line;
+    pub mod logfmt;
     pub mod query;
 }
 
@@ -69,6 +75,11 @@ pub fn filter(text: &str) {
         "Checks": [{"Status": "passing"}],
     });
     drop(filter::Filter::parse(text).and_then(|filter| filter.select([item].into_iter())));
+}
+
+/// Reads a service file of Consul.
+pub fn hcl(text: &str) {
+    drop(hcl::to_json(text));
 }
 
 /// Matches a query of logs. What follows its first line is a line of output.
