@@ -5,18 +5,18 @@ use regrow_text::Secret;
 use ring::hmac;
 
 /// Computes the header `webhook-signature`. Source: Standard Webhooks 1.0.0.
-pub struct StandardSignature(hmac::Context);
+pub struct StandardWebhookSignature(hmac::Context);
 
-impl StandardSignature {
+impl StandardWebhookSignature {
     /// `None`: the secret begins with `whsec_`, and no key in base64 follows.
-    pub fn new(secret: &str, id: &str, timestamp: &str) -> Option<StandardSignature> {
+    pub fn new(secret: &str, id: &str, timestamp: &str) -> Option<StandardWebhookSignature> {
         let key = match secret.strip_prefix("whsec_") {
             Some(key) => BASE64_STANDARD.decode(key).ok().filter(|key| !key.is_empty())?,
             None => secret.into(),
         };
         let mut context = hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, &key));
         context.update(format!("{id}.{timestamp}.").as_bytes());
-        Some(StandardSignature(context))
+        Some(StandardWebhookSignature(context))
     }
 
     /// Adds a piece of the body.

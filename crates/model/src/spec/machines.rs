@@ -151,15 +151,15 @@ impl Default for Capacity {
 
 impl Capacity {
     /// How the machines are spread. On demand every zone costs the same.
-    pub fn zones(&self) -> Zones {
-        self.spot.as_ref().map_or(Zones::Even, |spot| spot.zones)
+    pub fn zones(&self) -> ZoneSpread {
+        self.spot.as_ref().map_or(ZoneSpread::Even, |spot| spot.zones)
     }
 }
 
 /// How machines are spread over zones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub enum Zones {
+pub enum ZoneSpread {
     /// Each zone has its share, on demand if it has no spot capacity.
     #[default]
     Even,
@@ -167,10 +167,10 @@ pub enum Zones {
     Any,
 }
 
-impl Zones {
+impl ZoneSpread {
     /// Whether it is the default.
     pub fn is_even(&self) -> bool {
-        *self == Zones::Even
+        *self == ZoneSpread::Even
     }
 }
 
@@ -181,8 +181,8 @@ pub struct Spot {
     /// Which capacity pools are preferred. Default `price-capacity-optimized`.
     pub strategy: Strategy,
     /// How the machines are spread over zones. Default `even`.
-    #[serde(skip_serializing_if = "Zones::is_even")]
-    pub zones: Zones,
+    #[serde(skip_serializing_if = "ZoneSpread::is_even")]
+    pub zones: ZoneSpread,
     /// Over how many of a zone's best pools its machines are spread. Default: all with `diversified`, otherwise 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = limits::CAPACITY_POOLS_MAX))]

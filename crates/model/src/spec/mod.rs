@@ -59,7 +59,7 @@ pub use job::{
 };
 pub use link_variable::LinkVariable;
 pub use logs::{LogProtocol, LogTarget};
-pub use machines::{Capacity, Cloud, Ec2, Join, MachineGroup, MachineHooks, Package, Spot, Strategy, Zones};
+pub use machines::{Capacity, Cloud, Ec2, Join, MachineGroup, MachineHooks, Package, Spot, Strategy, ZoneSpread};
 pub use needs::Needs;
 pub use network::{AddressRange, NodeNetwork};
 pub use notify::{

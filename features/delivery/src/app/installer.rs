@@ -11,7 +11,7 @@ use std::process::Command;
 /// The text of [`LAUNCHER`].
 pub(super) const ENVIRONMENT: &str = include_str!("environment.sh");
 
-/// Where an app has the files of `--runtime`.
+/// The folder of `--runtime` in an app.
 pub(crate) const RUNTIME: &str = ".runtime";
 
 pub(super) struct Installer<'a> {

@@ -6,7 +6,7 @@ use crate::{program, tree};
 use serde_json::Value;
 use std::path::Path;
 
-/// Where Yarn or pnpm is installed.
+/// The folder of Yarn or pnpm.
 const MANAGER: &str = "vendor/node";
 
 /// Caches, and notes with times and paths of this machine.

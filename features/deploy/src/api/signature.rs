@@ -1,7 +1,7 @@
 //! The signatures of forges. A body passes through them in pieces, so a stranger cannot fill the memory with one.
 
 use axum::http::HeaderMap;
-use regrow_api::signature::{StandardSignature, is_secret};
+use regrow_api::signature::{StandardWebhookSignature, is_secret};
 use regrow_text::Secret;
 use ring::hmac;
 
@@ -18,7 +18,7 @@ pub(super) struct Verifier<'a> {
     /// Gitea and Forgejo sign the JSON before they put it into a form.
     of_form: Option<(hmac::Context, FormValue)>,
     /// GitLab's signing tokens follow Standard Webhooks.
-    standard: Option<StandardSignature>,
+    standard: Option<StandardWebhookSignature>,
 }
 
 /// Decodes the value of [`FORM_FIELD`].
@@ -34,8 +34,9 @@ impl<'a> Verifier<'a> {
     pub(super) fn new(secret: Option<&'a Secret>, headers: &'a HeaderMap) -> Verifier<'a> {
         let key = secret.map_or("", Secret::expose);
         let start = |key: &[u8]| hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, key));
-        let standard = StandardSignature::new(key, text(headers, "webhook-id"), text(headers, "webhook-timestamp"))
-            .filter(|_| headers.contains_key("webhook-signature"));
+        let standard =
+            StandardWebhookSignature::new(key, text(headers, "webhook-id"), text(headers, "webhook-timestamp"))
+                .filter(|_| headers.contains_key("webhook-signature"));
         let of_form = (!regrow_api::mount::is_json(headers)).then(|| (start(key.as_bytes()), FormValue::default()));
         Verifier {
             secret: secret.filter(|it| !it.is_empty()),

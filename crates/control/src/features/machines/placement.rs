@@ -2,7 +2,7 @@
 
 use super::capacity::has_hint;
 use super::pool_history::{has_waited, recent, rest_end};
-use super::zones::Spread;
+use super::zones::ZoneCounts;
 use regrow_model::Time;
 use regrow_model::machines::{CapacityPool, Machine, MachineGroupState, MachinePhase, Market, PoolId};
 use regrow_model::spec::{Spot, Strategy};
@@ -25,10 +25,10 @@ pub(super) struct Pools<'a> {
     pub(super) now: Time,
     /// The machines that stay, by pool and by zone.
     counts: BTreeMap<(&'a PoolId, Market), usize>,
-    spread: Spread<'a>,
+    spread: ZoneCounts<'a>,
     /// The pools of machines that are moving to another zone. They count in both, because a move can be called off.
     vacated: Vec<&'a PoolId>,
-    serving: Spread<'a>,
+    serving: ZoneCounts<'a>,
     /// A spare is of little use in a pool that is at risk.
     hinted: BTreeSet<&'a PoolId>,
     /// Zones in which machines have failed, and none serves.
@@ -47,8 +47,8 @@ impl<'a> Pools<'a> {
             state,
             now,
             counts: BTreeMap::new(),
-            spread: Spread::of_lasting(state, kept.clone(), now),
-            serving: Spread::of(state, state.machines.values().filter(|machine| machine.serves())),
+            spread: ZoneCounts::of_lasting(state, kept.clone(), now),
+            serving: ZoneCounts::of(state, state.machines.values().filter(|machine| machine.serves())),
             hinted: kept.clone().filter(|machine| has_hint(machine, now)).map(|machine| &machine.pool).collect(),
             vacated: Vec::new(),
             down: BTreeSet::new(),

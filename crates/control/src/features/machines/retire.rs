@@ -3,7 +3,7 @@
 use super::capacity::{kept, wanted, wanted_with_hints};
 use super::lifecycle::{LEAVE_TIME, ends_within};
 use super::round::Round;
-use super::zones::Spread;
+use super::zones::ZoneCounts;
 use regrow_model::Name;
 use regrow_model::event::EventKind;
 use regrow_model::machines::{Machine, MachinePhase, Market};
@@ -52,7 +52,7 @@ fn interrupted(round: &Round<'_>) -> Option<(Name, &'static str)> {
 
 /// Tells whether one of the `counted` machines can go. If the zones need it, it stays while others are on their way.
 fn zones_allow<'a>(round: &'a Round<'_>, counted: impl Iterator<Item = &'a Machine>) -> impl Fn(&Machine) -> bool {
-    let (state, spread) = (&round.state, Spread::of(&round.state, counted));
+    let (state, spread) = (&round.state, ZoneCounts::of(&round.state, counted));
     let is_coming =
         |it: &Machine| it.phase < MachinePhase::Serving || it.serves() && round.now.since(it.since) < NOTICE_LAG;
     let has_coming = state.machines.values().any(is_coming);
@@ -90,7 +90,7 @@ fn surplus(round: &Round<'_>) -> Option<(Name, &'static str)> {
     }
     let on_demand = kept.values().filter(|machine| machine.market == Market::OnDemand).count();
     let has_fill = on_demand > state.spec().capacity.on_demand_base as usize;
-    let spread = Spread::of_lasting(state, kept.values().copied(), round.now);
+    let spread = ZoneCounts::of_lasting(state, kept.values().copied(), round.now);
     let keep_rank = |machine: &Machine| {
         let price = state.pool(&machine.pool).and_then(|pool| pool.spot_price);
         let is_dear = (machine.market == Market::OnDemand) == has_fill;

@@ -7,20 +7,21 @@ use std::collections::BTreeMap;
 
 /// Counts of machines by zone. A subnet whose zone is not known is a zone of its own. With `zones: any` there is only one.
 #[derive(Clone)]
-pub(super) struct Spread<'a> {
+pub(super) struct ZoneCounts<'a> {
     /// By subnet.
     zones: BTreeMap<&'a str, &'a str>,
     counts: BTreeMap<&'a str, usize>,
 }
 
-impl<'a> Spread<'a> {
-    pub(super) fn of(state: &'a MachineGroupState, machines: impl Iterator<Item = &'a Machine>) -> Spread<'a> {
+impl<'a> ZoneCounts<'a> {
+    pub(super) fn of(state: &'a MachineGroupState, machines: impl Iterator<Item = &'a Machine>) -> ZoneCounts<'a> {
         let is_even = state.spec().capacity.zones().is_even();
         let zones = state.pools.iter().map(|pool| {
             let subnet = pool.id.subnet.as_str();
             (subnet, if is_even { pool.zone.as_deref().unwrap_or(subnet) } else { "" })
         });
-        let mut spread = Spread { counts: zones.clone().map(|(_, zone)| (zone, 0)).collect(), zones: zones.collect() };
+        let mut spread =
+            ZoneCounts { counts: zones.clone().map(|(_, zone)| (zone, 0)).collect(), zones: zones.collect() };
         machines.for_each(|machine| spread.change(&machine.pool, 1));
         spread
     }
@@ -30,8 +31,8 @@ impl<'a> Spread<'a> {
         state: &'a MachineGroupState,
         kept: impl Iterator<Item = &'a Machine>,
         now: Time,
-    ) -> Spread<'a> {
-        Spread::of(state, kept.filter(|machine| !has_hint(machine, now)))
+    ) -> ZoneCounts<'a> {
+        ZoneCounts::of(state, kept.filter(|machine| !has_hint(machine, now)))
     }
 
     /// `None`: the spec no longer has its subnet.

@@ -18,7 +18,7 @@ const RENEW_BEFORE: Duration = Duration::from_secs(4 * 60);
 const KEPT: Duration = Duration::from_secs(60);
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Who calls AWS. By default, whoever the chain finds.
+/// The credentials for calls to AWS. Default: the first that the chain finds.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Identity {
     /// In place of the chain.

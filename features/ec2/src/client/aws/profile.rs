@@ -8,7 +8,7 @@ use std::path::PathBuf;
 /// Settings that need a person.
 const UNSUPPORTED: [&str; 3] = ["mfa_serial", "sso_session", "sso_start_url"];
 
-/// Where credentials come from.
+/// A source of credentials.
 pub(super) enum CredentialSource {
     Keys(Credentials),
     /// A command that prints them.
