@@ -49,7 +49,7 @@ def shipped(cluster: Cluster) -> int:
 
 def section(quick: bool) -> str:
     lines = 100_000 if quick else 1_000_000
-    spec = SPEC.format(python=sys.executable, script=ROOT / "tests/log_archive/mixed.py", lines=lines)
+    spec = SPEC.format(python=sys.executable, script=ROOT / "tests/logs/mixed.py", lines=lines)
     with ExitStack() as stack:
         cluster = Cluster(spec)
         stack.callback(cluster.close)

@@ -3,6 +3,7 @@
 mod commands;
 mod notifications;
 mod on_call;
+mod outbound_proxy;
 mod servers;
 mod targets;
 

@@ -1,4 +1,7 @@
-//! A cluster that is left alone. Each test is a script in this folder, which says at its top what it shows.
+//! A cluster that is left alone. Each script in this folder says at its top what it shows.
+
+mod five_hosts;
+mod guides;
 
 use crate::support::needs::{SCRIPT, SSHD};
 use crate::support::script::run;

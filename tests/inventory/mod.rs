@@ -1,4 +1,6 @@
-//! Inventories with real databases, Ansible and sshd. Each test is a script in this folder, which says at its top what it shows.
+//! Inventories with real databases, Ansible and sshd. Each script in this folder says at its top what it shows.
+
+mod exec;
 
 use crate::support::needs::{SCRIPT, SSHD};
 use crate::support::script::run;

@@ -63,8 +63,8 @@ OUTSIDE = {
 }
 # These pages write their specs with shell commands, which another test runs.
 RUN_ELSEWHERE = {
-    "cluster-by-hand.md": "tests/cluster_guide.rs",
-    "cluster.md": "tests/cluster_guide.rs",
+    "cluster-by-hand.md": "tests/cluster/guides.rs",
+    "cluster.md": "tests/cluster/guides.rs",
     "containers.md": "tests/docker/web.rs",
     "git.md": "tests/deploy/mod.rs",
 }

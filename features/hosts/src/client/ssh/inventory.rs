@@ -204,7 +204,7 @@ mod tests {
     use serde_json::{Value, json};
 
     /// Inventories of every form, and what Ansible makes of them.
-    const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/inventories");
+    const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/inventory/recorded");
 
     fn recorded() -> Value {
         let text = std::fs::read_to_string(format!("{FOLDER}/expected.json")).unwrap();

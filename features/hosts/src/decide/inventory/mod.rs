@@ -4,7 +4,7 @@
 //! [`Inventory::read_list`]), then [`Inventory::settle`], then what `group_vars/` and `host_vars/` say
 //! ([`Inventory::read_vars`]), then [`Inventory::select`].
 //!
-//! The result is Ansible's, quirks included, so that both tools reach the same machines; `tests/inventories` holds the
+//! The result is Ansible's, quirks included, so that both tools reach the same machines; `tests/inventory/recorded` holds the
 //! two against each other. What Ansible refuses or passes over with a warning is an error here, with file and line.
 //!
 //! - `ini`, `yaml`, `json`: the three forms. `words`, `literal`, `node`: what they are made of.

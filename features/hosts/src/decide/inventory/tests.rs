@@ -1,4 +1,4 @@
-//! Patterns, precedence, and what is refused. That the result is Ansible's is shown by `tests/inventories`.
+//! Patterns, precedence, and what is refused. That the result is Ansible's is shown by `tests/inventory/recorded`.
 
 use super::*;
 use crate::decide::Target;

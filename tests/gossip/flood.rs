@@ -33,7 +33,7 @@ const ENDLESS_BYTES: usize = 4 << 20;
 /// the holding streams alone send 240 MiB.
 const GROWTH_KIB_MAX: u64 = 160 << 10;
 
-const CAPTURED: &str = include_str!("../fuzz/corpus/serf.txt");
+const CAPTURED: &str = include_str!("../../fuzz/corpus/serf.txt");
 
 #[test]
 fn a_flood_costs_neither_membership_nor_memory() {

@@ -34,7 +34,7 @@ settings() { # INDEX: those that a bulk load changes
 start_servers() {
     [ -e server.pem ] || openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=logs \
         -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE -keyout server.key -out server.pem
-    start 1 servers python3 "$REPOSITORY/tests/log_archive/servers.py"
+    start 1 servers python3 "$REPOSITORY/tests/logs/servers.py"
     [ -z "${REGROW_FULL:-}" ] || start_opensearch
     soon elastic ''
 }

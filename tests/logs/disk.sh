@@ -1,7 +1,7 @@
 #!/bin/bash
 # Each line is archived once, through kills, rotations and a full disk. What the limits drop is counted.
-# shellcheck source=tests/log_archive/lib.sh
-. "$REPOSITORY/tests/log_archive/lib.sh"
+# shellcheck source=tests/logs/lib.sh
+. "$REPOSITORY/tests/logs/lib.sh"
 
 mkdir -p n1/logs
 mount -t tmpfs -o size=16m,mode=700 none n1/logs

@@ -1,8 +1,8 @@
 #!/bin/bash
 # All lines reach all servers, through refusals, lost responses, kills and an hour's outage; none twice where it has an id.
 # With REGROW_FULL the hour is real (or OUTAGE seconds). Otherwise the agent's clock jumps.
-# shellcheck source=tests/log_archive/lib.sh
-. "$REPOSITORY/tests/log_archive/lib.sh"
+# shellcheck source=tests/logs/lib.sh
+. "$REPOSITORY/tests/logs/lib.sh"
 
 cat >rsyslog.conf <<END
 global(defaultNetstreamDriverCAFile="$PWD/server.pem" defaultNetstreamDriverCertFile="$PWD/server.pem"

@@ -1,8 +1,8 @@
 #!/bin/bash
 # Mixed lines all reach one index, once, in order and with their fields, while it has the settings of a bulk load.
 # With REGROW_FULL they are a million, and the server is a real OpenSearch.
-# shellcheck source=tests/log_archive/lib.sh
-. "$REPOSITORY/tests/log_archive/lib.sh"
+# shellcheck source=tests/logs/lib.sh
+. "$REPOSITORY/tests/logs/lib.sh"
 
 lines=2000
 [ -z "${REGROW_FULL:-}" ] || lines=1000000

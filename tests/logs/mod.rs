@@ -1,5 +1,7 @@
 //! Search, shipping and bulk loads of logs. Each script in this folder says at its top what it shows.
 
+mod output;
+
 use crate::support;
 use crate::support::needs::SCRIPT;
 use crate::support::script::run;
@@ -14,37 +16,37 @@ fn opensearch() -> Need {
 #[test]
 fn search_of_two_nodes() {
     needs!(SCRIPT);
-    run("log_archive/search.sh", 2, &[], &[]);
+    run("logs/search.sh", 2, &[], &[]);
 }
 
 #[test]
 fn permissions() {
     needs!(SCRIPT);
-    run("log_archive/permissions.sh", 1, &[], &[]);
+    run("logs/permissions.sh", 1, &[], &[]);
 }
 
 #[test]
 fn kills_full_disks_and_limits() {
     needs!(SCRIPT);
-    run("log_archive/disk.sh", 1, &[], &[]);
+    run("logs/disk.sh", 1, &[], &[]);
 }
 
 #[test]
 fn shipping() {
     needs!(SCRIPT, Package("rsyslog-openssl"), opensearch(), "faketime", "openssl", "prometheus", "rsyslogd");
-    run("log_archive/ship.sh", 1, &["opensearch"], &[]);
+    run("logs/ship.sh", 1, &["opensearch"], &[]);
 }
 
 #[test]
 fn mixed_lines() {
     needs!(SCRIPT, opensearch(), "openssl");
-    run("log_archive/mixed.sh", 1, &["opensearch"], &[]);
+    run("logs/mixed.sh", 1, &["opensearch"], &[]);
 }
 
 #[test]
 fn bulk_loads() {
     needs!(SCRIPT, opensearch(), "openssl");
-    run("log_archive/load.sh", 1, &["opensearch"], &[]);
+    run("logs/load.sh", 1, &["opensearch"], &[]);
 }
 
 #[test]

@@ -59,7 +59,7 @@ fn planned_changes_under_load_lose_nothing() {
 fn only_safe_requests_are_repeated() {
     needs!(WEB, "curl");
     let (mut cluster, front) = Cluster::web();
-    cluster.write("server.py", include_str!("python/failing_shop.py"));
+    cluster.write("server.py", include_str!("failing_shop.py"));
     cluster.up_healthy();
     until("the proxy serves", || get(front, "/healthz").ok().filter(|(status, _)| *status == 200));
     for (method, path, times) in [("GET", "/503", 4), ("POST", "/503", 1), ("POST", "/dies", 1), ("DELETE", "/dies", 1)]

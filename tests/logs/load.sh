@@ -1,7 +1,7 @@
 #!/bin/bash
 # A bulk load tunes its index, and the settings come back as they were: at the end, after an error, and after kills.
-# shellcheck source=tests/log_archive/lib.sh
-. "$REPOSITORY/tests/log_archive/lib.sh"
+# shellcheck source=tests/logs/lib.sh
+. "$REPOSITORY/tests/logs/lib.sh"
 
 start_servers
 export REGROW_MASTER_KEY_FROM=$PWD/master.key

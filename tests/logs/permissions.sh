@@ -1,7 +1,7 @@
 #!/bin/bash
 # A token finds only the output of its kinds, and other users of the machine cannot read the files.
-# shellcheck source=tests/log_archive/lib.sh
-. "$REPOSITORY/tests/log_archive/lib.sh"
+# shellcheck source=tests/logs/lib.sh
+. "$REPOSITORY/tests/logs/lib.sh"
 
 regrow init --node n1 --address 127.0.0.1
 agent 1 --jobs 1

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Any agent searches all nodes, jobs and removed instances too; a follower outlasts a node; log text stays text.
-# shellcheck source=tests/log_archive/lib.sh
-. "$REPOSITORY/tests/log_archive/lib.sh"
+# shellcheck source=tests/logs/lib.sh
+. "$REPOSITORY/tests/logs/lib.sh"
 
 node() { member "$1" --http "10.77.0.$1:8500" --jobs 1; }
 node 1

@@ -110,7 +110,7 @@ fn answers_are_those_of_etcd() {
     let (_cluster, endpoint) = agent();
     let (mut theirs, mut ours) = (Side::new(etcd.urls[0].trim_start_matches("http://")), Side::new(&endpoint));
     let mut differ = Vec::new();
-    let script = include_str!("etcd2/compare.txt");
+    let script = include_str!("v2.txt");
     let lines = script.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     for line in lines {
         let mut words = line.split(' ');

@@ -79,7 +79,7 @@ fn answers_are_those_of_etcd() {
     let (etcd, agent) = (Etcd::start(), Agent::start());
     let (theirs, ours) = (Side::new(&etcd.endpoint), Side::new(&agent.endpoint));
     let mut differ = Vec::new();
-    for line in include_str!("compare.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+    for line in include_str!("json.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (path, text) = line.split_once(' ').unwrap_or((line, ""));
         let (expect, told) = (theirs.post(&format!("/v3/{path}"), text), ours.post(&format!("/v3/{path}"), text));
         if expect != told {

@@ -5,7 +5,7 @@
 //! (60,000 operations and 20 kills; 500 kills more). `REGROW_LINEAR_SEED` chooses another run; the interleaving
 //! of a run is the machine's.
 
-use crate::check::{
+use super::check::{
     Wrong,
     drive::{self, Record, Size},
     history::Operation,

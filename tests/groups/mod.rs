@@ -1,0 +1,4 @@
+//! Groups of processes on one node: updates, crashes and rollbacks, also under load.
+
+mod faults;
+mod web;

@@ -1,0 +1,4 @@
+//! Reading and applying specs: wrong ones, and those of the guides.
+
+mod bad_input;
+mod guides;
