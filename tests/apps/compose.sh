@@ -47,7 +47,9 @@ get() { curl -sS --cacert ca.pem "https://$1"; }
 has 'services.web.security_opt' deploy -f compose.yaml --domain shop.localhost
 regrow proxy ca >ca.pem
 is pass-of-production get shop.localhost/db.txt
-exits 1 grep -r pass-of-production n1/uploads n1.log <(regrow events) <(deploy -f compose.yaml --print)
+exits 1 grep -r pass-of-production n1/uploads n1.log
+lacks pass-of-production all_events
+lacks pass-of-production deploy -f compose.yaml --print
 has 'add `--file compose.yaml`' exits 2 deploy
 
 echo "--- the database stays, and old images go"

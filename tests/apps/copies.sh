@@ -29,13 +29,15 @@ has '.env.staging is shipped.*it is empty' exits 2 deploy --env-file /dev/null
 has 'Line 1 uses a variable' exits 2 deploy --env-file shop/prod.env
 sed -i "s/\"/'/g" shop/prod.env
 has 'Would set the secrets: shop-greeting, shop-key' deploy --env-file shop/prod.env --dry-run
-exits 1 grep shop-key <(regrow secret ls)
+lacks shop-key regrow secret ls
 has 'Skipped PORT' deploy --env-file shop/prod.env
 regrow proxy ca >roots.pem
 is 'hello key of $production false ' get https://shop.test
 has 'pg://shop:\*\*\*@db \*\*\*' regrow job run dump
 is 'pg://shop:p%40ss%2Dof%2Dproduction@db key of $production' get https://shop.test/job
-exits 1 grep -r 'key of' n1/uploads n1.log <(regrow events) <(regrow deploy ls shop)
+exits 1 grep -r 'key of' n1/uploads n1.log
+lacks 'key of' all_events
+lacks 'key of' regrow deploy ls shop
 rm shop/prod.env
 before=$(group_pids web)
 
@@ -47,7 +49,8 @@ echo 'copies: {staging: {environment: {GREETING: hi}, groups: {web: {port: 8002}
 has 'regrow secret set staging-db' exits 3 staging --domain staging.test --env-file shop/.env
 echo other | regrow secret set staging-db
 has 'are both for shop.test' exits 3 staging --domain shop.test --env-file shop/.env
-exits 1 grep staging-shop <(regrow secret ls) <(regrow deploy ls)
+lacks staging-shop regrow secret ls
+lacks staging-shop regrow deploy ls
 
 echo "--- the copy, and a release that keeps its domain and variables"
 [ "$(staging --domain staging.test --env-file shop/.env)" = https://staging.test ]

@@ -19,7 +19,8 @@ is 1 grep -c 'is expelled' n1.log
 node 3 --event-handler "user:deploy=touch $PWD/handled-3"
 soon cmp n1/keys/gossip.key n3/keys/gossip.key
 is "$old" cat n2/keys/gossip.key
-exits 1 grep -F "$(<n1/keys/gossip.key)" ./*.log <(regrow kv get /regrow/access/gossip-rotations)
+exits 1 grep -F "$(<n1/keys/gossip.key)" ./*.log
+lacks -F "$(<n1/keys/gossip.key)" regrow kv get /regrow/access/gossip-rotations
 
 soon has 'n2 +[0-9.:]+ +left' regrow members
 soon has 'n3 +[0-9.:]+ +alive' regrow members

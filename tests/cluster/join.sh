@@ -93,7 +93,7 @@ wait "$(<n3.pid)"
 exits 1 test -e n3/keys/ca.key
 for token in planted child; do soon has revoked exits 3 as $token node ls; done
 as boss node ls
-exits 1 grep legacy <(regrow service ls)
+lacks legacy regrow service ls
 soon exits 5 regrow --data n3 --agent https://10.77.0.4:8500 node ls
 soon exits 1 grep -F "$gossip" n{1,2,4}/keys/gossip.key
 soon cmp n1/keys/ca.key n4/keys/ca.key

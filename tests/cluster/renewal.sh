@@ -30,7 +30,7 @@ load() {
         sleep 0.1
     done
 }
-has_changed() { [ "$(serial "$1")" != "$2" ]; }
+has_changed() { lacks -F "$2" serial "$1"; }
 renewal() { # HOST…
     local host before=() round
     round=$(at 3 kv get round)
@@ -63,4 +63,4 @@ wait $load
 is "$key" cat n2/keys/node.key
 for host in 1 2 3 4; do openssl x509 -in n$host/keys/node.pem -noout -checkend 10; done
 is 4 grep -c ^node <(regrow key ls)
-exits 1 grep 'is not renewed' <(regrow events)
+lacks 'is not renewed' all_events

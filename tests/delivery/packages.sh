@@ -31,7 +31,7 @@ builds:
 regrow build
 diff -r first third
 is 'python3, passwd' dpkg-deb --field first/py-shop_1.0.0~rc1_all.deb Depends
-is "" exits 1 grep -E '\.env|npmrc|debug.log' <(dpkg-deb --contents first/*.deb)
+lacks '\.env|npmrc|debug.log' dpkg-deb --contents first/*.deb
 printf 'web: echo two\n' >other/Procfile && regrow package other --name py-shop --version 1.0.0 --out second
 
 mkdir -p /run/systemd/system

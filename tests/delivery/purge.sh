@@ -17,7 +17,8 @@ jq -n --arg base "${images[0]}" '{builders: [{
 regrow packer policy -var v=5.1 web.json >policy.json
 manual='^ec2:(AuthorizeSecurityGroupIngress|CopyImage|Create(Image|KeyPair|SecurityGroup|Tags)|Delete(KeyPair|SecurityGroup|Snapshot)'
 manual+='|DeregisterImage|Describe(Images|Instances|SecurityGroups|Subnets)|Modify(Image|Instance|Snapshot)Attribute|(Run|Stop|Terminate)Instances)$'
-is '' exits 1 grep -vE "$manual" <(jq -r '.Statement[].Action[]' policy.json)
+jq -er '.Statement[].Action[]' policy.json >actions
+is '' exits 1 grep -vE "$manual" actions
 AWS_SECRET_ACCESS_KEY=wrong regrow packer build -var=v=5.1 web.json --json >built.json
 is '0 0 0 6' left
 REGION=eu-west-1 is "$(jq -r '.[0].copies["eu-west-1"]' built.json)" ec2 imageId DescribeImages Owner.1=self

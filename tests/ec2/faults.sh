@@ -57,7 +57,9 @@ eventually whole 0 2
 has 'is lost: EC2 has terminated it' regrow events
 has '1 on demand until there is spot capacity.*InsufficientInstanceCapacity' regrow status
 grep -q 'RunInstances 503' calls.log
-is '' uniq -d <(awk '$2 == "RunInstances" && $5 ~ /^Insufficient/ { print $4 }' calls.log | sort)
+awk '$2 == "RunInstances" && $5 ~ /^Insufficient/ { print $4 }' calls.log | sort >refusals
+test -s refusals
+is '' uniq -d refusals
 
 echo "--- back to spot, without the permission to terminate"
 echo TerminateInstances >denied

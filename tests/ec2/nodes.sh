@@ -97,7 +97,7 @@ wait $client
 is ok sort -u answers
 regrow status --wait 1m
 is 4 jq '.nodes | length' <(regrow status --json)
-is 0 exits 1 grep -cE 'member-failed|node-dead' <(regrow events --json)
+lacks 'member-failed|node-dead' all_events --json
 
 [ -n "${REGROW_FULL:-}" ] || exit 0
 echo "--- a machine that vanishes"

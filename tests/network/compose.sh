@@ -52,7 +52,7 @@ deploy --file compose.yaml
 old=$(node_of shop-redis-0)
 [ "$old" != 1 ]
 regrow node drain "n$old" --wait 3m
-soon exits 1 has "n$old" places shop-redis
+soon lacks "n$old" places shop-redis
 regrow node ready "n$old"
 settled
 regrow group restart shop-db --wait 2m

@@ -84,13 +84,13 @@ printf '  late: {<<: *box, placement: {nodes: [n2]}, command: [python3, /work/se
 regrow apply --wait 2m
 soon is late fetch front late:8000
 soon has 'ok two' regrow logs front-0
-exits 1 grep failed <(regrow logs front-0)
+lacks failed regrow logs front-0 --since 1h
 soon has two cat datagrams
 
 echo "--- the name of a group that loses its service is Docker's again"
 sed -i '/^  pair:/,/FIRST/{/check:/d; /FIRST/d}' regrow.yaml
 regrow apply --wait 2m
-soon exits 1 inside front busybox grep pair /etc/hosts
+soon lacks pair inside front busybox cat /etc/hosts
 soon is pair fetch front pair:9000
 is "$front" group_pids front
 

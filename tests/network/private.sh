@@ -86,7 +86,8 @@ for endpoint in $(endpoints web) $(endpoints careless); do
     exits 28 on 4 curl -sm 1 "$endpoint"
     exits 28 on 4 curl -sm 1 "10.77.0.$host:${endpoint#*:}"
 done
-exits 1 grep -rF "$(<n2/network/private.key)" ./*.log <(regrow kv get --prefix /regrow/)
+exits 1 grep -rF "$(<n2/network/private.key)" ./*.log
+lacks -F "$(<n2/network/private.key)" regrow kv get --prefix /regrow/
 
 echo '--- doctor'
 has 'has handshakes with 2 nodes, and carries 1420 bytes' exits '0|1' regrow doctor --node n1
@@ -159,5 +160,6 @@ start_load 4 back http://shop.test/
 sed -i '$d' regrow.yaml
 regrow apply --wait 3m
 end_load back
-soon exits 1 sh -c '{ ip link; iptables-save; } | grep -i regrow'
+soon lacks regrow ip link
+soon lacks '[Rr]egrow|REGROW' iptables-save
 is '10.77.0.' sh -c "echo '$(endpoints web)' | cut -c 1-8 | sort -u"

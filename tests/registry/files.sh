@@ -42,7 +42,9 @@ echo 2 >code
 soon is critical health alias
 soon has 'TTL expired' regrow explain service/brief
 soon has 'slow is critical: ' regrow service ls
-is '' exits 1 grep hunter2 n1.log <(regrow service ls) <(get agent/checks)
+is '' exits 1 grep hunter2 n1.log
+lacks hunter2 regrow service ls
+lacks hunter2 get agent/checks --fail
 
 is '' put agent/check/pass/service:ttl
 regrow service disable redis --why 'new disk'

@@ -80,5 +80,7 @@ done
 touch finished
 wait $client
 sql galeradb.service.consul 'SET wsrep_sync_wait = 1; SELECT id FROM shop.orders' >stored
-is '' comm -23 <(sort acknowledged) <(sort stored)
+test -s acknowledged
+for rows in acknowledged stored; do sort -o $rows $rows; done
+is '' comm -23 acknowledged stored
 echo "$(wc -l <acknowledged) rows acknowledged, $(grep -c ERROR refused || true) attempts refused"

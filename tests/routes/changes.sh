@@ -72,7 +72,8 @@ soon is_renewed shop.example.com "$serial"
 for host in 1 2; do is 2 loads $host; done
 finish slow
 end_load shop
-is '' uniq -d <(sort posts)
+sort posts >sorted-posts
+is '' uniq -d sorted-posts
 
 echo "--- one app stops"
 sed -i '/^  shop/d' regrow.yaml

@@ -55,7 +55,7 @@ done
 for path in /a/../admin /a/%2e%2e/admin /./admin; do is 400 code --path-as-is "https://shop.test$path"; done
 has '^40[01]' code --http1.1 https://shop.test/admin -H 'Host: shop.test/a'
 is 401 code https://shop.test/admin -u me:wrong
-exits 1 grep -i authorization <(get https://shop.test/admin -u 'me:p"a ss:#')
+lacks '[Aa]uthorization' get --fail https://shop.test/admin -u 'me:p"a ss:#'
 is 200 code https://shop.test/admin -u 'me:p"a ss:#'
 for expected in 200 200 429; do is $expected code http://limited.test; done
 # shellcheck disable=SC2016
@@ -64,7 +64,7 @@ is 504 code http://hasty.test/slow/5
 forged=(-H 'X-Forwarded-For: 192.0.2.1' -H 'X-Real-IP: 192.0.2.1' -H 'X-Forwarded-Host: 192.0.2.1' -H 'Forwarded: for=192.0.2.1')
 forged+=(-H 'X_Forwarded_For: 192.0.2.1' -H 'X-Real_IP: 192.0.2.1')
 has 'x-forwarded-for: 10.77.0.1.x-forwarded-proto: https' get https://shop.test "${forged[@]}"
-exits 1 grep 192.0 <(get https://shop.test "${forged[@]}")
+lacks -F 192.0 get --fail https://shop.test "${forged[@]}"
 
 echo "--- a POST is sent once"
 for version in 2 1.1; do
@@ -73,7 +73,7 @@ for version in 2 1.1; do
 done
 is $'2\n2\n1.1\n1.1' cat posts
 soon has '"status":502,"method":"POST".*"server":"web-[01]"' regrow logs route/web status=502
-exits 1 grep regrow- <(get -i https://shop.test -d a)
+lacks regrow- get --fail -i https://shop.test -d a
 
 echo "--- an upload can be refused early, and a request that its client gives up ends"
 head -c 5M /dev/zero >upload

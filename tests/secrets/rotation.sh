@@ -56,7 +56,8 @@ stop KILL n1
 up
 all_open
 [ "$(wc -l <acknowledged)" -gt 10 ]
-is '' exits 1 grep -vxFf <(etcdctl get --prefix --keys-only /app/load/) acknowledged
+etcdctl get --prefix --keys-only /app/load/ >stored
+is '' exits 1 grep -vxFf stored acknowledged
 
 echo "--- files, snapshots and backups are encrypted, and open only with the key"
 echo '{cluster: prod, store: {encrypt: all, backup: {to: backups}}}' >regrow.yaml

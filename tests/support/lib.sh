@@ -1,6 +1,7 @@
 #!/bin/bash
 # What the scripts share. Host N has the address 10.77.0.N. All processes end with their hosts.
 set -Eeuo pipefail
+shopt -s inherit_errexit
 trap 'echo "failed: line $LINENO ${BASH_LINENO[*]}: $BASH_COMMAND" >&2' ERR
 trap '[ $? = 0 ] || tail -n 15 ./*.log || true' EXIT
 export REGROW_DATA=$PWD/n1 PYTHONDONTWRITEBYTECODE=1
@@ -45,6 +46,17 @@ has() { # PATTERN COMMAND…: it succeeds, and prints this
     [[ $printed =~ $1 ]] || { echo "${*:2}: printed '$printed', without '$1'"; return 1; }
 }
 
+lacks() { # [-F] PATTERN COMMAND…: it succeeds, and prints no line with this pattern. With -F, the pattern is plain text.
+    local syntax=-E printed
+    if [ "$1" = -F ]; then
+        syntax=-F
+        shift
+    fi
+    [ $# -ge 2 ] || { echo "lacks $*: the command is missing"; return 1; }
+    printed=$("${@:2}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }
+    exits 1 grep -a "$syntax" -e "$1" <<<"$printed" || { echo "${*:2}: must not print '$1'"; return 1; }
+}
+
 exits() { # CODE COMMAND…: succeeds if it has this exit code, as in `has 'no group' exits 4 regrow …`. '0|1' allows both.
     local code=0
     "${@:2}" || code=$?
@@ -57,6 +69,10 @@ soon() { # COMMAND…: it succeeds within a minute. The tries get rarer, so that
         [ $SECONDS -lt $end ] || { "$@"; return; }
         if ((++tries < 5)); then sleep 0.05; elif ((tries < 15)); then sleep 0.2; else sleep 0.4; fi
     done
+}
+
+all_events() { # FLAG…: `regrow events` alone shows only the last 100
+    regrow events --last 10000 "$@"
 }
 
 moto() { # An emulator of AWS on this host's port 5000, and variables that point clients at it and away from any real metadata service

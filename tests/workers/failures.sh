@@ -52,7 +52,7 @@ regrow() { on $((lost % 3 + 1)) regrow "$@"; }
 for host in 4 5; do soon has "[^$lost]" control_of $host; done
 soon has "n$lost .*failed" regrow members
 is "$before" group_pids web
-exits 1 grep -E 'node/n[45].*(fail|dead)|(fail|dead).*node/n[45]' <(regrow events --last 1000)
+lacks 'node/n[45].*(fail|dead)|(fail|dead).*node/n[45]' all_events
 on "$lost" ip link set eth0 up
 end_load load
 
@@ -63,5 +63,5 @@ worker 5
 soon has 'n5 +ready' regrow node ls
 has 'certificate of n5 is revoked' regrow node remove n5
 wait "$(<n5.pid)"
-soon exits 1 grep n5 <(regrow node ls)
+soon lacks n5 regrow node ls
 soon exits '35|55|56' curl -sS --http1.1 --cacert n5/keys/ca.pem --cert n5/keys/node.pem --key n5/keys/node.key https://10.77.0.4:8500/api/health
