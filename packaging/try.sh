@@ -98,6 +98,11 @@ for path in sys.argv[1:]:
     exit = json.load(open(path))["exit"]
     print(path.split("/")[-2], exit["code"], exit["signal"])' "$tree"/var/lib/regrow/instances/*/exit.json
 }
+all_ended_cleanly() {
+    local exits
+    exits=$(ended)
+    ! grep -v ' 0 None$' <<<"$exits" || fail "instances did not end by themselves"
+}
 nothing_runs() { ! inside pgrep -af 'server.py|-db .*haproxy.cfg|shim hold' || fail "instances still run"; }
 
 if [ -n "${OLD:-}" ]; then
@@ -176,7 +181,7 @@ regrow status --wait 1m
 say "a reboot lets instances end by themselves, and starts them again"
 shut_down
 ended
-! ended | grep -v ' 0 None$' || fail "instances did not end by themselves"
+all_ended_cleanly
 boot
 regrow status --wait 1m
 
@@ -196,7 +201,7 @@ inside systemctl stop regrow
 inside pgrep -f server.py >/dev/null || fail "systemctl stop should leave instances running"
 inside apt-get remove -q -y regrow
 nothing_runs
-! ended | grep -v ' 0 None$' || fail "instances did not end by themselves"
+all_ended_cleanly
 
 say "purge without an answer keeps the data; with a yes it removes all"
 inside apt-get purge -q -y regrow

@@ -467,8 +467,11 @@ fn nothing_shows_the_keys() {
     let mut cluster = keyed();
     start(&mut cluster, &["--gossip", "127.0.0.1:0"]);
     let pid = cluster.agent_pid();
-    let read = |file: &str| std::fs::read(format!("/proc/{pid}/{file}")).map(|bytes| text(&bytes)).unwrap_or_default();
-    let seen = cluster.log() + &read("cmdline") + &read("environ") + &cluster.read("data/doors.json");
+    let read = |file: &str| std::fs::read(format!("/proc/{pid}/{file}")).map(|bytes| text(&bytes));
+    let command_line = read("cmdline").expect("the agent runs");
+    // Only root may read the environment of a process that makes no core.
+    let environment = read("environ").unwrap_or_default();
+    let seen = cluster.read("agent.log") + &command_line + &environment + &cluster.read("data/doors.json");
     for file in ["ca.key", "node.key", "gossip.key", "admin.token"] {
         for line in cluster.read(&format!("data/keys/{file}")).lines().filter(|line| !line.starts_with("-----")) {
             assert!(!seen.contains(line), "{file} is shown");

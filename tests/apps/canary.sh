@@ -27,7 +27,8 @@ page() { curl -fsS --unix-socket n1/regrow.sock "http://localhost$1"; }
 
 echo 1 >shop/version
 deploy
-before=$(group_pids web)$(group_pids worker)
+web_before=$(group_pids web)
+worker_before=$(group_pids worker)
 echo 'function delay() return 20 end' >fast.lua
 for host in 1 2; do start 3 load$host wrk -t1 -c2 -d30m --timeout 40s -s fast.lua http://10.77.0.$host/; done
 
@@ -35,10 +36,11 @@ echo 2 >shop/version
 echo status >shop/broken
 has 'was rolled back: group/web: the canary failed: it has more errors \(new version: [0-9]+ of [0-9]+ requests failed' exits 1 deploy
 soon is '3 1' versions
-is "$before" echo "$(group_pids web)$(group_pids worker)"
+is "$web_before" group_pids web
+is "$worker_before" group_pids worker
 # From its first request on, and in every stretch of 100. Each proxy can be one request ahead.
 awk '$1 == 2 { new++ } new { sum[++all] = new; if (new > all / 10 + 2 || new - sum[all - 100] > 13) exit 1 } END { if (new < 25) exit 1 }' hits
-for host in 1 2; do stop INT load$host && rm load$host.log; done
+for host in 1 2; do stop INT load$host; rm load$host.log; done
 
 # Requests without an answer: HAProxy repeats the first kind elsewhere, and the client gives up on the second.
 sed -i 's/https: off/&, timeout: 2s/' shop/regrow.yaml

@@ -61,7 +61,7 @@ for step in $STEPS; do
         touch "hold-$step"
         case $step in
         ship) head -c 40M /dev/urandom >shop/large ;;
-        checkout) exec 9>>files2/shop/.lock && flock 9 ;;
+        checkout) exec 9>>files2/shop/.lock; flock 9 ;;
         rollback) touch shop/broken ;;
         esac
         start 1 deploy regrow deploy -C shop -m $version 9>&-

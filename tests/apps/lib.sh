@@ -17,7 +17,11 @@ mount --make-rprivate /
 
 deploy() { regrow deploy -C shop "$@"; }
 verdicts() { regrow deploy ls shop --json | jq -r "[.commits[:$1] | reverse[].verdict] | join(\" \")"; }
-group_pids() { regrow status --json | jq -c ".groups[] | select(.name == \"$1\") | [.instances[].pid]"; }
+
+group_pids() { # GROUP: the ids of its processes or containers. It fails if none runs, because two empty lists would be equal.
+    regrow status --json | jq -c --arg group "$1" '[.groups[] | select(.name == $group).instances[] | .container // .pid]
+        | if any then . else error("no instance of \($group) runs") end'
+}
 # How many endpoints in rotation have each text in their file `version`.
 versions() {
     regrow status --json | jq -r '.services[].endpoints[] | select(.state == "passing") | .address' |

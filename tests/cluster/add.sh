@@ -87,4 +87,5 @@ certificate=second/regrow/contexts/default/client.pem
 key=$(openssl x509 -in $certificate -noout -pubkey)
 inside 4 regrow key revoke "$(openssl x509 -in $certificate -noout -serial | cut -d= -f2)"
 regrow node add root@10.77.0.4
-[ "$(openssl x509 -in $certificate -noout -pubkey)" != "$key" ]
+new_key=$(openssl x509 -in $certificate -noout -pubkey)
+[ "$new_key" != "$key" ]

@@ -9,7 +9,7 @@ set_up() { # HOST init|join FLAG…
     at "$1" node "${@:2}" --no-service --config "n$1.yaml" --node "${NAME:-n$1}"
 }
 run() { agent "$1" --config "n$1.yaml"; }
-for host in 1 4; do set_up $host init --address 10.77.0.$host && run $host; done
+for host in 1 4; do set_up $host init --address 10.77.0.$host; run $host; done
 at 4 node token >foreign
 regrow node token --expires 1s >expired
 regrow node token >once

@@ -3,7 +3,8 @@
 # shellcheck source=tests/support/lib.sh
 . "$REPOSITORY/tests/support/lib.sh"
 
-member 1 && member 2
+member 1
+member 2
 cat >regrow.yaml <<'END'
 cluster: shop
 groups: {db: {command: [sh, -c, "echo >>starts; exec sleep 600"], data: [db], placement: {nodes: [n2]}}}

@@ -21,7 +21,8 @@ regrow apply
 soon is n2 place
 soon grep -q db-0 n2/data-slots.json
 
-stop TERM n2 && stop TERM n1
+stop TERM n2
+stop TERM n1
 rm -r n1/store
 regrow store restore backup.db
 both

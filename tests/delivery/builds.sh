@@ -39,11 +39,14 @@ is "" exits 1 grep -rl hunter2 "$REGROW_CACHE"
 stop TERM www
 rm -r src/gen lines && touch src/a.txt src/new.log && cp -r . ../copy && cd ../copy/src
 TOKEN=other is "join=cached count=cached" states
-cd .. && is 3 cat lines
+cd ..
+is 3 cat lines
 # Content, modes, new files and variables are. A result that is the same as before does not spread.
 FLAVOUR=sweet is "join=built count=built" states
-chmod +x src/a.txt && is "join=built count=cached" states
-echo two >src/b.txt && is "join=built count=built" states
+chmod +x src/a.txt
+is "join=built count=cached" states
+echo two >src/b.txt
+is "join=built count=built" states
 is "join=built" states join --force
 for blob in "$REGROW_CACHE"/cas/*; do cmp -s "$blob" ../www/lib.txt || echo damage >>"$blob"; done
 is "join=built count=built" states
@@ -52,7 +55,8 @@ is 4 cat lines
 # What is not declared is not there.
 fails 'undeclared.txt: No such file.*declare it in `inputs`' one 'x: {command: [cat, undeclared.txt], inputs: [src]}'
 fails 'No such file' one "x: {command: [cat, '$PWD/undeclared.txt']}"
-ln -s ../undeclared.txt src/link && fails 'No such file' one 'x: {command: [cat, src/link], inputs: [src]}'
+ln -s ../undeclared.txt src/link
+fails 'No such file' one 'x: {command: [cat, src/link], inputs: [src]}'
 fails 'python3: not found' one 'x: {command: [sh, -c, "python3 -V"]}'
 has 'Python 3' one 'x: {command: [sh, -c, "python3 -V"], programs: [python3]}'
 fails 'Read-only' one 'x: {command: [touch, /usr/lib/x]}'
@@ -88,7 +92,8 @@ fails 'behind the link' one 'x: {command: [sh, -c, "rmdir d; ln -s /etc d"], out
 fails "its SHA-256 is $sum" one "x: {command: [ls], downloads: {a: {url: 'http://127.0.0.1:8000/lib.txt', sha256: '${sum//?/a}'}}}"
 fails 'no input `nothing`' one 'x: {command: [ls], inputs: [nothing]}'
 fails 'no build `jion`' regrow build jion
-mkdir -m 777 ../open && fails 'others can write' regrow build --cache ../open
+mkdir -m 777 ../open
+fails 'others can write' regrow build --cache ../open
 
 spec 'x: {command: [sh, -c, "echo 9 >lines; sleep 7777"], outputs: [lines]}'
 killed 'sleep 7777' regrow build -f one.yaml
@@ -129,6 +134,7 @@ regrow job cancel "$run"
 soon is_clean n1/cache
 regrow job run slow --detach
 soon runs 'sleep 7777'
-stop KILL n1 && agent 1
+stop KILL n1
+agent 1
 soon is_clean n1/cache
 soon is "" ls -A n1/runs

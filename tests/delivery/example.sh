@@ -38,7 +38,8 @@ is "$before" pids
 sed -i 's/= 1000/= 2000/' api/prices.py && sed -i 's/Tea/Coffee/' front/page.js
 (while [ ! -e ../enough ]; do shop || true; sleep 0.05; done) >../answers 2>&1 &
 has 'release: done' push 'Sell coffee'
-touch ../enough && wait $!
+touch ../enough
+wait $!
 has 'Tea costs 12.00.*Coffee costs 24.00' uniq ../answers
 is '' exits 1 grep -v ' costs ' ../answers
 is 'Coffee costs 24.00' shop

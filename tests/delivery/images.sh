@@ -8,7 +8,8 @@ docker save -o base.tar python:3-slim
 cp -r "$REPOSITORY/examples/delivery/api" .
 alone() { DOCKER_HOST=unix:///none regrow image build api --tag shop-api:1 "$@"; }
 id=$(alone --base base.tar --out one.tar --json | jq -r .id)
-touch api/* && alone --base base.tar --out two.tar
+touch api/*
+alone --base base.tar --out two.tar
 cmp one.tar two.tar
 docker load -i one.tar
 is "$id" docker inspect --format '{{.Id}}' shop-api:1
@@ -24,14 +25,16 @@ is 'web: python3 server.py' docker run --rm plain
 mkdir -p site/uploads && echo hello >site/index.html && echo SECRET=1 >site/.env
 regrow image build site --base base.tar --at /srv/www --tag site -- sh -c 'cat index.html; test ! -e .env'
 is hello docker run --rm site
-cp /bin/busybox site && regrow image build site --base scratch --tag bare -- /busybox cat index.html
+cp /bin/busybox site
+regrow image build site --base scratch --tag bare -- /busybox cat index.html
 is hello docker run --rm bare
 echo 'web: node server.js' >site/Procfile
 fails 'node: not found.*nothing was written' regrow image build site --base base.tar --tag site
 echo 'web: echo a >uploads/a && python -m http.server $PORT' >site/Procfile && touch site/uploads/.keep
 regrow image build site --base base.tar --tag site --check /uploads/a
 docker run --rm site sh -c 'echo a >uploads/a && test ! -w index.html'
-largest=$(find layout/blobs -size +1M) && echo damage >>"$largest"
+largest=$(find layout/blobs -size +1M)
+echo damage >>"$largest"
 fails 'is damaged' alone --base layout --out three.tar
 fails 'not a whole image' alone --base ./api/Procfile --out three.tar
 fails 'is not a file' alone --base base.tar --out plain

@@ -7,7 +7,8 @@ export PIP_NO_INDEX=1 PIP_FIND_LINKS="$INSTALLED/app-wheels $INSTALLED/manager-w
 python3 -m pip install -q --target tools -r "$REPOSITORY/tests/delivery/managers.txt"
 mkdir -p index/whitenoise && cp "$INSTALLED"/app-wheels/whitenoise* index/whitenoise
 start 1 index python3 -m http.server -d index 8001
-index=http://127.0.0.1:8001 && soon curl -fs $index
+index=http://127.0.0.1:8001
+soon curl -fs $index
 tool() { PYTHONPATH=$top/tools POETRY_VIRTUALENVS_CREATE=false "$top/tools/bin/$1" "${@:2}"; }
 project() { printf '[project]\nname = "own"\nversion = "1"\nrequires-python = ">=3.11"\ndependencies = ["whitenoise"]\n' >pyproject.toml; }
 
@@ -28,7 +29,8 @@ node_app() { # PROGRAM PACKAGE
     done
     echo '{"name": "own", "license": "MIT", "scripts": {"build": "tool >page", "start": "test -s page && left"},
         "dependencies": {"left": "file:./left.tgz"}, "devDependencies": {"tool": "file:./tool.tgz"}}' >package.json
-    npm install --global --prefix "$top/$2" "$2" && CI=false "$top/$2/bin/$1" install
+    npm install --global --prefix "$top/$2" "$2"
+    CI=false "$top/$2/bin/$1" install
     echo "job: $1 start" >Procfile
 }
 with_yarn() { node_app yarn yarn@1; }

@@ -24,12 +24,13 @@ fails 'Wrong create options' sql 'CREATE TABLE shop.open (number text) ENCRYPTED
 echo "--- only the new master key is left, and all starts again"
 regrow secret new-key /etc/regrow/master.key
 soon regrow secret rotate
-grep -v '^#' /etc/regrow/master.key | sed -n 1p >newest && cat newest >/etc/regrow/master.key
+grep -v '^#' /etc/regrow/master.key | sed -n 1p >newest
+cat newest >/etc/regrow/master.key
 stop KILL n1
 agent 1
 before=$(pgrep -x mariadbd)
 regrow group replace db --wait 2m
-test "$before" != "$(pgrep -x mariadbd)"
+lacks "^$before\$" pgrep -x mariadbd
 add 2
 is $'card-number-1\ncard-number-2' sql 'SELECT * FROM shop.cards'
 is '' exits 1 plain_files

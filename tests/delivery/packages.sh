@@ -32,7 +32,8 @@ regrow build
 diff -r first third
 is 'python3, passwd' dpkg-deb --field first/py-shop_1.0.0~rc1_all.deb Depends
 lacks '\.env|npmrc|debug.log' dpkg-deb --contents first/*.deb
-printf 'web: echo two\n' >other/Procfile && regrow package other --name py-shop --version 1.0.0 --out second
+printf 'web: echo two\n' >other/Procfile
+regrow package other --name py-shop --version 1.0.0 --out second
 
 mkdir -p /run/systemd/system
 printf '#!/bin/sh\necho "$*" >>%s/calls\n' "$top" >/usr/bin/systemctl
@@ -54,7 +55,8 @@ life() { # The commands that install the first version, upgrade to the second, a
     is $'PORT=7000\nTOKEN=it\'s $(secret)' py-shop config
     fails 'cannot read its settings' setpriv --reuid 65534 --regid 65534 --clear-groups py-shop config
     is "" exits 2 setpriv --reuid 65534 --regid 65534 --clear-groups grep -rs . /etc/default/py-shop /etc/py-shop
-    : >calls && $2
+    : >calls
+    $2
     is two py-shop run web
     is 7000 py-shop config:get PORT
     has '^try-restart py-shop.service' tail -n 1 calls
@@ -82,7 +84,8 @@ is ./front_2.1.0_all.deb bash -c 'regrow package front --format deb --runtime ru
 is passwd dpkg-deb --field front_2.1.0_all.deb Depends
 dpkg -i front_2.1.0_all.deb
 is $'padded1\nbuilt\nleft' front run web
-rm -r runtime && has /opt/front/.runtime/share/zoneinfo front run zones
+rm -r runtime
+has /opt/front/.runtime/share/zoneinfo front run zones
 
 echo '{"scripts": {"build": "sleep 7777"}}' >front/package.json
 killed 'sleep 7777' regrow package front --out killed
@@ -90,11 +93,16 @@ killed 'sleep 7777' regrow package front --out killed
 fails 'not the version' regrow package front --version '1
 Depends: x'
 fails 'cannot name a package' regrow package front --name 'a;b'
-touch front/bun.lock && fails 'bun.lock' regrow package front
-ln -s ../other front/shared && fails 'leads out of front' regrow package front --no-install
-printf 'web node\n' >front/Procfile && fails 'line 1 is not' regrow package front
-mv front/Procfile front/Procfile.txt && fails 'rename Procfile.txt' regrow package front
-echo '{"a": 1,}' >front/package.json && fails 'not JSON: trailing comma' regrow package front
+touch front/bun.lock
+fails 'bun.lock' regrow package front
+ln -s ../other front/shared
+fails 'leads out of front' regrow package front --no-install
+printf 'web node\n' >front/Procfile
+fails 'line 1 is not' regrow package front
+mv front/Procfile front/Procfile.txt
+fails 'rename Procfile.txt' regrow package front
+echo '{"a": 1,}' >front/package.json
+fails 'not JSON: trailing comma' regrow package front
 
 # A key would become readable for all.
 mkdir "$top/keyed" && cd "$top/keyed"
@@ -106,7 +114,8 @@ regrow package . --format deb --out "$top/keyed-out" --exclude signing.key
 rm signing.key && echo 'job: id -un' >Procfile
 install_as() { dpkg -i "$(regrow package . --format deb --name "$@")"; }
 install_as backup --user backup
-backup config:set A=1 && backup run touch /var/lib/backup/data
+backup config:set A=1
+backup run touch /var/lib/backup/data
 install_as backup
 is app-backup backup run job
 backup run sh -c 'echo $A >/var/lib/backup/data'
@@ -116,7 +125,9 @@ fails 'has a user deploy already' install_as deploy
 # Only the server of Next.js itself refuses the default port.
 install -D /dev/null node_modules/next/dist/lib/helpers/get-reserved-port.js
 echo '{"scripts": {"start": "echo next start $PORT", "own": "echo $PORT"}}' >package.json
-echo 'job: npm -s start' >Procfile && install_as pages --no-install
+echo 'job: npm -s start' >Procfile
+install_as pages --no-install
 is 'next start 3000' pages run job
-echo 'job: npm -s run own' >Procfile && install_as pages --no-install
+echo 'job: npm -s run own' >Procfile
+install_as pages --no-install
 is 6000 pages run job

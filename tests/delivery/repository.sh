@@ -34,7 +34,8 @@ has '^nodejs, npm, passwd, nodejs \(>= 18\)$' dpkg-deb --field apt/pool/dish_9_a
 start 1 www python3 -m http.server -d apt 8001
 soon curl -fs 127.0.0.1:8001/key.asc -o "$root/etc/apt/keyrings/team.asc"
 echo 'deb [signed-by=/etc/apt/keyrings/team.asc] http://127.0.0.1:8001 ./' >"$root/etc/apt/sources.list.d/team.list"
-update && apt install guestbook dish
+update
+apt install guestbook dish
 answers guestbook 8002 first
 answers dish 8003 'first soup in production'
 kill "$(pgrep -f '^npm start')"
@@ -44,8 +45,10 @@ fails 'denied' server guestbook run touch settings.py new
 echo "--- an upgrade"
 sed -i s/first/second/ guestbook/static/page.txt dish/server.js
 fails 'published with other content' publish dish 9
-publish guestbook 10 && publish dish 10
-update && apt install --only-upgrade guestbook dish
+publish guestbook 10
+publish dish 10
+update
+apt install --only-upgrade guestbook dish
 is visit sort -u "$root/opt/guestbook/uploads/visits"
 answers guestbook 8004 second
 answers dish 8005 'second soup in production'

@@ -85,7 +85,7 @@ soon is '12 12' versions
 while [ $SECONDS -le $end ]; do is '12 12' versions; sleep 1; done
 on 2 iptables -F INPUT
 soon is "current $(id_of)" field '.state + " " + .commit'
-is 1 grep -c fetch-failed <(regrow events --json --last 10000)
+is 1 grep -c fetch-failed <(all_events --json)
 is 0 size worker
 sed -i 's/"1000"/"2000"/' work/deploy/proxy.yaml; deployed "touches the worker"
 is 1 size worker

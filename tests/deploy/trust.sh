@@ -97,6 +97,6 @@ has "$(id_of HEAD~2 | cut -c-8)" regrow deploy diff shop preview
 
 mv token right-token; echo wrong-token >token
 has 'Authentication failed.*check .token' exits 1 regrow deploy sync --wait 1m
-{ regrow events --json; regrow deploy ls --json; } >answers
+{ all_events --json; regrow deploy ls --json; } >answers
 is '' exits 1 grep -rlF -e -plaintext -e "$(<right-token)" -e wrong-token -e hook-secret -e AGE-SECRET n1 n1.log answers statuses
 [ ! -e filtered ]

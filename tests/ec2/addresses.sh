@@ -60,3 +60,4 @@ has "held +${winners[0]}" regrow pool ls
 regrow pool release web-prod "${winners[2]}"
 is "$(printf '%s\n' "${winners[0]}" "${instances[5]}" "${instances[6]}" | sort)" holders
 regrow pool ls
+test ! -e violations.log

@@ -86,3 +86,4 @@ is "$stranger" running tag:regrow:group=workers
 associated() { aws ec2 DescribeAddresses | values instanceId; }
 eventually is '' associated
 is 0 exits 1 grep -rc role-secret n1.log
+test ! -e violations.log

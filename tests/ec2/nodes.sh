@@ -98,6 +98,7 @@ is ok sort -u answers
 regrow status --wait 1m
 is 4 jq '.nodes | length' <(regrow status --json)
 lacks 'member-failed|node-dead' all_events --json
+test ! -e violations.log
 
 [ -n "${REGROW_FULL:-}" ] || exit 0
 echo "--- a machine that vanishes"

@@ -63,6 +63,7 @@ rm violations.log
 [ -n "${REGROW_FULL:-}" ] || exit 0
 echo "--- a misspelt instance profile"
 sed -i 's/launch_template:/instance_profile: misspelt, &/' regrow.yaml
-regrow ec2 policy >new.json && mv new.json policy.json
+regrow ec2 policy >new.json
+mv new.json policy.json
 has 'Invalid IAM Instance Profile' exits 1 regrow apply --wait 3m
 eventually is_spread

@@ -55,5 +55,6 @@ eventually is "$good" running tag:regrow:group=workers
 rm broken
 regrow group replace workers --wait 2m
 agrees 0 1
-test "$good" != "$(running tag:regrow:group=workers)"
+lacks -F "$good" running tag:regrow:group=workers
 regrow explain group/workers
+test ! -e violations.log

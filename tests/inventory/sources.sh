@@ -38,7 +38,8 @@ is '[{"ansible_host":"10.0.0.99","ansible_port":2222,"note":"Köln, \"2\""},{"no
 echo "--- Ansible reads the same from a file of INI"
 printf 'name,a,b,c,d\nodd,True,007,"it'\''s #1 \\\n[x]",1.50\n' >odd.csv
 ./inventory --from odd.csv --ini >hosts.ini
-is "$(./inventory --from odd.csv --list | jq -S ._meta.hostvars)" jq -S ._meta.hostvars <(ansible-inventory -i hosts.ini --list)
+expected=$(./inventory --from odd.csv --list | jq -eS ._meta.hostvars)
+is "$expected" jq -S ._meta.hostvars <(ansible-inventory -i hosts.ini --list)
 printf 'name,note\na,{{ 1 }}\n' >odd.csv
 has 'as a template' exits 2 regrow inventory --from odd.csv --ini
 

@@ -57,16 +57,16 @@ soon has 'n2 does not answer' regrow status
 is '10.77.0.' sh -c "echo '$(endpoints web)' | cut -c 1-8 | sort -u"
 
 echo '--- the changeover'
-capture() { # Prints how often a request's path is on the link of host 1
+capture() { # Sends requests, and records the link of host 1 in link.pcap
     start 1 tcpdump tcpdump -i eth0 -Z root --immediate-mode -U -w link.pcap 'not port 443'
     soon grep -q listening tcpdump.log
-    for _ in {1..9}; do get https://shop.test/plain-text >/dev/null; done
+    for _ in {1..9}; do has web- get https://shop.test/plain-text; done
     stop INT tcpdump
     rm tcpdump.log
-    grep -ac 'GET /plain-text' link.pcap || true
 }
 regrow proxy ca >roots.pem
-has '^[1-9]' capture
+capture
+grep -aq 'GET /plain-text' link.pcap
 has 'web-' on 4 curl -sSm 3 "$(endpoints web | head -n 1)"
 start_load 4 load http://shop.test/
 echo 'network: {private: true}' >>regrow.yaml
@@ -78,7 +78,8 @@ goes_on calls
 is '10.213.0.' sh -c "echo '$(endpoints web)' | cut -c 1-9 | sort -u"
 
 echo '--- nothing is readable on the link, and a stranger reaches no instance'
-is 0 capture
+capture
+exits 1 grep -aq 'GET /plain-text' link.pcap
 for endpoint in $(endpoints web) $(endpoints careless); do
     on 1 curl -fsS -o /dev/null "$endpoint"
     host=$(regrow status --json | jq -r ".network[] | select(.address == \"${endpoint%:*}\").node[1:]")

@@ -31,4 +31,5 @@ sed -i s/Xmx256m/Xmx200m/ shop/regrow.yaml
 deploy
 is 0 jq -n "$before - ($before - $(group_pids zk)) | length"
 is 'follower follower leader' modes 1 2 3
-has two client get /order
+client get /order >order
+grep -x two order

@@ -6,7 +6,8 @@
 put() { on 2 curl -fsS -X PUT "localhost:8500/v1/$1" -d "$2"; }
 state() { regrow status --json | jq -r '.members[] | select(.name == "n2") | .state'; }
 
-member 1 && member 2
+member 1
+member 2
 soon is alive state
 session=$(put session/create '{"LockDelay": "0s"}' | jq -r .ID)
 is true put "kv/lock?acquire=$session" n2

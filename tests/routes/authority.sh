@@ -61,7 +61,7 @@ soon explains limited '429.*too many new orders.*waits as long as it asks'
 stop KILL n1
 agent 1 --address 10.77.0.1
 soon retried is 200 code https://limited.example.com
-awk '/^limited/ { at = $2 } /^ordered .* limited/ { exit $2 - at < 8 }' directory.log
+awk '/^limited/ { at = $2 } at && /^ordered .* limited/ { waited = $2 - at; exit } END { exit waited < 8 }' directory.log
 is 2 orders
 
 echo "--- a name that also leads to a failed node, which the authority tries"

@@ -70,7 +70,7 @@ soon has 'rolled.back' regrow events
 soon has 'password=.?\*\*\*' regrow explain template/app
 is "password=\"$mark-2\"" cat own/app.conf
 soon has '2 of 2 healthy' regrow status
-regrow template diff app >answers/diff 2>&1 || true
+regrow template diff app >answers/diff 2>&1
 has 'password=\*\*\*' regrow job run leak
 
 echo "--- a new master key must be on all nodes"
@@ -86,8 +86,8 @@ regrow apply --wait 1m
 
 echo "--- the search"
 {
-    regrow status --json; regrow events --json; regrow audit; regrow plan regrow.yaml; regrow secret ls --json
-    regrow template render app; regrow template diff app; for node in n1 n2; do regrow logs app --data $node 2>&1 || true; done
+    regrow status --json; all_events --json; regrow audit; regrow plan regrow.yaml; regrow secret ls --json
+    regrow template render app; regrow template diff app; for node in n1 n2; do exits '0|5' regrow logs app --data $node 2>&1; done
     for object in group/app instance/app-0 service/app template/app job/leak secret/password; do regrow explain "$object"; done
     for path in '' metrics api/status api/secrets v1/health/service/app; do curl -fs "127.0.0.1:8500/$path"; done
     etcdctl --endpoints 10.77.0.1:2379 get --prefix /

@@ -49,7 +49,7 @@ export REGROW_DATA=$PWD/n$((lost % 3 + 1))
 on "$lost" ip link set eth0 down
 # From here on, commands run on a host that has its link.
 regrow() { on $((lost % 3 + 1)) regrow "$@"; }
-for host in 4 5; do soon has "[^$lost]" control_of $host; done
+for host in 4 5; do soon has "^[^$lost]\$" control_of $host; done
 soon has "n$lost .*failed" regrow members
 is "$before" group_pids web
 lacks 'node/n[45].*(fail|dead)|(fail|dead).*node/n[45]' all_events

@@ -41,7 +41,8 @@ regrow kv put /other "$(seq 10000)"
 regrow group scale cache 8
 soon is 8 count 3 sleep
 # Only the answers to its heartbeats.
-[ $(($(received) - before)) -lt $((1000 + 100 * (SECONDS - begun))) ]
+after=$(received)
+[ $((after - before)) -lt $((1000 + 100 * (SECONDS - begun))) ]
 
 echo "--- DNS"
 ask() { on 2 dig -p 8600 @127.0.0.1 +tries=1 +time=20 "$@"; }
