@@ -15,6 +15,7 @@ use std::process::{Command, Stdio};
 /// The releases.
 const FIRST: &str = "675ebbc";
 const SECOND: &str = "7c67dd9";
+const THIRD: &str = "79790ea";
 
 fn recording(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(name)

@@ -1,7 +1,7 @@
-//! Three nodes of the release before are upgraded one by one, while requests go through each one's HAProxy and keys are written.
+//! Three nodes of an earlier release are upgraded one by one, while requests go through each one's HAProxy and keys are written.
 //! Then the cluster gets its first worker.
 
-use super::{SECOND, set_secret};
+use super::{SECOND, THIRD, set_secret};
 use crate::support::hosts::{Hosts, shop, write_shop};
 use crate::support::needs::{NAMESPACES, WEB};
 use crate::support::{Cluster, instances, until};
@@ -101,12 +101,25 @@ fn fleet(program: &Path, site: PathBuf) -> Fleet {
 }
 
 #[test]
-#[ignore = "builds the earlier release, which takes minutes"]
-fn a_cluster_is_upgraded_under_load() {
+fn from_the_last_release() {
     needs!(NAMESPACES, WEB, "curl", "git");
+    upgrade_under_load(THIRD);
+}
+
+#[test]
+#[ignore = "make soak: it builds one more release"]
+fn from_the_second_release() {
+    needs!(NAMESPACES, WEB, "curl", "git");
+    upgrade_under_load(SECOND);
+}
+
+fn upgrade_under_load(release: &str) {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let built = Command::new(repository.join("scripts/build-release.sh")).arg(SECOND).stderr(Stdio::inherit()).output();
-    let old = String::from_utf8(built.expect("it runs").stdout).expect("a path");
+    let built =
+        Command::new(repository.join("scripts/build-release.sh")).arg(release).stderr(Stdio::inherit()).output();
+    let built = built.expect("it runs");
+    assert!(built.status.success(), "cannot build the release {release}");
+    let old = String::from_utf8(built.stdout).expect("a path");
     let folder = tempfile::tempdir().expect("a folder");
     let mut fleet = fleet(Path::new(old.trim_end()), folder.path().join("site"));
     set_secret(fleet.command(1, &["secret", "set", "db"]), "swordfish");
@@ -140,9 +153,14 @@ fn a_cluster_is_upgraded_under_load() {
         for asked in HOSTS {
             assert_eq!(fleet.pids(asked), pids, "after the upgrade of n{host}, on n{asked}");
         }
-        let narrowed = fleet.command(host, &["token", "create", "one", "--role", "reader", "--job", "hello"]).output();
-        let refusal = String::from_utf8(narrowed.expect("it runs").stderr).expect("UTF-8");
-        assert_eq!(refusal.contains("n3 (0.1.0)"), host != 3, "{refusal}");
+        // The second release has no tokens for single jobs, so they are refused until its last node is upgraded.
+        let create_token = ["token", "create", &format!("of-n{host}"), "--role", "reader", "--job", "hello"];
+        if release == SECOND && host != 3 {
+            let refused = fleet.command(host, &create_token).output().expect("it runs");
+            assert!(String::from_utf8_lossy(&refused.stderr).contains("n3 (0.1.0)"), "{refused:?}");
+        } else {
+            fleet.ok(host, &create_token);
+        }
     }
 
     let keys = fleet.agent(WORKER).path("data/keys").display().to_string();
