@@ -3,13 +3,14 @@
 CARGO ?= cargo
 EXAMPLE ?= examples/web/regrow.yaml
 
-.PHONY: help run check test t lint bench build package install-run install-check install-test install-bench install-package sim soak fuzz
+.PHONY: help run check test test-all t lint bench build package install-run install-check install-test install-bench install-package sim soak fuzz
 
 help:
 	@echo "make run     build Regrow, run examples/web: three web servers behind HAProxy (Ctrl-C stops it)"
 	@echo "make package build a .deb, an .rpm and a .tar.gz in target/package; PROFILE=dev: of the debug build, quickly"
 	@echo "make check   linters, unit tests and the simulator; needs no root and installs no system package"
-	@echo "make test    linters and all tests, with the real components; ONLY='web::' for some"
+	@echo "make test    linters, and all tests but the long scenarios, with the real components; ONLY=store:: for some"
+	@echo "make test-all  the same with the long scenarios and the upgrade from the last release; takes ONLY too"
 	@echo "make t       builds and runs the tests with NAME in their name: make t T=NAME [CRATE=control] [FLAGS=--no-capture]"
 	@echo "make install-test  installs the programs that the tests need, as make test does first"
 	@echo "make bench   measure against peers; the table goes to bench/RESULTS.md"
@@ -39,7 +40,7 @@ lint:
 
 # Debian keeps HAProxy and other servers in a folder that only root has on the PATH.
 ifneq ($(shell id -u),0)
-test t soak: export PATH := $(PATH):/usr/sbin
+test test-all t soak: export PATH := $(PATH):/usr/sbin
 endif
 
 check:
@@ -47,6 +48,9 @@ check:
 
 test:
 	@scripts/test.sh test $(ONLY)
+
+test-all:
+	@scripts/test.sh test-all $(ONLY)
 
 t: install-check
 	@scripts/one_test.py "$$T" $(FLAGS)

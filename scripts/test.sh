@@ -1,20 +1,21 @@
 #!/bin/bash
-# Runs `make check`, `make test` or `make soak`, and ends with a summary that names every skipped test.
-# Usage: scripts/test.sh check|test|soak [FLAG OF NEXTEST…]. With flags, the linters do not run.
+# Runs `make check`, `make test`, `make test-all` or `make soak`, and ends with a summary that names every failed, flaky or skipped test.
+# Usage: scripts/test.sh check|test|test-all|soak [FLAG OF NEXTEST…]. With flags, the linters do not run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-size=${1:?check, test or soak}
+size=${1:?check, test, test-all or soak}
 shift
 targets=(--workspace --tests) slots=$((2 * $(nproc))) profile=default flags=()
 case $size in
 check) targets=(--workspace --lib --bin=regrow --test={gossip,repository,sim,spec,translate}) slots=$(nproc) profile=check ;;
-test) [ "${CI:-}" != true ] || profile=ci ;;
+test) profile=short ;;
+test-all) ;;
 soak)
     export REGROW_FULL=1
     slots=$(nproc) profile=soak flags=(--run-ignored all)
     ;;
-*) echo "test.sh: $size is not check, test or soak" >&2 && exit 2 ;;
+*) echo "test.sh: $size is not check, test, test-all or soak" >&2 && exit 2 ;;
 esac
 
 work=$(mktemp -d)
@@ -24,10 +25,10 @@ trap '[ -z "$lint" ] || kill -- "-$lint" 2>/dev/null || true; [ -z "$install" ] 
 
 # Root installs while the tests compile. For other users, sudo may have to ask for a password.
 if [ "$(id -u)" = 0 ]; then
-    scripts/install.sh "$size" &
+    scripts/install.sh "${size%-all}" &
     install=$!
 else
-    scripts/install.sh "$size"
+    scripts/install.sh "${size%-all}"
 fi
 
 # Huge pages for the compiler's allocator.
@@ -54,7 +55,9 @@ export REGROW_SKIPPED=$work/skipped
 touch "$REGROW_SKIPPED"
 report=target/nextest/$profile/junit.xml
 rm -f "$report"
-cargo nextest run --locked "${targets[@]}" --profile "$profile" --test-threads "$slots" "${flags[@]}" "$@" || status=$?
+# Only .ci/run allows a retry.
+flags+=(--profile "$profile" --test-threads "$slots" --retries "${REGROW_TEST_RETRIES:-0}")
+cargo nextest run --locked "${targets[@]}" "${flags[@]}" "$@" || status=$?
 
 if [ -n "$lint" ]; then
     echo "Waiting for the linters."
@@ -66,20 +69,13 @@ if [ -n "$lint" ]; then
     lint=''
 fi
 
-# nextest counts a test that was skipped by `needs!` as passed. The last line corrects that.
-sort -u "$REGROW_SKIPPED" | awk -F '\t' '
-    { needs = $2; for (i = 3; i <= NF; i++) needs = needs ", " $i; tests[needs] = tests[needs] "\n    " $1; count[needs]++ }
-    END { for (needs in tests) printf "Skipped for lack of %s: %d%s\n", needs, count[needs], tests[needs] }'
 if [ -e "$report" ]; then
-    total() { # ATTRIBUTE: its sum over all test programs
-        sed -n "/@setup-script/d; s/^ *<testsuite .* $1=\"\([0-9]*\)\".*/\1/p" "$report" | awk '{ sum += $1 } END { print sum + 0 }'
-    }
-    skipped=$(sort -u "$REGROW_SKIPPED" | wc -l) failed=$(($(total failures) + $(total errors)))
-    if [ "$size" = test ] && [ $# = 0 ]; then
-        cargo nextest list --locked --cargo-quiet "${targets[@]}" --run-ignored only --message-format oneline |
-            awk '{ tests = tests "\n    " $0 } END { printf "Left to make soak: %d%s\n", NR, tests }'
+    listing=()
+    if [[ $size = test* ]]; then
+        cargo nextest list --locked --cargo-quiet "${targets[@]}" --profile "$profile" --message-format json >"$work/listing"
+        listing=("$work/listing")
     fi
-    echo "$(($(total tests) - failed - skipped)) passed, $failed failed, $skipped skipped"
+    scripts/test_summary.py "$report" "$REGROW_SKIPPED" "${listing[@]}" || status=1
 fi
 [ "$status" = 0 ] || echo "FAILED: see above." >&2
 exit "$status"

@@ -1,6 +1,7 @@
-//! Checks of the repository itself, and of how its tests are skipped.
+//! Checks of the repository itself, and of how its tests are run and skipped.
 
 mod needs;
+mod runner;
 mod scripts;
 mod shell;
 mod walls;
