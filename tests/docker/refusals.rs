@@ -84,7 +84,7 @@ fn images_of_a_registry() {
     cluster.until_healthy();
 
     let (data, log) = (cluster.path("data"), cluster.path("agent.log"));
-    assert_eq!(engine.sh(&format!("grep -rl s3cret {} {} || true", data.display(), log.display())), "");
+    assert_eq!(engine.sh(&format!("grep -rl s3cret {} {} || test $? = 1", data.display(), log.display())), "");
 }
 
 /// A port in use, and a stopped Docker. A first start that fails does not make the data count as lost.

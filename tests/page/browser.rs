@@ -60,6 +60,6 @@ access:
     until("the provider answers", || get(port, "/jwks").ok());
     play(&site, "single_sign_on");
     site.curl("/ui/login/callback?code=a&state=b", &["-b", "__Host-regrow-login=c?next="]).is(400, "began elsewhere");
-    site.sh("! grep -rl s3cret data agent.log");
+    site.assert_no_file_has("s3cret");
     site.cluster.until_shown(&["audit", "--json"], r#""who":"person/staff-1","account":"staff-1""#);
 }

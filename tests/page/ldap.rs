@@ -161,5 +161,6 @@ access:
     site.sh("kill -9 $(cat slapd.pid)");
     site.curl("/ui/login", &["-d", "name=u2&password=s3cret-2"]).is(503, "the directory cannot check");
     until("a check has failed", || site.cluster.log().contains("cannot check the roles").then_some(()));
-    site.sh(&format!("{remote} token ls; \"$REGROW\" pause why; ! grep -rl s3cret data agent.log"));
+    site.sh(&format!("{remote} token ls; \"$REGROW\" pause why"));
+    site.assert_no_file_has("s3cret");
 }

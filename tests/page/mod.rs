@@ -95,6 +95,11 @@ impl Site {
         assert!(output.status.success(), "{lines}\n{text}");
         text
     }
+
+    /// Searches the agent's data and log. `! grep` would pass when one file cannot be read, even if another has the secret.
+    fn assert_no_file_has(&self, secret: &str) {
+        assert_eq!(self.sh(&format!("grep -rl {secret} data agent.log || test $? = 1")), "");
+    }
 }
 
 impl Reply {
