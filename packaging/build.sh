@@ -20,7 +20,7 @@ fi
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 export SOURCE_DATE_EPOCH
 case ${COMPRESSION:-best} in
-fast) deb=-Zgzip\ -z1 rpm=w1.gzdio gzip=-1 ;;
+fast) deb=-Zzstd\ -z1 rpm=w1.zstdio gzip=-1 ;;
 *) deb=-Zxz rpm=w6.xzdio gzip=-9 ;;
 esac
 

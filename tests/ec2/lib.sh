@@ -37,7 +37,8 @@ eventually() { # COMMAND…: as `soon`, for three minutes and without keeping th
     done
 }
 
-moto
+# The scripts register their own image, so moto need not load its catalogue of public ones.
+MOTO_EC2_LOAD_DEFAULT_AMIS=false moto
 start 1 cloud python "$REPOSITORY/tests/ec2/cloud.py"
 vpc=$(aws ec2 CreateVpc CidrBlock=10.1.0.0/16 | values vpcId)
 subnet() { aws ec2 CreateSubnet "VpcId=$vpc" "CidrBlock=10.1.$1.0/24" "AvailabilityZone=us-east-1$2" | values subnetId; }

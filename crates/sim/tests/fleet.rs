@@ -66,7 +66,13 @@ fn one_seed() {
 
 /// Runs seeds until one fails, and shows that it fails for the right reason.
 fn finds<S: Seam>(rule: Rule, bug: impl Fn() -> S) {
-    let found = (0..PLANTED).find_map(|seed| judge(seed, &mut bug()).err());
+    finds_from(0, rule, bug);
+}
+
+/// The same for a bug that few seeds show. It tries the same seeds, and saves time by beginning at one that has found the bug.
+fn finds_from<S: Seam>(first_seed: u64, rule: Rule, bug: impl Fn() -> S) {
+    let mut seeds = (first_seed..PLANTED).chain(0..first_seed);
+    let found = seeds.find_map(|seed| judge(seed, &mut bug()).err());
     assert_eq!(found, Some(rule), "{PLANTED} seeds");
 }
 
@@ -159,12 +165,12 @@ impl Seam for Altered {
 
 #[test]
 fn a_start_without_its_data_is_found() {
-    finds(Rule::Data, || Altered(|group| group.data.clear()));
+    finds_from(5, Rule::Data, || Altered(|group| group.data.clear()));
 }
 
 #[test]
 fn an_overbooked_node_is_found() {
-    finds(Rule::Room, || Altered(|group| group.needs.memory_mib = None));
+    finds_from(8, Rule::Room, || Altered(|group| group.needs.memory_mib = None));
 }
 
 #[test]
@@ -188,7 +194,7 @@ impl Seam for Oblivious {
 
 #[test]
 fn a_sick_node_that_keeps_its_instances_is_found() {
-    finds(Rule::Size, || Oblivious);
+    finds_from(29, Rule::Size, || Oblivious);
 }
 
 /// The proxies report every draining instance as idle.

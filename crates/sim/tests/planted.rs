@@ -14,7 +14,13 @@ const SEEDS: u64 = 40;
 
 /// Runs seeds until one fails, and shows that it fails for the right reason.
 fn finds<S: Seam>(property: Property, weather: Weather, bug: impl Fn() -> S) {
-    let violation = (0..SEEDS).find_map(|seed| judge(seed, weather, &mut bug()).err());
+    finds_from(0, property, weather, bug);
+}
+
+/// The same for a bug that few seeds show. It tries the same seeds, and saves time by beginning at one that has found the bug.
+fn finds_from<S: Seam>(first_seed: u64, property: Property, weather: Weather, bug: impl Fn() -> S) {
+    let mut seeds = (first_seed..SEEDS).chain(0..first_seed);
+    let violation = seeds.find_map(|seed| judge(seed, weather, &mut bug()).err());
     let Some(violation) = violation else { panic!("{SEEDS} seeds have not found it") };
     assert_eq!(violation.property, property, "{}", violation.what);
 }
@@ -199,7 +205,7 @@ impl Seam for ForgetsDisabledServers {
 
 #[test]
 fn loaded_finds_a_server_that_does_not_return() {
-    finds(Property::Loaded, Weather::Store, || ForgetsDisabledServers);
+    finds_from(11, Property::Loaded, Weather::Store, || ForgetsDisabledServers);
 }
 
 /// No event is recorded.
