@@ -43,14 +43,18 @@ ifneq ($(shell id -u),0)
 test test-all t soak: export PATH := $(PATH):/usr/sbin
 endif
 
+# A `$` in the filter stays as it is, and the programs of the tests do not get the variable.
+FILTER = $(value ONLY)
+unexport ONLY
+
 check:
 	@scripts/test.sh check
 
 test:
-	@scripts/test.sh test $(ONLY)
+	@scripts/test.sh test $(FILTER)
 
 test-all:
-	@scripts/test.sh test-all $(ONLY)
+	@scripts/test.sh test-all $(FILTER)
 
 t: install-check
 	@scripts/one_test.py "$$T" $(FLAGS)
@@ -63,8 +67,8 @@ BIG := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_max=4096:glibc.
 SIMULATORS := package(regrow-gossip) | package(regrow-sim)
 
 soak:
-	@scripts/test.sh soak $(or $(ONLY),-E 'not ($(SIMULATORS))')
-	$(if $(ONLY),,REGROW_FULL=1 $(BIG) $(CARGO) nextest run --release --locked --profile soak -j1 -p regrow-gossip -p regrow-sim)
+	@scripts/test.sh soak $(or $(FILTER),-E 'not ($(SIMULATORS))')
+	$(if $(FILTER),,REGROW_FULL=1 $(BIG) $(CARGO) nextest run --release --locked --profile soak -j1 -p regrow-gossip -p regrow-sim)
 
 sim:
 	SEEDS=$${SEEDS:-100000} $(CARGO) nextest run --release --locked -p regrow-sim

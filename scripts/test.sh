@@ -72,10 +72,15 @@ fi
 if [ -e "$report" ]; then
     listing=()
     if [[ $size = test* ]]; then
-        cargo nextest list --locked --cargo-quiet "${targets[@]}" --profile "$profile" --message-format json >"$work/listing"
+        list=(cargo nextest list --locked --cargo-quiet "${targets[@]}" --profile "$profile" --message-format json)
+        # It takes the filters of the run, but refuses flags such as --no-capture.
+        "${list[@]}" "$@" >"$work/listing" 2>/dev/null || "${list[@]}" >"$work/listing"
         listing=("$work/listing")
     fi
     scripts/test_summary.py "$report" "$REGROW_SKIPPED" "${listing[@]}" || status=1
+elif [ "$status" = 0 ]; then
+    echo "nextest wrote no $report, so skipped and flaky tests cannot be named." >&2
+    status=1
 fi
 [ "$status" = 0 ] || echo "FAILED: see above." >&2
 exit "$status"

@@ -4,7 +4,7 @@
 Usage: scripts/test_summary.py JUNIT SKIPPED [LISTING]
 
 JUNIT is nextest's report, and SKIPPED the report of `needs!`. LISTING is the output of `cargo nextest list --message-format json`
-with the profile of the run. The exit code is 1 if .config/nextest.toml names a test that is not in that listing.
+with the profile and filters of the run. The exit code is 1 if .config/nextest.toml names a test that is not in that listing.
 """
 
 import json
@@ -32,6 +32,17 @@ def read_listing(path: Path) -> dict[str, list[str]]:
     return tests
 
 
+def print_left_out(listing: dict[str, list[str]]) -> None:
+    long_tests = listing["default-filter"]
+    has_filter = listing["string"] or listing["expression"]
+    if has_filter:
+        print_tests("Left to make test-all", long_tests)
+        return
+    print(f"Left to make soak: {len(listing['ignored'])}")
+    if long_tests:
+        print(f"Left to make test-all: {len(long_tests)} (the long scenarios of {CONFIG})")
+
+
 def unknown_names(listing: dict[str, list[str]]) -> list[str]:
     """nextest ignores a name that matches no test, so a renamed long scenario would return to `make test` unnoticed."""
     named = set(re.findall(r"test\(=([\w:]+)\)", CONFIG.read_text(encoding="utf-8")))
@@ -51,7 +62,9 @@ def print_results(junit: Path, skipped: dict[str, list[str]]) -> None:
     total = 0
     failed = []
     flaky = []
-    for case in ElementTree.parse(junit).iter("testcase"):
+    # XML forbids these two characters, and the output of a failed test can have them.
+    report = re.sub("[\ufffe\uffff]", "", junit.read_text(encoding="utf-8"))
+    for case in ElementTree.fromstring(report).iter("testcase"):
         name = f"{case.attrib['classname']} {case.attrib['name']}"
         results = {child.tag for child in case}
         if results & {"failure", "error"}:
@@ -74,10 +87,7 @@ def main(junit: str, skipped: str, listing_file: str = "") -> int:
     unknown = []
     if listing_file:
         listing = read_listing(Path(listing_file))
-        if soak_tests := listing["ignored"]:
-            print(f"Left to make soak: {len(soak_tests)}")
-        if long_tests := listing["default-filter"]:
-            print(f"Left to make test-all: {len(long_tests)} (the long scenarios of {CONFIG})")
+        print_left_out(listing)
         unknown = unknown_names(listing)
         print_tests(f"Tests in {CONFIG} that do not exist", unknown)
     print_results(Path(junit), read_skipped(Path(skipped)))

@@ -7,13 +7,14 @@ use tempfile::TempDir;
 
 const TESTS: &str = r#"
 #[test] fn short() {}
-#[test] fn long() {}
+#[test] fn long() { assert!(std::env::var("ONLY").is_err()) }
 #[test] #[ignore] fn soak() {}
 #[test] fn flaky() { assert!(std::fs::remove_file("fail-once").is_err()) }
 "#;
 
 const CONFIG: &str = r#"
 profile.default.junit.path = "junit.xml"
+profile.short.junit.path = "junit.xml"
 profile.short.default-filter = "not test(=long)"
 "#;
 
@@ -25,8 +26,8 @@ fn long_scenarios_are_counted_and_run_only_in_test_all() {
         "Left to make test-all: 1 (the long scenarios of .config/nextest.toml)\n2 passed, 0 failed",
     );
     project.passes("make test-all", "Left to make soak: 1\n3 passed, 0 failed");
-    project.passes("make test-all ONLY=long", "\n1 passed, 0 failed");
-    project.fails("make test ONLY=long", "Left to make test-all: 1 ");
+    project.passes(r#"make test-all ONLY="-E 'test(/^long$/)'""#, "\n1 passed, 0 failed");
+    project.fails("make test ONLY=long", "Left to make test-all: 1\n    long\n");
     project.write(".config/nextest.toml", &CONFIG.replace("=long", "=renamed"));
     project.fails("make test", "do not exist: 1\n    renamed\n");
 }
