@@ -54,6 +54,7 @@ fn requests_of_a_reader_take_bounded_memory() {
             repeated if repeated.starts_with("repeated") => &["400"],
             _ => &["200"],
         };
+        assert_ne!(*found, serde_json::json!({}), "{request} was never sent");
         assert!(
             found.as_object().expect("counts").keys().all(|it| expected.contains(&it.as_str())),
             "{request}: {found}"

@@ -129,6 +129,7 @@ fn retry_after_is_kept_and_text_stays_text() {
     cluster.up_healthy();
     cluster.run(&["job", "run", "shout"]);
     let message = slack.until_posted("&lt;!channel&gt;'''@here");
+    assert!(!list(&message["blocks"]).is_empty(), "{message}");
     assert!(list(&message["blocks"]).iter().all(|block| block["text"]["verbatim"] == true));
     let state = slack.state();
     assert_eq!((&state["calls"][0]["status"], &state["early_calls"]), (&json!(429), &json!(0)));

@@ -38,6 +38,7 @@ fn an_incident_waits_for_a_corrected_key_and_is_resolved_everywhere() {
     assert_eq!([&pager[0]["event_action"], &pager[1]["event_action"]], ["trigger", "resolve"]);
     assert_eq!(pager[0]["dedup_key"], pager[1]["dedup_key"]);
     assert!(phone[0]["topic"] == "hidden-topic" && has(&phone[1]["title"], "Resolved after"));
+    assert_eq!(chat.len(), 2);
     assert!(chat.iter().all(|it| has(&it["text"], "job/backup has failed") && it["channel"].is_null()));
 }
 

@@ -152,6 +152,7 @@ fn upkeep_and_what_is_not_offered() {
     let members = ok("/v3/cluster/member/list", "{}");
     assert_eq!(members["members"][0]["clientURLs"], json!([format!("http://{at}")]));
     let status = ok("/v3/maintenance/status", "");
+    assert!(!status["leader"].is_null(), "{status}");
     assert_eq!((&status["leader"], &status["raftTerm"]), (&members["members"][0]["ID"], &json!("1")));
     assert!(number(&status["dbSize"]) > 0 && status["version"].as_str().is_some(), "{status}");
     let (hash, again) = (ok("/v3/maintenance/hash", "{}"), ok("/v3/maintenance/hashkv", "{}"));

@@ -159,6 +159,7 @@ fn upkeep() {
     assert!(agent.ok(&["--endpoints", &url, "defrag"]).starts_with("Finished defragmenting"));
     let status = agent.json(&["endpoint", "status", "--cluster"]);
     let status = &status[0]["Status"];
+    assert!(!status["leader"].is_null(), "{status}");
     assert_eq!((&status["leader"], &status["header"]["member_id"]), (&members["members"][0]["ID"], &status["leader"]));
     assert_eq!(agent.json(&["endpoint", "health"])[0]["health"], true);
     let hash = || agent.json(&["endpoint", "hashkv"])[0]["HashKV"]["hash"].clone();

@@ -230,6 +230,7 @@ fn output_is_bounded_and_input_is_shared() {
     fleet.hosts.write("input", "hello\n");
     let input = fleet.hosts.path("input").display().to_string();
     let results = fleet.results(0, &["127.0.46.[1-2]", "--input", &input, "--", "cat"]);
+    assert_eq!(results.len(), 2);
     assert!(results.iter().all(|result| result["stdout"] == "hello\n"));
 }
 

@@ -102,6 +102,7 @@ fn a_run_is_carried_out() {
     let first = api.submit("echo", json!({"parameters": {"text": "x"}, "key": "once"}));
     assert_eq!(api.submit("echo", json!({"parameters": {"text": "y"}, "key": "once"})), first, "its word is known");
     let listed = api.json("/api/runs?job=echo&state=succeeded");
+    assert_ne!(listed, json!([]));
     assert!(listed.as_array().expect("a list").iter().all(|run| run["order"]["job"] == "echo"), "{listed}");
     assert_eq!(api.refused("nobody", json!({})).0, 404);
     for (parameters, why) in [(json!({}), "missing"), (json!({"text": "x", "to": "z"}), "one of out, err")] {

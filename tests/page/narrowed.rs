@@ -82,7 +82,7 @@ fn a_token_for_some_jobs() {
     for search in [json!({}), json!({"name": "deploy-all"}), json!({"only_jobs": ["*"]})] {
         ci.ask("POST /api/logs/search", search).shows("of-deploy", &["of-backup"]);
     }
-    assert!(!ci.ask("POST /api/logs/search", json!({"name": "backup"})).body.contains("of-backup"));
+    ci.ask("POST /api/logs/search", json!({"name": "backup"})).shows("", &["of-backup"]);
     assert!(ci.regrow(&["logs", "deploy-web"]).contains("of-deploy"));
     assert!(ci.regrow(&["job", "run", "deploy-web"]).contains("of-deploy"));
     ci.ask(&format!("POST /api/runs/{own}/retry"), json!({})).is(200, "id");

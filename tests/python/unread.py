@@ -64,6 +64,11 @@ requests = [
     (ETCD, http1("POST /v3/kv/range", json.dumps(as_json))),
     (API, http1("GET /v1/kv/large/?recurse")),
 ]
+# Refused requests would need no memory either.
+for address, sent in requests:
+    if b" HTTP/1.1" in sent:
+        with connect(address, sent) as probe:
+            assert probe.recv(12) == b"HTTP/1.1 200"
 held = [connect(address, sent) for address, sent in requests * CONNECTIONS]
 print("sent", flush=True)
 sys.stdin.read()

@@ -36,13 +36,13 @@ member() { # HOST FLAG…: an agent of a cluster whose store is on host 1
 
 is() { # TEXT COMMAND…: it succeeds, and prints exactly this
     local printed
-    printed=$("${@:2}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }
+    printed=$("${2:?a command}" "${@:3}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }
     [ "$printed" = "$1" ] || { echo "${*:2}: printed '$printed', not '$1'"; return 1; }
 }
 
 has() { # PATTERN COMMAND…: it succeeds, and prints this
     local printed
-    printed=$("${@:2}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }
+    printed=$("${2:?a command}" "${@:3}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }
     [[ $printed =~ $1 ]] || { echo "${*:2}: printed '$printed', without '$1'"; return 1; }
 }
 
@@ -52,9 +52,9 @@ lacks() { # [-F] PATTERN COMMAND…: it succeeds, and prints no line with this p
         syntax=-F
         shift
     fi
-    [ $# -ge 2 ] || { echo "lacks $*: the command is missing"; return 1; }
-    printed=$("${@:2}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }
-    exits 1 grep -a "$syntax" -e "$1" <<<"$printed" || { echo "${*:2}: must not print '$1'"; return 1; }
+    printed=$("${2:?a command}" "${@:3}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }
+    # In UTF-8, `.` matches no invalid byte.
+    LC_ALL=C exits 1 grep -a "$syntax" -e "$1" <<<"$printed" || { echo "${*:2}: must not print '$1'"; return 1; }
 }
 
 exits() { # CODE COMMAND…: succeeds if it has this exit code, as in `has 'no group' exits 4 regrow …`. '0|1' allows both.
@@ -65,7 +65,7 @@ exits() { # CODE COMMAND…: succeeds if it has this exit code, as in `has 'no g
 
 soon() { # COMMAND…: it succeeds within a minute. The tries get rarer, so that they do not starve what they wait for.
     local end=$((SECONDS + 60)) tries=0
-    until "$@" >/dev/null 2>&1; do
+    until "${1:?a command}" "${@:2}" >/dev/null 2>&1; do
         [ $SECONDS -lt $end ] || { "$@"; return; }
         if ((++tries < 5)); then sleep 0.05; elif ((tries < 15)); then sleep 0.2; else sleep 0.4; fi
     done
