@@ -1,4 +1,4 @@
-//! What `etcdctl` with API 3 does at length. The rest of its commands are in `v3.rs` and `snapshot.rs`.
+//! The long-running commands of `etcdctl` with API 3. Its other commands are in `v3.rs` and `snapshot.rs`.
 
 use crate::support::etcd3::Agent;
 use regrow_testing::needs;
