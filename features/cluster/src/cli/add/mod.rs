@@ -31,7 +31,7 @@ use regrow_text::{columns, counted};
 /// Examples:
 ///   regrow node add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3
 ///   regrow node add db1=admin@10.0.0.4 --tag disk=ssd -J bastion
-///   regrow node add --cluster staging root@10.1.0.1 --package regrow_0.2.0_arm64.deb
+///   regrow node add --cluster staging root@10.1.0.1 --package regrow_0.3.0_arm64.deb
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Add {
