@@ -1,7 +1,7 @@
-//! An instance with data on a node that fails: it waits for its node, and has its data when that returns. A real Redis.
+//! An instance starts only on its own, current data: after failures of its node or disk, and after edits of its spec.
 
 use crate::support;
-use crate::support::needs::SCRIPT;
+use crate::support::needs::{DOCKER, SCRIPT};
 use crate::support::{Cluster, signal, until};
 use regrow_testing::needs;
 use serde_json::Value;
@@ -88,4 +88,28 @@ fn data_is_found_after_a_restore() {
 fn a_clone_does_not_become_the_node() {
     needs!(SCRIPT);
     support::script::run("data/clone.sh", 3, &[], &[]);
+}
+
+#[test]
+fn only_the_right_disk_is_used() {
+    needs!(SCRIPT);
+    support::script::run("data/disks.sh", 1, &[], &[]);
+}
+
+#[test]
+fn data_follows_edits_and_moves_on_a_worker() {
+    needs!(SCRIPT);
+    support::script::run("data/edits.sh", 2, &[], &[]);
+}
+
+#[test]
+fn an_app_keeps_its_files_through_releases() {
+    needs!(SCRIPT);
+    support::script::run("data/releases.sh", 1, &[], &[]);
+}
+
+#[test]
+fn volumes_have_an_identity() {
+    needs!(SCRIPT, DOCKER);
+    support::script::run("data/volumes.sh", 1, &[], &[]);
 }

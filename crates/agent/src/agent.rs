@@ -218,6 +218,7 @@ pub fn order(error: &regrow_control::apply::OrderError) -> AgentError {
         OrderError::NoGroup { .. }
         | OrderError::NoInstance(_)
         | OrderError::NoNode { .. }
+        | OrderError::Data(regrow_control::features::data::DataError::NotFound(_))
         | OrderError::Deploy(DeployError::NotFound(_) | DeployError::NoCommit { .. })
         | OrderError::Pool(PoolError::NotFound(_))
         | OrderError::Secret(SecretError::NotFound(_))

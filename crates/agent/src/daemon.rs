@@ -38,7 +38,11 @@ impl Daemon {
     pub async fn start(&mut self, process: Process) -> Result<(), String> {
         self.incarnation += 1;
         let (instance, workload) = (self.instance.clone(), Box::new(Workload::Process(process)));
-        match self.world.act(&Action::Start { instance, incarnation: self.incarnation, workload, listen: None }).await {
+        match self
+            .world
+            .act(&Action::Start { instance, incarnation: self.incarnation, workload, listen: None, data: None })
+            .await
+        {
             Outcome::Started { handle, .. } => self.process = handle.process(),
             Outcome::Failed { error, .. } => return Err(error.text),
             other => return Err(format!("unexpected outcome of a start: {other:?}")),

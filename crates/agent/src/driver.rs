@@ -135,9 +135,11 @@ impl Driver {
     pub(super) async fn run(mut self) -> StopReason {
         loop {
             let own = &self.reconciler.view().local.data;
-            if !self.data_slots.borrow().keys().eq(own.keys()) {
-                self.data_slots.send_replace(own.clone());
-                self.record_store.uplink().inspect(|uplink| uplink.set_data(own.keys().cloned().collect()));
+            if *self.data_slots.borrow() != *own {
+                let before = self.data_slots.send_replace(own.clone());
+                if let Some(uplink) = self.record_store.uplink().filter(|_| !before.keys().eq(own.keys())) {
+                    uplink.set_data(own.keys().cloned().collect());
+                }
             }
             self.secrets.keychain.follow(self.reconciler.view());
             self.publisher.publish(&self.reconciler);

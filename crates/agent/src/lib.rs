@@ -14,6 +14,7 @@ mod claim;
 mod condition;
 pub mod config;
 pub mod daemon;
+mod data_monitor;
 mod data_slots;
 mod docker;
 mod doctor;

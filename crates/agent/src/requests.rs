@@ -8,6 +8,7 @@ use regrow_api::wire::{EventsQuery, LogsQuery, RenderedFile, RenderedTemplate, U
 use regrow_api::{AgentError, BoxFuture, Lines, OutputOf};
 use regrow_control::apply::{self, Difference, Replication, Resolved};
 use regrow_control::explain::{self, Explanation};
+use regrow_control::features::data::warnings::{of_move, of_scale};
 use regrow_control::reconcile::{Answer, Command};
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::usage::Usage;
@@ -84,13 +85,23 @@ impl Agent {
                     }
                 }
                 Command::Replace { group, pull: true, pinned } => *pinned = self.docker().newest(group).await?,
+                &mut Command::Scale(ref group, size) => {
+                    let group = group.clone();
+                    warnings = self.inspect(move |reconciler| of_scale(reconciler.view(), &group, size)).await?;
+                }
+                Command::Move { instance, node } => {
+                    let instance = instance.clone();
+                    let node = node.clone();
+                    warnings = self.inspect(move |reconciler| of_move(reconciler.view(), &instance, &node)).await?;
+                }
                 _ => {}
             }
             let is_apply = matches!(command, Command::Apply(_));
             let mut answer = self.ask(command).await?;
             if is_apply {
-                answer.warnings = [warnings, self.docker().moved_tags().await].concat();
+                warnings.extend(self.docker().moved_tags().await);
             }
+            answer.warnings = warnings;
             Ok(answer)
         })
     }

@@ -85,6 +85,7 @@ impl Setup {
             crate::api::cluster::api(agent.clone()),
             crate::api::membership::http::api(agent.gossip.clone()),
             crate::api::secrets::api(Arc::new(secrets::SecretsApi(agent.clone())), agent.clone()),
+            crate::api::data::api(agent.clone()),
             crate::api::pools::api(agent.clone()),
             crate::api::docker::http::api(Arc::new(agent.docker())),
             crate::api::doctor::api(Arc::new(DoctorApi::new(agent.clone(), &self.settings, findings))),
@@ -97,6 +98,7 @@ impl Setup {
     fn core_tasks(&self) -> Vec<crate::Task> {
         let agent = &self.agent;
         let mut tasks = vec![tidy::task(agent), crate::condition::task(agent), lookups::task(agent)];
+        tasks.extend(crate::data_monitor::tasks(agent));
         tasks.extend((agent.gossip.is_some() || agent.is_worker()).then(|| doctor::clock_task(agent)));
         let Some(direct) = &self.direct else { return tasks };
         let members = MemberSupervisor {

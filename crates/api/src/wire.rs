@@ -24,6 +24,9 @@ pub struct Bundle {
     /// The cluster that this one may replace. Without it a spec of another cluster is refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replace_cluster: Option<Name>,
+    /// Instances may start without the data that they had. Without it such a spec is refused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub orphan_data: bool,
     /// The spec's files: name and text.
     pub files: Vec<(String, String)>,
     /// Texts of template sources, by the name that the spec gives them.
@@ -43,7 +46,7 @@ impl Bundle {
     pub fn resolve_within(&self, limit: apply::SizeLimit) -> Result<Resolved, ResolveErrors> {
         let resolved = apply::resolve_within(&self.root, &self.files, &self.sources, limit)?;
         let (real_root, replace_cluster) = (self.real_root.clone(), self.replace_cluster.clone());
-        Ok(Resolved { real_root, replace_cluster, ..resolved })
+        Ok(Resolved { real_root, replace_cluster, orphan_data: self.orphan_data, ..resolved })
     }
 }
 

@@ -1,9 +1,11 @@
 //! A small world for the tests of this crate: one node whose processes, checks and templates do as they are told.
 //! Every plan goes through the governor and is carried out at once, or as much of it as a test lets through.
 
+use crate::features::data::verdict::{Content, FoundData, Marking, identify};
 use crate::features::service::{Checked, Health, targets};
 use crate::features::{deploy, group, image, instance};
 use crate::governor::admit;
+use regrow_model::data::DataCheck;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::{EndpointState, Inputs, Phase, Rendered, WorldError, WorldErrorKind};
@@ -315,7 +317,13 @@ impl World {
                 let (changes, events) = (changes.clone(), planned.events.clone());
                 return self.commit(Recorded { changes, events });
             }
-            Action::Start { instance, incarnation, workload, listen } => {
+            Action::PrepareData { check } => {
+                if fate == Fate::Done {
+                    self.prepare_data(check);
+                }
+                return;
+            }
+            Action::Start { instance, incarnation, workload, listen, .. } => {
                 self.commit(Recorded { changes: planned.intent.clone(), events: planned.events.clone() });
                 self.start(instance, *incarnation, &workload.command()[0], listen)
             }
@@ -339,6 +347,22 @@ impl World {
             let recorded = instance::outcome(&self.view, &node, planned, &outcome, self.now);
             self.commit(recorded);
         }
+    }
+
+    /// Every location has files here. The simulator has disks that fail.
+    fn prepare_data(&mut self, check: &DataCheck) {
+        let found = FoundData {
+            content: Content::Files,
+            marking: Marking::Unsupported,
+            file_system: Default::default(),
+            changed_at: None,
+            is_first_start: false,
+        };
+        let locations = check.locations.iter();
+        let datasets =
+            locations.map(|(location, expected)| identify(check, &location.name, expected, &found, self.now));
+        let outcome = Outcome::DataPrepared { datasets: datasets.collect() };
+        self.commit(crate::features::data::outcome(&self.view, check, &outcome, self.now));
     }
 
     fn pulled(&mut self, node: &Name, planned: &Planned, succeeds: bool) {

@@ -1,5 +1,6 @@
 //! One verb on the world.
 
+use crate::data::DataCheck;
 use crate::desired::Goal;
 use crate::key::{Change, Record};
 use crate::observed::Inputs;
@@ -19,6 +20,12 @@ pub enum Action {
         /// The writes.
         changes: Vec<Change>,
     },
+    /// Checks the data of an instance, creates new data, and marks all of it with the next generation.
+    PrepareData {
+        /// The instance and its data.
+        #[serde(skip)]
+        check: Box<DataCheck>,
+    },
     /// Starts an instance, or finds it running already in this incarnation.
     Start {
         /// The slot.
@@ -31,6 +38,9 @@ pub enum Action {
         /// Where it will serve; refused as [`crate::observed::WorldErrorKind::PortInUse`] when taken. `None`: it
         /// serves on no port that Regrow gave.
         listen: Option<(String, u16)>,
+        /// Its data, which is checked again: the node may have rebooted since it was prepared.
+        #[serde(skip)]
+        data: Option<Box<DataCheck>>,
     },
     /// Stops an instance with all that it has started, or finds it gone.
     Stop {
@@ -171,6 +181,7 @@ impl Action {
     pub fn verb(&self) -> &'static str {
         match self {
             Action::Record { .. } => "record",
+            Action::PrepareData { .. } => "prepare",
             Action::Start { .. } => "start",
             Action::Stop { .. } => "stop",
             Action::FindDocker { .. } => "find-docker",
@@ -195,6 +206,7 @@ impl Action {
     pub fn target(&self) -> Option<Ref> {
         match self {
             Action::Record { .. } => None,
+            Action::PrepareData { check } => Some(Ref::instance(&check.instance)),
             Action::FindDocker { .. } => Some(Ref::images()),
             Action::Pull { image, .. } => Some(Ref::image(image)),
             Action::Start { instance, .. } | Action::Stop { instance, .. } => Some(Ref::instance(instance)),

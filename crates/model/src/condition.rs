@@ -10,6 +10,9 @@ pub struct Condition {
     /// Why nothing can be written in its data folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<String>,
+    /// Which other disks with the data of its instances are full, nearly full or read-only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_disks: Option<String>,
     /// Why its certificate, which ends soon, is not renewed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<String>,
@@ -24,6 +27,8 @@ pub struct Condition {
 pub enum Subject {
     /// See [`Condition::disk`].
     Disk,
+    /// See [`Condition::data_disks`].
+    DataDisks,
     /// See [`Condition::certificate`].
     Certificate,
 }
@@ -46,6 +51,7 @@ impl Condition {
     pub fn problem(&self, subject: Subject) -> Option<&str> {
         match subject {
             Subject::Disk => self.disk.as_deref(),
+            Subject::DataDisks => self.data_disks.as_deref(),
             Subject::Certificate => self.certificate.as_deref(),
         }
     }

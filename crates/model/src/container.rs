@@ -66,10 +66,6 @@ pub struct Container {
     pub limits: Limits,
     /// Output kept.
     pub logs: LogKeep,
-    /// No instance of its slot has run on this node: missing volumes and folders with data are created. Otherwise it does
-    /// not start without them.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub data_is_new: bool,
 }
 
 /// A port inside a container, and where the node publishes it.

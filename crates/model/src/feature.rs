@@ -20,6 +20,8 @@ pub enum Feature {
     ReplicatedStore,
     /// A token for some jobs or services.
     TokenNames,
+    /// `regrow data accept` and `forget`, and a group with data that sets a [`spec::TimeLimit`] to its usual default.
+    DataIdentity,
     /// `needs` of a group.
     Needs,
     /// `at_most_one` of a group.
@@ -75,12 +77,13 @@ pub enum Feature {
 }
 
 impl Feature {
-    const ALL: [Feature; 31] = [
+    const ALL: [Feature; 32] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
         Feature::ReplicatedStore,
         Feature::TokenNames,
+        Feature::DataIdentity,
         Feature::Needs,
         Feature::AtMostOne,
         Feature::Expulsion,
@@ -117,6 +120,7 @@ impl Feature {
             Feature::NodeGoal => "node drain",
             Feature::ReplicatedStore => "store replicate",
             Feature::TokenNames => "token create --job, --service",
+            Feature::DataIdentity => "data identity, time limits with data",
             Feature::Needs => "needs",
             Feature::AtMostOne => "at_most_one",
             Feature::Expulsion => "node expulsion",
@@ -154,6 +158,7 @@ impl Feature {
             Feature::CheckHeaders
             | Feature::CheckUser
             | Feature::TokenNames
+            | Feature::DataIdentity
             | Feature::Needs
             | Feature::AtMostOne
             | Feature::Expulsion
@@ -271,6 +276,7 @@ impl Feature {
             has_settings.then_some(Feature::ContainerSettings),
             group.watch.iter().flatten().any(is_other_image).then_some(Feature::ImageFolders),
             (!group.needs.is_empty()).then_some(Feature::Needs),
+            (!group.explicit_limits.is_empty()).then_some(Feature::DataIdentity),
             group.at_most_one.then_some(Feature::AtMostOne),
             group.link_variables().first().map(|_| Feature::LinkVariables),
             group.once.then_some(Feature::Once),

@@ -16,6 +16,7 @@ pub mod cause;
 pub mod condition;
 pub mod container;
 pub mod cron;
+pub mod data;
 pub mod definition;
 pub mod deploy;
 pub mod desired;

@@ -1,5 +1,6 @@
 //! The half of the store that outcomes write.
 
+use crate::data::{DataState, Dataset};
 use crate::process::Exit;
 use crate::spec::Share;
 use crate::worker::FollowedServices;
@@ -162,6 +163,41 @@ pub struct Data {
     /// There is only the word of a worker for it, as after a restore of the store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub claimed: bool,
+    /// How the next start treats the data.
+    #[serde(default)]
+    pub state: DataState,
+    /// All data that the slot has had, also on other nodes and at locations that its group no longer names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub datasets: Vec<Dataset>,
+}
+
+impl Data {
+    /// The record of a slot that is tied to a node, and has no data yet.
+    pub fn on(node: &Name, cause: &CauseId, now: Time) -> Data {
+        Data {
+            node: node.clone(),
+            since: now,
+            cause: cause.clone(),
+            claimed: false,
+            state: DataState::Identified,
+            datasets: Vec::new(),
+        }
+    }
+
+    /// The newest generation of the data at a location, on whichever node it is.
+    pub fn current(&self, location: &str) -> Option<&Dataset> {
+        let copies = self.datasets.iter().filter(|dataset| dataset.location == location);
+        copies.max_by_key(|dataset| dataset.marker.generation)
+    }
+
+    /// Adds a dataset, or replaces the one of the same node and location unless that is newer.
+    pub fn put(&mut self, new: Dataset) {
+        match self.datasets.iter_mut().find(|known| known.node == new.node && known.location == new.location) {
+            Some(known) if known.marker.generation > new.marker.generation => {}
+            Some(known) => *known = new,
+            None => self.datasets.push(new),
+        }
+    }
 }
 
 /// How the store's member on a node is: `/regrow/observed/store-member/<node>`, under the lease of the node's agent.

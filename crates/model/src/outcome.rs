@@ -1,5 +1,6 @@
 //! What came of an action, and what was seen without one.
 
+use crate::data::Dataset;
 use crate::observed::{BackupFile, Moment, Stage, WorldError};
 use crate::process::Exit;
 use crate::{Digest, Handle, InstanceId, Name, Time};
@@ -9,6 +10,11 @@ use serde::Serialize;
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case")]
 pub enum Outcome {
+    /// PrepareData: the data is there, and marked.
+    DataPrepared {
+        /// One for each location.
+        datasets: Vec<Dataset>,
+    },
     /// Start: it runs.
     Started {
         /// What identifies it.
@@ -87,6 +93,13 @@ pub enum Observation {
         incarnation: u64,
         /// The new process.
         handle: Handle,
+    },
+    /// This node has looked at the data of a running instance.
+    DataSurveyed {
+        /// The slot.
+        instance: InstanceId,
+        /// The data that is there.
+        datasets: Vec<Dataset>,
     },
     /// An image was pushed to this node.
     ImagePushed,

@@ -31,13 +31,9 @@ pub struct Process {
     pub limits: Limits,
     /// Output kept.
     pub logs: LogKeep,
-    /// Folders with its data.
+    /// Folders and files with its data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub data: Vec<String>,
-    /// No instance of its slot has run on this node: missing folders of `data` are created. Otherwise it does not start
-    /// without them.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub data_is_new: bool,
 }
 
 /// How much output is kept, in bytes and files.

@@ -175,6 +175,7 @@ impl desired::Group {
             backoff: _,
             grace: _,
             replace_failing: _,
+            explicit_limits: _,
             hooks: _,
         } = &self.spec;
         // The agent keeps the archive, so its limits change without a restart.
@@ -250,6 +251,7 @@ impl desired::Group {
             backoff: newest.backoff,
             grace: newest.grace,
             replace_failing: newest.replace_failing,
+            explicit_limits: newest.explicit_limits,
             hooks: kept.hooks,
         };
         // The very folder that was good: what a link leads to may be the version that failed.

@@ -16,6 +16,7 @@ pub mod allocator;
 mod checks;
 pub mod child;
 pub mod clock;
+pub mod data;
 pub mod doctor;
 pub mod durable;
 pub mod error;

@@ -29,6 +29,11 @@ impl Release {
         Some(Release { folder, secret_files: Arc::default() })
     }
 
+    /// The real path of the folder that the releases of its app share. Blocks.
+    pub(crate) fn shared_folder(&self) -> std::io::Result<PathBuf> {
+        self.folder.join("../../shared").canonicalize()
+    }
+
     /// The texts of its decrypted files. Blocks.
     pub fn decrypted(&self) -> Vec<Secret> {
         let files = self.secret_files().into_iter().flatten();

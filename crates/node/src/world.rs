@@ -106,8 +106,12 @@ impl LocalNode {
             }
             Action::FindDocker { .. } => providers.containers.find().await.into(),
             Action::Pull { image, name, .. } => providers.containers.pull(image, name, async { Ok(None) }).await.into(),
-            Action::Start { instance, incarnation, workload, listen } => {
-                providers.start(instance, *incarnation, workload, listen.as_ref()).await
+            Action::PrepareData { check } => match providers.data().prepare(check).await {
+                Ok(datasets) => Outcome::DataPrepared { datasets },
+                Err(error) => failed(None, error),
+            },
+            Action::Start { instance, incarnation, workload, listen, data } => {
+                providers.start(instance, *incarnation, workload, listen.as_ref(), data.as_deref()).await
             }
             Action::Stop { instance, incarnation, signal, grace } => {
                 providers.stop(instance, *incarnation, signal, *grace).await
@@ -146,6 +150,11 @@ impl LocalNode {
     /// The node's Docker, for images and maintenance.
     pub fn containers(&self) -> &Containers {
         &self.inner.providers.containers
+    }
+
+    /// The data of this node's instances.
+    pub fn data(&self) -> crate::data::LocalData<'_> {
+        self.inner.providers.data()
     }
 
     /// The addresses of services on this node.

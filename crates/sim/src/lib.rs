@@ -30,6 +30,7 @@ mod spec_generator;
 pub mod spot;
 mod store;
 mod timeline;
+mod volumes;
 mod workload;
 pub mod world;
 

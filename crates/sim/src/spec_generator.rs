@@ -244,6 +244,7 @@ impl SpecGenerator {
             root: "/srv/shop".to_owned(),
             real_root: None,
             replace_cluster: None,
+            orphan_data: false,
             sources,
             images: BTreeMap::new(),
         }

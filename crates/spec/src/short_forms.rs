@@ -6,7 +6,7 @@ use super::diagnostic::{Wrong, Wrongs};
 use super::tree::At;
 use super::tree::{Member, Node, Position, Scalar, Value};
 use regrow_model::Name;
-use regrow_model::spec::{CheckKind, Https, Route, Spec};
+use regrow_model::spec::{CheckKind, Group, Https, Route, Spec, TimeLimit};
 use std::collections::BTreeMap;
 
 /// Moves `check` and `domain` of each group to a service and a route.
@@ -95,7 +95,21 @@ pub(super) fn complete(spec: &mut Spec, root: &At<'_>) {
         if has_domain && is_single && can_run_twice && !is_said("max_surge") && !is_said("max_unavailable") {
             (group.update.max_surge, group.update.max_unavailable) = (1, 0);
         }
+        if let Some(at) = written.get(name.as_str()).filter(|_| group.has_data()) {
+            group.explicit_limits = explicit_limits(group, at);
+        }
     }
+}
+
+/// See [`Group::explicit_limits`].
+fn explicit_limits(group: &Group, at: &At<'_>) -> Vec<TimeLimit> {
+    let keys = [
+        (TimeLimit::HealthWithin, at.get("update").get("health_within").is_written()),
+        (TimeLimit::ReplaceFailing, at.get("replace_failing").is_written()),
+        (TimeLimit::StopGrace, at.get("stop").get("grace").is_written()),
+    ];
+    let explicit = keys.into_iter().filter(|(limit, is_written)| *is_written && limit.is_default_in(group));
+    explicit.map(|(limit, _)| limit).collect()
 }
 
 /// A section that is taken out of the tree, with the places of its objects in it.

@@ -393,7 +393,7 @@ async fn resolve(body: Bytes, limit: SizeLimit) -> Result<Resolved, Refusal> {
     resolved.await.map_err(|error| usage(format!("cannot read the spec: {error}")))?
 }
 
-fn instance(text: &str) -> Result<InstanceId, Refusal> {
+pub(super) fn instance(text: &str) -> Result<InstanceId, Refusal> {
     let wrong = || usage(format!("`{text}` is not an instance: write it as {}-0", Kind::Group.as_str()));
     text.parse().map_err(|_| wrong())
 }

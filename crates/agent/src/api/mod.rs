@@ -2,6 +2,7 @@
 
 pub(crate) mod certificates;
 pub mod cluster;
+pub mod data;
 pub mod docker;
 pub mod doctor;
 pub mod membership;

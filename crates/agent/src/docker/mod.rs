@@ -86,10 +86,14 @@ impl DockerApi {
 
     /// The resources that `regrow prune` can remove there.
     pub(crate) async fn unused(&self, at: Addressee) -> Result<Vec<Resource>, AgentError> {
-        match self.forward(&at, "unused").await? {
-            Some((client, path)) => client.get(&path).await.map_err(refused),
-            None => self.unused_here().await,
-        }
+        let Some((client, path)) = self.forward(&at, "unused").await? else { return self.unused_here().await };
+        let mut unused: Vec<Resource> = client.get(&path).await.map_err(refused)?;
+        // A worker knows only the groups that run there, so it takes the volume of a stopped database for unused.
+        let without_named = self.agent.inspect(|reconciler| {
+            unused.retain(|resource| is_unused(reconciler.view(), resource));
+            unused
+        });
+        without_named.await
     }
 
     /// Removes one of these. Errors: `Refused`, it is not unused any more.

@@ -128,7 +128,6 @@ pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Resul
         limits: Default::default(),
         logs: LogKeep { bytes: 10 << 20, files: 3 },
         data: Vec::new(),
-        data_is_new: false,
         connectivity: Default::default(),
         binds_low_ports: false,
         secrets: Default::default(),

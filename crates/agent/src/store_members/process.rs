@@ -256,6 +256,7 @@ impl Inner {
             incarnation: self.incarnation + 1,
             workload: Box::new(Workload::Process(process)),
             listen: None,
+            data: None,
         };
         match world.act(&start).await {
             Outcome::Started { .. } => {

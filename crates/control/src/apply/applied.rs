@@ -23,7 +23,7 @@ impl Applied {
     pub(super) fn remove(&mut self, object: &Ref, key: Key, cause: &CauseId) {
         let message = "removed: it is no longer in the spec";
         self.recorded.events.push(Draft::new(EventKind::Removed, object.clone(), message, cause));
-        self.differences.push(Difference { object: object.clone(), verb: Verb::Remove, fields: Vec::new() });
+        self.differences.push(Difference::new(object.clone(), Verb::Remove, Vec::new()));
         self.recorded.changes.push(Change::Delete(key));
     }
 }

@@ -1,5 +1,6 @@
 //! What a change of the spec changes, field by field, for people.
 
+use crate::features::data::DataRisk;
 use regrow_model::Ref;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -14,6 +15,9 @@ pub struct Difference {
     pub verb: Verb,
     /// For an update the fields that differ, as `size: 3 → 6`.
     pub fields: Vec<String>,
+    /// Of a group, the warnings about its data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub data_risks: Vec<DataRisk>,
 }
 
 /// What happens to an object.
@@ -29,13 +33,18 @@ pub enum Verb {
 }
 
 impl Difference {
+    /// A difference without warnings.
+    pub fn new(object: Ref, verb: Verb, fields: Vec<String>) -> Difference {
+        Difference { object, verb, fields, data_risks: Vec::new() }
+    }
+
     /// Compares the JSON forms of what is there and what is wanted.
     pub(crate) fn between<T: Serialize>(object: Ref, old: Option<&T>, new: &T) -> Difference {
-        let Some(old) = old else { return Difference { object, verb: Verb::Create, fields: Vec::new() } };
+        let Some(old) = old else { return Difference::new(object, Verb::Create, Vec::new()) };
         let json = |value: &T| serde_json::to_value(value).expect("model types always serialise");
         let mut fields = Vec::new();
         walk(&mut Vec::new(), &json(old), &json(new), &mut fields);
-        Difference { object, verb: Verb::Update, fields }
+        Difference::new(object, Verb::Update, fields)
     }
 
     /// The same with a field that is not in the spec, if it changes.
@@ -56,7 +65,8 @@ impl fmt::Display for Difference {
             Verb::Remove => '-',
         };
         writeln!(f, "{sign} {}", self.object)?;
-        self.fields.iter().try_for_each(|field| writeln!(f, "    {field}"))
+        self.fields.iter().try_for_each(|field| writeln!(f, "    {field}"))?;
+        self.data_risks.iter().try_for_each(|risk| writeln!(f, "    warning: {risk}"))
     }
 }
 

@@ -9,6 +9,9 @@ pub enum OrderError {
     /// The registry refuses it.
     #[error(transparent)]
     Registry(#[from] crate::features::registry::RegistryError),
+    /// It does not fit the data of instances.
+    #[error(transparent)]
+    Data(#[from] crate::features::data::DataError),
     /// A deploy refuses it.
     #[error(transparent)]
     Deploy(#[from] crate::features::deploy::error::DeployError),

@@ -32,7 +32,7 @@ pub use resolve::{ResolveErrors, SizeLimit, resolve, resolve_within, with_source
 pub use store::{Replication, change_members, end_replication, members, replicate};
 pub(crate) use unknown::understood;
 
-use crate::features::{deploy, network, route, secret};
+use crate::features::{data, deploy, network, route, secret};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::{CauseId, Kind, Ref, Time, View};
 
@@ -59,6 +59,15 @@ pub fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
     Ok(secret::check(view, resolved)?)
 }
 
+/// Refuses a spec that would start an instance without its data, unless that is confirmed. To replace the cluster confirms it.
+pub(crate) fn keeps_data(view: &View, resolved: &Resolved, applied: &Applied) -> Result<(), OrderError> {
+    let replaces_cluster = view.cluster.as_ref().is_some_and(|cluster| cluster.name != resolved.spec.cluster);
+    if resolved.orphan_data || replaces_cluster {
+        return Ok(());
+    }
+    Ok(data::Unconfirmed::check(&applied.differences).map_err(data::DataError::Unconfirmed)?)
+}
+
 /// Makes the desired half of the store say what the spec says. What neither the spec nor one of its deploys has is removed.
 pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Applied {
     let name = &resolved.spec.cluster;
@@ -81,6 +90,7 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
         _ => definitions.contains_key(object),
     };
     unknown::replace(view, is_in_spec, &mut applied);
+    data::follow(view, &mut applied, cause);
     applied.differences.sort_by_key(|difference| difference.object.kind);
     if !applied.differences.is_empty() {
         let count = applied.differences.len();

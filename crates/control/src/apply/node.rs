@@ -1,7 +1,8 @@
 //! Orders for nodes: drain, leave, stop, ready; and moving an instance away from its data.
 
 use super::error::OrderError;
-use crate::features::{condition, store};
+use crate::features::{condition, data, store};
+use regrow_model::data::DataState;
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -97,23 +98,28 @@ pub fn move_instance(
 ) -> Result<Recorded, OrderError> {
     let assignment = view.assignments.get(id);
     let has_data = view.groups.get(&id.group).is_some_and(|group| group.spec.has_data());
+    let record = data::of(view, id);
     match assignment {
-        None if !view.data.contains_key(id) => return Err(OrderError::NoInstance(id.clone())),
+        None if record.is_none() => return Err(OrderError::NoInstance(id.clone())),
         _ if !has_data => return Err(OrderError::NoData { instance: id.clone() }),
         _ => {}
     }
     if !view.nodes.contains_key(node) {
         return Err(OrderError::NoNode { name: node.clone(), nodes: view.nodes.keys().map(Name::to_string).collect() });
     }
-    let before = view.data.get(id).map(|data| &data.node).or(assignment.map(|assignment| &assignment.node));
-    if before == Some(node) && view.data.get(id).is_none_or(|data| !data.claimed) {
+    let before = record.map(|data| &data.node).or(assignment.map(|assignment| &assignment.node));
+    if before == Some(node) && record.is_none_or(|data| !data.claimed) {
         return Ok(Recorded::default());
     }
     let from = before
         .filter(|before| *before != node)
         .map(|before| format!(" from {before}, where its data stays"))
         .unwrap_or_default();
-    let data = observed::Data { node: node.clone(), since: now, cause: cause.clone(), claimed: false };
+    let mut data = observed::Data::on(node, cause, now);
+    if let Some(record) = record {
+        data.datasets.clone_from(&record.datasets);
+        data.state = if record.node == *node { record.state } else { DataState::Moved };
+    }
     Ok(Recorded {
         changes: vec![Change::Put(Record::Data(id.clone(), data))],
         events: vec![Draft::new(EventKind::MoveAsked, Ref::instance(id), format!("moves to {node}{from}"), cause)],

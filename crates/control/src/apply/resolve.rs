@@ -123,6 +123,7 @@ pub fn with_sources(
             root: root.to_owned(),
             real_root: None,
             replace_cluster: None,
+            orphan_data: false,
             sources: texts,
             images: BTreeMap::new(),
         })

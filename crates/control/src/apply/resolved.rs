@@ -19,6 +19,9 @@ pub struct Resolved {
     /// The cluster that this one may take the place of, when that is asked for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replace_cluster: Option<Name>,
+    /// Instances may start without the data that they had.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub orphan_data: bool,
     /// Each template's sources, in the order of its files.
     pub sources: BTreeMap<Name, Vec<desired::Source>>,
     /// The images that the spec's image names resolve to now, by name: see [`desired::Group::pinned`].

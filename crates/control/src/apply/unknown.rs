@@ -20,7 +20,7 @@ pub(super) fn replace(view: &View, has: impl Fn(&Ref) -> bool, applied: &mut App
     for key in view.unknown.keys() {
         let is_written = applied.recorded.changes.iter().any(|change| change.key() == *key);
         if let Some((object, record)) = known_part(view, key).filter(|(object, _)| !is_written && has(object)) {
-            applied.put(Difference { object, verb: Verb::Update, fields: Vec::new() }, record);
+            applied.put(Difference::new(object, Verb::Update, Vec::new()), record);
         }
     }
 }

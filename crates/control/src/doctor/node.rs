@@ -15,6 +15,10 @@ pub fn judge(view: &View, node: &Name, now: Time) -> Vec<Finding> {
         let fix = "start the agent that has keys/ca.key with --http 0.0.0.0:8500, or issue new keys: regrow key node";
         findings.push(Finding::problem(problem).with_fix(fix));
     }
+    if let Some(problem) = view.conditions.get(node).and_then(|condition| condition.data_disks.clone()) {
+        findings
+            .push(Finding::problem(problem).with_fix("enlarge or repair the disk; `regrow data ls` shows the sizes"));
+    }
     let Booked { reserved, expected } = Bookings::of(view).on(node);
     // Processors are shared when they are short, so limits may exceed them. Memory is not.
     if let Some(capacity) =

@@ -7,6 +7,8 @@ use regrow_text::size;
 const OPEN_FILES_ADVISED: u64 = 8_192;
 /// With less room the next log files or the store's next snapshot may not fit.
 const DISK_BYTES_MIN: u64 = 256 << 20;
+/// A database can write so much within minutes.
+const DATA_DISK_BYTES_MIN: u64 = 1 << 30;
 /// With fewer inodes a few new instances can use up the rest.
 const INODES_MIN: u64 = 1_000;
 /// With less memory the kernel soon kills a process.
@@ -106,6 +108,20 @@ pub fn disk_problem(disk: Disk, was_full: bool) -> Option<&'static str> {
         Some("its data folder is on a read-only file system, so it gets no new instances")
     } else if is_short(bytes, DISK_BYTES_MIN / 8) || is_short(inodes, INODES_MIN / 8) {
         Some("the disk of its data folder is full, so it gets no new instances")
+    } else {
+        None
+    }
+}
+
+/// The problem of a disk with the data of instances. It comes before writes fail, because a database cannot move away.
+/// `was_short`: the disk then needs twice the room.
+pub fn data_disk_problem(disk: Disk, was_short: bool) -> Option<&'static str> {
+    let factor = if was_short { 2 } else { 1 };
+    let is_short = |capacity: Capacity, min: u64| capacity.free < min.min(capacity.total / 20) * factor;
+    if disk.is_read_only {
+        Some("is read-only")
+    } else if is_short(disk.bytes, DATA_DISK_BYTES_MIN) || is_short(disk.inodes, INODES_MIN) {
+        Some("is full, or nearly full")
     } else {
         None
     }

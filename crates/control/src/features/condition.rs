@@ -51,7 +51,11 @@ pub fn has_full_disk(view: &View, node: &Name) -> bool {
 
 /// The problems of a node, for people.
 pub fn problems(view: &View, node: &Name, now: Time) -> Vec<String> {
-    let parts = view.conditions.get(node).into_iter().flat_map(|it| it.disk.iter().chain(&it.certificate));
+    let parts = view
+        .conditions
+        .get(node)
+        .into_iter()
+        .flat_map(|it| it.disk.iter().chain(&it.data_disks).chain(&it.certificate));
     parts.cloned().chain(failing_starts(view, node, now)).collect()
 }
 
@@ -82,6 +86,7 @@ pub fn examined(view: &View, node: &Name, subject: Subject, problem: Option<&str
     let mut next = of(view, node);
     let (known, recovered) = match subject {
         Subject::Disk => (&mut next.disk, "its disk has room again"),
+        Subject::DataDisks => (&mut next.data_disks, "the disks with the data of its instances have room again"),
         Subject::Certificate => (&mut next.certificate, "its certificate is renewed"),
     };
     let before = std::mem::replace(known, problem.map(truncated_output));

@@ -7,6 +7,7 @@
 pub mod backup;
 pub mod canary;
 pub mod condition;
+pub mod data;
 pub mod deploy;
 pub mod group;
 pub mod image;

@@ -120,6 +120,7 @@ pub(super) fn own_time(action: &Action) -> Duration {
         | Action::FindDocker { .. }
         | Action::Disable { .. }
         | Action::Install { .. } => Duration::ZERO,
+        Action::PrepareData { .. } => limits::PREPARE_TIME_MAX,
         Action::Pull { .. } => limits::PULL_TIME_MAX,
         Action::Stop { grace, .. } => *grace,
         Action::Load { tell, probe, .. } => {

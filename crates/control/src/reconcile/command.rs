@@ -1,8 +1,9 @@
 //! What can be asked of a reconciler.
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
-use crate::features::{deploy, machines, network, pool, registry, route, secret};
+use crate::features::{data, deploy, machines, network, pool, registry, route, secret};
 use regrow_model::desired::{NodeGoal, StoreMembers};
+use regrow_model::feature::Feature;
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -44,6 +45,8 @@ pub enum Command {
         /// The other node.
         node: Name,
     },
+    /// Decide on the data of an instance.
+    Data(InstanceId, data::Request),
     /// Run members of the store on nodes; `None`: stop those that are not in use.
     Replicate(Option<Replication>),
     /// Change the record of the store's members; `None` removes it.
@@ -136,6 +139,7 @@ impl Command {
                 apply::check(view, resolved)?;
                 let applied = apply::apply(view, resolved, cause, now);
                 apply::supported(view, &applied.recorded)?;
+                apply::keeps_data(view, resolved, &applied)?;
                 Ok((applied.differences, applied.recorded))
             }
             Command::Scale(group, size) => plain(apply::scale(view, group, *size, cause)?),
@@ -157,6 +161,10 @@ impl Command {
             }
             Command::Tag(node, tags) => plain(crate::workers::set_tags(view, node, tags, cause)?),
             Command::Move { instance, node } => plain(apply::move_instance(view, instance, node, cause, now)?),
+            Command::Data(instance, request) => {
+                apply::require(view, Feature::DataIdentity)?;
+                plain(request.work_out(view, instance, cause, now)?)
+            }
             Command::Replicate(Some(_)) if secret::encrypts_store(view) => Err(secret::SecretError::NotEmbedded.into()),
             Command::Replicate(Some(wanted)) => plain(apply::replicate(view, wanted, cause)?),
             Command::Replicate(None) => plain(apply::end_replication(view, cause)?),

@@ -6,6 +6,8 @@ use std::time::Duration;
 pub const ACTION_TIME_MAX: Duration = Duration::from_secs(60);
 /// How long the pull of an image is waited for before it is asked for again. Docker then goes on with what it has begun.
 pub const PULL_TIME_MAX: Duration = Duration::from_secs(5 * 60);
+/// How long the preparation of data is waited for. A change of `user` touches every file.
+pub const PREPARE_TIME_MAX: Duration = Duration::from_secs(60);
 /// First wait after an action that failed and changed no record, or a commit that the store could not take.
 pub const RETRY_FIRST: Duration = Duration::from_millis(100);
 /// Longest such wait.

@@ -11,6 +11,9 @@ pub struct Drained {
     pub instance: InstanceId,
     /// What happens to it.
     pub effect: Effect,
+    /// It stops, and its group has no healthy instance on another node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub takes_group_down: bool,
 }
 
 /// What happens to an instance when its node is drained.
@@ -44,5 +47,12 @@ pub fn drained(view: &View, node: &Name) -> Vec<Drained> {
         Some(spec) if !finds_place(spec) => Effect::Waits,
         _ => Effect::Moves,
     };
-    here.map(|(id, _)| Drained { instance: id.clone(), effect: effect(id) }).collect()
+    let serves_elsewhere =
+        |group| view.assignments_of(group).any(|(id, assignment)| assignment.node != *node && view.is_healthy(id));
+    let drained = here.map(|(id, _)| {
+        let effect = effect(id);
+        let takes_group_down = matches!(effect, Effect::Stops | Effect::Waits) && !serves_elsewhere(&id.group);
+        Drained { instance: id.clone(), effect, takes_group_down }
+    });
+    drained.collect()
 }

@@ -3,6 +3,7 @@
 use super::writes;
 use crate::features::instance::{endpoint_address, of_version};
 use crate::reconcile::Transaction;
+use regrow_model::data::DataState;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Data, Endpoint, EndpointState};
@@ -56,7 +57,10 @@ pub fn permit(
     }
     let changes = changes.into_iter().map(|change| match change {
         Change::Put(Record::Event(id, event)) => writes::event(view, *event, id.counter(), now),
-        Change::Put(Record::Data(id, data)) => {
+        Change::Put(Record::Data(id, mut data)) => {
+            // An invented dataset on another node would keep the instances there from starting.
+            let known = view.data.get(&id).map_or(&[][..], |known| &known.datasets);
+            data.datasets.retain(|dataset| dataset.node == *worker || known.contains(dataset));
             let claimed = view.assignments.get(&id).is_none_or(|it| it.node != *worker);
             Change::Put(Record::Data(id, Data { claimed, ..data }))
         }
@@ -107,6 +111,12 @@ impl<'a> Rights<'a> {
                 return node == worker;
             }
             Change::Delete(Key::Registration(node, _) | Key::RegisteredNode(node)) => return is_own(node),
+            Change::Delete(Key::Data(id)) => {
+                return view
+                    .data
+                    .get(id)
+                    .is_some_and(|data| data.node == *worker && data.state == DataState::Forgotten);
+            }
             Change::Delete(_) => return false,
         };
         match record {
@@ -173,7 +183,7 @@ impl<'a> Rights<'a> {
     fn allows_data(&mut self, id: &InstanceId) -> bool {
         let (view, worker) = (self.view, self.worker);
         let claims = || view.data.values().filter(|data| data.claimed && data.node == *worker).count();
-        match (self.assignment(id), view.data.get(id)) {
+        match (self.assignment(id), crate::features::data::of(view, id)) {
             (_, Some(data)) => data.node == *worker,
             (Some(_), None) => true,
             (None, None) => view.instances.get(id).is_none_or(|it| it.node == *worker) && claims() < CLAIMS_MAX,

@@ -354,7 +354,7 @@ fn claimed_data_keeps_its_slot_but_overrides_no_placement() {
         let mut world = cluster(2);
         let (n3, cause) = (name("n3"), world.cause());
         let claim = |world: &World, slot| {
-            let data = Data { node: n3.clone(), since: world.now, cause: cause.clone(), claimed: false };
+            let data = Data::on(&n3, &cause, world.now);
             permit(&world.view, &n3, Vec::new(), vec![Change::Put(Record::Data(id(slot), data))], world.now)
         };
         let elsewhere = world.view.instances.ids_on(&name("n2")).next().unwrap().to_string();

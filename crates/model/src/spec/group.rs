@@ -1,6 +1,6 @@
 //! `groups:` — instances kept at a size.
 
-use super::{ByteSize, Device, EnvironmentValue, ExtraPort, Needs, Placement, Secret, Volume};
+use super::{ByteSize, Device, EnvironmentValue, ExtraPort, Needs, Placement, Secret, TimeLimit, Volume};
 use crate::duration::Span;
 use crate::workload::Provider;
 use crate::{Name, Ref, limits};
@@ -36,7 +36,7 @@ pub struct Group {
     /// keeps running, and can run twice during a partition.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_most_one: bool,
-    /// Folders with the data of an instance. They tie it to the node where it started first: if that node fails or is
+    /// Folders and files with the data of an instance. They tie it to the node where it started first: if that node fails or is
     /// drained, the instance waits for it instead of starting without its data elsewhere. `${SLOT}` and the other names are
     /// those of `command`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -161,9 +161,15 @@ pub struct Group {
     /// After a start, failing checks count only once this has passed. Default 10 s.
     #[serde(default = "default_grace")]
     pub grace: Span,
-    /// An instance whose process lives but whose checks fail for so long is replaced. Default 30 s.
+    /// An instance whose process lives but whose checks fail for so long is replaced. Default 30 s; with data, 1 h until it
+    /// has been healthy since its start.
     #[serde(default = "default_replace_failing")]
     pub replace_failing: Span,
+    /// The limits that the spec of a group with data sets to the very default of other groups. A record has every default
+    /// written out, so the value alone does not show that.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub explicit_limits: Vec<TimeLimit>,
     /// Jobs that accompany each instance's life.
     #[serde(default)]
     pub hooks: Hooks,
@@ -197,7 +203,7 @@ fn default_grace() -> Span {
     Span::secs(10)
 }
 
-fn default_replace_failing() -> Span {
+pub(super) fn default_replace_failing() -> Span {
     Span::secs(30)
 }
 
@@ -456,7 +462,8 @@ pub struct Update {
     /// stops and starts again.
     #[schemars(range(min = 0, max = limits::GROUP_SIZE_MAX))]
     pub max_surge: u32,
-    /// A new version that is not healthy within this has failed. Default 30 s.
+    /// A new version that is not healthy within this has failed. Default 30 s; 5 min for the first version of a group
+    /// with data.
     pub health_within: Span,
     /// Whether a version that has failed is replaced by the last good one and remembered as bad. Default true.
     pub rollback: bool,
@@ -477,7 +484,7 @@ impl Default for Update {
 pub struct Stop {
     /// The polite signal, by name without `SIG`. Default `TERM`.
     pub signal: String,
-    /// Time until SIGKILL. Default 10 s.
+    /// Time until SIGKILL. Default 10 s; 1 min for a group with data and without a domain.
     pub grace: Span,
 }
 

@@ -40,6 +40,7 @@ mod service;
 mod store;
 pub mod survey;
 mod template;
+mod time_limit;
 mod volume;
 
 pub use crate::workload::Provider;
@@ -79,6 +80,7 @@ pub use secret::{Encoding, EnvironmentSecret, EnvironmentValue, Secret, Template
 pub use service::Service;
 pub use store::{Backup, Encrypt, Store};
 pub use template::{Guard, Language, Probe, Reload, Template, TemplateFile, Wait};
+pub use time_limit::TimeLimit;
 pub use volume::Volume;
 
 use crate::Name;

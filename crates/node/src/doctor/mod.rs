@@ -5,7 +5,7 @@ mod resources;
 mod system;
 
 pub use network::{connect, resolve};
-pub use resources::{capacity, disk, memory, open_files};
+pub use resources::{capacity, disk, memory, open_files, read_disk};
 pub use system::{audit_log, is_clock_synchronised};
 
 use regrow_control::doctor::Reading;

@@ -6,7 +6,7 @@ use regrow_control::doctor::Reading;
 use regrow_control::doctor::resources::{Capacity, Disk, OpenFiles};
 use rustix::fs::{StatVfsMountFlags, statvfs};
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The open files of this process and of the machine.
 pub fn open_files() -> Reading<OpenFiles> {
@@ -18,7 +18,12 @@ pub fn open_files() -> Reading<OpenFiles> {
 
 /// The file system of a folder.
 pub async fn disk(folder: PathBuf) -> Reading<Disk> {
-    let stat = blocking_in_time(move || Ok(statvfs(folder)?)).await?;
+    blocking_in_time(move || read_disk(&folder)).await
+}
+
+/// The same without a time limit. Blocks.
+pub fn read_disk(path: &Path) -> std::io::Result<Disk> {
+    let stat = statvfs(path)?;
     let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
     Ok(Disk {
         bytes: Capacity { free: bytes(stat.f_bavail), total: bytes(stat.f_blocks) },

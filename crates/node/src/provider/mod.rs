@@ -4,6 +4,7 @@ pub(crate) mod docker;
 pub mod process;
 mod reload;
 
+use crate::data::LocalData;
 use crate::error::{error, failed};
 use crate::links::Links;
 use crate::secrets::{self, MemoryFolder, SecretReader};
@@ -12,6 +13,7 @@ use docker::Containers;
 use process::Instances;
 pub use process::ShimCommand;
 use regrow_control::status::usage::InstanceUsage;
+use regrow_model::data::DataCheck;
 use regrow_model::observed::WorldError;
 use regrow_model::{Found, Handle, InstanceId, Observation, Outcome, Workload};
 use std::io;
@@ -68,6 +70,7 @@ impl Providers {
         incarnation: u64,
         workload: &Workload,
         listen: Option<&(String, u16)>,
+        data: Option<&DataCheck>,
     ) -> Outcome {
         let (mut workload, id, reader, memory) =
             (workload.clone(), instance.clone(), self.secrets.clone(), self.memory.clone());
@@ -76,6 +79,12 @@ impl Providers {
             && !matches!(self.running(instance, incarnation), Ok(Some(_)))
         {
             return cannot(why);
+        }
+        if let Some(check) = data
+            && let Err(refusal) = self.data().verify(check).await
+            && !matches!(self.running(instance, incarnation), Ok(Some(_)))
+        {
+            return failed(None, refusal);
         }
         let filled = crate::blocking(move || {
             secrets::remove_files(&memory, |other, older| *other == id && older < incarnation);
@@ -108,6 +117,10 @@ impl Providers {
             secrets::remove_files(&self.memory, |other, number| other == instance && number <= incarnation);
         }
         outcome
+    }
+
+    pub(crate) fn data(&self) -> LocalData<'_> {
+        LocalData { providers: self }
     }
 
     /// The handle that identifies an incarnation, if it runs.

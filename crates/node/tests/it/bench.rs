@@ -165,7 +165,13 @@ pub(crate) fn id(text: &str) -> InstanceId {
 }
 
 pub(crate) fn start(instance: &str, incarnation: u64, process: Process) -> Action {
-    Action::Start { instance: id(instance), incarnation, workload: Box::new(Workload::Process(process)), listen: None }
+    Action::Start {
+        instance: id(instance),
+        incarnation,
+        workload: Box::new(Workload::Process(process)),
+        listen: None,
+        data: None,
+    }
 }
 
 pub(crate) fn stop(instance: &str, incarnation: u64, signal: &str, grace: Duration) -> Action {
@@ -182,7 +188,6 @@ pub(crate) fn process(command: &[&str]) -> Process {
         limits: Limits::default(),
         logs: LogKeep { bytes: 1 << 20, files: 2 },
         data: Vec::new(),
-        data_is_new: false,
         binds_low_ports: false,
         connectivity: Default::default(),
         secrets: Default::default(),

@@ -31,6 +31,7 @@ fn agent(words: Vec<String>) -> ExitCode {
             incarnation: incarnation.parse().expect("a number"),
             workload: Box::new(Workload::Process(process)),
             listen: None,
+            data: None,
         };
         let outcome = serde_json::to_string(&world.act(&start).await).expect("an outcome");
         writeln!(std::io::stdout(), "{outcome}").expect("somebody who reads");

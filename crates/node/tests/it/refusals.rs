@@ -93,6 +93,7 @@ async fn port_in_use() {
         incarnation: 1,
         workload: Box::new(Workload::Process(process)),
         listen: Some(("127.0.0.1".to_owned(), port)),
+        data: None,
     };
     let Outcome::Failed { error, .. } = bench.world().act(&start(process_that_runs())).await else { panic!("started") };
     assert_eq!(error.kind, WorldErrorKind::PortInUse);

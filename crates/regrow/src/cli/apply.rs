@@ -1,11 +1,13 @@
 use super::replace_cluster::ReplaceCluster;
 use clap::Args;
-use regrow_api::wire::Applied;
+use regrow_api::wire::{Applied, Bundle};
 use regrow_client::bundle;
-use regrow_client::confirm::can_ask;
+use regrow_client::confirm::{can_ask, confirm};
+use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::plan::{differences, print_plan};
 use regrow_client::target::Target;
+use regrow_control::features::data::{DataError, Unconfirmed};
 use regrow_control::features::deploy::Progress;
 use regrow_control::features::network::TunnelHealth;
 use regrow_control::features::route::RouteState;
@@ -21,7 +23,8 @@ const NAMED_MAX: usize = 5;
 ///
 /// Objects that are no longer in the spec are removed. If the spec has an error,
 /// nothing is changed. A spec with the name of another cluster is refused, unless
-/// --replace-cluster allows it.
+/// --replace-cluster allows it. So is a spec with which an instance could start
+/// without its data, unless --orphan-data confirms that.
 ///
 /// Examples:
 ///   regrow apply
@@ -39,6 +42,9 @@ pub(super) struct Apply {
     dry_run: bool,
     #[command(flatten)]
     replace_cluster: ReplaceCluster,
+    /// Confirm a change that leaves data behind, so that an instance can start empty
+    #[arg(long)]
+    orphan_data: bool,
     /// Wait until all groups and templates are healthy, at most this long
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     wait: Option<Duration>,
@@ -52,8 +58,12 @@ impl Apply {
         let mut bundle = bundle::read(&self.file)?;
         let client = target.client()?;
         if self.dry_run {
-            print_plan(&client.post("/api/plan", &bundle).await?, self.json)?;
+            let plan: Applied = client.post("/api/plan", &bundle).await?;
+            print_plan(&plan, self.json)?;
             let refusal = ReplaceCluster::refusal(&client, &bundle, self.replace_cluster.name.as_ref()).await?;
+            let is_confirmed = self.orphan_data || self.replace_cluster.name.is_some();
+            let unconfirmed = Unconfirmed::check(&plan.differences).err().filter(|_| !is_confirmed);
+            let refusal = refusal.or(unconfirmed.map(|risks| DataError::Unconfirmed(risks).into()));
             return refusal.map_or(Ok(()), |why| Err(Failure::new(Code::Refused, why)));
         }
         bundle.replace_cluster = match self.replace_cluster.name {
@@ -63,6 +73,7 @@ impl Apply {
             }
             given => given,
         };
+        bundle.orphan_data = self.orphan_data || can_ask() && ask_about_data(&client, &bundle).await?;
         let applied: Applied = client.post("/api/apply", &bundle).await?;
         if self.json {
             print_json(&applied)?;
@@ -86,6 +97,18 @@ impl Apply {
             None => Ok(()),
         }
     }
+}
+
+/// Asks on the terminal if the spec leaves data behind. Returns whether that was confirmed.
+async fn ask_about_data(client: &Client, bundle: &Bundle) -> Result<bool, Failure> {
+    let plan: Applied = client.post("/api/plan", bundle).await?;
+    let risks = plan.differences.iter().flat_map(|difference| &difference.data_risks);
+    let lines: String = risks.filter(|risk| risk.orphans_data()).map(|risk| format!("  {risk}\n")).collect();
+    if lines.is_empty() {
+        return Ok(false);
+    }
+    confirm(&format!("This change leaves data behind:\n{lines}Apply it?"))?;
+    Ok(true)
 }
 
 /// Waits until the cluster is healthy and the agent has seen revision `since`. A version that failed and was rolled back

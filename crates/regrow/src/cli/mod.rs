@@ -3,6 +3,7 @@
 mod agent;
 mod apply;
 mod completions;
+mod data;
 mod doctor;
 mod down;
 mod events;
@@ -56,6 +57,7 @@ enum Command {
     Events(events::Events),
     Down(down::Down),
     Group(group::Group),
+    Data(data::Data),
     Pause(pause::Pause),
     Resume(pause::Resume),
     Image(image::Image),
@@ -133,6 +135,7 @@ async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Explain(command) => command.run(&target).await,
         Command::Events(command) => command.run(&target).await,
         Command::Group(command) => command.run(&target).await,
+        Command::Data(command) => command.run(&target).await,
         Command::Pause(command) => command.run(&target).await,
         Command::Resume(command) => command.run(&target).await,
         Command::Image(command) => command.run(&target).await,

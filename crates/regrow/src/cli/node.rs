@@ -1,5 +1,6 @@
 use clap::{Args, Subcommand};
 use regrow_agent::gossip::parse_tags;
+use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 pub(crate) use regrow_client::node::order;
@@ -11,7 +12,7 @@ use regrow_cluster::cli::removal::{Expulsion, say_if_only_holder};
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};
 use regrow_model::Name;
 use regrow_model::registry::Health;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Add, list, upgrade, drain and remove nodes
@@ -55,6 +56,9 @@ enum Verb {
         /// Print what would happen to each instance, without changing anything
         #[arg(long)]
         dry_run: bool,
+        /// Do not ask on a terminal, even if a group loses its last instance
+        #[arg(long, short)]
+        yes: bool,
         /// Wait until the node is drained, at most this long
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
         wait: Option<Duration>,
@@ -135,12 +139,16 @@ impl Node {
             Verb::Drain { name, dry_run: true, .. } => {
                 let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
                 print(&effects(&name, &drained, false))?;
+                say_outages(&name, &drained);
                 say_irreplaceable(&client, &name).await;
                 say_registered(&client, &name).await;
                 Ok(())
             }
-            Verb::Drain { name, why, wait, .. } => {
+            Verb::Drain { name, why, yes, wait, .. } => {
                 let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
+                if say_outages(&name, &drained) && !yes && can_ask() {
+                    confirm(&format!("Drain node {name}?"))?;
+                }
                 let since = order(&client, &name, "drain", why).await?;
                 say(effects(&name, &drained, false).trim_end());
                 say_irreplaceable(&client, &name).await;
@@ -284,6 +292,16 @@ fn effects(node: &Name, drained: &[Drained], removed: bool) -> String {
         format!("{:<width$}  {effect}\n", drained.instance.to_string())
     };
     drained.iter().map(line).collect()
+}
+
+/// Warns of each group that a drain takes down. Returns whether there is one.
+fn say_outages(node: &Name, drained: &[Drained]) -> bool {
+    let last = drained.iter().filter(|drained| drained.takes_group_down);
+    let groups: BTreeSet<&Name> = last.map(|drained| &drained.instance.group).collect();
+    for group in &groups {
+        say(format!("Warning: group {group} and all that depends on it is down while node {node} is drained."));
+    }
+    !groups.is_empty()
 }
 
 /// Warns if the cluster cannot do without a node.

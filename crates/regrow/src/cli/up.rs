@@ -36,6 +36,9 @@ pub(super) struct Up {
     file: PathBuf,
     #[command(flatten)]
     replace_cluster: ReplaceCluster,
+    /// Confirm a change that leaves data behind, so that an instance can start empty
+    #[arg(long)]
+    orphan_data: bool,
     #[command(flatten)]
     flags: Flags,
     #[command(flatten)]
@@ -66,11 +69,15 @@ impl Up {
             }
             given => given,
         };
+        bundle.orphan_data = self.orphan_data;
         let resolved = bundle.resolve().map_err(|errors| Failure::usage(errors.render(&bundle.files, false)))?;
-        agent.command(Command::Apply(Box::new(resolved))).await.map_err(|error| match error {
+        let answer = agent.command(Command::Apply(Box::new(resolved))).await.map_err(|error| match error {
             AgentError::Refused(_) => Failure::new(Code::Refused, error),
             _ => Failure::failed(error),
         })?;
+        for difference in &answer.differences {
+            difference.data_risks.iter().for_each(|risk| say(format!("Warning: {}: {risk}", difference.object)));
+        }
         let shown = tokio::spawn(show_when_ready(agent.clone()));
         let ending = runtime.run(true).await;
         shown.abort();

@@ -38,7 +38,8 @@ impl Cluster<'_> {
         self.note(|| format!("done {ticket:?} {}", super::agent::acted(&action)));
         let now = self.timeline.now();
         let outcome = match &action {
-            Action::Start { instance, incarnation, workload, listen } => {
+            Action::PrepareData { check } => self.world.volumes.prepare(check, now),
+            Action::Start { instance, incarnation, workload, listen, .. } => {
                 let data = self.properties.data(&action);
                 self.judge(Property::Data, data);
                 let port = listen.as_ref().map(|(_, port)| *port);

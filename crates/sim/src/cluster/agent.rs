@@ -234,6 +234,7 @@ fn told(input: &Input) -> String {
 pub(crate) fn acted(action: &regrow_model::Action) -> String {
     use regrow_model::Action;
     match action {
+        Action::PrepareData { check } => format!("prepare the data of {}", check.instance),
         Action::Start { instance, incarnation, .. } => format!("start {instance} life {incarnation}"),
         Action::Stop { instance, incarnation, .. } => format!("stop {instance} life {incarnation}"),
         Action::Disable { template, commands, .. } => format!("disable {template} {commands:?}"),

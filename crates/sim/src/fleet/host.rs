@@ -7,6 +7,7 @@ use super::watchdog::Watchdog;
 use super::{BEAT, CHECKS, Fleet, LEASE, Step};
 use crate::seam::Operation;
 use crate::spec_generator::name;
+use crate::volumes::Volumes;
 use regrow_control::features::{group::at_most_one, instance, member::failover::Candidate};
 use regrow_control::reconcile::{CommitError, Input, Output, Reconciler, StoreChange, Ticket, Transaction};
 use regrow_model::key::{Change, Record};
@@ -41,6 +42,7 @@ pub(super) struct Host {
     pub(super) sickness: Option<Sickness>,
     pub(super) watchdog: Watchdog,
     pub(super) proxy: Proxy,
+    pub(super) volumes: Volumes,
     pub(super) agent: Option<Reconciler>,
     /// Which of its agents this is.
     pub(super) life: u64,
@@ -73,6 +75,7 @@ impl Host {
             sickness: None,
             watchdog: Watchdog::default(),
             proxy: Proxy::default(),
+            volumes: Volumes::default(),
             agent: None,
             life: 0,
             started: Time(0),
@@ -342,6 +345,17 @@ impl Fleet<'_> {
             Action::Start { .. } if one.sickness == Some(Sickness::DiskFull) => failed(WorldErrorKind::DiskFull),
             Action::Start { .. } if one.sickness == Some(Sickness::NoProgram) => failed(WorldErrorKind::NotFound),
             Action::Pull { .. } if !one.registry => failed(WorldErrorKind::Timeout),
+            Action::PrepareData { check } => {
+                let outcome = one.volumes.prepare(check, now);
+                self.tally.refused_starts += u32::from(matches!(outcome, Outcome::Failed { .. }));
+                outcome
+            }
+            Action::Start { data: Some(check), .. } if let Err(error) = one.volumes.verify(check) => {
+                Outcome::Failed { stage: None, error }
+            }
+            Action::Start { workload, .. } if workload.command()[0] == super::edits::BROKEN => {
+                failed(WorldErrorKind::NotFound)
+            }
             Action::Start { instance, incarnation, .. } => {
                 let there = one.slots.get(instance).filter(|slot| slot.alive && slot.incarnation == *incarnation);
                 let (process, adopted) = match there {
@@ -367,6 +381,9 @@ impl Fleet<'_> {
         };
         let name = one.name.clone();
         self.note(|| format!("{name} does {}", crate::cluster::acted(action)));
+        if matches!(outcome, Outcome::Started { adopted: false, .. }) {
+            self.use_data(host, action);
+        }
         self.tell(host, life, Input::Ended { ticket, outcome });
     }
 
@@ -405,6 +422,7 @@ fn said(transaction: &Transaction) -> String {
         Change::Put(Record::Endpoint(_, id, next)) => {
             format!("endpoint {id} life {} {:?} on {}", next.incarnation, next.state, next.node)
         }
+        Change::Put(Record::Data(id, next)) => format!("data of {id} {:?} on {}", next.state, next.node),
         Change::Put(record) => format!("put {}", record.key()),
         Change::Delete(key) => format!("delete {key}"),
     };

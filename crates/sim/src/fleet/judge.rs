@@ -26,6 +26,10 @@ pub enum Rule {
     NoTwins,
     /// An instance with data starts only on the node where it started first.
     Data,
+    /// No instance starts on empty or outdated data, unless the operator has confirmed that for this start.
+    CurrentData,
+    /// No spec drops data that is in use, unless the operator confirms it.
+    NoSilentOrphans,
     /// The process of a `per_node` group is never stopped, however long its node was cut off, unless the network changes.
     Stays,
     /// The `needs` of the instances that are assigned to a node fit into its memory.

@@ -4,13 +4,15 @@
 //! or through others, calls it dead after a while of its own; so verdicts come at different times, some are wrong, and
 //! some never come. Leases, the leader and its fence are etcd's. Processes start at once and are healthy,
 //! unless their node is sick. Nodes have different amounts of memory. With odd seeds, each runs a proxy. With every fifth,
-//! the private network is turned on and off.
+//! the private network is turned on and off. In the runs of [`run_edits`], an operator edits the spec of a database meanwhile.
 //!
 //! What must hold is in [`Rule`]; a run is its seed.
 
+mod edits;
 mod failover;
 mod host;
 pub mod judge;
+mod ledger;
 mod network;
 mod proxy;
 mod sickness;
@@ -56,11 +58,22 @@ const REPORT: Ticket = Ticket(3);
 /// Lines of a trace that are shown.
 const TRACE_LINES: usize = 300;
 
+/// The kinds of runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scenario {
+    /// One spec with several kinds of groups.
+    FixedSpec,
+    /// One database, whose spec changes all the time.
+    Edits,
+}
+
 /// What was broken, and how it came to it.
 #[derive(Clone, Debug)]
 pub struct Broken {
     /// The seed.
     pub seed: u64,
+    /// The kind of run.
+    pub scenario: Scenario,
     /// Which rule.
     pub rule: Rule,
     /// What was seen.
@@ -75,7 +88,11 @@ impl fmt::Display for Broken {
             writeln!(f, "{line}")?;
         }
         writeln!(f, "rule `{:?}` is broken: {}", self.rule, self.what)?;
-        write!(f, "replay: SEED={} make t T=fleet::one_seed", self.seed)
+        let tests = match self.scenario {
+            Scenario::FixedSpec => "fleet",
+            Scenario::Edits => "edits",
+        };
+        write!(f, "replay: SEED={} make t T={tests}::one_seed", self.seed)
     }
 }
 
@@ -104,6 +121,14 @@ pub struct Tally {
     pub crowded: u32,
     /// Instances that were assigned an address of the private network.
     pub private_starts: u32,
+    /// Specs that renamed the database.
+    pub renames: u32,
+    /// Instances that were moved away from their data.
+    pub moves: u32,
+    /// Specs that needed a confirmation.
+    pub refused_edits: u32,
+    /// Starts that did not find their data.
+    pub refused_starts: u32,
 }
 
 /// Something that is to happen.
@@ -119,6 +144,7 @@ enum Step {
     Start { host: usize },
     Tick,
     Begin,
+    Edit,
     End(Trouble),
 }
 
@@ -138,6 +164,7 @@ pub(crate) struct Fleet<'s> {
     size: u32,
     /// The first node that each instance started on.
     data: BTreeMap<InstanceId, usize>,
+    editor: Option<edits::Editor>,
     troubled: bool,
     switches_network: bool,
     tally: Tally,
@@ -148,8 +175,17 @@ pub(crate) struct Fleet<'s> {
 
 /// Runs one seed. `seam`: makes the seam; called twice when the run fails, because it is then run again for its trace.
 pub fn run<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
-    attempt(seed, &mut seam(), false).map_err(|_| {
-        let again = attempt(seed, &mut seam(), true);
+    run_scenario(Scenario::FixedSpec, seed, seam)
+}
+
+/// The same for [`Scenario::Edits`].
+pub fn run_edits<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
+    run_scenario(Scenario::Edits, seed, seam)
+}
+
+fn run_scenario<S: Seam>(scenario: Scenario, seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
+    attempt(scenario, seed, &mut seam(), false).map_err(|_| {
+        let again = attempt(scenario, seed, &mut seam(), true);
         Box::new(again.err().unwrap_or_else(|| {
             panic!("seed {seed} failed once and not twice: something in a run does not come from its seed")
         }))
@@ -158,20 +194,26 @@ pub fn run<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken
 
 /// Runs one seed for its verdict only.
 pub fn judge(seed: u64, seam: &mut dyn Seam) -> Result<Tally, Rule> {
-    attempt(seed, seam, false).map_err(|broken| broken.rule)
+    attempt(Scenario::FixedSpec, seed, seam, false).map_err(|broken| broken.rule)
 }
 
-fn attempt(seed: u64, seam: &mut dyn Seam, traced: bool) -> Result<Tally, Broken> {
+fn attempt(scenario: Scenario, seed: u64, seam: &mut dyn Seam, traced: bool) -> Result<Tally, Broken> {
     let mut rng = Rng::new(seed);
     let trouble = rng.millis(TROUBLE.0 * 1_000, TROUBLE.1 * 1_000);
     let mut fleet = Fleet::new(rng, seam, traced);
-    if seed % 2 == 1 {
-        fleet.generator.add_route();
-    }
-    fleet.switches_network = seed % 5 == 4;
-    match fleet.through(trouble) {
+    let result = match scenario {
+        Scenario::FixedSpec => {
+            if seed % 2 == 1 {
+                fleet.generator.add_route();
+            }
+            fleet.switches_network = seed % 5 == 4;
+            fleet.through(trouble)
+        }
+        Scenario::Edits => fleet.through_edits(trouble),
+    };
+    match result {
         Ok(()) => Ok(fleet.tally),
-        Err((rule, what)) => Err(Broken { seed, rule, what, trace: fleet.trace.unwrap_or_default() }),
+        Err((rule, what)) => Err(Broken { seed, scenario, rule, what, trace: fleet.trace.unwrap_or_default() }),
     }
 }
 
@@ -194,6 +236,7 @@ impl<'s> Fleet<'s> {
             generator,
             size,
             data: BTreeMap::new(),
+            editor: None,
             troubled: true,
             switches_network: false,
             tally: Tally::default(),
@@ -230,6 +273,17 @@ impl<'s> Fleet<'s> {
         self.until_holds(Rule::Whole, Fleet::is_whole)
     }
 
+    fn through_edits(&mut self, trouble: Duration) -> Result<(), (Rule, String)> {
+        self.editor = Some(edits::Editor::new(self.generator.has_containers()));
+        self.until(BEGIN.after(Duration::from_secs(5)))?;
+        self.repair();
+        self.edit();
+        self.until(BEGIN.after(trouble))?;
+        self.clear_up();
+        self.repair();
+        self.until_holds(Rule::Whole, Fleet::is_database_whole)
+    }
+
     /// Runs until a condition has held for ten seconds.
     fn until_holds(&mut self, rule: Rule, holds: fn(&Self) -> Result<(), String>) -> Result<(), (Rule, String)> {
         let cleared = self.timeline.now();
@@ -240,6 +294,9 @@ impl<'s> Fleet<'s> {
                 if self.store.truth().node_goals.contains_key(&self.hosts[host].name) {
                     self.drain(host, false);
                 }
+            }
+            if self.editor.is_some() {
+                self.accept_losses();
             }
             match holds(self) {
                 Ok(()) => {
@@ -269,6 +326,7 @@ impl<'s> Fleet<'s> {
             Step::Commit { host, life, ticket, transaction } => self.take_in(host, life, ticket, transaction),
             Step::Tick => self.tick(),
             Step::Begin => self.begin_trouble(),
+            Step::Edit => self.edit(),
             Step::End(trouble) => self.end_trouble(trouble),
             Step::Start { host } => self.start_agent(host),
             Step::Tell { host, .. }

@@ -37,6 +37,7 @@ pub struct World {
     /// Ports of strangers.
     stolen: BTreeSet<u16>,
     disk: Disk,
+    pub(crate) volumes: crate::volumes::Volumes,
     /// What the program behind the reload command of each template has loaded.
     external: BTreeMap<Name, Loaded>,
     started: u32,

@@ -1,6 +1,6 @@
 //! The routes below `/api/deploys`.
 
-use super::{Diff, Pause, Revision};
+use super::{Diff, Pause, Rollback};
 use crate::context::Context;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
@@ -36,10 +36,7 @@ pub(crate) fn api(backend: Backend) -> Api {
         .route("/api/deploys/{name}", get(one))
         .route("/api/deploys/{name}/diff", post(diff))
         .route("/api/deploys/{name}/back/plan", post(plan_back))
-        .route(
-            "/api/deploys/{name}/back",
-            change(|body| read(body).map(|Revision { revision }| Request::Back(revision))),
-        )
+        .route("/api/deploys/{name}/back", change(|body| read(body).map(rollback)))
         .route("/api/deploys/{name}/pause", change(|body| read(body).map(|Pause { why }| Request::Pause(why))))
         .route("/api/deploys/{name}/resume", change(|_| Ok(Request::Resume)))
         .route("/api/deploys/{name}/retry", change(|_| Ok(Request::Retry)))
@@ -73,4 +70,8 @@ fn change(request: fn(Bytes) -> Result<Request, Refusal>) -> MethodRouter<Backen
             command(&backend.agent, by(&caller, Command::Deploy(name(&deploy)?, Box::new(request(body)?)))).await
         },
     )
+}
+
+fn rollback(Rollback { revision, orphan_data }: Rollback) -> Request {
+    if orphan_data { Request::BackOrphaningData(revision) } else { Request::Back(revision) }
 }

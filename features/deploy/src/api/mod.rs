@@ -34,6 +34,17 @@ pub struct Revision {
     pub revision: Option<String>,
 }
 
+/// The body of a rollback.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Rollback {
+    /// See [`Revision::revision`].
+    pub revision: Option<String>,
+    /// Instances may start without the data that they have now.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub orphan_data: bool,
+}
+
 /// The body of a pause.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

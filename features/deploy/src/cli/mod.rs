@@ -9,7 +9,7 @@ mod secrets;
 mod ship;
 mod wait;
 
-use crate::api::{Diff, Pause, Revision};
+use crate::api::{Diff, Pause, Revision, Rollback};
 use clap::{Args, Subcommand};
 use regrow_api::wire::Applied;
 use regrow_client::confirm::{can_ask, confirm};
@@ -89,6 +89,9 @@ enum Command {
         /// Print what would change, without changing it
         #[arg(long, conflicts_with = "wait")]
         dry_run: bool,
+        /// Confirm that the earlier release lacks some of today's data
+        #[arg(long)]
+        orphan_data: bool,
         #[command(flatten)]
         wait: Wait,
     },
@@ -157,14 +160,14 @@ impl Deploy {
                 let (deploy, revision) = commit.choose(&all)?;
                 diff::run(client, deploy, &revision, json).await
             }
-            Command::Back { commit, dry_run, wait } => {
+            Command::Back { commit, dry_run, orphan_data, wait } => {
                 let (deploy, revision) = commit.choose(&all)?;
                 let plan: Diff = client.post(&route(deploy, "back/plan"), &revision).await?;
                 if dry_run {
                     return diff::show(&plan, &format!("{} {}", deploy.status.source.noun(), plan.commit), wait.json);
                 }
-                let revision = Revision { revision: Some(plan.commit.as_str().to_owned()) };
-                let applied = client.post(&route(deploy, "back"), &revision).await?;
+                let rollback = Rollback { revision: Some(plan.commit.as_str().to_owned()), orphan_data };
+                let applied = client.post(&route(deploy, "back"), &rollback).await?;
                 let (commit, name) = (&plan.commit, &deploy.status.name);
                 say(match deploy.status.source {
                     Source::Git => {

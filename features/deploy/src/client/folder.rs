@@ -158,7 +158,7 @@ impl DeployFolder<'_> {
             self.folder.set_permissions(Permissions::from_mode(self.folder.metadata()?.mode() | 0o011))?;
         }
         let mut shared = tree.shared_folders.iter().map(String::as_str).chain([""]);
-        shared.try_for_each(|folder| create_folders(Path::new(&self.deploy.shared(folder))))
+        shared.try_for_each(|folder| create_shared(Path::new(&self.deploy.shared(folder))))
     }
 
     /// The trees that are there, the last used first.
@@ -250,6 +250,19 @@ fn create_folders(path: &Path) -> io::Result<()> {
     let missing: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
     DirBuilder::new().recursive(true).mode(0o755).create(path)?;
     missing.iter().try_for_each(|folder| fs::set_permissions(folder, Permissions::from_mode(0o755)))
+}
+
+/// A new folder inside an app's data belongs to the owner of that data.
+fn create_shared(path: &Path) -> io::Result<()> {
+    let missing: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
+    let Some(existing) = missing.last().and_then(|top| top.parent()) else { return Ok(()) };
+    let above = existing.metadata()?;
+    create_folders(path)?;
+    let is_of_root = path.metadata()?.uid() == 0;
+    if !is_of_root || above.uid() == 0 {
+        return Ok(());
+    }
+    missing.iter().try_for_each(|folder| std::os::unix::fs::lchown(folder, Some(above.uid()), Some(above.gid())))
 }
 
 fn rename(from: &Path, to: &Path) -> io::Result<()> {

@@ -4,6 +4,7 @@
 //! tree gets links that lead there, for programs that use the relative ones.
 
 use super::files::prefixes;
+use regrow_model::data::names_file;
 use regrow_model::deploy::{Tree, TreeEntry, join};
 use regrow_model::desired;
 use regrow_model::spec::{Spec, Volume};
@@ -43,6 +44,9 @@ pub(super) fn link(wanted: &desired::Deploy, spec: &mut Spec, tree: &mut Tree) -
     }
     for link in linker.links {
         let placeholders: Vec<String> = tree.under(&link).map(|(path, _)| path.clone()).collect();
+        // The app expects the folders that it has committed inside, such as `uploads/avatars`.
+        let folders = placeholders.iter().filter_map(|path| Some(path.rsplit_once('/')?.0));
+        tree.shared_folders.extend(folders.filter(|folder| folder.len() > link.len()).map(str::to_owned));
         placeholders.iter().for_each(|path| _ = tree.entries.remove(path));
         tree.entries.insert(link.clone(), TreeEntry::Link(wanted.shared(&link)));
     }
@@ -67,7 +71,9 @@ impl Linker<'_> {
             self.tree.shared_folders.insert(link.to_owned());
         }
         self.links.insert(link.to_owned());
-        *written = self.wanted.shared(&path);
+        // The slash says that a name such as `graph.db/` is a folder.
+        let slash = if written.ends_with('/') && names_file(&path) { "/" } else { "" };
+        *written = self.wanted.shared(&path) + slash;
         Ok(())
     }
 

@@ -182,6 +182,5 @@ fn userspace(interface: &str) -> Process {
         limits: Limits::default(),
         logs: (&Logs::default()).into(),
         data: Vec::new(),
-        data_is_new: false,
     }
 }

@@ -4,7 +4,7 @@
 use super::records::{Deploy, owner};
 use crate::apply::applied::Applied;
 use crate::apply::difference::{Difference, Verb};
-use crate::features::secret;
+use crate::features::{data, secret};
 use regrow_model::deploy::{Release, UsedFiles};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Ref, Time, View, observed};
@@ -22,12 +22,13 @@ impl Deploy<'_> {
     /// The same for a new release, whose commands come first.
     pub fn preview_new(self, release: &Release, now: Time) -> Result<Vec<Difference>, String> {
         let commands = release.commands.keys().filter(|_| release != self.current());
-        let run = |object: &Ref| Difference {
-            object: object.clone(),
-            verb: Verb::Create,
-            fields: vec!["runs once, first".to_owned()],
-        };
+        let run = |object: &Ref| Difference::new(object.clone(), Verb::Create, vec!["runs once, first".to_owned()]);
         Ok(commands.map(run).chain(self.preview(release, now)?).collect())
+    }
+
+    /// Refuses a release that would start an instance without its data.
+    pub(super) fn keeps_data(self, release: &Release, now: Time) -> Result<(), data::Unconfirmed> {
+        data::Unconfirmed::check(&self.write(&self.touched(release), release, &CauseId::new(now, 0), now).differences)
     }
 
     /// The objects that a release adds, changes or removes.
@@ -85,6 +86,7 @@ impl Deploy<'_> {
         let retried: Vec<Change> =
             applied.recorded.changes.iter().filter_map(|change| retry(self.view, change)).collect();
         applied.recorded.changes.extend(retried);
+        data::follow(self.view, &mut applied, cause);
         applied
     }
 }
@@ -96,7 +98,7 @@ fn name_files(differences: &mut Vec<Difference>, object: &Ref, old: &UsedFiles, 
     fields.retain(|field| !field.starts_with("folder: "));
     let changed = new.watched.iter().filter(|(path, digest)| old.watched.get(*path).is_some_and(|old| old != *digest));
     fields.extend(changed.map(|(path, _)| format!("files changed: ./{path}")));
-    differences.push(Difference { object: object.clone(), verb: Verb::Update, fields });
+    differences.push(Difference::new(object.clone(), Verb::Update, fields));
 }
 
 /// A group does not try a version again that has failed. Here the deploy decides that, because the fix may be in another

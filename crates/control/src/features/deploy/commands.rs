@@ -2,11 +2,13 @@
 
 use super::edit::Edit;
 use super::records::Deploy;
-use regrow_model::deploy::Release;
+use crate::features::data;
+use regrow_model::deploy::{Release, ReleaseObject};
 use regrow_model::{Definition, Kind, Ref, View};
 use std::collections::BTreeSet;
 
-/// Creates the commands, and those objects that they wait for and that do not exist yet. Returns all of them.
+/// Creates the commands, and those objects that they wait for and that do not exist yet. A group whose data one of
+/// those takes over is removed at the same time. Returns all these objects.
 pub(super) fn start(edit: &mut Edit<'_>, release: &Release) -> BTreeSet<Ref> {
     let Deploy { view, .. } = edit.deploy;
     let (mut created, mut next) = (BTreeSet::new(), Vec::from_iter(release.commands.keys().cloned()));
@@ -30,13 +32,30 @@ pub(super) fn start(edit: &mut Edit<'_>, release: &Release) -> BTreeSet<Ref> {
             | Definition::Route(_) => {}
         }
     }
+    created.extend(predecessors(edit.deploy, release, &created));
     let objects = release.all().map(|(object, released)| (object.clone(), released.clone())).collect();
     edit.add(edit.deploy.write(&created, &Release { objects, ..Release::default() }, &edit.cause, edit.now).recorded);
     created
 }
 
-pub(super) fn remove(edit: &mut Edit<'_>, objects: &BTreeSet<Ref>) {
-    edit.add(edit.deploy.write(objects, &Release::default(), &edit.cause, edit.now).recorded);
+/// Returns objects of [`start`] to the current release, which removes the new ones.
+pub(super) fn undo(edit: &mut Edit<'_>, objects: &BTreeSet<Ref>) {
+    edit.add(edit.deploy.write(objects, edit.deploy.current(), &edit.cause, edit.now).recorded);
+}
+
+/// The groups that a release removes, and whose data is named by one of the groups that it has `created`.
+fn predecessors(deploy: Deploy<'_>, release: &Release, created: &BTreeSet<Ref>) -> Vec<Ref> {
+    let has_successor = |old: &ReleaseObject| {
+        let mut successors = created.iter().filter_map(|object| release.objects.get(object));
+        successors.any(|new| match (&old.definition, &new.definition) {
+            (Definition::Group { spec: old, .. }, Definition::Group { spec: new, .. }) => {
+                data::share_location(old, new)
+            }
+            _ => false,
+        })
+    };
+    let removed = deploy.current().objects.iter().filter(|(object, _)| release.get(object).is_none());
+    removed.filter(|(_, old)| has_successor(old)).map(|(object, _)| object.clone()).collect()
 }
 
 pub(super) fn is_running(view: &View, release: &Release) -> bool {

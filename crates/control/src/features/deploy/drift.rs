@@ -59,7 +59,7 @@ impl<'a> Deploy<'a> {
             checkouts.flat_map(|(node, it)| it.edited.iter().map(move |path| format!("edited on {node}: ./{path}")));
         let fields: Vec<String> = edited.take(FILES_MAX).collect();
         if !fields.is_empty() {
-            applied.differences.push(Difference { object: self.object(), verb: Verb::Update, fields });
+            applied.differences.push(Difference::new(self.object(), Verb::Update, fields));
         }
         applied.differences
     }

@@ -14,6 +14,8 @@ pub enum DeployError {
     NoCommit { deploy: Name, digits: String },
     #[error("deploy {0} has no earlier healthy commit to go back to")]
     NoEarlierCommit(Name),
+    #[error("the rollback would orphan data; if that is intended, run `regrow deploy back` with --orphan-data{0}")]
+    OrphansData(crate::features::data::Unconfirmed),
     #[error(
         "cannot go back to commit {commit} ({}): it is not one of the last {RELEASES_KEPT} healthy releases; revert the change and deploy again",
         .verdict.as_str()

@@ -25,6 +25,8 @@ pub enum Request {
     Resume,
     /// Pause, and roll out an earlier healthy commit. See [`Deploy::back_to`].
     Back(Option<String>),
+    /// The same, even if instances then start without their data.
+    BackOrphaningData(Option<String>),
     /// Try the head of the branch again, although it has failed.
     Retry,
     /// Decide on all canaries of the release that is being rolled out.
@@ -82,7 +84,11 @@ impl Request {
             Request::Sync => edit.state.fetches_asked += 1,
             Request::Pause(why) => pause(&mut edit, why),
             Request::Resume => resume(&mut edit)?,
-            Request::Back(digits) => back(&mut edit, digits.as_deref())?,
+            Request::Back(digits) => {
+                check_data(deploy, digits.as_deref(), now)?;
+                back(&mut edit, digits.as_deref())?;
+            }
+            Request::BackOrphaningData(digits) => back(&mut edit, digits.as_deref())?,
             Request::Retry => retry(&mut edit)?,
             Request::Canaries(request) => decide(&mut edit, request)?,
             Request::Fetched { settings, .. }
@@ -132,6 +138,12 @@ fn resume(edit: &mut Edit<'_>) -> Result<(), DeployError> {
         history::queue(edit, &head.info);
     }
     Ok(())
+}
+
+/// Refuses to roll back to a release that lacks some of today's data.
+fn check_data(deploy: Deploy<'_>, digits: Option<&str>, now: Time) -> Result<(), DeployError> {
+    let Some(release) = deploy.release(deploy.back_to(digits)?.release) else { return Ok(()) };
+    deploy.keeps_data(release, now).map_err(DeployError::OrphansData)
 }
 
 fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {

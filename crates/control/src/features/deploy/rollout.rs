@@ -38,6 +38,13 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
         );
         return edit.set_verdict(commit, Verdict::Refused, &reason);
     }
+    let is_confirmed = deploy.state.confirmed.as_ref() == Some(commit);
+    if !is_confirmed && let Err(risks) = deploy.keeps_data(release, edit.now) {
+        edit.state.unconfirmed = Some(commit.clone());
+        let name = deploy.name;
+        let reason = format!("it would orphan data; if that is intended, run `regrow deploy retry {name}`{risks}");
+        return edit.set_verdict(commit, Verdict::Refused, &reason);
+    }
     // More often a file in the wrong folder than the end of an app.
     let has_groups = |release: &Release| release.objects.keys().any(|object| object.kind == Kind::Group);
     let goes_on = match deploy.wanted.source {
@@ -100,7 +107,7 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
             set_phase(edit, rollout, Phase::Releasing { created }, now);
         }
         (Phase::Releasing { created }, Health::Healthy) => {
-            commands::remove(edit, &release.commands.keys().cloned().collect());
+            commands::undo(edit, &release.commands.keys().cloned().collect());
             apply(edit, rollout, release, created);
         }
         (Phase::CheckingOut | Phase::Releasing { .. }, Health::Waiting(_)) => {}
@@ -153,7 +160,7 @@ pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, re
         }
         Phase::Releasing { ref created } => {
             edit.set_verdict(&rollout.commit, verdict, reason);
-            commands::remove(edit, created);
+            commands::undo(edit, created);
         }
         Phase::Applied { undo, .. } => {
             edit.set_verdict(&rollout.commit, verdict, reason);
@@ -179,8 +186,11 @@ fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release, created: &BT
     let before = |object: &Ref| {
         Some((object.clone(), ReleaseObject { definition: deploy.view.definition(object)?, files: None }))
     };
-    let undo = edit
-        .store(&Release { objects: touched.difference(created).filter_map(before).collect(), ..Release::default() });
+    let removed_ahead = deploy.current().objects.iter().filter(|(object, _)| created.contains(object));
+    let removed_ahead = removed_ahead.filter(|(object, _)| release.get(object).is_none());
+    let removed_ahead = removed_ahead.map(|(object, released)| (object.clone(), released.clone()));
+    let objects = touched.difference(created).filter_map(before).chain(removed_ahead).collect();
+    let undo = edit.store(&Release { objects, ..Release::default() });
     let applied = deploy.write(&touched, release, &edit.cause, now);
     let changes = summary(&applied.differences);
     edit.set_verdict(commit, Verdict::Deploying, &changes);

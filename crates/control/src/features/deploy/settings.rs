@@ -78,6 +78,7 @@ pub(super) fn remove_with_objects(deploy: Deploy<'_>, cause: &CauseId) -> Record
         applied.undefine(deploy.view, &object, cause);
     }
     remove(deploy, cause, &mut applied);
+    crate::features::data::follow(deploy.view, &mut applied, cause);
     applied.recorded
 }
 

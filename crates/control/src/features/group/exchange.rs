@@ -7,6 +7,7 @@ use crate::features::{Member, condition, image, network, span};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::EndpointState;
 use regrow_model::plan::{Held, Rule};
+use regrow_model::spec::TimeLimit;
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
 use std::collections::BTreeSet;
 
@@ -208,7 +209,9 @@ impl<'a> Turn<'_, 'a> {
         let (_, endpoint) = member.endpoint?;
         let running = member.running_since().filter(|_| !member.life().is_some_and(|life| life.is_booting()))?;
         let spec = &self.wanted.spec;
-        let patience = spec.replace_failing.0;
+        // A database that is stopped during its recovery has to begin it again.
+        let may_recover = endpoint.state == EndpointState::Starting;
+        let patience = if may_recover { TimeLimit::ReplaceFailing.of(spec) } else { spec.replace_failing.0 };
         let graced = running.after(spec.grace.0);
         let due = match endpoint.state {
             EndpointState::Failing => endpoint.since.after(patience).max(graced),

@@ -1,6 +1,6 @@
 //! Groups with `data`: each slot runs only on the node that has its data.
 
-use crate::features::{Member, record};
+use crate::features::{Member, data, record};
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::{Change, Record};
 use regrow_model::{InstanceId, Name, Planned, Ref, Time, View, observed, spec};
@@ -15,7 +15,7 @@ pub(super) fn of<'a>(
     if !group.has_data() {
         return None;
     }
-    let known = view.data.get(id).map(|data| &data.value.node);
+    let known = data::of(view, id).map(|data| &data.value.node);
     // An instance that ran before its group had `data` has no record.
     known.or_else(|| member.and_then(|member| member.instance).map(|seen| &seen.value.node))
 }
@@ -39,16 +39,16 @@ pub(super) fn why_not(view: &View, id: &InstanceId, node: &Name) -> Option<Strin
 
 /// Whether a worker claims the data of a slot that may not run there. A stolen one would get the group's secrets that way.
 pub(super) fn is_doubtful(view: &View, id: &InstanceId) -> bool {
-    let Some(node) = view.data.get(id).filter(|data| data.claimed).map(|data| &data.node) else { return false };
+    let Some(node) = data::of(view, id).filter(|data| data.claimed).map(|data| &data.node) else { return false };
     let group = view.groups.get(&id.group).zip(view.tags(node));
     !group.is_some_and(|(group, tags)| group.spec.placement.allows(node, tags))
 }
 
 /// Records where the data of an instance is that started before its group had `data`.
 pub(super) fn remember(view: &View, group: &spec::Group, member: &Member<'_>, now: Time) -> Option<Planned> {
-    let seen = member.instance.filter(|_| group.has_data() && !view.data.contains_key(member.id))?;
+    let seen = member.instance.filter(|_| group.has_data() && data::of(view, member.id).is_none())?;
     let cause = member.assignment.cause.clone();
-    let data = observed::Data { node: seen.node.clone(), since: now, cause: cause.clone(), claimed: false };
+    let data = observed::Data::on(&seen.node, &cause, now);
     let changes = vec![Change::Put(Record::Data(member.id.clone(), data))];
     Some(record(Ref::instance(member.id), changes, format!("the data of {} is on {}", member.id, seen.node), &cause))
 }

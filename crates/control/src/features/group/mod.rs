@@ -54,6 +54,7 @@ pub(crate) use status::standing;
 pub(crate) use substitute::uses_port;
 pub(crate) use target::Target;
 pub(crate) use topic::Topic;
+pub(crate) use workload::{data_locations, reaches};
 
 use regrow_model::{Plan, Time, View};
 

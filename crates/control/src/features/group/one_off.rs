@@ -4,7 +4,7 @@ use super::placement::Placement;
 use super::target::Target;
 use super::workload::workload;
 use crate::features::deploy::records::awaited;
-use crate::features::image;
+use crate::features::{data, image};
 use regrow_model::container::Container;
 use regrow_model::deploy::LAUNCHER;
 use regrow_model::desired::{self, Goal};
@@ -130,7 +130,7 @@ fn anywhere(view: &View, group: &Name, wanted: &desired::Group, own: &Name) -> O
     };
     let free: Vec<&Name> = match wanted.spec.has_data() {
         true => Vec::from_iter(
-            view.data.get(&first).filter(|_| !super::home::is_doubtful(view, &first)).map(|data| &data.value.node),
+            data::of(view, &first).filter(|_| !super::home::is_doubtful(view, &first)).map(|data| &data.value.node),
         ),
         // A worker has only the groups of its instances.
         false => view.control_nodes().map(|(node, _)| node).filter(can_start).collect(),

@@ -35,7 +35,10 @@ pub(super) fn waits_for(view: &View, after: &[Ref], node: Option<&Name>) -> Opti
             let roster = Roster::of_group(view, &object.name);
             let healthy = roster.members(&object.name).iter().filter(|member| member.is_available()).count();
             let size = group.spec.size;
-            (healthy < size as usize).then(|| format!("{healthy} of {size} of {object} are healthy"))
+            // A replica waits for its node, perhaps for days. Once a database has been whole, the others are enough.
+            let was_whole = view.group_status.get(&object.name).is_some_and(|status| status.good.is_some());
+            let needed = if was_whole && group.spec.has_data() { group.spec.floor().max(1).min(size) } else { size };
+            (healthy < needed as usize).then(|| format!("{healthy} of {size} of {object} are healthy"))
         }
         Kind::Service => {
             let none = crate::features::registry::in_rotation(view, &object.name) == 0;

@@ -12,6 +12,7 @@ use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{self, Bad, EndpointState, GoodGroup, Rollout, Stage};
 use regrow_model::plan::{Held, Rule};
+use regrow_model::spec::TimeLimit;
 use regrow_model::{CauseId, Kind, Name, Ref, Time, View, limits};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -85,7 +86,7 @@ pub(super) fn update(
         }
     } else if let Some((reason, since)) = late_failure
         .or(lost_comparison)
-        .or_else(|| failure(cluster, target, all, canary).filter(|_| !good && !known_bad))
+        .or_else(|| failure(cluster, target, health_within(target, &next), all, canary).filter(|_| !good && !known_bad))
     {
         cause = since;
         let bad = Bad { version, stage: Stage::Health, reason, since: cluster.now, cause: cause.clone() };
@@ -210,14 +211,20 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
     }
 }
 
+/// A first version may have to initialise its data. A later one keeps the good version down for as long as it is awaited.
+fn health_within(target: &Target<'_>, status: &observed::Group) -> Duration {
+    let spec = &target.group.spec;
+    if status.good.is_none() { TimeLimit::HealthWithin.of(spec) } else { spec.update.health_within.0 }
+}
+
 /// Why the target version has failed, when it has, and the chain that showed it.
 fn failure(
     cluster: &mut Cluster<'_>,
     target: &Target<'_>,
+    within: Duration,
     all: &[Member<'_>],
     canary: Option<&Member<'_>>,
 ) -> Option<(String, CauseId)> {
-    let within = target.group.spec.update.health_within.0;
     let view = cluster.view;
     let coming = all.iter().chain(canary).filter(|member| {
         // That its node is gone or full says nothing of the version.

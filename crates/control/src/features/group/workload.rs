@@ -5,6 +5,7 @@ use super::substitute::{substitute, variables};
 use super::target::Target;
 use crate::features::network::Addresses;
 use regrow_model::container::{Container, Mount, Publish};
+use regrow_model::data::DataLocation;
 use regrow_model::process::Process;
 use regrow_model::secret::{Placeholder, SecretVariable, SecretVersion};
 use regrow_model::spec::{LinkVariable, Provider, Volume};
@@ -15,15 +16,44 @@ use std::path::Path;
 
 /// The workload of a slot at a place.
 pub(super) fn workload(view: &View, target: &Target<'_>, id: &InstanceId, place: &Placement) -> Workload {
-    let addresses = Addresses::on(view, &place.node);
-    match target.group.spec.provider {
-        Provider::Process => Workload::Process(process(target, id, place, addresses)),
-        Provider::Docker => Workload::Docker(Box::new(container(target, id, place, addresses))),
+    of_group(view, &target.group, id, place)
+}
+
+/// The places where a slot of a group keeps data.
+pub(crate) fn data_locations(view: &View, group: &desired::Group, id: &InstanceId) -> Vec<DataLocation> {
+    if !group.spec.has_data() {
+        return Vec::new();
+    }
+    in_slot(view, group, id).data_locations()
+}
+
+/// Whether a slot of a group keeps the data at a location: it names or mounts the location, or a folder above it.
+pub(crate) fn reaches(view: &View, group: &desired::Group, id: &InstanceId, location: &str) -> bool {
+    let contains = |source: &String| Path::new(location).starts_with(source);
+    match in_slot(view, group, id) {
+        Workload::Process(process) => process.data.iter().any(contains),
+        Workload::Docker(container) => container.mounts.iter().any(|mount| !mount.read_only && contains(&mount.source)),
     }
 }
 
-fn process(target: &Target<'_>, id: &InstanceId, place: &Placement, addresses: Addresses<'_>) -> Process {
-    let group = &target.group;
+/// The workload at the slot's present place. The paths of its data do not depend on the node's name.
+fn in_slot(view: &View, group: &desired::Group, id: &InstanceId) -> Workload {
+    let place = match view.assignments.get(id) {
+        Some(slot) => Placement { node: slot.node.clone(), address: slot.address.clone(), port: slot.port },
+        None => Placement { node: id.group.clone(), address: String::new(), port: group.spec.node_ports().first },
+    };
+    of_group(view, group, id, &place)
+}
+
+fn of_group(view: &View, group: &desired::Group, id: &InstanceId, place: &Placement) -> Workload {
+    let addresses = Addresses::on(view, &place.node);
+    match group.spec.provider {
+        Provider::Process => Workload::Process(process(group, id, place, addresses)),
+        Provider::Docker => Workload::Docker(Box::new(container(group, id, place, addresses))),
+    }
+}
+
+fn process(group: &desired::Group, id: &InstanceId, place: &Placement, addresses: Addresses<'_>) -> Process {
     let spec = &group.spec;
     let given = given(id, place.port, &place.address);
     let mut environment = variables(group, |name| given.get(name).cloned().or_else(|| address(addresses, name)));
@@ -39,7 +69,6 @@ fn process(target: &Target<'_>, id: &InstanceId, place: &Placement, addresses: A
     let data = data.iter().map(|folder| Path::new(&directory).join(folder).to_string_lossy().into_owned()).collect();
     Process {
         data,
-        data_is_new: false,
         binds_low_ports: false,
         command,
         directory,
@@ -52,8 +81,7 @@ fn process(target: &Target<'_>, id: &InstanceId, place: &Placement, addresses: A
     }
 }
 
-fn container(target: &Target<'_>, id: &InstanceId, place: &Placement, addresses: Addresses<'_>) -> Container {
-    let group = &target.group;
+fn container(group: &desired::Group, id: &InstanceId, place: &Placement, addresses: Addresses<'_>) -> Container {
     let spec = &group.spec;
     let udp = spec.first_udp_port().map(|port| port.inside);
     let publish = spec.port.fixed().or(udp).filter(|_| !spec.is_on_host_network()).map(|inside| Publish {
@@ -111,7 +139,6 @@ fn container(target: &Target<'_>, id: &InstanceId, place: &Placement, addresses:
         connectivity: addresses.connectivity(&id.group, spec),
         limits: spec.limits.clone(),
         logs: (&spec.logs).into(),
-        data_is_new: false,
     }
 }
 

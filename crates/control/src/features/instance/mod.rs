@@ -13,7 +13,6 @@
 //! a failed stop changes nothing and is done again.
 
 mod cache;
-mod data;
 mod hooks;
 mod outcome;
 mod start;
@@ -21,12 +20,13 @@ pub(crate) mod status;
 mod stop;
 
 pub(crate) use cache::Cache;
-pub(crate) use data::remember as remember_data;
 pub use hooks::{Hooked, Wanted, has_hooks, hooked, wanted, wanted_on_workers};
+pub(crate) use outcome::refused;
 pub use outcome::{ending, exited, found_restarted, outcome};
 pub(crate) use start::{endpoint_address, of_version, restart_alone, restart_intent};
 pub(crate) use stop::superseded;
 
+use super::data::{self, Readiness};
 use super::service::checks::has_checks;
 use super::service::endpoint;
 use super::{Member, Roster, image, record};
@@ -48,7 +48,7 @@ pub fn plan_both_ways(view: &View, node: &Name, now: Time) -> [Plan; 2] {
 
 fn plan_from(view: &View, roster: &Roster<'_>, node: &Name, now: Time) -> Plan {
     let mut plan = Plan::default();
-    plan.actions.extend(data::restore(view, node));
+    plan.actions.extend(data::sync(view, node));
     let mut starts = Vec::new();
     let mut stops = Vec::new();
     for (_, members) in roster.groups() {
@@ -97,9 +97,12 @@ fn step(view: &View, member: &Member<'_>, now: Time) -> Step {
         // The node pulls it, and what is recorded then is what wakes this planner.
         (Goal::Run, None) if image::awaited(view, member.assignment).is_some() => Step::Nothing,
         (Goal::Run, None) if awaited_by_instance(view, member.id, member.assignment).is_some() => Step::Nothing,
-        (Goal::Run, None | Some(Phase::Starting)) => {
-            start::assigned(view, member, now).map_or(Step::Nothing, Step::Start)
-        }
+        (Goal::Run, None) => match data::readiness(view, member.id, member.assignment, now) {
+            Readiness::Ready => start::assigned(view, member, now).map_or(Step::Nothing, Step::Start),
+            Readiness::Waits => Step::Nothing,
+            Readiness::Needs(planned) => Step::Start(*planned),
+        },
+        (Goal::Run, Some(Phase::Starting)) => start::assigned(view, member, now).map_or(Step::Nothing, Step::Start),
         (Goal::Run, Some(Phase::Running)) => {
             let next = hooks::moot(view, member, now).or_else(|| taken_back(view, member, now));
             let next = next.or_else(|| unchecked(view, member, now));

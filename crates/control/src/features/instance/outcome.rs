@@ -5,12 +5,14 @@ use crate::features::group::once;
 use crate::features::service::checks::has_checks;
 use crate::features::service::endpoint;
 use crate::features::{condition, hint, image, span, unasked};
-use regrow_model::desired::Goal;
+use regrow_model::desired::{Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Instance, Phase, WorldError};
 use regrow_model::process::Exit;
-use regrow_model::{Action, CauseId, Handle, InstanceId, Name, Outcome, Planned, Recorded, Ref, Time, View, limits};
+use regrow_model::{
+    Action, CauseId, Handle, InstanceId, Name, Outcome, Planned, Recorded, Ref, Time, View, Workload, limits,
+};
 
 /// What the outcome of a start or a stop changes. Nothing when it is about another life than the recorded one, about
 /// another node's, or comes a second time.
@@ -40,18 +42,46 @@ pub fn outcome(view: &View, node: &Name, planned: &Planned, outcome: &Outcome, n
             // Done again because the outcome of the first attempt was lost: that one may have gone through.
             let perhaps_there = planned.intent.is_empty();
             let mut recorded = start_failed(view, id, instance, error, now, perhaps_there);
-            recorded.changes.extend(condition::start_failed(view, node, (&id.group, instance.version), error, now));
-            if let Action::Start { workload, .. } = &planned.action
-                && let Some(image) = workload.image()
-            {
-                let Recorded { changes, events } = image::start_failed(view, node, image, error, &planned.cause);
-                recorded.changes.extend(changes);
-                recorded.events.extend(events);
+            if let Action::Start { workload, .. } = &planned.action {
+                report_to_node(view, id, instance, workload, error, now, &mut recorded);
             }
             recorded
         }
         Outcome::Stopped { exit } if !start => ended(view, id, instance, exit, now, &instance.cause, true),
         _ => Recorded::default(),
+    }
+}
+
+/// Ends an incarnation that fails before its start.
+pub(crate) fn refused(
+    view: &View,
+    id: &InstanceId,
+    assignment: &Assignment,
+    error: &WorldError,
+    now: Time,
+) -> Recorded {
+    let instance = super::start::first_record(assignment, now);
+    let mut recorded = start_failed(view, id, &instance, error, now, false);
+    report_to_node(view, id, &instance, &assignment.workload, error, now, &mut recorded);
+    recorded
+}
+
+/// Adds a failed start to the records of the node's condition and of its Docker.
+fn report_to_node(
+    view: &View,
+    id: &InstanceId,
+    instance: &Instance,
+    workload: &Workload,
+    error: &WorldError,
+    now: Time,
+    recorded: &mut Recorded,
+) {
+    let node = &instance.node;
+    recorded.changes.extend(condition::start_failed(view, node, (&id.group, instance.version), error, now));
+    if let Some(image) = workload.image() {
+        let Recorded { changes, events } = image::start_failed(view, node, image, error, &instance.cause);
+        recorded.changes.extend(changes);
+        recorded.events.extend(events);
     }
 }
 

@@ -3,10 +3,10 @@
 use crate::features::deploy::records::awaited_by_instance;
 use crate::features::group::{at_most_one, once, uses_port};
 use crate::features::service::endpoint;
-use crate::features::{Member, Roster};
+use crate::features::{Member, Roster, data};
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::{Data, Endpoint, EndpointState, HookState, Instance, Moment, Phase};
-use regrow_model::{Action, InstanceId, Key, Name, Planned, Ref, Time, View, Workload, desired};
+use regrow_model::observed::{Endpoint, EndpointState, HookState, Instance, Moment, Phase};
+use regrow_model::{Action, InstanceId, Key, Name, Planned, Ref, Time, View, desired};
 use std::collections::BTreeMap;
 
 /// Starts the assigned life, with its intent. An intent that is written already is not written again.
@@ -16,28 +16,15 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
     let (id, assignment) = (member.id, member.assignment);
     let group = of_version(view, &id.group, assignment)?;
     let cause = &assignment.cause;
-    let data_is_new = data_is_new(view, member);
-    let mut intent = Vec::new();
-    if member.life().is_none() {
-        intent = starting(group, id, assignment, now);
-        // From here on there may be data.
-        if has_data(view, id) && data_is_new {
-            let data = Data { node: assignment.node.clone(), since: now, cause: cause.clone(), claimed: false };
-            intent.push(Change::Put(Record::Data(id.clone(), data)));
-        }
-    }
-    let mut workload = assignment.workload.clone();
-    match &mut workload {
-        Workload::Process(process) => process.data_is_new = data_is_new && !process.data.is_empty(),
-        Workload::Docker(container) => container.data_is_new = data_is_new,
-    }
+    let intent = if member.life().is_none() { starting(group, id, assignment, now) } else { Vec::new() };
     let listens = group.spec.service.is_some() || uses_port(&group.spec);
     Some(Planned {
         object: Ref::instance(id),
         action: Action::Start {
             instance: id.clone(),
             incarnation: assignment.incarnation,
-            workload: Box::new(workload),
+            workload: Box::new(assignment.workload.clone()),
+            data: data::check_of(view, id, assignment).map(Box::new),
             listen: listens.then(|| (endpoint_address(group, assignment), assignment.port)),
         },
         why: match (assignment.incarnation, member.life()) {
@@ -73,18 +60,8 @@ pub(crate) fn restart_intent(view: &View, ended: &Member<'_>, next: &desired::As
 
 /// The records of a life that is starting: its own, and its endpoint.
 fn starting(group: &desired::Group, id: &InstanceId, assignment: &desired::Assignment, now: Time) -> Vec<Change> {
-    let instance = Instance {
-        node: assignment.node.clone(),
-        incarnation: assignment.incarnation,
-        phase: Phase::Starting,
-        version: assignment.version,
-        handle: None,
-        exit: None,
-        error: None,
-        hooks: group.spec.hooks.on_boot.iter().map(|_| (Moment::OnBoot, HookState::Waits)).collect(),
-        since: now,
-        cause: assignment.cause.clone(),
-    };
+    let hooks = group.spec.hooks.on_boot.iter().map(|_| (Moment::OnBoot, HookState::Waits)).collect();
+    let instance = Instance { hooks, ..first_record(assignment, now) };
     let mut changes = vec![Change::Put(Record::Instance(id.clone(), Box::new(instance)))];
     if let Some(service) = &group.spec.service {
         let record = Endpoint {
@@ -102,6 +79,22 @@ fn starting(group: &desired::Group, id: &InstanceId, assignment: &desired::Assig
         endpoint::put(&mut changes, service, id, record, now);
     }
     changes
+}
+
+/// The first record of an incarnation.
+pub(super) fn first_record(assignment: &desired::Assignment, now: Time) -> Instance {
+    Instance {
+        node: assignment.node.clone(),
+        incarnation: assignment.incarnation,
+        phase: Phase::Starting,
+        version: assignment.version,
+        handle: None,
+        exit: None,
+        error: None,
+        hooks: BTreeMap::new(),
+        since: now,
+        cause: assignment.cause.clone(),
+    }
 }
 
 /// Starts the same incarnation again after its exit could not be recorded. This needs no write: the store has the intent.
@@ -132,20 +125,6 @@ fn has_data(view: &View, id: &InstanceId) -> bool {
 
 fn must_not_double(view: &View, id: &InstanceId) -> bool {
     at_most_one::is_set(view, &id.group) || once::is_set(view, &id.group)
-}
-
-/// Whether the slot has no data on its node yet: nothing of it has run there. The record of the data is written with the
-/// first start.
-fn data_is_new(view: &View, member: &Member<'_>) -> bool {
-    let node = &member.assignment.node;
-    let Some(data) = view.data.get(member.id).filter(|data| data.node == *node) else { return true };
-    match (member.life(), member.instance) {
-        // The first start was cut short.
-        (Some(life), _) => life.phase == Phase::Starting && life.since == data.since,
-        // `group move` has chosen another node.
-        (None, Some(seen)) => seen.node != *node,
-        (None, None) => false,
-    }
 }
 
 /// The group as its instance's version wants it: the newest, or the last good one during a change.

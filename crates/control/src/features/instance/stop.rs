@@ -1,7 +1,7 @@
 //! Stopping a life.
 
-use crate::features::Member;
 use crate::features::service::endpoint;
+use crate::features::{Member, route};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Endpoint, EndpointState, Instance, Phase};
@@ -91,7 +91,13 @@ pub(super) fn down(
 
 /// How instances of a group are stopped: as the newest spec says, for a removed group as its last good one said.
 fn rules(view: &View, group: &Name) -> spec::Stop {
-    let newest = view.groups.get(group).map(|group| &group.spec.stop);
+    let newest = view.groups.get(group).map(|group| &group.spec);
     let good = || view.group_status.get(group).and_then(|status| status.good.as_ref());
-    newest.or_else(|| good().map(|good| &good.group.spec.stop)).cloned().unwrap_or_default()
+    let Some(spec) = newest.or_else(|| good().map(|good| &good.group.spec)) else { return spec::Stop::default() };
+    let mut rules = spec.stop.clone();
+    // A site with data is down while its instance stops, and some web servers ignore the signal.
+    if spec.has_data() && !route::has_domain(view.routes.values().map(|route| &route.spec), spec) {
+        rules.grace.0 = spec::TimeLimit::StopGrace.of(spec);
+    }
+    rules
 }

@@ -45,7 +45,7 @@ impl NodeFacts {
     /// The facts about the nodes of these machines.
     pub fn of<'a>(view: &View, machines: impl Iterator<Item = &'a Name>) -> BTreeMap<Name, NodeFacts> {
         let mut holds = BTreeMap::new();
-        for (id, data) in view.data.iter().filter(|(id, _)| view.groups.contains_key(&id.group)) {
+        for (id, data) in crate::features::data::all(view).filter(|(id, _)| view.groups.contains_key(&id.group)) {
             holds.insert(&data.node, format!("the data of {id}"));
         }
         for member in view.store_members.iter().flat_map(|store| &store.members) {

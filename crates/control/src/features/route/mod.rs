@@ -95,3 +95,11 @@ pub fn unknown_services(view: &View, spec: &Spec) -> Vec<String> {
     });
     unknown.collect()
 }
+
+/// Whether one of these routes sends the requests for a domain to a group.
+pub(crate) fn has_domain<'a>(
+    mut routes: impl Iterator<Item = &'a regrow_model::spec::Route>,
+    group: &regrow_model::spec::Group,
+) -> bool {
+    group.service.is_some() && routes.any(|route| route.port.is_none() && route.service == group.service)
+}

@@ -148,6 +148,7 @@ pub fn forget(local: &mut Local, planned: &Planned) {
             local.parked.remove(template);
         }
         Action::Record { .. }
+        | Action::PrepareData { .. }
         | Action::Start { .. }
         | Action::Stop { .. }
         | Action::FindDocker { .. }

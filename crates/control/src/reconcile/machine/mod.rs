@@ -13,7 +13,7 @@ use super::recorder::Recorder;
 use super::scope::Scope;
 use super::{CommitError, Input, Output, Snapshot, StoreChange, Ticket, Transaction, boot, limits};
 use crate::apply::Difference;
-use crate::features::{backup, condition, image, instance, service, template};
+use crate::features::{backup, condition, data, image, instance, service, template};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Node, Phase};
@@ -320,7 +320,7 @@ impl Reconciler {
                 self.cache.changed(&self.view, &self.node, &before, &Scope::of(&self.view, &key));
                 self.targets.changed(&self.view, &key);
                 match (key, &change.value) {
-                    (Key::Data(id), _) => instance::remember_data(&mut self.view, &self.node, &id),
+                    (Key::Data(id), _) => data::remember(&mut self.view, &self.node, &id),
                     (Key::Node(node), None) => _ = self.view.local.lease_ends.insert(node, now),
                     (Key::Node(node), Some(_)) | (Key::Member(node), None) => {
                         self.view.local.lease_ends.remove(&node);
@@ -448,6 +448,7 @@ impl Reconciler {
             Observation::Exited { instance, .. }
             | Observation::Ending { instance, .. }
             | Observation::Restarted { instance, .. }
+            | Observation::DataSurveyed { instance, .. }
             | Observation::Hooked { instance, .. }
             | Observation::Checked { instance, .. } => Ref::instance(instance),
             Observation::ImagePushed => Ref::images(),
@@ -459,7 +460,8 @@ impl Reconciler {
     fn record(&mut self, object: &Ref, origin: Origin, failures: u32, now: Time) {
         let Some(busy) = self.busy.get_mut(object) else { return };
         let recorded = match (&origin, &busy.planned) {
-            (Origin::Outcome(outcome), Some(planned)) => match planned.action {
+            (Origin::Outcome(outcome), Some(planned)) => match &planned.action {
+                Action::PrepareData { check } => data::outcome(&self.view, check, outcome, now),
                 Action::Start { .. } | Action::Stop { .. } => {
                     instance::outcome(&self.view, &self.node, planned, outcome, now)
                 }
@@ -502,6 +504,9 @@ impl Reconciler {
             }
             (Origin::Seen(Observation::Examined { subject, problem }, cause), _) => {
                 condition::examined(&self.view, &self.node, *subject, problem.as_deref(), cause)
+            }
+            (Origin::Seen(Observation::DataSurveyed { instance, datasets }, _), _) => {
+                data::survey::recorded(&self.view, &self.node, instance, datasets)
             }
             (Origin::Seen(Observation::ImagePushed, _), _) => image::pushed(&self.view, &self.node),
             (Origin::Outcome(_), None) => Recorded::default(),
@@ -760,6 +765,7 @@ fn same_question(old: &Observation, new: &Observation) -> bool {
         (Observation::Checked { check: a, service: s, .. }, Observation::Checked { check: b, service: t, .. }) => {
             a == b && s == t
         }
+        (Observation::DataSurveyed { .. }, Observation::DataSurveyed { .. }) => true,
         (Observation::Examined { subject: a, .. }, Observation::Examined { subject: b, .. }) => a == b,
         (Observation::Exited { incarnation: a, .. }, Observation::Exited { incarnation: b, .. }) => a == b,
         (

@@ -28,6 +28,7 @@ pub(crate) mod record;
 mod socket;
 mod start;
 mod stop;
+mod volume;
 mod watch;
 
 pub use archive::SavedImage;

@@ -1,15 +1,13 @@
 //! The prerequisites for creating a container: networks, volumes, an address, and its image's declarations.
 
-use super::engine::{self, found, refused};
-use super::record::State;
-use super::{Containers, create};
-use crate::error::{error, io_error};
+use super::engine::refused;
+use super::{Containers, create, volume};
+use crate::error::error;
 use bollard::Docker;
-use bollard::models::{ImageInspect, NetworkCreateRequest, VolumeCreateRequest};
+use bollard::models::{ImageInspect, NetworkCreateRequest};
 use regrow_model::container::{Container, Mount};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::{Digest, InstanceId};
-use std::collections::HashMap;
 use std::path::Path;
 
 impl Containers {
@@ -20,7 +18,6 @@ impl Containers {
         instance: &InstanceId,
         container: &Container,
         image: &ImageInspect,
-        state: &mut State,
     ) -> Result<Container, WorldError> {
         let mut container = Container { image: super::image::fixed_name(image), ..container.clone() };
         if let Some(publish) = &mut container.publish {
@@ -31,18 +28,7 @@ impl Containers {
         }
         let hosts = self.usable_hosts(client, Some(instance), &container).await?;
         container.settings.extra_hosts.extend(super::network::entries(hosts));
-        for mount in &container.mounts {
-            let has_had_data = mount.is_data && state.data.as_ref().is_none_or(|data| data.contains(&mount.source));
-            if mount.is_data && !has_had_data {
-                must_be_unused(client, instance, mount).await?;
-            }
-            match mount.is_volume() {
-                true => volume(client, &mount.source, has_had_data, create::owner(&self.data)).await?,
-                false => folder(mount, has_had_data, container.user.as_deref())?,
-            }
-        }
-        let data = container.mounts.iter().filter(|mount| mount.is_data).map(|mount| mount.source.clone());
-        state.data.get_or_insert_default().extend(data);
+        self.mounts(client, &container).await?;
         let config = image.config.clone().unwrap_or_default();
         for target in config.volumes.unwrap_or_default() {
             let in_memory = container.settings.tmpfs.iter().filter_map(|folder| folder.split(':').next());
@@ -57,15 +43,32 @@ impl Containers {
         Ok(container)
     }
 
-    /// The same for a one-off command. It creates no volume for data: an instance would take the empty one for its own.
+    /// The same for a one-off command.
     pub(super) async fn prepare_one_off(&self, client: &Docker, container: &Container) -> Result<(), WorldError> {
         for network in container.networks.iter().filter(|network| *network != "host") {
             self.network(client, network).await?;
         }
+        self.mounts(client, container).await
+    }
+
+    /// Creates the volumes that hold no data. All else must exist, because Docker would create it empty.
+    async fn mounts(&self, client: &Docker, container: &Container) -> Result<(), WorldError> {
         for mount in &container.mounts {
-            match mount.is_volume() {
-                true => volume(client, &mount.source, mount.is_data, create::owner(&self.data)).await?,
-                false => folder(mount, mount.is_data, None)?,
+            let source = &mount.source;
+            let exists = if !mount.is_volume() {
+                // Docker may see what the agent's user may not.
+                Path::new(source).try_exists().unwrap_or(true)
+            } else if mount.is_data {
+                volume::inspect(client, source).await?.is_some()
+            } else {
+                volume::create_if_missing(client, source, create::owner(&self.data)).await?;
+                true
+            };
+            if !exists {
+                return Err(error(
+                    WorldErrorKind::NotFound,
+                    format!("cannot mount {source}: it does not exist on this node"),
+                ));
             }
         }
         Ok(())
@@ -91,77 +94,9 @@ impl Containers {
         let source = format!("regrow-{instance}-{}", digest.short());
         let mut labels = create::owner(&self.data);
         labels.insert(create::GROUP.to_owned(), instance.group.to_string());
-        volume(client, &source, false, labels).await?;
+        volume::create_if_missing(client, &source, labels).await?;
         Ok(Mount { source, target, read_only: false, is_data: false })
     }
-}
-
-/// Refuses to take over data that somebody else's container still writes to: two databases would damage it. Folders are often
-/// shared on purpose, so for them only Compose's service of the same name counts.
-async fn must_be_unused(client: &Docker, instance: &InstanceId, mount: &Mount) -> Result<(), WorldError> {
-    for other in engine::list(client, None).await.map_err(|source| refused("cannot list containers", &source))? {
-        let labels = other.labels.unwrap_or_default();
-        let is_predecessor =
-            labels.get("com.docker.compose.service").is_some_and(|name| name == instance.group.as_str());
-        let mut written = other.mounts.into_iter().flatten().filter(|it| it.rw == Some(true));
-        let writes = written.any(|it| it.name.or(it.source).as_ref() == Some(&mount.source));
-        if writes && !labels.contains_key(create::INSTANCE) && (mount.is_volume() || is_predecessor) {
-            let (name, data) = (other.names.unwrap_or_default().concat().replace('/', ""), &mount.source);
-            return Err(error(
-                WorldErrorKind::Refused,
-                format!("container {name} still writes to {data}: stop it first"),
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// Data that was there and is not any more is an error: the program would start as if it were new.
-async fn volume(
-    client: &Docker,
-    name: &str,
-    has_had_data: bool,
-    labels: HashMap<String, String>,
-) -> Result<(), WorldError> {
-    if found(&format!("cannot inspect the volume {name}"), client.inspect_volume(name).await)?.is_some() {
-        return Ok(());
-    }
-    if has_had_data {
-        let text = format!(
-            "its volume {name} is missing: restore it, or run `docker volume create {name}` to start without the data"
-        );
-        return Err(error(WorldErrorKind::NotFound, text));
-    }
-    let request = VolumeCreateRequest { name: Some(name.to_owned()), labels: Some(labels), ..Default::default() };
-    match client.create_volume(request).await {
-        // Podman refuses one that another instance has just created.
-        Err(source) if client.inspect_volume(name).await.is_err() => {
-            Err(refused(&format!("cannot create the volume {name}"), &source))
-        }
-        Ok(_) | Err(_) => Ok(()),
-    }
-}
-
-fn folder(mount: &Mount, has_had_data: bool, user: Option<&str>) -> Result<(), WorldError> {
-    let path = &mount.source;
-    // Docker may see what the agent's user may not.
-    if Path::new(path).try_exists().unwrap_or(true) {
-        return Ok(());
-    }
-    let text = match (mount.is_data, has_had_data) {
-        (true, false) => {
-            std::fs::create_dir_all(path).map_err(|source| io_error(format!("cannot create {path}"), &source))?;
-            // Names of users have a meaning only inside. An agent that is not root cannot give the folder away.
-            let mut ids = user.unwrap_or_default().split(':').map(|id| id.parse().ok());
-            let _ = std::os::unix::fs::chown(path, ids.next().flatten(), ids.next().flatten());
-            return Ok(());
-        }
-        (true, true) => {
-            format!("its data folder {path} is missing: mount its disk, or create the folder to start without the data")
-        }
-        (false, _) => format!("cannot mount {path}: it does not exist on this node"),
-    };
-    Err(error(WorldErrorKind::NotFound, text))
 }
 
 /// A node's address can be a name, which Docker would take for `0.0.0.0`.

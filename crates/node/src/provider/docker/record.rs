@@ -7,7 +7,6 @@ use regrow_model::Time;
 use regrow_model::container::RunningContainer;
 use regrow_model::process::{Exit, LogKeep};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 
@@ -34,8 +33,6 @@ pub struct State {
     pub port: Option<u16>,
     /// The `STOPSIGNAL` of its image.
     pub(super) stop_signal: Option<String>,
-    /// The volumes and folders with data that the slot has had on this node; `None`: unknown, so all may have had data.
-    pub data: Option<BTreeSet<String>>,
     /// How it ended.
     pub exit: Option<Exit>,
 }

@@ -57,7 +57,6 @@ impl Containers {
         }
         let folder = self.folder(instance);
         let cannot = |source| io_error(format!("cannot keep its state in {}", folder.path().display()), &source);
-        let before = record::read(&folder).map_err(cannot)?;
         let mut state = State {
             incarnation,
             container: None,
@@ -68,11 +67,9 @@ impl Containers {
             release: container.mounts.iter().map(|it| &it.source).find(|it| Release::around(it).is_some()).cloned(),
             port: container.publish.as_ref().filter(|publish| !publish.udp).map(|publish| publish.inside),
             stop_signal: None,
-            data: if container.data_is_new { Some(Default::default()) } else { before.and_then(|before| before.data) },
             exit: None,
         };
-        // Before anything can fail: only the first start is told that the data is new. From here on the next agent looks for
-        // the container.
+        // From here on the next agent looks for the container.
         record::write(&folder, &state).map_err(cannot)?;
         let running = match self.run(instance, container, listen, &mut state).await {
             Ok(running) => running,
@@ -105,7 +102,7 @@ impl Containers {
             || error(WorldErrorKind::NoImage, format!("image {} was deleted on this node", container.image_name));
         let image = image::inspect_pinned(&client, &container.image).await?.ok_or_else(deleted)?;
         state.stop_signal = image.config.as_ref().and_then(|config| config.stop_signal.clone());
-        let container = self.prepare(&client, instance, container, &image, state).await?;
+        let container = self.prepare(&client, instance, container, &image).await?;
         let options = CreateContainerOptionsBuilder::default().name(&self.name(instance, state.incarnation)).build();
         let body = create::body(&self.data, instance, state.incarnation, &container);
         let created = client.create_container(Some(options), body).await;

@@ -4,7 +4,6 @@
 //! `DATA/instances/` ([`record`]). Identity is pid and start time, so a pid that the kernel gave to somebody else is
 //! never taken for an instance.
 
-mod data;
 mod one_off;
 pub mod record;
 mod start;

@@ -83,10 +83,6 @@ impl Instances {
             let what = format!("cannot start {instance}");
             crate::blocking(move || crate::port::must_be_free(&address, port, &what)).await??;
         }
-        if !process.data.is_empty() {
-            let (instance, process) = (instance.clone(), process.clone());
-            crate::blocking(move || super::data::prepare(&instance, &process)).await??;
-        }
         let state = self.order(instance, incarnation, process, secrets, &folder).await?;
         let process = state.process;
         self.watch(instance, state, folder);

@@ -141,6 +141,7 @@ impl Group {
         if let Some((before, after)) = before.zip(image().await) {
             say(format!("Image: {before} → {after}"));
         }
+        applied.warnings.iter().for_each(|warning| say(format!("Warning: {warning}")));
         match (applied.revision, applied.cause) {
             (Some(_), Some(cause)) => {
                 say(format!("Started. To follow it, run `regrow events --follow --cause {cause}`."))
@@ -163,6 +164,7 @@ async fn move_instance(target: &Target, id: &InstanceId, to: &Name, yes: bool, w
     }
     let wanted = Move { node: to.clone() };
     let applied: Applied = target.client()?.post(&format!("/api/instances/{id}/move"), &wanted).await?;
+    applied.warnings.iter().for_each(|warning| say(format!("Warning: {warning}")));
     match applied.revision {
         Some(_) => say(format!("{id} moves to {to}.")),
         None => say(format!("Nothing to do: {id} is tied to {to} already.")),

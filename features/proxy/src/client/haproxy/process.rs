@@ -85,7 +85,6 @@ impl Master {
             limits: Limits { open_files: Some(open_files), ..Limits::default() },
             logs: (&Logs::default()).into(),
             data: Vec::new(),
-            data_is_new: false,
         };
         self.0.start(process).await
     }

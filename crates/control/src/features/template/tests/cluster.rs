@@ -76,7 +76,6 @@ impl Cluster {
             limits: spec::Limits::default(),
             logs: LogKeep { bytes: 1, files: 1 },
             data: Vec::new(),
-            data_is_new: false,
             binds_low_ports: false,
             secrets: Default::default(),
         };

@@ -1,0 +1,46 @@
+//! The identity of instances' data.
+//!
+//! **Flow.** Before each start, the node prepares the slot's data (`prepare`): it looks at each location, asks [`verdict`]
+//! whether the right data is there, and marks it with a new generation. The instance starts when that is recorded. The data
+//! of running instances is adopted by a [`survey`]. A change of the spec takes data along to a renamed group, and reports
+//! the data that it leaves behind (`edit`).
+//!
+//! **Guarantees.** No program writes to data that the store does not know. An instance starts on empty, outdated or foreign
+//! data only after a confirmation. Nothing here deletes data.
+//!
+//! **Caveats.** The content is the program's business. Files without a marker count as restored by an operator.
+
+mod edit;
+mod expect;
+pub mod listing;
+mod memory;
+mod prepare;
+mod request;
+mod risk;
+mod split;
+pub mod survey;
+#[cfg(test)]
+mod tests;
+pub mod verdict;
+pub mod warnings;
+
+pub(crate) use edit::{follow, share_location};
+pub(crate) use expect::check_of;
+pub(crate) use memory::{remember, sync};
+pub use prepare::outcome;
+pub(crate) use prepare::{Readiness, readiness};
+pub use request::{DataError, Request};
+pub use risk::{DataRisk, Unconfirmed};
+
+use regrow_model::data::DataState;
+use regrow_model::{Entry, InstanceId, View, observed};
+
+/// The record of a slot that has data.
+pub(crate) fn of<'a>(view: &'a View, id: &InstanceId) -> Option<&'a Entry<observed::Data>> {
+    view.data.get(id).filter(|data| data.state != DataState::Forgotten)
+}
+
+/// The records of all slots that have data.
+pub(crate) fn all(view: &View) -> impl Iterator<Item = (&InstanceId, &Entry<observed::Data>)> {
+    view.data.iter().filter(|(_, data)| data.state != DataState::Forgotten)
+}

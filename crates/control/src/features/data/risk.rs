@@ -1,0 +1,73 @@
+//! The warnings about data in a plan.
+
+use crate::apply::difference::Difference;
+use regrow_model::{InstanceId, Name};
+use serde::{Deserialize, Serialize};
+
+/// Risks that a refusal names.
+const NAMED_MAX: usize = 5;
+
+/// An effect of a change on data that its author may not intend.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[serde(tag = "risk", rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum DataRisk {
+    /// Its group is removed, and nothing takes its place.
+    #[error("the data of {instance} in {location} stays on {node}, orphaned")]
+    Orphaned { instance: InstanceId, node: Name, location: String },
+    #[error("the data of {instance} in {location} on {node} is orphaned, and the next start can be on empty data")]
+    Replaced { instance: InstanceId, node: Name, location: String },
+    #[error("{instance} leaves its files on {from}, and starts on the data that it has on {to}, which can be older")]
+    Returns { instance: InstanceId, from: Name, to: Name },
+    #[error(
+        "the instances can each have their own {location}, and then do not see each other's writes; run one instance, or \
+         share one path on one node with `placement: {{nodes: [NODE]}}`"
+    )]
+    Split { location: String },
+    #[error(
+        "group {other} uses {location} too, and has its own copy if it runs on another node; give both groups the same \
+         `placement: {{nodes: [NODE]}}`"
+    )]
+    SplitBetweenGroups { location: String, other: Name },
+}
+
+/// A change would start an instance without its current data. Nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unconfirmed(Vec<DataRisk>);
+
+impl DataRisk {
+    /// Whether data is left behind.
+    pub fn orphans_data(&self) -> bool {
+        self.needs_confirmation() || matches!(self, DataRisk::Orphaned { .. })
+    }
+
+    /// Whether a script must confirm it too. Scripts have always removed groups without a confirmation.
+    fn needs_confirmation(&self) -> bool {
+        match self {
+            DataRisk::Replaced { .. } | DataRisk::Returns { .. } => true,
+            DataRisk::Orphaned { .. } | DataRisk::Split { .. } | DataRisk::SplitBetweenGroups { .. } => false,
+        }
+    }
+}
+
+impl Unconfirmed {
+    /// Refuses a plan that needs a confirmation.
+    pub fn check(differences: &[Difference]) -> Result<(), Unconfirmed> {
+        let all = differences.iter().flat_map(|difference| &difference.data_risks);
+        let risks: Vec<DataRisk> = all.filter(|risk| risk.needs_confirmation()).cloned().collect();
+        if risks.is_empty() { Ok(()) } else { Err(Unconfirmed(risks)) }
+    }
+}
+
+/// Each risk on an indented line of its own, after a line break.
+impl std::fmt::Display for Unconfirmed {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        for risk in self.0.iter().take(NAMED_MAX) {
+            write!(f, "\n  {risk}")?;
+        }
+        if self.0.len() > NAMED_MAX {
+            write!(f, "\n  and {} more", self.0.len() - NAMED_MAX)?;
+        }
+        Ok(())
+    }
+}

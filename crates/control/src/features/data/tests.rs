@@ -1,0 +1,204 @@
+//! The verdicts on data, the plans of changes that concern data, and the time that a database gets.
+
+use super::verdict::{Content, FoundData, Marking, Mismatch, judge};
+use super::*;
+use crate::apply::{self, OrderError};
+use crate::reconcile::Command;
+use crate::world::{Fate, World, id, name};
+use regrow_model::data::{DataKind, Dataset, ExpectedData, FileSystem, Marker};
+use regrow_model::desired::NodeGoal;
+use regrow_model::event::EventKind;
+use regrow_model::{Action, Digest, Revision, Time};
+use serde_json::json;
+use std::time::Duration;
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+fn marker(id: &str, generation: i64) -> Marker {
+    Marker { id: Digest::of([id.as_bytes()]), generation: Revision(generation) }
+}
+
+fn disk(mount: &str) -> FileSystem {
+    FileSystem { mount: mount.to_owned(), boot: None }
+}
+
+fn dataset() -> Dataset {
+    Dataset {
+        node: name("n1"),
+        location: "/srv/db".to_owned(),
+        marker: marker("own", 7),
+        since: Time(100),
+        has_files: true,
+        began_empty: true,
+        file_system: disk("/srv"),
+        user: None,
+    }
+}
+
+fn found(content: Content, marking: Marking, mount: &str) -> FoundData {
+    FoundData { content, marking, file_system: disk(mount), changed_at: Some(Time(50)), is_first_start: false }
+}
+
+#[test]
+fn only_own_and_current_data_is_accepted() {
+    use Content::{Empty, Files, Missing};
+    use Marking::{Marked, Unmarked, Unsupported};
+    for (case, found, refusal) in [
+        ("unchanged", found(Files, Marked(marker("own", 7)), "/srv"), None),
+        ("emptied by its program", found(Empty, Marked(marker("own", 7)), "/srv"), None),
+        ("shared with a later start", found(Files, Marked(marker("own", 9)), "/srv"), None),
+        ("restored with tar", found(Files, Unmarked, "/srv"), None),
+        ("copied to a disk of its own", found(Files, Unmarked, "/srv/db"), None),
+        ("an empty queue on NFS", found(Empty, Unsupported, "/srv"), None),
+        ("an old snapshot", found(Files, Marked(marker("own", 6)), "/srv"), Some("is an outdated copy")),
+        ("another disk", found(Files, Marked(marker("other", 9)), "/srv"), Some("has other data")),
+        ("a new disk", found(Empty, Unmarked, "/srv"), Some("was replaced by an empty one")),
+        ("deleted", found(Missing, Unsupported, "/srv"), Some("is missing")),
+        ("files on the mount point", found(Files, Unmarked, "/"), Some("is on the disk at /srv")),
+    ] {
+        let verdict = judge(DataKind::Folder, &ExpectedData::Recorded(dataset()), &found);
+        let text = verdict.err().map(|mismatch| mismatch.to_string());
+        assert_eq!(text.as_ref().and_then(|text| text.split([':', ',']).next()), refusal, "{case}");
+        assert_eq!(judge(DataKind::Folder, &ExpectedData::Accepted(dataset()), &found), Ok(()), "{case}");
+    }
+}
+
+#[test]
+fn a_folder_in_memory_is_empty_only_after_a_reboot() {
+    let in_boot = |boot: &str| FileSystem { boot: Some(boot.to_owned()), ..disk("/run") };
+    let expected = ExpectedData::Recorded(Dataset { file_system: in_boot("first"), ..dataset() });
+    for (boot, verdict) in [("first", Err(Mismatch::Empty)), ("second", Ok(()))] {
+        let found = FoundData { file_system: in_boot(boot), ..found(Content::Empty, Marking::Unmarked, "") };
+        assert_eq!(judge(DataKind::Folder, &expected, &found), verdict);
+    }
+}
+
+/// Applies these groups, and returns the warnings of the plan.
+fn apply(world: &mut World, groups: &str, orphan_data: bool) -> Result<Vec<DataRisk>, OrderError> {
+    let cluster = &world.view.cluster.as_ref().expect("a cluster").name;
+    let files = [("regrow.yaml".to_owned(), format!("cluster: {cluster}\ngroups: {{{groups}}}"))];
+    let resolved = apply::resolve("/srv", &files, &Default::default()).expect("a valid spec");
+    let command = Command::Apply(Box::new(apply::Resolved { orphan_data, ..resolved }));
+    let cause = world.cause();
+    let (differences, recorded) = command.work_out(&world.view, &cause, world.now)?;
+    world.commit(recorded);
+    Ok(differences.into_iter().flat_map(|difference| difference.data_risks).collect())
+}
+
+/// Three nodes, of which only `n2` takes instances at first.
+fn running(groups: &str) -> World {
+    let mut world = World::new();
+    world.nodes(3);
+    ["n1", "n3"].iter().for_each(|node| world.node_goal(node, Some(NodeGoal::Drain)));
+    apply(&mut world, groups, false).expect("it is new");
+    world.pass(MINUTE);
+    ["n1", "n3"].iter().for_each(|node| world.node_goal(node, None));
+    world
+}
+
+#[test]
+fn a_change_that_can_start_empty_needs_a_confirmation() {
+    for (after, is_refused) in [
+        ("db: {command: [v1], data: [pg/tables, journal]}", false),
+        ("db: {command: [v1], data: [/srv/./pg/tables/]}", false),
+        ("db: {command: [v1], data: [pg]}", false),
+        ("db: {command: [v1], data: [pg/tables], size: 0}", false),
+        ("postgres: {command: [v1], data: [pg/tables]}", false),
+        ("db: {command: [v1]}", true),
+        ("db: {command: [v1], data: [pg/tables/17]}", true),
+        ("db: {command: [v1], data: ['pg/tables-${SLOT}']}", true),
+        ("postgres: {command: [v1], data: [other]}", true),
+        ("postgres: {command: [v1]}", true),
+    ] {
+        let mut world = running("db: {command: [v1], data: [pg/tables]}");
+        assert_eq!(apply(&mut world, after, false).is_err(), is_refused, "{after}");
+        assert_eq!(apply(&mut world, after, true).expect(after).len(), usize::from(is_refused), "{after}");
+    }
+}
+
+#[test]
+fn a_renamed_group_starts_on_its_data_when_the_old_one_has_stopped() {
+    let mut world = running("db: {command: [v1], data: [tables]}");
+    apply(&mut world, "postgres: {command: [v1], data: [tables]}", false).expect("a rename");
+    for _ in 0..10 {
+        world.round(|planned| if matches!(planned.action, Action::Stop { .. }) { Fate::Left } else { Fate::Done });
+    }
+    assert!(world.processes.keys().eq([&id("db-0")]));
+    world.pass(MINUTE);
+    assert_eq!(world.view.instances[&id("postgres-0")].node, name("n2"));
+    let listed = listing::list(&world.view);
+    assert!(matches!(&listed[..], [only] if only.owners == [id("postgres-0")]), "{listed:?}");
+}
+
+#[test]
+fn a_return_to_dropped_data_needs_a_confirmation() {
+    let mut world = running("db: {command: [v1], data: [tables]}");
+    apply(&mut world, "db: {command: [v1], placement: {nodes: [n3]}}", true).expect("it is confirmed");
+    world.pass(MINUTE);
+    let refusal = apply(&mut world, "db: {command: [v1], data: [tables]}", false).expect_err("it has moved");
+    assert!(refusal.to_string().contains("db-0 leaves its files on n3"), "{refusal}");
+}
+
+#[test]
+fn state_behind_several_instances_gets_a_warning() {
+    for (groups, warnings) in [
+        ("web: {command: [v1], size: 2, domain: a.test, data: [uploads]}", 1),
+        ("web: {command: [v1], size: 2, data: [shop.sqlite3]}", 1),
+        ("web: {command: [v1], size: 2, domain: a.test, data: ['up/${SLOT}'], placement: {nodes: [n1]}}", 1),
+        ("web: {command: [v1], data: [uploads]}, worker: {command: [v1], data: [uploads]}", 2),
+        ("web: {command: [v1], size: 2, domain: a.test, data: [uploads], placement: {nodes: [n1]}}", 0),
+        ("web: {command: [v1], domain: a.test, data: [uploads]}", 0),
+        ("db: {command: [v1], size: 3, data: ['db/${SLOT}']}", 0),
+    ] {
+        assert_eq!(apply(&mut running(""), groups, false).expect(groups).len(), warnings, "{groups}");
+    }
+}
+
+#[test]
+fn a_database_gets_time_to_initialise_and_to_recover() {
+    let mut world = World::web(json!({"size": 1, "data": ["tables"]}));
+    world.sick.insert(id("web-0"));
+    world.pass(4 * MINUTE);
+    assert_eq!(world.told(EventKind::Held), Vec::<String>::new());
+    world.sick.clear();
+    world.pass(MINUTE);
+    assert_eq!(world.serving(), ["web-0 1 v1 :20000"]);
+
+    world.sick.insert(id("web-0"));
+    world.kill(&id("web-0"));
+    world.pass(50 * MINUTE);
+    world.sick.clear();
+    world.pass(MINUTE);
+    assert_eq!(world.serving(), ["web-0 2 v1 :20000"]);
+}
+
+#[test]
+fn a_database_gets_time_to_stop_unless_its_spec_sets_one() {
+    for (keys, seconds) in [
+        ("data: [tables]", 60),
+        ("data: [tables], stop: {signal: INT}", 60),
+        ("data: [tables], stop: {grace: 10s}", 10),
+        ("data: [tables], stop: {grace: 3s}", 3),
+        ("size: 1", 10),
+    ] {
+        let mut world = running(&format!("db: {{command: [v1], {keys}}}"));
+        world.halt();
+        world.round(|_| Fate::Done);
+        let Action::Stop { grace, .. } = world.plan().actions[0].action else { panic!("a stop") };
+        assert_eq!(grace.as_secs(), seconds, "{keys}");
+    }
+}
+
+#[test]
+fn a_migration_waits_for_a_quorum_of_replicas() {
+    for (lost, runs) in [(&["n3"][..], true), (&["n2", "n3"], false)] {
+        let mut world = World::web(json!({"data": ["tables"]}));
+        world.nodes(3);
+        world.pass(MINUTE);
+        lost.iter().for_each(|node| world.lose(node));
+        world.pass(MINUTE);
+        world.group("migrate", json!({"service": null, "once": true, "size": 0, "after": ["group/web"]}));
+        world.pass(MINUTE);
+        assert_eq!(world.processes.contains_key(&id("migrate-0")), runs, "{lost:?}");
+    }
+}

@@ -1,0 +1,63 @@
+//! Visits the files below a folder. It follows no link, also not one that a running program swaps in meanwhile.
+
+use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, Stat, open, openat, statat};
+use rustix::io::Errno;
+use std::ffi::CStr;
+use std::io;
+use std::ops::ControlFlow;
+use std::os::fd::BorrowedFd;
+use std::path::Path;
+
+/// Each level keeps a folder open.
+const DEPTH_MAX: usize = 128;
+
+/// A file, link or folder.
+pub(super) struct FolderEntry<'a> {
+    pub(super) parent: BorrowedFd<'a>,
+    pub(super) name: &'a CStr,
+    pub(super) stat: Stat,
+}
+
+impl FolderEntry<'_> {
+    pub(super) fn file_type(&self) -> FileType {
+        FileType::from_raw_mode(self.stat.st_mode)
+    }
+}
+
+/// Calls `visit` for everything below `top`, except in `lost+found`, until it breaks. A file has nothing below it.
+pub(super) fn below(
+    top: &Path,
+    mut visit: impl FnMut(&FolderEntry<'_>) -> io::Result<ControlFlow<()>>,
+) -> io::Result<ControlFlow<()>> {
+    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    let mut folders = match open(top, flags, Mode::empty()) {
+        Err(Errno::NOTDIR) => Vec::new(),
+        top => vec![Dir::new(top?)?],
+    };
+    while let Some(folder) = folders.last_mut() {
+        let Some(listed) = folder.read().transpose()? else {
+            folders.pop();
+            continue;
+        };
+        let name = listed.file_name();
+        if [c".", c"..", c"lost+found"].contains(&name) {
+            continue;
+        }
+        let parent = folder.fd()?;
+        let entry = match statat(parent, name, AtFlags::SYMLINK_NOFOLLOW) {
+            Err(Errno::NOENT) => continue,
+            stat => FolderEntry { parent, name, stat: stat? },
+        };
+        if visit(&entry)?.is_break() {
+            return Ok(ControlFlow::Break(()));
+        }
+        if entry.file_type() == FileType::Directory {
+            match openat(parent, name, flags | OFlags::NOFOLLOW, Mode::empty()) {
+                Err(Errno::NOENT) => {}
+                Ok(_) if folders.len() == DEPTH_MAX => {}
+                inner => folders.push(Dir::new(inner?)?),
+            }
+        }
+    }
+    Ok(ControlFlow::Continue(()))
+}
