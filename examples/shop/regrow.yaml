@@ -1,6 +1,6 @@
 app: shop
 environment:
-  DATABASE_URL: "postgres://shop:${secret.shop-db}@10.0.0.1:5433/postgres"
+  DATABASE_URL: "postgres://shop:${secret.shop-db}@${service.db}/postgres"
 release: [python, manage.py, migrate]
 groups:
   web:
@@ -15,7 +15,7 @@ groups:
     user: postgres
     environment: {PASSWORD_FILE: {secret: shop-db, as_file: true}}
     placement: {nodes: [n1]}
-    port: 5433
+    stop: {signal: INT}
     check: {tcp: true}
     data: [data/db]
     watch: []

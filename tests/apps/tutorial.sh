@@ -8,7 +8,6 @@ export PIP_NO_INDEX=1 PIP_FIND_LINKS=$WHEELS
 cp -r "$REPOSITORY/examples/shop" .
 [[ $(<"$REPOSITORY/docs/guide/tutorial.md") = *"$(<shop/regrow.yaml)"* ]]
 [ "$(wc -l <shop/regrow.yaml)" -le 25 ]
-sed -i s/10.0.0.1/10.77.0.1/ shop/regrow.yaml
 authority 4 3600
 echo '10.77.0.1 shop.example.com' >>hosts
 for host in 1 2 3; do own_node $host; done
