@@ -3,9 +3,11 @@
 //!
 //! New fields may come. Texts for people may change; everything else that was the same in two recordings must be the same now.
 
-use super::{FIRST, SECOND, is_recording, recording, set_secret};
+use super::{FIRST, SECOND, THIRD, is_recording, recording, set_secret};
 use crate::support::http::{ask, post};
-use crate::support::{Cluster, until};
+use crate::support::needs::{DOCKER, SCRIPT};
+use crate::support::{Cluster, program, script, until};
+use regrow_testing::needs;
 use serde_json::{Map, Value, json};
 
 const SPEC: &str = r#"
@@ -302,6 +304,22 @@ fn ask_second() -> Session {
     s
 }
 
+/// The same for the third release. `apps_store.sh` opens its store, and asks about its apps.
+fn ask_third() -> Session {
+    let mut session = ask_second();
+    let responses = session.cluster.path("responses.json");
+    let archive = recording(&format!("store-{THIRD}.tar.gz"));
+    let variables =
+        [("PROGRAM", program().as_ref()), ("ARCHIVE", archive.as_os_str()), ("RESPONSES", responses.as_os_str())];
+    if is_recording(THIRD) && !archive.exists() {
+        script::run("released/apps_record.sh", 1, &[], &variables);
+    }
+    script::run("released/apps_store.sh", 1, &[], &variables);
+    let about_apps: Map<String, Value> = serde_json::from_str(&session.cluster.read("responses.json")).expect("JSON");
+    session.answers.extend(about_apps);
+    session
+}
+
 /// One recording of two: what differs between them says nothing, and neither do times.
 fn common(one: &Value, other: &Value) -> Value {
     let is_time = |value: &Value| value.as_u64().is_some_and(|number| number > 1_000_000_000_000);
@@ -372,4 +390,10 @@ fn programs_of_the_first_release_go_on_working() {
 #[test]
 fn programs_of_the_second_release_go_on_working() {
     check(SECOND, ask_second);
+}
+
+#[test]
+fn programs_and_apps_of_the_third_release_go_on_working() {
+    needs!(SCRIPT, DOCKER, "git", "haproxy", "tar");
+    check(THIRD, ask_third);
 }

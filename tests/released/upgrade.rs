@@ -3,8 +3,8 @@
 
 use super::{SECOND, THIRD, set_secret};
 use crate::support::hosts::{Hosts, shop, write_shop};
-use crate::support::needs::{NAMESPACES, WEB};
-use crate::support::{Cluster, instances, until};
+use crate::support::needs::{DOCKER, NAMESPACES, SCRIPT, WEB};
+use crate::support::{Cluster, instances, script, until};
 use regrow_testing::needs;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -113,15 +113,27 @@ fn from_the_second_release() {
     upgrade_under_load(SECOND);
 }
 
-fn upgrade_under_load(release: &str) {
+#[test]
+fn with_apps_from_the_last_release() {
+    needs!(SCRIPT, DOCKER, "git", "haproxy", "wrk");
+    script::run("released/apps_upgrade.sh", 5, &[], &[("OLD", build(THIRD).as_ref())]);
+}
+
+/// The path of a release's binary.
+fn build(release: &str) -> String {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let built =
         Command::new(repository.join("scripts/build-release.sh")).arg(release).stderr(Stdio::inherit()).output();
     let built = built.expect("it runs");
     assert!(built.status.success(), "cannot build the release {release}");
-    let old = String::from_utf8(built.stdout).expect("a path");
+    String::from_utf8(built.stdout).expect("a path").trim_end().to_owned()
+}
+
+fn upgrade_under_load(release: &str) {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let old = build(release);
     let folder = tempfile::tempdir().expect("a folder");
-    let mut fleet = fleet(Path::new(old.trim_end()), folder.path().join("site"));
+    let mut fleet = fleet(Path::new(&old), folder.path().join("site"));
     set_secret(fleet.command(1, &["secret", "set", "db"]), "swordfish");
     fleet.apply(1, "v0");
     fleet.ok(2, &["job", "run", "hello"]);
@@ -137,7 +149,7 @@ fn upgrade_under_load(release: &str) {
     };
     let requests = HOSTS.map(|host| client(host, "steady.py", &["http://127.0.0.1:8080/"]));
     let mut writer = fleet.hosts.command(3, "sh");
-    writer.args(["-c", WRITER, old.trim_end(), &stop]).env("REGROW_DATA", fleet.agent(3).path("data"));
+    writer.args(["-c", WRITER, &old, &stop]).env("REGROW_DATA", fleet.agent(3).path("data"));
     let writer = writer.stdout(Stdio::piped()).spawn().expect("sh runs");
 
     // The node with the store is neither the first nor the last, so that each release is a client of the other.
@@ -191,6 +203,10 @@ fn upgrade_under_load(release: &str) {
     );
     let rows = fleet.agents.iter().filter_map(|agent| std::fs::read_to_string(agent.path("site/db/rows")).ok());
     assert_eq!(Vec::from_iter(rows), ["swordfish\n"]);
+    until("the data is adopted", || {
+        let data: Value = serde_json::from_str(&fleet.ok(1, &["data", "ls", "--json"])).expect("JSON");
+        (data[0]["id"].is_string() && data[0]["owners"][0] == "db-0").then_some(())
+    });
     let runs: Value = serde_json::from_str(&fleet.ok(3, &["job", "runs", "hello", "--json"])).expect("JSON");
     assert!(fleet.ok(1, &["job", "logs", runs[0]["id"].as_str().expect("a run")]).contains("hello"));
     assert!(fleet.ok(2, &["logs", "db"]).contains("begun"));
