@@ -46,3 +46,9 @@ fn changes_lose_no_request() {
     needs!(ACME, "wrk");
     run("routes/changes.sh", 3, &[], &[("SLOW_SECONDS", size(2, 20).to_string().as_ref())]);
 }
+
+#[test]
+fn a_failure_closes_open_connections() {
+    needs!(PROXY, "iptables");
+    run("routes/failover.sh", 3, &[], &[]);
+}

@@ -66,6 +66,7 @@ pub fn start(agent: &Agent, routing: RoutingWatch) -> (Feature, Arc<Proxy>) {
         tasks: vec![
             Task::new("proxy", supervisor.clone(), tasks::supervisor::run).every(idle).on_change(gap),
             Task::new("proxy-endpoints", proxy.clone(), tasks::endpoints::run).every(idle),
+            Task::new("proxy-failover", proxy.clone(), tasks::failover::run).every(idle),
             Task::new("proxy-report", proxy.clone(), tasks::report::run).every(idle).on_change(gap),
             Task::new("proxy-traffic", proxy.clone(), tasks::traffic::run).every(idle),
             Task::new("proxy-canaries", proxy.clone(), tasks::canaries::run)

@@ -3,8 +3,10 @@
 pub(crate) mod backend_id;
 pub(crate) mod canary;
 pub(crate) mod config;
+pub(crate) mod failover;
 pub(crate) mod renewal;
 pub(crate) mod rotation;
+pub(crate) mod session;
 pub(crate) mod stat;
 #[cfg(test)]
 mod tests;

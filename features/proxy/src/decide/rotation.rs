@@ -140,6 +140,12 @@ impl Rotation {
         old.map(|(route, server, _)| (route.clone(), server.clone())).collect()
     }
 
+    /// The servers that are out of rotation, with their backends.
+    pub(crate) fn parked(&self) -> impl Iterator<Item = (&BackendId, &String)> {
+        let parked = self.all().filter(|(.., state)| matches!(state, State::Parked { .. }));
+        parked.map(|(backend, server, _)| (backend, server))
+    }
+
     pub(crate) fn forget(&mut self, route: &BackendId, server: &str) {
         self.backends.get_mut(route).map(|backend| backend.servers.remove(server));
     }
@@ -187,7 +193,7 @@ impl Backend {
         commands.append(&mut added);
         for (name, state) in &mut self.servers {
             if matches!(state, State::InRotation { .. }) && !wanted.contains_key(name) {
-                // Its requests go on.
+                // Its requests go on, unless `failover` ends them.
                 commands.push(format!("set server {} state maint", server_id(backend, name)));
                 *state = State::Parked { since: now };
             }
@@ -231,7 +237,7 @@ fn servers(catalog: &Catalog, service: &Name, resolve: Resolve<'_>) -> Servers {
     let (canaries, others): (Vec<_>, Vec<_>) = endpoints.partition(|it| it.canary.is_some());
     let (mut servers, mut total) = (Servers::new(), 0);
     for endpoint in others.into_iter().chain(canaries) {
-        let name = if endpoint.origin == Origin::Group { endpoint.id.to_string() } else { endpoint.unique_name() };
+        let name = endpoint_name(endpoint);
         let (own, port) = (weight(endpoint) * WEIGHT_MAX / heaviest, endpoint.record.port);
         let weight = endpoint.canary.map_or(own, |(share, _)| own.min(share.weight_beside(total))).max(1);
         let suffix = endpoint.canary.map(|(_, version)| canary_suffix(version)).unwrap_or_default();
@@ -275,6 +281,11 @@ pub(crate) fn drain_progress(
 
 pub(crate) fn server_id(backend: &BackendId, server: &str) -> String {
     format!("{backend}/{server}")
+}
+
+/// The start of the names of an endpoint's servers.
+pub(crate) fn endpoint_name(endpoint: &Endpoint) -> String {
+    if endpoint.origin == Origin::Group { endpoint.id.to_string() } else { endpoint.unique_name() }
 }
 
 pub(crate) fn endpoint_of(server: &str) -> &str {

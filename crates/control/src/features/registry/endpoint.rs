@@ -1,11 +1,15 @@
 //! The endpoints of the catalog.
 
-use super::{EndpointRecord, Node};
-use regrow_model::observed;
+use super::{AGENT_CHECK, EndpointRecord, Node};
+use regrow_model::observed::{self, EndpointState};
 use regrow_model::registry::{Check, Checks, Health, Id};
 use regrow_model::spec::Share;
 use regrow_model::{Digest, Entry, Name, View};
 use std::sync::Arc;
+
+/// The ids of the checks that stand for maintenance. Consul's clients know them by these names.
+pub(super) const NODE_MAINTENANCE: &str = "_node_maintenance";
+pub(super) const SERVICE_MAINTENANCE: &str = "_service_maintenance:";
 
 /// An endpoint with its node.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,6 +85,22 @@ impl Endpoint {
     /// Whether it may be sent traffic.
     pub fn is_in_rotation(&self) -> bool {
         self.health() != Health::Critical
+    }
+
+    /// Whether it is out of rotation for a failed check or a failed node. A drain, maintenance and an exit do not count.
+    pub fn has_failed(&self) -> bool {
+        let is_maintenance = |id: &Id| id.as_str() == NODE_MAINTENANCE || id.as_str().starts_with(SERVICE_MAINTENANCE);
+        match self.record.instance_state() {
+            Some(EndpointState::Failing) => true,
+            Some(EndpointState::Down) => {
+                self.node.checks.get(AGENT_CHECK).is_none_or(|check| check.status == Health::Critical)
+            }
+            Some(EndpointState::Starting | EndpointState::Passing | EndpointState::Draining) => false,
+            None => {
+                let mut checks = unboxed(&self.record.checks).chain(self.node_checks());
+                checks.any(|(id, check)| check.status == Health::Critical && !is_maintenance(id))
+            }
+        }
     }
 
     /// Whether it has a tag, in any case.

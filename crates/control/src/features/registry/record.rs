@@ -47,6 +47,14 @@ impl EndpointRecord {
         EndpointRecord { revision, source: Source::Instance(Arc::new(record)) }
     }
 
+    /// The state of an instance's endpoint; `None` for any other.
+    pub fn instance_state(&self) -> Option<EndpointState> {
+        match &self.source {
+            Source::Registration(_) => None,
+            Source::Instance(record) => Some(record.endpoint.state),
+        }
+    }
+
     /// The registration, to share it.
     pub fn registration(&self) -> &Arc<Registration> {
         match &self.source {

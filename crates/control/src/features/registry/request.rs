@@ -1,6 +1,7 @@
 //! Changes of the registry.
 
 use super::edit::{Edit, check_not_instance, check_size};
+use super::endpoint::{NODE_MAINTENANCE, SERVICE_MAINTENANCE};
 use super::error::RegistryError;
 use super::node::{AGENT_CHECK, Node, has_agent};
 use super::{CheckRef, Streak};
@@ -8,10 +9,6 @@ use regrow_model::limits::truncated_output;
 use regrow_model::registry::{Check, Checks, Definition, ENTRIES_MAX, Health, Host, Id, Probe, Registration, Unsaved};
 use regrow_model::{CauseId, Recorded, View};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The ids of the checks that stand for maintenance. Consul's clients know them by these names.
-const NODE_MAINTENANCE: &str = "_node_maintenance";
-const SERVICE_MAINTENANCE: &str = "_service_maintenance:";
 
 /// A change of what is registered on one node.
 #[derive(Clone, Debug, PartialEq)]

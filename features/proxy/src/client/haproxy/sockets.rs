@@ -2,10 +2,15 @@
 
 use crate::decide::backend_id::BackendId;
 use crate::decide::config::{ACCOUNT_MAP, ADMIN_SOCKET, CERTIFICATE_LIST, MASTER_SOCKET};
+use crate::decide::session::Session;
 use crate::decide::stat::{self, Stat};
+use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_node::haproxy;
 use regrow_text::Secret;
 use std::path::Path;
+
+/// So many commands fit into HAProxy's buffer for one line.
+const COMMANDS_AT_ONCE: usize = 100;
 
 #[derive(Clone, PartialEq)]
 pub(crate) struct Sockets {
@@ -45,13 +50,49 @@ impl Sockets {
 
     /// The figures of the servers in the workers that still finish their connections.
     pub(crate) async fn old_stats(&self) -> Result<Vec<Stat>, String> {
-        let (processes, mut stats) = (ask(&self.master, "show proc; quit").await?, Vec::new());
-        let (_, workers) = processes.split_once("# workers").ok_or_else(|| unexpected(&processes))?;
-        let old = workers.lines().skip_while(|line| *line != "# old workers").skip(1);
-        for pid in old.map_while(|line| line.split(' ').next()?.parse::<u32>().ok()) {
+        let mut stats = Vec::new();
+        for pid in self.old_workers().await.map_err(|error| error.text)? {
             stats.extend(table(&ask(&self.master, &format!("@!{pid} show stat -1 4 -1; quit")).await?)?);
         }
         Ok(stats)
+    }
+
+    /// Closes the current worker's connections to these servers, which are named `BACKEND/SERVER`.
+    pub(crate) async fn close_sessions(&self, servers: &[String]) -> Result<(), WorldError> {
+        for server in servers {
+            tracing::debug!("closing the connections to {server}");
+            haproxy::tell(&self.admin, &[format!("shutdown sessions server {server}")]).await?;
+        }
+        Ok(())
+    }
+
+    /// Closes the old workers' connections to the servers whose names pass `is_failed`. An old worker refuses every command
+    /// that names a server, so each session is closed by its id.
+    pub(crate) async fn close_old_sessions(&self, is_failed: impl Fn(&str) -> bool) -> Result<(), WorldError> {
+        for pid in self.old_workers().await? {
+            let listing = haproxy::ask(&self.master, &format!("@!{pid} show sess; quit")).await?;
+            let mut commands = Vec::new();
+            for Session { id, backend, server } in listing.lines().filter_map(Session::parse) {
+                if is_failed(server) {
+                    tracing::debug!("closing a connection of HAProxy's old worker {pid} to {backend}/{server}");
+                    commands.push(format!("@!{pid} shutdown session {id}; "));
+                }
+            }
+            for batch in commands.chunks(COMMANDS_AT_ONCE) {
+                // A session or the worker may have ended meanwhile, so any response will do.
+                haproxy::ask(&self.master, &(batch.concat() + "quit")).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn old_workers(&self) -> Result<Vec<u32>, WorldError> {
+        let processes = haproxy::ask(&self.master, "show proc; quit").await?;
+        let Some((_, workers)) = processes.split_once("# workers") else {
+            return Err(WorldError { kind: WorldErrorKind::Other, text: unexpected(&processes) });
+        };
+        let old = workers.lines().skip_while(|line| *line != "# old workers").skip(1);
+        Ok(old.map_while(|line| line.split(' ').next()?.parse().ok()).collect())
     }
 
     pub(crate) async fn set_thumbprint(&self, thumbprint: &str) -> Result<(), String> {
