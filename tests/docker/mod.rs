@@ -12,24 +12,66 @@ use crate::support::{Cluster, instances, until};
 use engine::Engine;
 use serde_json::Value;
 
-/// One host with Docker, the base image and an agent. The fields are dropped in this order.
+/// One host with Docker, the base image and the agent `n1`. The fields are dropped in this order.
 struct Node {
+    /// The agent `n1`, if it is a worker.
+    worker: Option<Cluster>,
+    /// The control node, which takes the commands.
     cluster: Cluster,
     engine: Engine,
     _hosts: Hosts,
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Role {
+    Control,
+    Worker,
+}
+
 impl Node {
     fn start() -> Node {
+        Node::start_as(Role::Control)
+    }
+
+    fn start_as(role: Role) -> Node {
         let hosts = Hosts::make(1);
-        let mut node =
-            Node { cluster: Cluster::empty(), engine: Engine::new(&hosts, 1).with_base_image(), _hosts: hosts };
+        let engine = Engine::new(&hosts, 1).with_base_image();
+        let mut node = Node { worker: None, cluster: Cluster::empty(), engine, _hosts: hosts };
+        if role == Role::Worker {
+            node.start_control_node();
+            node.worker = Some(Cluster::empty());
+        }
         node.start_agent();
         node
     }
 
+    /// It has no Docker, runs no instance, and renders templates into a folder `run` of its own.
+    fn start_control_node(&mut self) {
+        let mut command = self.engine.command(self.cluster.folder.path(), "unshare");
+        let script = r#"mkdir run && mount -t tmpfs none run && DOCKER_HOST=unix://$PWD/none.sock exec "$0" "$@""#;
+        command.args(["-m", "sh", "-c", script, crate::support::program()]);
+        let flags = ["agent", "--node", "control", "--http", "127.0.0.1:8500", "--etcd", "127.0.0.1:2379"];
+        self.cluster.start_by(command, &flags);
+        until("the control node answers", || self.cluster.try_status());
+        self.cluster.ok(&["node", "drain", "control"]);
+    }
+
     fn start_agent(&mut self) {
-        self.engine.start_agent(&mut self.cluster, &["--node", "n1"]);
+        let of_worker =
+            ["--node", "n1", "--control", "http://127.0.0.1:8500", "--http", "127.0.0.1:8501", "--dns", "off"];
+        match &mut self.worker {
+            Some(worker) => self.engine.start_agent(worker, &of_worker),
+            None => self.engine.start_agent(&mut self.cluster, &["--node", "n1"]),
+        }
+    }
+
+    /// The agent `n1`.
+    fn agent(&self) -> &Cluster {
+        self.worker.as_ref().unwrap_or(&self.cluster)
+    }
+
+    fn kill_agent(&mut self) {
+        self.worker.as_mut().unwrap_or(&mut self.cluster).kill_agent();
     }
 
     /// Applies a spec, and waits until all is healthy.

@@ -1,7 +1,7 @@
 //! What Docker or a registry refuses is named, and tried again with backoff.
 
 use super::engine::BASE;
-use super::{Node, assert_has};
+use super::{Node, Role, assert_has};
 use crate::support::needs::DOCKER;
 use crate::support::until;
 use regrow_testing::needs;
@@ -41,11 +41,21 @@ fn version(node: &Node) -> String {
     node.engine.sh(&format!("docker cp {}:/version - | tar -xO", node.container("web")))
 }
 
-/// A refused login, a missing image, a moved tag, a full disk, a deleted image.
 #[test]
 fn images_of_a_registry() {
     needs!(DOCKER, "docker-registry");
-    let node = Node::start();
+    pull_from_a_registry(Role::Control);
+}
+
+#[test]
+fn images_of_a_registry_on_a_worker() {
+    needs!(DOCKER, "docker-registry");
+    pull_from_a_registry(Role::Worker);
+}
+
+/// A refused login, a missing image, a moved tag, a full disk, a deleted image.
+fn pull_from_a_registry(role: Role) {
+    let node = Node::start_as(role);
     let Node { cluster, engine, .. } = &node;
     start_registry(&node);
     publish(&node, 1);
@@ -76,22 +86,32 @@ fn images_of_a_registry() {
 
     // The image is deleted behind the agent's back, and the password is wrong by now.
     cluster.write("password", "wrong");
-    cluster.signal_agent("STOP");
+    node.agent().signal_agent("STOP");
     engine.sh("docker rm -f $(docker ps -q); docker image prune -af");
-    cluster.signal_agent("CONT");
+    node.agent().signal_agent("CONT");
     cluster.until_shown(&["status"], "the login in the group's `registry`");
     cluster.write("password", PASSWORD);
     cluster.until_healthy();
 
-    let (data, log) = (cluster.path("data"), cluster.path("agent.log"));
+    let (data, log) = (node.agent().path("data"), node.agent().path("agent.log"));
     assert_eq!(engine.sh(&format!("grep -rl s3cret {} {} || test $? = 1", data.display(), log.display())), "");
 }
 
-/// A port in use, and a stopped Docker. A first start that fails does not make the data count as lost.
 #[test]
 fn a_port_in_use_and_a_stopped_docker() {
     needs!(DOCKER);
-    let mut node = Node::start();
+    take_a_port_and_stop_docker(Role::Control);
+}
+
+#[test]
+fn a_port_in_use_and_a_stopped_docker_on_a_worker() {
+    needs!(DOCKER);
+    take_a_port_and_stop_docker(Role::Worker);
+}
+
+/// A port in use, and a stopped Docker. A first start that fails does not make the data count as lost.
+fn take_a_port_and_stop_docker(role: Role) {
+    let mut node = Node::start_as(role);
     let Node { cluster, engine, .. } = &mut node;
     engine.sh(&format!("docker run -d --name other -p 8080:80 -p 20000:80 {BASE} sleep 999"));
     cluster.write("regrow.yaml", &spec(BASE, "port: 80, host_port: 8080, volumes: ['data:/data']"));

@@ -1,14 +1,14 @@
 //! `examples/docker` behind a real HAProxy, under load.
 
 use super::engine::repository;
-use super::{Node, assert_has, containers};
+use super::{Node, Role, assert_has, containers};
 use crate::support::needs::DOCKER;
 use crate::support::{Load, guide, until};
 use regrow_testing::needs;
 
 /// The example with a second check, which fails when the container has a file `/sick`.
-fn example() -> Node {
-    let node = Node::start();
+fn example(role: Role) -> Node {
+    let node = Node::start_as(role);
     node.engine.build("shop-web:1", "");
     let examples = repository().join("examples");
     std::fs::copy(examples.join("template/haproxy.cfg.j2"), node.cluster.path("haproxy.cfg.j2")).expect("the example");
@@ -44,7 +44,7 @@ fn whole(node: &Node, size: usize) -> Vec<String> {
 #[test]
 fn planned_changes_under_load_lose_nothing() {
     needs!(DOCKER, "haproxy", "wrk");
-    let mut node = example();
+    let mut node = example(Role::Control);
     node.engine.build("shop-web:2", "RUN touch /two");
     node.engine.build("shop-web:3", r#"CMD ["sh", "-c", "echo no database >&2; exit 3"]"#);
     let load = load(&node);
@@ -66,13 +66,13 @@ fn planned_changes_under_load_lose_nothing() {
         node.engine.sh(&format!("docker exec {container} test -e /two"));
     }
 
-    node.cluster.kill_agent();
+    node.kill_agent();
     node.start_agent();
     assert_eq!(whole(&node, 3), before, "the containers are adopted");
     // Once more, in the middle of starts.
     node.cluster.ok(&["group", "scale", "web", "5"]);
     until("a container is created", || (node.engine.containers().len() > 3).then_some(()));
-    node.cluster.kill_agent();
+    node.kill_agent();
     node.start_agent();
     whole(&node, 5);
     assert_nothing_lost(load);
@@ -81,11 +81,21 @@ fn planned_changes_under_load_lose_nothing() {
     assert_eq!(node.engine.containers(), [""; 0]);
 }
 
-/// Whatever is done to a container or to Docker, the group returns to its size, and the events say what happened.
 #[test]
 fn failures_under_load_are_repaired() {
     needs!(DOCKER, "haproxy", "wrk");
-    let mut node = example();
+    fail_under_load(Role::Control);
+}
+
+#[test]
+fn failures_under_load_are_repaired_on_a_worker() {
+    needs!(DOCKER, "haproxy", "wrk");
+    fail_under_load(Role::Worker);
+}
+
+/// Whatever is done to a container or to Docker, the group returns to its size, and the events say what happened.
+fn fail_under_load(role: Role) {
+    let mut node = example(role);
     let during_failures = load(&node);
     for (command, event) in [
         ("kill ID", "killed by SIGKILL"),
@@ -109,7 +119,7 @@ fn failures_under_load_are_repaired() {
     // With live-restore, containers serve while Docker is away, and an agent finds them without it.
     let load = load(&node);
     node.engine.stop();
-    node.cluster.kill_agent();
+    node.kill_agent();
     node.start_agent();
     assert_eq!(containers(&node.cluster.until_healthy(), "web", "n1"), before);
     assert_nothing_lost(load);

@@ -39,3 +39,9 @@ fn a_firewall_does_not_make_a_serving_worker_look_dead() {
     needs!(SCRIPT, "etcdctl");
     run("workers/firewall.sh", 2, &[], &[]);
 }
+
+#[test]
+fn an_empty_worker_finds_docker_and_its_images_again() {
+    needs!(SCRIPT, crate::support::needs::DOCKER, "busybox", "docker-registry");
+    run("workers/docker.sh", 2, &[], &[]);
+}

@@ -55,7 +55,7 @@ struct Pending {
     is_snapshot: bool,
 }
 
-/// The records of one flush, by key and by whether they have their checks. Each is encoded once for all workers.
+/// The records of one flush, by key and by whether they have their details. Each is encoded once for all workers.
 type Encoded = BTreeMap<(Key, bool), Option<Arc<[u8]>>>;
 
 impl Feeds {
@@ -177,11 +177,11 @@ impl Feeds {
         let mut changes = Vec::new();
         for key in keys {
             let is_wanted = Topic::of(view, &key).iter().any(|topic| topics.contains(topic));
-            let with_checks = Topic::with_checks(&key).is_some_and(|topic| topics.contains(&topic));
+            let with_details = Topic::with_details(&key).is_some_and(|topic| topics.contains(&topic));
             let mut json = || {
                 encoded
-                    .entry((key.clone(), with_checks))
-                    .or_insert_with(|| redact::json(view, &key, with_checks))
+                    .entry((key.clone(), with_details))
+                    .or_insert_with(|| redact::json(view, &key, with_details))
                     .clone()
             };
             let value = is_wanted.then(&mut json).flatten();

@@ -1,6 +1,7 @@
 //! Checks the transactions of workers.
 
 use super::writes;
+use crate::features::image;
 use crate::features::instance::{endpoint_address, of_version};
 use crate::reconcile::Transaction;
 use regrow_model::data::DataState;
@@ -63,6 +64,11 @@ pub fn permit(
             data.datasets.retain(|dataset| dataset.node == *worker || known.contains(dataset));
             let claimed = view.assignments.get(&id).is_none_or(|it| it.node != *worker);
             Change::Put(Record::Data(id, Data { claimed, ..data }))
+        }
+        // A failed pull entitles the worker to the registry's password.
+        Change::Put(Record::Images(node, mut report)) => {
+            image::drop_unasked_failures(view, worker, &mut report);
+            Change::Put(Record::Images(node, report))
         }
         other => other,
     });

@@ -5,9 +5,9 @@ use regrow_model::{Entry, Key, View, desired, observed};
 use serde::Serialize;
 use std::sync::Arc;
 
-/// The JSON of a record that has a topic. `with_checks`: see [`super::topic::Topic::with_checks`].
-pub(super) fn json(view: &View, key: &Key, with_checks: bool) -> Option<Arc<[u8]>> {
-    let hides = !with_checks;
+/// The JSON of a record that has a topic. `with_details`: see [`super::topic::Topic::with_details`].
+pub(super) fn json(view: &View, key: &Key, with_details: bool) -> Option<Arc<[u8]>> {
+    let hides = !with_details;
     match key {
         Key::Cluster => edited(view.cluster.as_ref(), true, for_workers),
         Key::Halt => whole(view.halt.as_ref()),
@@ -27,7 +27,8 @@ pub(super) fn json(view: &View, key: &Key, with_checks: bool) -> Option<Arc<[u8]
         Key::Assignment(id) => whole(view.assignments.get(id)),
         Key::Instance(id) => whole(view.instances.get(id)),
         Key::Data(id) => whole(view.data.get(id)),
-        Key::DesiredGroup(name) => whole(view.groups.get(name)),
+        Key::DesiredGroup(name) => edited(view.groups.get(name), hides, without_settings),
+        Key::Group(name) if hides => edited(view.group_status.get(name), true, versions_without_settings),
         Key::Group(name) => edited(view.group_status.get(name), true, without_jobs),
         Key::DesiredService(name) => edited(view.services.get(name), hides, |it| it.spec.checks.clear()),
         Key::Service(name) => whole(view.service_index.get(name)),
@@ -69,6 +70,17 @@ fn for_workers(cluster: &mut desired::Cluster) {
 
 fn without_jobs(group: &mut observed::Group) {
     group.good.iter_mut().chain(&mut group.previous).for_each(|version| version.jobs.clear());
+}
+
+fn without_settings(group: &mut desired::Group) {
+    group.spec.command.clear();
+    group.spec.environment.clear();
+    group.spec.labels.clear();
+}
+
+fn versions_without_settings(group: &mut observed::Group) {
+    without_jobs(group);
+    group.good.iter_mut().chain(&mut group.previous).for_each(|version| without_settings(&mut version.group));
 }
 
 fn only_status(checks: &mut Checks) {

@@ -3,7 +3,7 @@
 use super::interests::{Interests, Lookup};
 use super::topic::Topic;
 use crate::features::deploy::Deploy;
-use crate::features::{route, template};
+use crate::features::{image, route, template};
 use regrow_model::key::{FILES, ROOT};
 use regrow_model::registry::Id;
 use regrow_model::{InstanceId, Key, Kind, Name, View, desired, spec};
@@ -23,6 +23,7 @@ pub(super) fn topics(view: &View, worker: &Name, interests: &Interests, shared: 
         topics.extend(assignment.workload.secrets().values().map(|it| Topic::Secret(it.secret.name.clone())));
         topics.extend(assignment.workload.connectivity().links.values().map(|it| Topic::service(it.service.as_str())));
     }
+    topics.extend(image::retried_groups(view, worker).into_iter().cloned().map(Topic::Pull));
     topics.extend(credentials(view, worker).filter_map(|it| it.secret.clone()).map(Topic::Secret));
     topics.extend(deploys(view, worker).map(|deploy| Topic::Deploy(deploy.name.clone())));
     for (name, template) in &view.templates {
@@ -71,7 +72,7 @@ pub(super) fn reshaped_by(view: &View, key: &Key) -> Vec<Topic> {
             vec![Topic::Instance(id.clone())]
         }
         Key::Data(id) => on(view.data.get(id).map(|it| &it.node)),
-        Key::Node(node) | Key::Member(node) | Key::Template(_, node) => on(Some(node)),
+        Key::Node(node) | Key::Member(node) | Key::Images(node) | Key::Template(_, node) => on(Some(node)),
         // A lookup may be waiting for a service that is hidden from DNS.
         Key::DesiredService(name) if !is_in_dns(view, &name.into()) => vec![Topic::Cluster],
         Key::RegisteredNode(node) => vec![Topic::Host(Id::derived(node.as_str().to_ascii_lowercase()))],
@@ -128,7 +129,8 @@ pub fn may_read(view: &View, worker: &Name, key: &str, is_prefix: bool) -> bool 
 /// The credentials that the agent itself uses: for log servers, registries and encrypted files.
 fn credentials<'a>(view: &'a View, worker: &'a Name) -> impl Iterator<Item = &'a spec::Secret> {
     let logs = view.cluster.iter().flat_map(|cluster| cluster.logs.values());
-    let groups = view.assignments.ids_on(worker).flat_map(|id| versions(view, &id.group));
+    let groups = view.assignments.ids_on(worker).map(|id| &id.group).chain(image::retried_groups(view, worker));
+    let groups = groups.flat_map(|group| versions(view, group));
     logs.flat_map(spec::LogTarget::secrets)
         .chain(groups.filter_map(|group| Some(&group.spec.registry.as_ref()?.password)))
         .chain(deploys(view, worker).filter_map(|deploy| deploy.wanted.spec.age_key.as_ref()))

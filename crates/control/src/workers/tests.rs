@@ -147,6 +147,32 @@ fn changes_add_up_to_a_snapshot() {
 }
 
 #[test]
+fn a_worker_retries_only_the_pulls_that_it_was_asked_for() {
+    let mut world = cluster(2);
+    world.no_image.insert((name("n2"), "shop:1".to_owned()));
+    let spec =
+        json!({"size": 3, "provider": "docker", "image": "shop:1", "port": 80, "environment": {"KEY": "hidden"}});
+    world.group("shop", spec);
+    for _ in 0..20 {
+        world.round(|_| Fate::Done);
+        world.live();
+    }
+    assert!(!world.places("shop").contains("n2"));
+    let worker = Subscriber::new(&world.view, &[]);
+    assert!(worker.has("desired/group/shop") && !worker.has("hidden"));
+
+    let report = world.view.images[&name("n2")].value.clone();
+    let accepted = |view: &View| {
+        let changes = vec![Change::Put(Record::Images(name("n2"), (*report).clone()))];
+        permit(view, &name("n2"), Vec::new(), changes.clone(), world.now).unwrap().changes == changes
+    };
+    assert!(accepted(&world.view));
+    world.view.delete(&Key::Images(name("n2")));
+    assert!(!accepted(&world.view));
+    assert!(!Subscriber::new(&world.view, &[]).has("desired/group/shop"));
+}
+
+#[test]
 fn the_work_of_others_costs_nothing() {
     let mut world = cluster(2);
     let mut worker = Subscriber::new(&world.view, &[]);

@@ -21,6 +21,8 @@ pub(super) enum Topic {
     Data(InstanceId),
     /// The versions of a group.
     Group(Name),
+    /// The same without their commands and variables, to retry the pull of their image.
+    Pull(Name),
     /// A service with its checks.
     Checks(Name),
     /// The endpoints of a service, by its name in lower case.
@@ -62,7 +64,7 @@ impl Topic {
             Key::Template(name, node) => vec![Topic::Reports(node.clone()), Topic::Wave(name.clone())],
             Key::Assignment(id) | Key::Instance(id) => vec![Topic::Instance(id.clone())],
             Key::Data(id) => vec![Topic::Data(id.clone())],
-            Key::DesiredGroup(name) | Key::Group(name) => vec![Topic::Group(name.clone())],
+            Key::DesiredGroup(name) | Key::Group(name) => vec![Topic::Pull(name.clone())],
             Key::DesiredService(name) | Key::Service(name) | Key::Endpoint(name, _) => {
                 vec![Topic::service(name.as_str()), Topic::AllServices]
             }
@@ -91,14 +93,15 @@ impl Topic {
             | Key::Event(_)
             | Key::Listing(_) => Vec::new(),
         };
-        topics.extend(Topic::with_checks(key));
+        topics.extend(Topic::with_details(key));
         topics
     }
 
-    /// The only topic that has a record with its checks. Their definitions and their output can have credentials.
-    pub(super) fn with_checks(key: &Key) -> Option<Topic> {
+    /// The only topic that has a record with its checks, commands and variables. These can have credentials.
+    pub(super) fn with_details(key: &Key) -> Option<Topic> {
         match key {
             Key::DesiredService(name) => Some(Topic::Checks(name.clone())),
+            Key::DesiredGroup(name) | Key::Group(name) => Some(Topic::Group(name.clone())),
             Key::Endpoint(_, id) => Some(Topic::Instance(id.clone())),
             Key::Registration(node, _) | Key::RegisteredNode(node) => node.as_str().parse().ok().map(Topic::Reports),
             _ => None,
@@ -142,7 +145,9 @@ impl Topic {
                 keys.extend(view.endpoints.of(id).map(|(service, _)| Key::Endpoint(service.clone(), id.clone())));
             }
             Topic::Data(id) => keys.extend([Key::Data(id.clone())]),
-            Topic::Group(name) => keys.extend([Key::DesiredGroup(name.clone()), Key::Group(name.clone())]),
+            Topic::Group(name) | Topic::Pull(name) => {
+                keys.extend([Key::DesiredGroup(name.clone()), Key::Group(name.clone())])
+            }
             Topic::Checks(name) => keys.extend([Key::DesiredService(name.clone())]),
             Topic::Service(name) => service_keys(view, name, keys),
             Topic::AllServices => {

@@ -1,7 +1,7 @@
 //! The records of a deploy, and the objects and files that belong to it.
 
 use super::error::DeployError;
-use regrow_model::deploy::{Checkout, CommitId, DeployState, Phase, Release, ReleaseObject, Rollout};
+use regrow_model::deploy::{BuiltImage, Checkout, CommitId, DeployState, Phase, Release, ReleaseObject, Rollout};
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, Time, View, desired};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -106,6 +106,17 @@ impl<'a> Deploy<'a> {
         };
         self.view.templates.keys().any(|name| owns(Kind::Template, name))
             || self.view.assignments.ids_on(worker).any(is_used_by)
+            || self.has_image_missed_by(worker)
+    }
+
+    /// Whether a node lacks an image that was built for this deploy. Only the release's files can bring it back.
+    fn has_image_missed_by(self, node: &Name) -> bool {
+        let is_built = |group: &desired::Group| group.spec.watch.iter().flatten().any(|path| BuiltImage::is_file(path));
+        let images = self.view.images.get(node).into_iter().flat_map(|known| &known.images);
+        images.filter(|(_, image)| image.failure.is_some()).any(|(pinned, _)| {
+            let mut users = self.view.groups.iter().filter(|(_, group)| group.image() == Some(pinned.as_str()));
+            users.any(|(name, group)| is_built(group) && self.owns(&Ref::new(Kind::Group, name)))
+        })
     }
 
     /// The objects of its current release, and of the one that it rolls out.

@@ -49,12 +49,11 @@ struct Needed<'a> {
 /// What a node does about images.
 pub fn plan(view: &View, node: &Name, now: Time) -> Plan {
     let mut plan = Plan::default();
-    let first = versions(view).find(|group| group.spec.provider == Provider::Docker);
-    let Some(first) = first.filter(|_| view.halt.is_none()) else { return plan };
+    let Some(cause) = cause_to_plan(view, node).filter(|_| view.halt.is_none()) else { return plan };
     let Some(known) = view.images.get(node).filter(|known| known.no_docker.is_none()) else {
         // It is repeated with the backoff that all failed actions have.
         let action = Action::FindDocker { node: node.clone() };
-        plan.actions.push(planned(action, format!("check whether node {node} can run containers"), &first.cause));
+        plan.actions.push(planned(action, format!("check whether node {node} can run containers"), cause));
         return plan;
     };
     let needed = needed(view, node, known);
@@ -63,12 +62,7 @@ pub fn plan(view: &View, node: &Name, now: Time) -> Plan {
         let mut next = Images::clone(known);
         next.images.retain(|image, _| needed.contains_key(image));
         let changes = vec![Change::Put(Record::Images(node.clone(), next))];
-        plan.actions.push(record(
-            Ref::images(),
-            changes,
-            format!("update the list of images on node {node}"),
-            &first.cause,
-        ));
+        plan.actions.push(record(Ref::images(), changes, format!("update the list of images on node {node}"), cause));
     }
     for (image, Needed { name, registry, cause, changed, awaits_release }) in needed {
         match known.images.get(&image).map(|image| &image.failure) {
@@ -84,6 +78,33 @@ pub fn plan(view: &View, node: &Name, now: Time) -> Plan {
         }
     }
     plan
+}
+
+/// The groups with an image that a node has failed to pull, and may still need. The node retries without an instance of them.
+pub(crate) fn retried_groups<'a>(view: &'a View, node: &Name) -> Vec<&'a Name> {
+    let images = view.images.get(node).into_iter().flat_map(|known| &known.images);
+    let failed: BTreeSet<&str> =
+        images.filter(|(_, image)| image.failure.is_some()).map(|(pinned, _)| pinned.as_str()).collect();
+    if failed.is_empty() {
+        return Vec::new();
+    }
+    let no_tags = BTreeMap::new();
+    let tags = view.tags(node).unwrap_or(&no_tags);
+    let retried = view.groups.iter().filter(|(name, wanted)| {
+        let target = Target::of(wanted, view.group_status.get(*name).map(|status| &*status.value));
+        let mut images = target.group.image().into_iter().chain(last_good(view, name).and_then(desired::Group::image));
+        images.any(|image| failed.contains(image)) && wanted.spec.placement.allows(node, tags)
+    });
+    retried.map(|(name, _)| name).collect()
+}
+
+/// Removes the failed pulls from a node's report that it had no reason to try.
+pub(crate) fn drop_unasked_failures(view: &View, node: &Name, report: &mut Images) {
+    if report.images.values().any(|image| image.failure.is_some()) {
+        let known = view.images.get(node).map(|known| known.value.clone()).unwrap_or_default();
+        let needed = needed(view, node, &known);
+        report.images.retain(|pinned, image| image.failure.is_none() || needed.contains_key(pinned));
+    }
 }
 
 /// The nodes that an image is pushed to: those that groups with an image of its repository may use, or else all. A failed
@@ -137,6 +158,23 @@ pub(crate) fn ready_since(view: &View, node: &Name, image: Option<&str>) -> Opti
     let Some(image) = image else { return Some(Time::default()) };
     let known = view.images.get(node)?.images.get(image)?;
     known.failure.is_none().then_some(known.since)
+}
+
+/// `None`: the node has nothing to do about images. A recorded failure is followed up without any group of containers,
+/// because a worker sees none after its instances have moved away.
+fn cause_to_plan<'a>(view: &'a View, node: &Name) -> Option<&'a CauseId> {
+    if let Some(group) = versions(view).find(|group| group.spec.provider == Provider::Docker) {
+        return Some(&group.cause);
+    }
+    let known = view.images.get(node)?;
+    match &known.no_docker {
+        Some(error) if error.kind == WorldErrorKind::NotFound && !view.is_worker(node) => None,
+        Some(_) => {
+            let of_cluster = view.cluster.as_ref().map(|cluster| &cluster.cause);
+            of_cluster.or_else(|| view.members.get(node).map(|member| &member.cause))
+        }
+        None => known.images.values().find_map(|image| Some(&image.failure.as_ref()?.cause)),
+    }
 }
 
 /// The versions of groups that may have to start: the newest ones, and those that a rollback returns to.
