@@ -1,9 +1,10 @@
 //! Problems that are states and not events, and whether the problem of an incident still exists.
 
+use super::runs::FailedRuns;
 use super::signal::Signal;
 use super::{ClusterState, Incident, outage};
 use regrow_control::doctor::resources::Capacity;
-use regrow_control::features::deploy::Deploy;
+use regrow_control::features::deploy::{Deploy, is_of_preview};
 use regrow_control::features::{pool, route};
 use regrow_model::observed::WorldErrorKind;
 use regrow_model::plan::{Held, Rule};
@@ -28,20 +29,19 @@ pub(super) enum Condition {
     Expired,
 }
 
-pub(super) fn of(incident: &Incident, target: &NotifyTarget, facts: &ClusterState<'_>) -> Condition {
-    let (ClusterState { view, readings, now, .. }, Ref { kind, name }) = (facts, &incident.object);
-    // An alert in PagerDuty stays open until it is resolved, and reminders need their incident.
-    let may_expire = target.remind_every.is_none() && !matches!(target.destination(), Some(Destination::PagerDuty(_)));
+pub(super) fn of(incident: &Incident, target: &NotifyTarget, runs: &FailedRuns, facts: &ClusterState<'_>) -> Condition {
+    let ClusterState { view, readings, .. } = facts;
+    let Ref { kind, name } = &incident.object;
     let is_present = match incident.topic {
         Topic::NodeLost => view.is_unreachable(name),
         Topic::DiskFull if *kind == Kind::Cluster => readings.is_store_full.unwrap_or(true),
         Topic::DiskFull => view.tags(name).is_some() && readings.disks.get(name).is_none_or(is_full),
-        Topic::JobFailed if readings.successes.get(name).is_some_and(|at| *at > incident.last_failure) => false,
-        Topic::JobFailed if may_expire && now.since(incident.last_failure) > JOB_FAILURE_KEPT => {
-            return Condition::Expired;
+        Topic::JobFailed => return of_job(incident, target, runs, facts),
+        Topic::Held if *kind == Kind::Cluster => {
+            // A lost node keeps these from opening an incident, but does not end one.
+            held(facts).is_some() || facts.held.iter().any(|held| matches!(held.rule, Rule::Placement | Rule::Data))
         }
-        Topic::JobFailed => view.jobs.contains_key(name),
-        Topic::Held if *kind == Kind::Cluster => held(facts).is_some(),
+        Topic::Failed if incident.is_overflow() && !runs.is_empty() && !is_stale(incident, facts) => true,
         Topic::Failed | Topic::Held | Topic::RolledBack => is_unhealthy(view, &incident.object),
         Topic::Drift => view.deploy_states.get(name).is_some_and(|state| !state.drift.is_empty()),
         Topic::Healed | Topic::Deployed => false,
@@ -88,6 +88,37 @@ pub(super) fn held<'a>(facts: &ClusterState<'a>) -> Option<&'a Held> {
     })
 }
 
+fn of_job(incident: &Incident, target: &NotifyTarget, runs: &FailedRuns, facts: &ClusterState<'_>) -> Condition {
+    let job = &incident.object.name;
+    let has_succeeded = facts.readings.last_success.get(job).is_some_and(|at| *at > incident.last_failure);
+    if !facts.view.jobs.contains_key(job) || has_succeeded && !runs.has(job) {
+        return Condition::Cleared;
+    }
+    // An alert in PagerDuty stays open until it is resolved, and reminders need their incident.
+    let may_expire = target.remind_every.is_none() && !matches!(target.destination(), Some(Destination::PagerDuty(_)));
+    // Some parameters never come again, such as a commit or a typing error.
+    let is_abandoned = has_succeeded && !runs.is_scheduled(job, facts.view);
+    if (may_expire || is_abandoned) && is_stale(incident, facts) { Condition::Expired } else { Condition::Present }
+}
+
+fn is_stale(incident: &Incident, facts: &ClusterState<'_>) -> bool {
+    facts.now.since(incident.last_failure) > JOB_FAILURE_KEPT
+}
+
+/// The objects of the spec that can have an incident, and the nodes.
+fn objects(view: &View) -> impl Iterator<Item = Ref> {
+    let groups = view.groups.keys().chain(view.machine_states.keys()).map(|name| Ref::new(Kind::Group, name));
+    let services = view.registrations.services().filter_map(|name| name.parse().ok());
+    groups
+        .chain(services.map(|name| Ref::new(Kind::Service, &name)))
+        .chain(view.templates.keys().map(|name| Ref::new(Kind::Template, name)))
+        .chain(view.routes.keys().map(|name| Ref::new(Kind::Route, name)))
+        .chain(view.deploys.keys().map(|name| Ref::new(Kind::Deploy, name)))
+        .chain(view.pools.keys().map(|name| Ref::new(Kind::Pool, name)))
+        .chain(view.nodes.keys().chain(view.members.keys()).map(|name| Ref::new(Kind::Node, name)))
+        .filter(|object| !is_of_preview(view, object))
+}
+
 fn is_full(disk: &Capacity) -> bool {
     disk.free < disk.total / 100 * DISK_FREE_PERCENT_MIN
 }
@@ -111,8 +142,10 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
                 || outage::is_service_down(view, name)
         }
         Kind::Template => view.template_status.iter().any(|((template, node), status)| {
-            template == name && status.problem.is_some() && view.nodes.contains_key(node)
+            template == name && status.problem.is_some() && (view.nodes.contains_key(node) || view.is_unreachable(node))
         }),
+        // The loss of a node ends its reports, and not its problems.
+        Kind::Node if view.is_unreachable(name) => true,
         Kind::Node => {
             let docker = view.images.get(name).and_then(|images| images.no_docker.as_ref());
             view.backups.get(name).is_some_and(|backup| backup.failure.is_some())
@@ -128,7 +161,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
             images.any(|(pinned, image)| image.failure.is_some() && Ref::image(pinned) == *object)
         }
         // The incident that collects what exceeds the limit.
-        Kind::Cluster => view.groups.keys().any(|group| is_unhealthy(view, &Ref::new(Kind::Group, group))),
+        Kind::Cluster => objects(view).any(|object| is_unhealthy(view, &object)),
         Kind::Route => !route::problems(view, name).is_empty(),
         Kind::Deploy => Deploy::of(view, name).is_ok_and(Deploy::is_failing),
         Kind::Instance | Kind::Job | Kind::Schedule | Kind::Secret | Kind::Cache => false,

@@ -116,6 +116,11 @@ impl Incident {
         !self.is_resolved && (is_same || is_consequence || is_verdict || self.is_of_rollback(signal))
     }
 
+    /// Whether it collects the failures beyond the limit of incidents.
+    pub(super) fn is_overflow(&self) -> bool {
+        self.topic == Topic::Failed && self.object.kind == Kind::Cluster
+    }
+
     fn is_of_rollback(&self, signal: &Signal) -> bool {
         self.blamed.contains(&signal.object) && signal.at.since(self.last_failure) <= ROLLBACK_TIME
     }

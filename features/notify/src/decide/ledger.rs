@@ -3,6 +3,7 @@
 use super::condition::{self, Condition};
 use super::outage::Outages;
 use super::outbox::Sent;
+use super::runs::FailedRuns;
 use super::signal::Signal;
 use super::{Cursor, Delivery, Incident, Notice, Readings, SendFailure, Silences};
 use regrow_control::features::deploy::is_of_preview;
@@ -35,6 +36,8 @@ pub struct Ledger {
     pub destination: Option<Digest>,
     /// The last failure of each job that it has seen.
     failed_jobs: BTreeMap<Name, Time>,
+    #[serde(default, skip_serializing_if = "FailedRuns::is_empty")]
+    unfixed_runs: FailedRuns,
     /// The first change that is held back, and since when.
     held: Option<(String, Time)>,
     #[serde(default)]
@@ -68,6 +71,7 @@ impl Ledger {
             incidents: Vec::new(),
             destination: None,
             failed_jobs: BTreeMap::new(),
+            unfixed_runs: FailedRuns::default(),
             held: None,
             outages: Outages::default(),
         }
@@ -125,12 +129,19 @@ impl Ledger {
 
     fn failed_runs(&mut self, facts: &ClusterState<'_>) -> Vec<Signal> {
         self.failed_jobs.retain(|job, _| facts.view.jobs.contains_key(job));
+        let is_new = |job: &Name, at: &Time| {
+            facts.view.jobs.contains_key(job) && at > self.failed_jobs.get(job).unwrap_or(&self.cursor.since)
+        };
+        let mut new = Vec::from_iter(facts.readings.failures.iter().filter(|(run, (at, _))| is_new(&run.job, at)));
+        new.sort_by_key(|(_, (at, _))| *at);
         let mut signals = Vec::new();
-        for (job, (at, text)) in &facts.readings.failures {
-            if facts.view.jobs.contains_key(job) && at > self.failed_jobs.get(job).unwrap_or(&self.cursor.since) {
-                self.failed_jobs.insert(job.clone(), *at);
-                signals.push(Signal::new(Topic::JobFailed, Ref::new(Kind::Job, job), text.clone(), *at));
-            }
+        for (run, (at, text)) in new {
+            self.failed_jobs.insert(run.job.clone(), *at);
+            self.unfixed_runs.add(run, *at);
+            signals.push(Signal::new(Topic::JobFailed, Ref::new(Kind::Job, &run.job), text.clone(), *at));
+        }
+        for (run, at) in &facts.readings.successes {
+            self.unfixed_runs.subtract(run, *at);
         }
         signals
     }
@@ -173,7 +184,7 @@ impl Ledger {
             if incident.is_resolved {
                 return true;
             }
-            match condition::of(incident, target, facts) {
+            match condition::of(incident, target, &self.unfixed_runs, facts) {
                 Condition::Present => incident.cleared = None,
                 Condition::Cleared => {
                     incident.is_resolved = facts.now.since(*incident.cleared.get_or_insert(facts.now)) >= after;
@@ -182,5 +193,11 @@ impl Ledger {
             }
             true
         });
+        let is_reported = |job: &Name| {
+            let mut open = self.incidents.iter().filter(|incident| !incident.is_resolved);
+            open.any(|incident| incident.is_overflow() || incident.object == Ref::new(Kind::Job, job))
+        };
+        let is_wanted = target.wants(Topic::JobFailed);
+        self.unfixed_runs.retain_jobs(|job| is_wanted && facts.view.jobs.contains_key(job) && is_reported(job));
     }
 }

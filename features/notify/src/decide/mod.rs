@@ -17,6 +17,7 @@ mod ledger;
 mod outage;
 mod outbox;
 mod readings;
+mod runs;
 mod signal;
 mod silence;
 #[cfg(test)]

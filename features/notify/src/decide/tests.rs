@@ -8,7 +8,7 @@ use regrow_control::features::job::RunRequest;
 use regrow_control::features::job::order::order;
 use regrow_control::world::{World, id, name};
 use regrow_model::event::{Draft, EventKind};
-use regrow_model::run::{Run, State};
+use regrow_model::run::{Recap, Run, RunResult, State};
 use regrow_model::spec::{NotifyTarget, Topic};
 use regrow_model::{CauseId, Digest, EventId, Recorded, RunId, Time};
 use serde_json::{Value, json};
@@ -84,6 +84,22 @@ impl Scene {
         let now = self.world.now;
         let order = order(&self.world.view, &name("backup"), &RunRequest::default(), "ann", now).expect("an order");
         self.readings.add_run(&Run { state, ended: Some(now), ..Run::waiting(RunId::new(now, 0), order, now, now) });
+    }
+
+    /// A run with a parameter, on some hosts. It fails if it does so on any of them.
+    fn run_on(&mut self, by: &str, database: &str, hosts: &[(&str, u32)]) {
+        let now = self.world.now;
+        let mut order = order(&self.world.view, &name("backup"), &RunRequest::default(), by, now).expect("an order");
+        order.answers.insert("database".to_owned(), database.into());
+        let mut result = RunResult::default();
+        for &(host, failures) in hosts {
+            order.hosts.push(host.to_owned());
+            result.recap.insert(host.to_owned(), Recap { failures, ..Recap::default() });
+        }
+        let state = if result.failed_hosts().count() > 0 { State::Failed } else { State::Succeeded };
+        let run = Run::waiting(RunId::new(now, 0), order, now, now);
+        self.readings.add_run(&Run { state, ended: Some(now), result: Some(result), ..run });
+        self.pass(70);
     }
 
     fn silence(&mut self, object: &str, seconds: u32) {
@@ -387,4 +403,48 @@ fn the_alert_of_a_nightly_job_is_resolved_the_next_night() {
     scene.run_ends(State::Succeeded);
     scene.pass(2);
     assert_eq!(Vec::from_iter(scene.attempts.iter().map(|it| it.notice.resolved.is_some())), [false, true]);
+}
+
+#[test]
+fn only_the_same_work_resolves_a_failed_run() {
+    let mut scene = Scene::new(teams(Value::Null));
+    for (by, database, hosts, open) in [
+        ("ann", "orders", &[("a", 0), ("b", 1), ("c", 1)][..], 1),
+        ("ann", "wiki", &[("a", 0), ("b", 0), ("c", 0)], 1),
+        ("ann", "orders", &[("a", 0), ("b", 0)], 1),
+        ("bob", "orders", &[("c", 0)], 0),
+        ("schedule/first", "odrers", &[("a", 1)], 1),
+        ("schedule/second", "wiki", &[("a", 1)], 1),
+        ("ann", "wiki", &[("a", 0)], 1),
+        ("schedule/first", "orders", &[("a", 0)], 0),
+    ] {
+        // As after a change of the leader.
+        scene.readings = Readings::default();
+        scene.run_on(by, database, hosts);
+        assert_eq!(scene.open().len(), open, "{by} {database} {hosts:?}");
+    }
+}
+
+#[test]
+fn reminders_end_for_a_run_that_nobody_repeats() {
+    let mut scene = reminding();
+    scene.run_on("ann", "odrers", &[("a", 1)]);
+    scene.run_on("ann", "orders", &[("a", 0)]);
+    scene.world.now = scene.world.now.after(86_400 * SECOND);
+    scene.pass(70);
+    assert_eq!(scene.open(), []);
+    assert!(scene.attempts.iter().all(|delivery| delivery.notice.resolved.is_none()));
+}
+
+#[test]
+fn a_failed_run_keeps_the_shared_incident_open() {
+    let mut scene = Scene::new(teams(Value::Null));
+    let cause = CauseId::new(scene.world.now, 0);
+    for number in 0..INCIDENTS_MAX {
+        scene.event(EventKind::Refused, &format!("template/t{number}"), &cause);
+    }
+    scene.run_on("ann", "orders", &[("a", 1)]);
+    assert_eq!(scene.open(), [Topic::Failed]);
+    scene.run_on("ann", "orders", &[("a", 0)]);
+    assert_eq!(scene.open(), []);
 }
