@@ -110,7 +110,7 @@ echo 'web: true' >Procfile && chmod 644 Procfile && install -m 600 Procfile sign
 fails 'only its owner may read .signing.key' regrow package . --format deb --out "$top/keyed-out"
 regrow package . --format deb --out "$top/keyed-out" --exclude signing.key
 
-# An app never gets an account that it has not asked for. Its data follows it to another user.
+# An app gets a person's or a privileged account only on request. Its data follows it to another user.
 rm signing.key && echo 'job: id -un' >Procfile
 install_as() { dpkg -i "$(regrow package . --format deb --name "$@")"; }
 install_as backup --user backup
@@ -120,7 +120,27 @@ install_as backup
 is app-backup backup run job
 backup run sh -c 'echo $A >/var/lib/backup/data'
 useradd deploy
-fails 'has a user deploy already' install_as deploy
+fails 'has a user deploy already.*REGROW_APP_USER=deploy' install_as deploy
+REGROW_APP_USER=deploy install_as deploy
+is deploy deploy run job
+useradd --system --home-dir /srv/billing --groups adm billing
+fails 'has a user billing already' install_as billing
+usermod --groups '' billing
+has 'runs as the existing user billing' install_as billing
+is billing billing run job
+
+# The servers may have a module or a program that the app does not declare.
+mkdir "$top/site"
+pack_site() { regrow package "$top/site" --format deb --no-install --out "$top/site-out" "$@"; }
+for command in /srv/tools/serve 'node app.js' 'SETTINGS=site_settings python3 app.py'; do
+    echo "web: $command" >"$top/site/Procfile"
+    echo 'require("/etc/site/settings")' >"$top/site/app.js"
+    echo 'import site_settings' >"$top/site/app.py"
+    has 'warning: in a trial' pack_site
+done
+fails 'site_settings.*nothing was written' pack_site --check /
+echo 'Site-Settings==1.0' >"$top/site/requirements.txt"
+fails 'site_settings.*nothing was written' pack_site
 
 # Only the server of Next.js itself refuses the default port.
 install -D /dev/null node_modules/next/dist/lib/helpers/get-reserved-port.js

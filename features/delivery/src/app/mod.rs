@@ -3,6 +3,7 @@
 mod installer;
 mod interpreter;
 mod language;
+mod missing;
 pub(crate) mod node;
 pub(crate) mod probe;
 pub mod procfile;
@@ -60,7 +61,7 @@ pub struct Options {
 pub enum TrialMode {
     /// There is no trial, and any version of an interpreter will do.
     Off,
-    /// It fails if a file is missing.
+    /// It fails if a program or a module that the app declares is missing.
     #[default]
     Lenient,
     /// It fails unless this path is answered.

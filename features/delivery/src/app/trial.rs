@@ -1,7 +1,7 @@
 //! Tries an app as it will be installed: read-only in `/opt`, and as a user of its own.
 //!
 //! It gets neither the network nor the caller's variables, so it reaches no database. An app that needs one fails here although
-//! its package is right. So by default only the signs of a missing file are errors.
+//! its package is right. So by default the only error is a missing part that the app declares.
 
 use super::interpreter::{Declared, Interpreter};
 use super::probe::{Behaviour, PORT};
@@ -18,19 +18,6 @@ use std::process::{Command, Stdio};
 
 /// The user of an app in a trial and in its container.
 pub(crate) const USER: &str = "10001";
-
-/// In the last lines of an app that has failed, these say that something is not packed.
-const MISSING: [&str; 9] = [
-    "ModuleNotFoundError",
-    "No module named",
-    "can't open file",
-    "Missing staticfiles manifest",
-    "MODULE_NOT_FOUND",
-    "Missing script",
-    "(LoadError)",
-    "cannot open shared object",
-    "bwrap: execvp",
-];
 
 /// Seconds until the first answer. The second is Heroku's limit.
 const LENIENT_SECONDS: &str = "20";
@@ -89,9 +76,13 @@ impl App {
             Behaviour::Silent => format!("does not answer on $PORT within {seconds} s"),
         };
         let is_missing = match behaviour {
-            Behaviour::Ended(Some(126 | 127)) => true,
             Behaviour::Ended(Some(0)) | Behaviour::Silent => false,
-            Behaviour::Ended(_) | Behaviour::Answered(_) => MISSING.iter().any(|sign| output.contains(sign)),
+            // A server may have more than this machine, but a container has only its image.
+            _ if self.lacks_part_of_system(&output) => matches!(surroundings, Surroundings::Image(_)),
+            Behaviour::Ended(Some(126 | 127)) => true,
+            Behaviour::Ended(_) | Behaviour::Answered(_) => {
+                output.contains("bwrap: execvp") || self.lacks_declared_part(&output)
+            }
         };
         let writes = ["ead-only file system", "unable to open database file"].iter().any(|sign| output.contains(sign));
         let help = if writes { "  name the folder that it writes to with --writable\n" } else { "" };
@@ -99,7 +90,9 @@ impl App {
         if is_strict || is_missing && has_all {
             return Err(Error::Failed(format!("{report}  nothing was written; --no-check packs it all the same")));
         }
-        say(format!("warning: {report}  that is as it should be only if it needs a database or settings"));
+        say(format!(
+            "warning: {report}  that is as it should be only if it needs a database, settings or files of its servers; --check makes it an error"
+        ));
         Ok(())
     }
 }

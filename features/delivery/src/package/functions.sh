@@ -2,10 +2,23 @@
 # What the scripts of both formats do. These first lines are replaced for each app.
 app='' user='' units=''
 
-# Before the first installation. Somebody else's account may have rights and files that the app must not get.
+# An account that was made for a service: it is not a person's, and no group gives it further permissions.
+is_service_account() {
+    case $(id -Gn "$user") in "$user" | nogroup | nobody) ;; *) return 1 ;; esac
+    [ "$(id -u "$user")" != 0 ] || return 1
+    case $(getent passwd "$user") in */nologin | */false) return 0 ;; esac
+    [ "$(id -u "$user")" -lt 1000 ]
+}
+
+# Before the first installation. Somebody else's account may have permissions and files that the app must not get.
 check_user() {
     case $(getent passwd "$user" | cut -d: -f6) in '' | "/var/lib/$app") return ;; esac
-    echo "$app: this machine has a user $user already; pack the app with --user, to choose that one or another" >&2
+    if is_service_account || [ "${REGROW_APP_USER-}" = "$user" ]; then
+        echo "$app: runs as the existing user $user" >&2
+        return
+    fi
+    echo "$app: this machine has a user $user already, with a login or other groups;" \
+        "to run the app as that user, install with REGROW_APP_USER=$user in the environment, or pack it with --user" >&2
     exit 1
 }
 
