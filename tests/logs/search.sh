@@ -28,7 +28,8 @@ is "$(numbered 5 9)" texts web n=7 --context 2 --node n2
 printf 'Error: no stock\n    at add (cart.js:7)\n' >>input
 soon has 'web-. - Error: no stock.*web-. \|     at add' regrow logs web cart.js --node n2
 is '    at add (cart.js:7)' texts web cart.js --node n2
-TZ=Asia/Tokyo is 2 count web odd --since "$(TZ=Asia/Tokyo date -d '-1 hour' '+%F %R')"
+TZ=Asia/Tokyo has $'^Note: in local time.*--utc for UTC.\n2$' count web odd --since "$(TZ=Asia/Tokyo date -d '-1 hour' '+%F %R')"
+TZ=America/Lima is 2 count web odd --utc --since "$(date -u -d '-1 hour' '+%F %R')"
 
 echo "--- bad input"
 has 'is incomplete' exits 2 regrow logs web 'status >= 500'

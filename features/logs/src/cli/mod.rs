@@ -6,7 +6,8 @@ mod search;
 mod status;
 
 use clap::Args;
-use regrow_client::exit::{Code, Failure, plain};
+use jiff::tz::{Offset, TimeZone};
+use regrow_client::exit::{Code, Failure, plain, say};
 use regrow_client::target::Target;
 use regrow_model::Name;
 use std::collections::BTreeMap;
@@ -55,11 +56,14 @@ pub struct Logs {
     #[arg(long, value_name = "N", conflicts_with_all = ["tail", "histogram"])]
     limit: Option<usize>,
     /// Show lines since this time: a duration before now, such as 10m, or a time, such as 2026-12-01T02:30:00Z or, in local time, '2026-12-01 02:30'
-    #[arg(long, value_name = "TIME", value_parser = with_time_zone)]
+    #[arg(long, value_name = "TIME")]
     since: Option<String>,
     /// Search lines before this time
-    #[arg(long, value_name = "TIME", value_parser = with_time_zone)]
+    #[arg(long, value_name = "TIME")]
     until: Option<String>,
+    /// Read a time without an offset as UTC, and not as local time
+    #[arg(long)]
+    utc: bool,
     /// Show only lines that match this regular expression
     #[arg(long, value_name = "REGEX")]
     grep: Option<String>,
@@ -88,7 +92,8 @@ const FILTERS: [&str; 8] = ["context", "follow", "tail", "limit", "since", "unti
 
 impl Logs {
     /// Runs the command.
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub async fn run(mut self, target: &Target) -> Result<(), Failure> {
+        self.add_time_zone()?;
         let Some(name) = &self.name else { return status::show(&target.client()?, self.node, self.json).await };
         let how_to_load = "to load files: regrow logs load --into TARGET FILE...";
         match self.into {
@@ -107,6 +112,27 @@ impl Logs {
             }
             _ => failure,
         })
+    }
+
+    /// Gives times without an offset that of this machine, which the agents do not know. They check all other forms.
+    fn add_time_zone(&mut self) -> Result<(), Failure> {
+        let zone = if self.utc { TimeZone::UTC } else { TimeZone::system() };
+        let mut shifted = Vec::new();
+        for text in [&mut self.since, &mut self.until].into_iter().flatten() {
+            if let Ok(local) = text.parse::<jiff::civil::DateTime>()
+                && text.parse::<jiff::Timestamp>().is_err()
+            {
+                let time = zone.to_timestamp(local).map_err(|error| Failure::usage(format!("`{text}`: {error}")))?;
+                if zone.to_offset(time) != Offset::UTC {
+                    shifted.push(format!("{text} is {time}"));
+                }
+                *text = time.to_string();
+            }
+        }
+        if !shifted.is_empty() {
+            say(format!("Note: in local time, {}; add --utc for UTC.", shifted.join(" and ")));
+        }
+        Ok(())
     }
 
     /// The access log of a route is a search in HAProxy's output.
@@ -137,16 +163,6 @@ impl Logs {
             }
             result => result,
         }
-    }
-}
-
-/// Gives a time without an offset that of this machine, which the agents do not know. They check all other forms.
-fn with_time_zone(text: &str) -> Result<String, jiff::Error> {
-    match text.parse::<jiff::civil::DateTime>() {
-        Ok(local) if text.parse::<jiff::Timestamp>().is_err() => {
-            Ok(jiff::tz::TimeZone::system().to_timestamp(local)?.to_string())
-        }
-        _ => Ok(text.to_owned()),
     }
 }
 
