@@ -69,6 +69,13 @@ struct What {
     paths: Vec<String>,
 }
 
+impl What {
+    /// The group's user, if a script runs with fewer permissions although its check does not ask for that.
+    fn inherited_user(&self) -> Option<&str> {
+        self.user.as_deref().filter(|user| self.check.user.is_none() && !matches!(*user, "root" | "0"))
+    }
+}
+
 /// Whether the endpoint is starting, which makes its checks faster.
 #[derive(Debug)]
 struct Pace {
@@ -297,7 +304,12 @@ impl Probe {
                 None => probe::check_tcp(address, timeout).await,
             },
             Probe::Script { command, environment } => {
-                probe::check_exec(command, &what.directory, environment, what.user.as_deref(), timeout).await
+                match probe::check_exec(command, &what.directory, environment, what.user.as_deref(), timeout).await {
+                    (false, said) if let Some(user) = what.inherited_user() => {
+                        (false, format!("as {user} (for root, add `user: root` to the check): {said}"))
+                    }
+                    result => result,
+                }
             }
             Probe::Exec(command) => containers.exec(instance, incarnation, command, timeout).await?,
             Probe::Health => containers.health(instance, incarnation).await?,

@@ -162,6 +162,18 @@ async fn a_script_runs_as_the_user_of_its_instance() {
 }
 
 #[tokio::test]
+async fn a_script_that_fails_as_the_groups_user_names_the_key_for_root() {
+    needs!(Root);
+    for (own, has_hint) in [(None, true), (Some("nobody"), false)] {
+        let mut bench = Bench::new();
+        let mut check = script("test $(id -u) = 0");
+        check.user = own.map(str::to_owned);
+        bench.world().check(vec![CheckTarget { user: Some("nobody".to_owned()), ..target("web-0", 1, vec![check]) }]);
+        assert_eq!(next(&mut bench).await.3.contains("`user: root`"), has_hint);
+    }
+}
+
+#[tokio::test]
 async fn a_request_has_the_headers_of_its_check() {
     let (port, listener) = silent();
     let mut check = within(Span::millis(200), http("/up"));
