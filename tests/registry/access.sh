@@ -46,6 +46,10 @@ regrow apply
 soon has web-0 get "catalog/service/web?token=$app"
 has 'belongs to a group' as "$app" agent/service/register '{"name": "web", "address": "gone.invalid"}'
 is '' as "$admin" agent/service/register '{"name": "web", "port": 80}'
+is '' as "$app" agent/service/register '{"name": "web", "port": 80, "tags": ["again"]}'
+for change in '"port": 81' '"port": 80, "address": "10.77.0.9"' '"port": 80, "id": "second"' '"port": 80, "weights": {"passing": 9, "warning": 1}'; do
+    has 'belongs to a group.*--service web' as "$app" agent/service/register "{\"name\": \"web\", $change}"
+done
 is true as "$app" kv/app/a
 has denied as "$app" txn '[{"KV": {"Verb": "delete", "Key": "app/a"}}, {"KV": {"Verb": "get", "Key": "other"}}]'
 session=$(as "$admin" session/create | cut -d '"' -f 4)

@@ -15,7 +15,7 @@ use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked, REGISTER, REGISTER_SOME};
 use regrow_control::features::registry::{Catalog, Definitions, Operation, Origin, Reach, Request};
 use regrow_model::Kind;
-use regrow_model::registry::Id;
+use regrow_model::registry::{Id, Registration};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -44,23 +44,36 @@ pub(crate) async fn authorize(
         }
     }
     let Operation::Register { definitions, .. } = &request.operation else { return Ok(()) };
-    check_services(context, &registry.catalogs().borrow(), definitions)?;
+    check_services(context, &registry.catalogs().borrow(), request)?;
     check_checks(context, definitions)
 }
 
 /// An endpoint in the service of a group gets a share of its traffic, and a bad one can make a proxy refuse its files.
-/// A token that names the service was made for that.
-fn check_services(context: &RequestContext, catalog: &Catalog, definitions: &Definitions) -> Result<(), Refusal> {
+/// A token that names the service was made for that. An endpoint that is registered again moves no traffic.
+fn check_services(context: &RequestContext, catalog: &Catalog, request: &Request) -> Result<(), Refusal> {
+    let Operation::Register { definitions, host, .. } = &request.operation else { return Ok(()) };
+    let is_registered = |id: &Id, new: &Registration| {
+        let mut endpoints = catalog.service(new.service.as_str()).1.iter();
+        let known =
+            endpoints.find(|old| old.origin == Origin::Registered && old.node.name == request.node && old.id == *id);
+        known.is_some_and(|old| {
+            let address = new.address.as_ref().unwrap_or(&host.as_ref().unwrap_or(&old.node.host).address);
+            old.address() == address && old.record.port == new.port && old.record.weights == new.weights
+        })
+    };
     let has_group = |service: &&Id| catalog.service(service.as_str()).1.iter().any(|it| it.origin == Origin::Group);
     let is_named = |service: &&Id| {
         let name = service.as_str().to_ascii_lowercase();
         context.caller().scopes().iter().any(|scope| scope.names(Kind::Service, &name))
     };
-    let mut services = definitions.endpoints.values().map(|it| &it.service).filter(|service| !is_named(service));
+    let changed = definitions.endpoints.iter().filter(|(id, endpoint)| !is_registered(id, endpoint));
+    let mut services = changed.map(|(_, endpoint)| &endpoint.service).filter(|service| !is_named(service));
     let Some(service) = services.find(has_group) else { return Ok(()) };
     let asked = Asked::Objects(Access::Write, Kind::Group);
     context.may(&asked, "register", || Target::Named(format!("service/{service}"))).map(drop).map_err(|why| {
-        let error = format!("service {service} belongs to a group: {why}");
+        let error = format!(
+            "service {service} belongs to a group: {why}; use a token from `regrow token create --service {service}`"
+        );
         Refusal { error, ..why.into() }
     })
 }
