@@ -1,12 +1,12 @@
 """From SIGKILL of a whole node (all its processes) to HAProxy on another node sending it nothing.
 
-Four hosts: etcd on one, an agent on each of the other three with a web server each, HAProxy on the first. A node's
-processes are killed all at once, in turn on the second and the third, whoever leads; then it comes back, and the next run
-begins when all is whole. What counts is HAProxy's own word on its runtime socket.
+`regrow node add` makes a cluster of three hosts, from a fourth. Each node has a member of the store, HAProxy and a web
+server. Each run kills one node of a new cluster: a follower of the store, or its leader. HAProxy's runtime socket tells the result.
 """
 
 import json
 import os
+import random
 import shutil
 import signal
 import socket
@@ -18,48 +18,19 @@ from pathlib import Path
 
 import nomad
 from cluster import REGROW, ROOT
-from figures import PeerTable
+from figures import PeerTable, spread
 
 TITLE = "A failed node"
 WAIT_S = 90
-# A node that returns from death for the third time within ten minutes is in quarantine: nothing is replaced because of it.
-RUNS_MAX = 6
+RUNS = 5
+# Time for a new cluster to come to rest.
+SETTLE_S = 10
+NODES = (1, 2, 3)
+LAPTOP = 4
 PREFIX = f"rgb{os.getpid()}"
 SPEC = """cluster: shop
-services:
-  web:
-    checks: [{http: /, interval: 500ms, timeout: 500ms}]
 groups:
-  web: {service: web, size: 3, provider: process, command: [python3, server.py]}
-  proxy:
-    size: 1
-    provider: process
-    command: [haproxy, -W, -db, -f, run/haproxy.cfg]
-    port: 8080
-    after: [template/haproxy]
-templates:
-  haproxy:
-    source: haproxy.cfg.j2
-    destination: run/haproxy.cfg
-    check: [haproxy, -c, -f, "{staged}"]
-    reload: {group: proxy, signal: USR2, haproxy_socket: run/haproxy.sock}
-    guard: {min: {web: 1}}
-"""
-HAPROXY = """global
-    stats socket unix@run/haproxy.sock mode 600 level admin expose-fd listeners
-defaults
-    mode http
-    timeout connect 300ms
-    timeout client 10s
-    timeout server 2s
-    option redispatch 1
-frontend front
-    bind *:8080
-    default_backend web
-backend web
-{% for endpoint in services.web %}
-    server {{ endpoint.id }} {{ endpoint.address }}:{{ endpoint.port }}
-{% endfor %}
+  web: {size: 3, command: [python3, server.py], check: {http: /, interval: 500ms, timeout: 500ms}, domain: shop.test}
 """
 
 
@@ -103,11 +74,12 @@ class Hosts:
         return [int(pid) for pid in said.stdout.split()]
 
     def kill(self, n):
-        for pid in self.pids(n):
-            try:
-                os.kill(pid, signal.SIGKILL)
-            except ProcessLookupError:
-                pass
+        """Stops all processes first, so that none reports or restarts another."""
+        pids = self.pids(n)
+        for number in (signal.SIGSTOP, signal.SIGKILL):
+            for pid in pids:
+                with suppress(ProcessLookupError):
+                    os.kill(pid, number)
 
     def remove(self):
         for n, name in enumerate(self.names, 1):
@@ -117,58 +89,42 @@ class Hosts:
 
 
 class Cluster:
-    """etcd and three agents."""
+    """Three machines that have only sshd, and a laptop."""
 
-    def __init__(self):
-        self.folder = Path(tempfile.mkdtemp(prefix="regrow-bench-"))
-        self.site = self.folder / "site"
-        self.site.mkdir()
-        self.hosts = Hosts(4)
-        self.store = f"http://{Hosts.address(4)}:2379"
-        self.children = {}
-        for n in (1, 2, 3):
-            (self.folder / f"site{n}").mkdir()
-            shutil.copy(ROOT / "examples/web/server.py", self.folder / f"site{n}")
-        (self.site / "regrow.yaml").write_text(SPEC)
-        (self.site / "haproxy.cfg.j2").write_text(HAPROXY)
-        self.run(4, ["etcd", "--data-dir", str(self.folder / "etcd"), "--log-level", "error",
-                     "--listen-client-urls", self.store, "--advertise-client-urls", self.store])
-        for n in (1, 2, 3):
-            self.start(n)
+    def __init__(self, folder: Path, hosts: Hosts) -> None:
+        self.folder = folder
+        self.hosts = hosts
+        for key in ("host", "user"):
+            self.run(LAPTOP, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
+        (folder / "known_hosts").write_text(f"* {(folder / 'host.pub').read_text()}")
+        (folder / "ssh_config").write_text(f"IdentityFile {folder}/user\nUserKnownHostsFile {folder}/known_hosts\n")
+        (folder / "regrow.yaml").write_text(SPEC)
+        shutil.copy(ROOT / "examples/web/server.py", folder)
+        for n in NODES:
+            self.run(n, "unshare", "--uts", "bash", ROOT / "tests/cluster/boot.sh", folder / f"m{n}", f"n{n}")
+            until("sshd listens", (folder / f"m{n}/sshd.pid").exists)
 
-    def run(self, n, words, env=None):
-        log = open(self.folder / f"log{n}", "ab")
-        words = ["ip", "netns", "exec", self.hosts.names[n - 1], *words]
-        self.children[n] = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=env)
+    def run(self, n: int, *words: object) -> str:
+        environment = {"PATH": "/usr/sbin:/usr/bin", "HOME": str(self.folder)}
+        command = ["ip", "netns", "exec", self.hosts.names[n - 1], *map(str, words)]
+        done = subprocess.run(command, cwd=self.folder, env=environment, input="", capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise SystemExit(f"{' '.join(command)}: {done.stderr}")
+        return done.stdout
 
-    def start(self, n):
-        at = Hosts.address(n)
-        mount = 'mount --bind "$0" "$1" && shift && exec "$@"'
-        agent = [str(REGROW), "agent", "--node", f"n{n}", "--store", self.store, "--gossip", f"{at}:7946",
-                 "--address", at, "--rpc", "off", "--http", "off", "--insecure"]
-        env = dict(os.environ, REGROW_DATA=str(self.folder / f"data{n}"))
-        self.run(n, ["sh", "-c", mount, str(self.folder / f"site{n}"), str(self.site), *agent], env)
+    def set_up(self) -> None:
+        self.run(LAPTOP, REGROW, "node", "add", "--ssh-config", "ssh_config", *(f"root@{Hosts.address(n)}" for n in NODES))
+        self.run(LAPTOP, REGROW, "apply", "--wait", f"{WAIT_S}s")
+        time.sleep(SETTLE_S)
 
-    def command(self, *words):
-        env = dict(os.environ, REGROW_DATA=str(self.folder / "data1"))
-        return subprocess.run([str(REGROW), *words], cwd=self.site, env=env, capture_output=True, check=False)
+    def store_leader(self) -> int:
+        status = self.run(LAPTOP, "ssh", "-F", "ssh_config", f"root@{Hosts.address(1)}", "regrow store status --json")
+        leader = next(member for member in json.loads(status)["members"] if member["leader"])
+        return next(n for n in NODES if f"//{Hosts.address(n)}:" in leader["endpoint"])
 
-    def status(self):
-        done = self.command("status", "--json")
-        return json.loads(done.stdout) if done.returncode == 0 else None
-
-    def whole(self):
-        status = self.status()
-        if not status or status["health"] != "healthy" or len(status["nodes"]) != 3:
-            return None
-        alive = [member for member in status["members"] if member["state"] == "alive"]
-        return status if len(alive) == 3 else None
-
-    def remove(self):
-        self.hosts.remove()
-        for child in self.children.values():
-            child.wait()
-        shutil.rmtree(self.folder, ignore_errors=True)
+    def admin_socket(self, n: int) -> Path:
+        pid = self.run(n, "ss", "-Hltnp", "sport = 443").split("pid=")[1].split(",")[0]
+        return Path(f"/proc/{pid}/cwd/run/admin")
 
 
 def rotation(admin: Path) -> list[str]:
@@ -178,13 +134,15 @@ def rotation(admin: Path) -> list[str]:
         with suppress(OSError), socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(2)
             connection.connect(str(admin))
-            connection.sendall(b"show servers state web\n")
+            connection.sendall(b"show servers state\n")
             return connection.makefile().read()
         return ""
 
     # be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state …
     rows = map(str.split, until("HAProxy answers", ask).splitlines())
-    return [it[4] for it in rows if len(it) > 6 and it[1] == "web" and it[5] != "0" and it[6] == "0"]
+    servers = [row for row in rows if len(row) > 6 and row[1] in ("web", "route:web")]
+    # A route also has servers that lead back into HAProxy.
+    return [row[4] for row in servers if row[4] in map(Hosts.address, NODES) and row[5] != "0" and row[6] == "0"]
 
 
 def kill(hosts: Hosts, victim: int, admin: Path) -> tuple[float, float]:
@@ -218,54 +176,27 @@ def measure_nomad() -> list[tuple[float, float]]:
         return [kill(hosts, victim, admin) for victim in (2, 3)]
 
 
-def measure(runs):
-    cluster = Cluster()
-    times = []
-    try:
-        until("the agent answers", cluster.status)
-        until("three nodes", lambda: (s := cluster.status()) and len(s["nodes"]) == 3)
-        done = cluster.command("apply")
-        if done.returncode:
-            raise SystemExit(done.stderr.decode())
-        until("all is whole", cluster.whole, 0.2)
-        victim = 2
-        while len(times) < runs:
-            if not spread_out(cluster.whole()):
-                balance(cluster)
-            times.append(kill(cluster.hosts, victim, cluster.folder / "site1/run/haproxy.sock"))
-            cluster.children[victim].wait()
-            cluster.start(victim)
-            until("all is whole", cluster.whole, 0.2)
-            victim = 5 - victim
-    finally:
-        cluster.remove()
-    return times
+def measure(kills_leader: bool) -> tuple[float, float]:
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="regrow-bench-")))
+        hosts = Hosts(LAPTOP)
+        stack.callback(hosts.remove)
+        cluster = Cluster(folder, hosts)
+        cluster.set_up()
+        leader = cluster.store_leader()
+        observer, follower = random.sample([n for n in NODES if n != leader], 2)
+        return kill(hosts, leader if kills_leader else follower, cluster.admin_socket(observer))
 
 
 def section(quick):
     """The section of RESULTS.md."""
-    (out, again), (their_out, their_again) = zip(*measure(2 if quick else RUNS_MAX)), zip(*measure_nomad())
+    runs = range(1 if quick else RUNS)
+    out, again = zip(*(measure(kills_leader=False) for _ in runs))
+    leader_out, leader_again = zip(*(measure(kills_leader=True) for _ in runs))
+    their_out, their_again = zip(*measure_nomad())
     table = PeerTable("SIGKILL of all of a node", "Nomad")
-    table.compare("→ HAProxy on another sends it nothing more, ms", "{:,.0f}", out, their_out, 2000)
-    table.compare("→ its slot is in rotation again elsewhere, ms", "{:,.0f}", again, their_again, 4000)
+    table.compare("a follower of the store → HAProxy on another sends it nothing more, ms", "{:,.0f}", out, their_out, 2000)
+    table.compare("a follower of the store → its slot is in rotation again elsewhere, ms", "{:,.0f}", again, their_again, 4000)
+    table.row("the store's leader → HAProxy on another sends it nothing more, ms", spread(leader_out, "{:,.0f}"), "", "", "", "")
+    table.row("the store's leader → its slot is in rotation again elsewhere, ms", spread(leader_again, "{:,.0f}"), "", "", "", "")
     return f"{nomad.release()}. Both have their default heartbeats.\n\n{table}"
-
-
-def web(status):
-    return next(group["instances"] for group in status["groups"] if group["name"] == "web")
-
-
-def healthy(status):
-    return sum(instance["healthy"] for instance in web(status))
-
-
-def spread_out(status):
-    return len({instance["node"] for instance in web(status)}) == 3
-
-
-def balance(cluster):
-    """Instances are not moved back to a node that returns: the group is made anew, one on each node."""
-    for size in ("0", "3"):
-        cluster.command("group", "scale", "web", size)
-        until("it has its size", lambda: (s := cluster.status()) and len(web(s)) == int(size) and healthy(s) == int(size))
-    until("all is whole", cluster.whole, 0.2)
