@@ -18,6 +18,8 @@ pub(super) const MEMBERS: usize = 3;
 /// Longer than the lease of a move that was killed.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
+const ONE_COPY: &str = "The data of your apps does not: a database or a volume has one copy, on one node. Back it up.";
+
 /// Works through one of the `added` nodes. Returns the closing words for the user.
 pub(super) async fn ensure(added: &[&Candidate], destination: &Destination) -> Result<String, Failure> {
     for node in added {
@@ -42,13 +44,13 @@ async fn ensure_through(node: &RemoteMachine) -> Result<String, Failure> {
     let count = size(&nodes);
     nodes.retain(|node| !node.worker);
     let safety = if nodes.len() < MEMBERS {
-        format!("The cluster has {count}. With three control nodes, it survives the loss of any one.")
+        format!("The cluster has {count}. With three control nodes, it survives the loss of any one.\n{ONE_COPY}")
     } else {
         if nodes.iter().any(|node| node.hosts_store) {
             say("Replicating the store");
         }
         retry(WAIT_MAX, async || replicate(node).await).await?;
-        format!("The cluster has {count}, and survives the loss of any one.")
+        format!("The cluster has {count}, and survives the loss of any one.\n{ONE_COPY}")
     };
     if !client.get::<ClusterInfo>(CLUSTER_INFO).await?.shares_keys {
         return Ok(format!(
