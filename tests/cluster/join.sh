@@ -88,7 +88,7 @@ echo '{"service": {"name": "legacy", "port": 99}}' >legacy.json
 at 3 service register legacy.json
 soon has legacy regrow service ls
 gossip=$(<n3/keys/gossip.key)
-has 'certificate of n3 is revoked.*revoked: planted, child' at 3 node remove n3
+has 'add --keep-tokens.*: planted, child.*certificate of n3 is revoked.*revoked: planted, child' at 3 node remove n3
 wait "$(<n3.pid)"
 exits 1 test -e n3/keys/ca.key
 for token in planted child; do soon has revoked exits 3 as $token node ls; done
@@ -103,6 +103,8 @@ run 3
 soon has 'n3 +[0-9.:]+ +alive' regrow members
 
 echo "--- all nodes are lost"
+soon at 2 token ls
+at 2 token create ci --role operator >ci.token
 soon regrow store snapshot backup.db
 for host in 1 2 3 4; do power_off $host; done
 mkdir safe
@@ -114,7 +116,8 @@ regrow store restore backup.db --data n1
 set_up 1 init
 run 1
 as boss node ls
-has 'certificate of n2 is revoked' regrow node remove n2
+has 'stay valid: ci.*certificate of n2 is revoked' regrow node remove n2 --keep-tokens
 regrow node token | set_up 2 join
 run 2
 has 'unchanged|already' at 2 secret set password < <(echo -n hunter2)
+as ci node ls

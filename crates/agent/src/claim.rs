@@ -52,6 +52,18 @@ impl Holder {
         key: &str,
         anew: bool,
     ) -> Result<Option<Revision>, Error> {
+        self.take_with(store, lease, key, anew, None).await
+    }
+
+    /// The same, with another write in the transaction that creates the key.
+    pub(crate) async fn take_with(
+        &self,
+        store: &dyn Store,
+        lease: LeaseId,
+        key: &str,
+        anew: bool,
+        other_write: Option<Op>,
+    ) -> Result<Option<Revision>, Error> {
         let holder = serde_json::to_vec(self).expect("texts always serialise");
         let put = Op::Put(PutRequest { lease, ..PutRequest::new(key.to_owned(), holder) });
         loop {
@@ -61,7 +73,7 @@ impl Holder {
                     CompareOp::Equal,
                     CompareTarget::CreateRevision(regrow_store::Revision(0)),
                 )],
-                success: vec![put.clone()],
+                success: [put.clone()].into_iter().chain(other_write.clone()).collect(),
                 failure: vec![Op::Range(RangeRequest::key(key.to_owned()))],
             };
             let answer = store.txn(request).await?;

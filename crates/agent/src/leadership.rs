@@ -87,11 +87,12 @@ impl Leadership {
     /// agent leads.
     pub(super) async fn begin(&mut self) -> Result<Option<Revision>, LeadershipError> {
         self.lead = None;
+        let first_write = crate::new_permissions::initialise(&self.store).await?;
         let asked = Instant::now();
         let granted = self.store.lease_grant(LeaseGrantRequest { id: LeaseId::NONE, ttl: LEASE_SECONDS }).await?;
         self.lease.set(granted.id);
         let name = format!("{AGENTS}{}", self.node);
-        if self.take(&name, false).await?.is_none() {
+        if self.holder.take_with(&*self.store, granted.id, &name, false, first_write).await?.is_none() {
             Leadership::end(&*self.store, &self.lease).await;
             return Err(LeadershipError::NameTaken(NameTaken(self.node.clone())));
         }

@@ -42,6 +42,7 @@ mod lookups;
 mod member_keys;
 mod memory;
 mod metrics;
+pub mod new_permissions;
 mod node_address;
 pub mod other_agents;
 pub mod output;

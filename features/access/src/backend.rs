@@ -4,9 +4,11 @@ use super::tokens::Tokens;
 use crate::api::login::{Methods, Proof, Session};
 use crate::client::{Directory, Flow, Provider};
 use regrow_agent::Agent;
+use regrow_agent::new_permissions::NewPermission;
 use regrow_agent::secrets::Secrets;
 use regrow_api::AgentError;
 use regrow_control::access::Person;
+use regrow_control::doctor::Finding;
 use regrow_model::access::{Grant, Login};
 use regrow_model::spec;
 use regrow_node::clock::now;
@@ -36,7 +38,21 @@ impl LoginsApi {
         let ldap = access.ldap.ok_or_else(|| AgentError::Usage("the spec has no `access.ldap`".to_owned()))?;
         let password =
             self.secret("access.ldap.bind.password", ldap.bind.as_ref().map(|bind| &bind.password), &root).await?;
-        Directory::connect(&ldap, &root, password).await.map_err(AgentError::Unavailable)
+        let directory = Directory::connect(&ldap, &root, password).await.map_err(AgentError::Unavailable)?;
+        Ok(if self.counts_primary_groups().await? { directory } else { directory.without_primary_groups() })
+    }
+
+    /// The notes for `regrow doctor`.
+    pub async fn findings(self: Arc<Self>) -> Vec<Finding> {
+        let has_directory = self.settings().await.is_ok_and(|(access, _)| access.ldap.is_some());
+        let is_unconfirmed = has_directory && matches!(self.counts_primary_groups().await, Ok(false));
+        Vec::from_iter(is_unconfirmed.then(|| Finding::note(NewPermission::PrimaryGroups.notice())))
+    }
+
+    async fn counts_primary_groups(&self) -> Result<bool, AgentError> {
+        self.agent.check_store()?;
+        let is_granted = NewPermission::PrimaryGroups.is_granted(&self.agent.store).await;
+        is_granted.map_err(|error| AgentError::Unavailable(error.to_string()))
     }
 
     async fn provider(&self, flow: Flow) -> Result<Provider, AgentError> {

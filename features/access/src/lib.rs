@@ -10,7 +10,7 @@ mod tokens;
 
 use api::login::LimitedLogins;
 use backend::LoginsApi;
-use regrow_agent::{Feature, Setup};
+use regrow_agent::{Feature, Setup, source};
 use std::sync::Arc;
 use tokens::Tokens;
 
@@ -20,7 +20,8 @@ pub fn start(setup: &Setup) -> (Feature, Arc<LimitedLogins>) {
     let tokens = Arc::new(Tokens::new(agent.store.clone(), setup.guard.clone(), setup.journal().clone()));
     let logins = Arc::new(LoginsApi { agent: agent.clone(), tokens: tokens.clone(), secrets: agent.secrets.clone() });
     let tasks = setup.settings.keys.iter().map(|_| tasks::task(logins.clone())).collect();
+    let findings = source(logins.clone(), LoginsApi::findings);
     let logins = LimitedLogins::new(logins);
     let apis = vec![api::tokens::api(tokens, agent.clone()), api::login::http::api(logins.clone())];
-    (Feature { tasks, apis, ..Feature::default() }, logins)
+    (Feature { tasks, apis, findings, ..Feature::default() }, logins)
 }

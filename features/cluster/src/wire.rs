@@ -13,6 +13,8 @@ pub(crate) const TOKENS: &str = "/api/cluster/join-tokens";
 pub(crate) const AUTHORITY_KEYS: &str = "/api/cluster/keys/authority";
 pub(crate) const MASTER_KEYS: &str = "/api/cluster/keys/master";
 pub(crate) const RETIRE: &str = "/api/cluster/retire";
+pub(crate) const NODE_TOKENS: &str = "/api/cluster/node-tokens";
+pub(crate) const UNCONFIRMED: &str = "/api/cluster/unconfirmed";
 pub(crate) const EXPEL: &str = "/api/cluster/expel";
 
 /// The public files of the authority: `ca.pem` and `ca.crl`.

@@ -18,6 +18,7 @@ use registry::RegistryApi;
 use regrow_agent::config::dns::DnsConfig;
 use regrow_agent::config::registry::{DNS_DEFAULT, RegistrySettings};
 
+use regrow_agent::new_permissions::NewPermission;
 use regrow_agent::{Feature, ListeningAgent, Setup, Task, Ticker, source};
 
 use regrow_control::doctor::Finding;
@@ -101,7 +102,10 @@ async fn findings((registry, config, lacks_dns): (Arc<RegistryApi>, DnsConfig, b
         Finding::problem(format!("DNS is off: {DNS_DEFAULT} was taken when the agent started"))
             .with_fix("free the port or set --dns, then: systemctl restart regrow")
     });
-    let (problems, warnings) = tasks::files::review(registry.folder.clone(), &config).await;
+    let (problems, mut warnings) = tasks::files::review(registry.folder.clone(), &config).await;
+    if tasks::watches::are_unconfirmed(&registry).await {
+        warnings.push(NewPermission::Watches.notice());
+    }
     let notes = warnings.into_iter().map(|warning| Finding::note(format!("--services: {warning}")));
     problems.into_iter().map(wrong).chain(notes).chain(dns).collect()
 }

@@ -8,7 +8,7 @@
 
 mod tokens;
 
-pub use tokens::revoke_tokens;
+pub use tokens::{detach_tokens, revoke_tokens, valid_tokens};
 
 use crate::Agent;
 use crate::api::membership::MembershipError;

@@ -1,6 +1,6 @@
 //! Ends the tokens that a node has made, those that were made with them, and the join token that it knows.
 
-use crate::json_key::{put, read_all};
+use crate::json_key::{JsonKey, put, read_all};
 use regrow_model::Name;
 use regrow_model::access::{JOIN_TOKENS, JoinToken, Revoked, TOKENS, Token};
 use regrow_node::clock::now;
@@ -11,11 +11,8 @@ use std::sync::Arc;
 /// Returns the names of those that end with the node, also if an earlier try has revoked them. A session ends with its token.
 pub async fn revoke_tokens(store: &Arc<dyn Store>, node: &Name) -> Result<Vec<String>, Error> {
     let mut makers = BTreeSet::from([format!("node/{node}")]);
-    let (mut tokens, mut revoked) = (read_all::<Token>(&**store, TOKENS).await?, Vec::new());
-    while let Some(at) =
-        tokens.iter().position(|(_, token)| token.node.as_ref() == Some(node) || makers.contains(&token.created_by))
-    {
-        let (id, token) = tokens.swap_remove(at);
+    let mut revoked = Vec::new();
+    for (id, token) in made_by(store, node).await? {
         makers.insert(format!("token/{id}"));
         let by = format!("the removal of node {node}");
         if let Some(earlier) = &token.revoked {
@@ -37,4 +34,43 @@ pub async fn revoke_tokens(store: &Arc<dyn Store>, node: &Name) -> Result<Vec<St
         }
     }
     Ok(revoked)
+}
+
+/// The names of the valid tokens that [`revoke_tokens`] would revoke, without sessions and join tokens.
+pub async fn valid_tokens(store: &Arc<dyn Store>, node: &Name) -> Result<Vec<String>, Error> {
+    let is_valid = |token: &Token| token.revoked.is_none() && token.expires.is_none_or(|expires| expires > now());
+    let tokens = made_by(store, node).await?.into_iter();
+    Ok(tokens.filter(|(_, token)| is_valid(token) && token.login.is_none()).map(|(id, _)| id).collect())
+}
+
+/// Makes a node's tokens outlive its revocation.
+pub async fn detach_tokens(store: &Arc<dyn Store>, node: &Name) -> Result<(), Error> {
+    for (id, _) in made_by(store, node).await? {
+        while let (mut key, Some(mut token)) = JsonKey::read::<Token>(store, format!("{TOKENS}{id}")).await? {
+            token.node.take_if(|maker| maker == node);
+            if token.created_by == format!("node/{node}") {
+                token.created_by.push_str(" (removed)");
+            }
+            if key.write(&token).await? {
+                tracing::info!("token/{id} no longer ends with node {node}");
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The tokens that a node has made, and those that were made with them.
+async fn made_by(store: &Arc<dyn Store>, node: &Name) -> Result<Vec<(String, Token)>, Error> {
+    let mut makers = BTreeSet::from([format!("node/{node}")]);
+    let mut others = read_all::<Token>(&**store, TOKENS).await?;
+    let mut made = Vec::new();
+    while let Some(at) =
+        others.iter().position(|(_, token)| token.node.as_ref() == Some(node) || makers.contains(&token.created_by))
+    {
+        let (id, token) = others.swap_remove(at);
+        makers.insert(format!("token/{id}"));
+        made.push((id, token));
+    }
+    Ok(made)
 }

@@ -8,7 +8,7 @@ pub(crate) use regrow_client::node::until_empty;
 pub(crate) use regrow_client::node::until_gone;
 use regrow_client::target::Target;
 use regrow_cluster::cli::NodeCommand;
-use regrow_cluster::cli::removal::{Expulsion, say_if_only_holder};
+use regrow_cluster::cli::removal::{Expulsion, TokenPolicy, say_if_only_holder};
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};
 use regrow_model::Name;
 use regrow_model::registry::Health;
@@ -98,12 +98,15 @@ enum Verb {
     Remove {
         /// The node
         name: Name,
-        /// Remove it even if it has the data of instances
+        /// Remove it even if it has the data of instances, and do not ask about its tokens
         #[arg(long)]
         yes: bool,
         /// Revoke nothing, so that the node returns when its agent starts
         #[arg(long)]
         keep_keys: bool,
+        /// Revoke its certificate, but not the tokens that were created on it
+        #[arg(long)]
+        keep_tokens: bool,
         /// How long to wait until its instances have moved
         #[arg(long, value_name = "TIME", default_value = "10m", value_parser = humantime::parse_duration)]
         wait: Duration,
@@ -174,14 +177,17 @@ impl Node {
                 say(format!("The tags of node {name} are set."));
                 Ok(())
             }
-            Verb::Remove { name, yes, keep_keys, wait } => {
+            Verb::Remove { name, yes, keep_keys, keep_tokens, wait } => {
                 let drained = check_data(&client, &name, yes).await;
                 if let Err(failure) = &drained
                     && failure.code != Code::NotFound
                 {
                     return Err(failure.clone());
                 }
-                let expulsion = if keep_keys { None } else { Expulsion::prepare(target, &client, &name).await? };
+                let revocation = if yes { TokenPolicy::Revoke } else { TokenPolicy::Ask };
+                let tokens = if keep_tokens { TokenPolicy::Keep } else { revocation };
+                let expulsion =
+                    if keep_keys { None } else { Expulsion::prepare(target, &client, &name, tokens).await? };
                 match (async { remove(&client, &name, &drained?, wait).await }.await, expulsion) {
                     (Ok(()), Some(expulsion)) => expulsion.finish(target).await.map(drop),
                     // A machine can have a certificate although its agent never ran, or has left long ago.

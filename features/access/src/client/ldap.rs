@@ -31,6 +31,7 @@ pub struct Directory {
     connection: ldap3::Ldap,
     /// Parent groups and primary groups by their filters, as far as this connection has asked.
     known: BTreeMap<String, Vec<Membership>>,
+    counts_primary_groups: bool,
 }
 
 impl Directory {
@@ -76,7 +77,12 @@ impl Directory {
                 .and_then(|result| result.success())
                 .map_err(|error| format!("cannot bind as {}: {error}{hint}", bind.dn))?;
         }
-        Ok(Directory { settings: settings.clone(), connection, known: BTreeMap::new() })
+        Ok(Directory { settings: settings.clone(), connection, known: BTreeMap::new(), counts_primary_groups: true })
+    }
+
+    /// Leaves the primary group of each account out of its groups.
+    pub fn without_primary_groups(self) -> Directory {
+        Directory { counts_primary_groups: false, ..self }
     }
 
     /// The person who logs in with this name; `None`: there is no such account. Errors: also, there are several.
@@ -135,7 +141,7 @@ impl Directory {
     async fn with_groups(&mut self, account: &SearchEntry) -> Result<Person, String> {
         let mut groups = self.groups(&listing(&account.dn, value(account, "uid"))).await?;
         let mut known: BTreeSet<_> = groups.iter().map(|group| group.dn.clone()).collect();
-        if let Some(filter) = account::primary_group(account) {
+        if let Some(filter) = account::primary_group(account).filter(|_| self.counts_primary_groups) {
             groups.extend(self.shared_groups(filter).await?.iter().filter(|it| known.insert(it.dn.clone())).cloned());
         }
         let mut next = 0;

@@ -10,6 +10,8 @@
 //! | `POST /join` of a [`wire::JoinRequest`] | holders of a join token | [`wire::Admission`] |
 //! | `POST /keys/master`, `/keys/authority` | nodes | the keys |
 //! | `POST /retire`, `/expel` of a [`wire::Removal`] | admins | whether the node has erased the authority's key, [`wire::Expelled`] |
+//! | `GET /node-tokens/{node}`, `POST /node-tokens/{node}/keep` | admins | the tokens that would be revoked with the node |
+//! | `GET /unconfirmed`, `POST` of those to confirm | admins | the [`NewPermission`]s that are still off |
 
 mod join;
 mod keys;
@@ -25,6 +27,7 @@ use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::routing::{get, post};
 use axum::{Extension, Json};
+use regrow_agent::new_permissions::{self, NewPermission};
 use regrow_agent::other_agents::refused;
 use regrow_agent::{Agent, Setup};
 use regrow_api::access::RequestContext;
@@ -37,6 +40,7 @@ use regrow_control::access::{Access, Asked};
 use regrow_model::feature::Feature;
 use regrow_model::{Kind, Name};
 use regrow_store::relocate::Switch;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 
@@ -48,6 +52,8 @@ const PERMISSIONS: &[Permission] = &[
     (wire::JOIN, |_| Asked::Signed),
     ("/api/cluster/join-tokens/*", |request| Asked::Credentials(request.access())),
     ("/api/cluster/keys/*", |_| Asked::Maintenance("fetch the cluster's keys")),
+    ("/api/cluster/node-tokens/*", |request| Asked::Credentials(request.access())),
+    (wire::UNCONFIRMED, |request| Asked::Credentials(request.access())),
     (wire::RETIRE, |_| Asked::Maintenance("take the keys from a node")),
     (wire::EXPEL, |_| Asked::Maintenance("revoke a node")),
 ];
@@ -78,6 +84,9 @@ pub(crate) fn api(setup: &Setup, retired: Retired) -> Api {
         .route(wire::JOIN, post(join::join).layer(DefaultBodyLimit::max(FORM_BYTES_MAX)))
         .route(wire::MASTER_KEYS, post(keys::master))
         .route(wire::AUTHORITY_KEYS, post(keys::authority))
+        .route("/api/cluster/node-tokens/{node}", get(removal::tokens))
+        .route("/api/cluster/node-tokens/{node}/keep", post(removal::keep_tokens))
+        .route(wire::UNCONFIRMED, get(unconfirmed).post(confirm))
         .route(wire::RETIRE, post(removal::retire))
         .route(wire::EXPEL, post(removal::expel))
         .with_state(Arc::new(ClusterApi {
@@ -127,6 +136,18 @@ async fn create_token(State(api): Shared, context: Extension<RequestContext>, bo
 async fn revoke_token(State(api): Shared, Path(id): Path<String>) -> Answered<()> {
     tokens::revoke(&api.agent, &name(&id)?).await?;
     Ok(Json(()))
+}
+
+async fn unconfirmed(State(api): Shared) -> Answered<BTreeSet<NewPermission>> {
+    api.agent.check_store()?;
+    Ok(Json(new_permissions::unconfirmed(&api.agent.store).await.map_err(wire::unavailable)?))
+}
+
+async fn confirm(State(api): Shared, body: Bytes) -> Answered<BTreeSet<NewPermission>> {
+    let confirmed = read(body)?;
+    api.agent.check_store()?;
+    new_permissions::confirm(&api.agent.store, &confirmed).await.map_err(wire::unavailable)?;
+    unconfirmed(State(api)).await
 }
 
 /// Only the certificates of `ca.pem`: somebody may keep a key in the same file.

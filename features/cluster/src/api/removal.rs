@@ -1,15 +1,15 @@
-//! The two steps of `regrow node remove` that concern keys: one before the node stops, and one after.
+//! The steps of `regrow node remove` that concern keys and tokens.
 
 use super::{Answered, Shared};
 use crate::client::agents;
 use crate::wire::{EXPEL, Expelled, Hop, RETIRE, Removal, unavailable};
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::{Query, State};
+use axum::extract::{Path, Query, State};
 use regrow_agent::other_agents::{self, refused};
 use regrow_agent::{expulsion, issued};
 use regrow_api::AgentError;
-use regrow_api::mount::read;
+use regrow_api::mount::{name, read};
 use regrow_client::keys::{CA_KEY, CA_OLD_KEY, revocation};
 use regrow_control::apply::node_goal;
 use regrow_control::features::registry::{Operation, Request};
@@ -69,4 +69,16 @@ pub(super) async fn expel(State(api): Shared, Query(hop): Query<Hop>, body: Byte
     let certificates = revocation::revoke_node(&api.folder, node.as_str()).map_err(refused)?;
     regrow_agent::publish_revocations(&api.folder, &*agent.store).await.map_err(unavailable)?;
     Ok(Json(Expelled { certificates, tokens, worker: last.is_some_and(|(_, info)| info.is_of_worker()) }))
+}
+
+pub(super) async fn tokens(State(api): Shared, Path(node): Path<String>) -> Answered<Vec<String>> {
+    let node = name(&node)?;
+    api.agent.check_store()?;
+    Ok(Json(expulsion::valid_tokens(&api.agent.store, &node).await.map_err(unavailable)?))
+}
+
+pub(super) async fn keep_tokens(State(api): Shared, Path(node): Path<String>) -> Answered<()> {
+    let node = name(&node)?;
+    api.agent.check_store()?;
+    Ok(Json(expulsion::detach_tokens(&api.agent.store, &node).await.map_err(unavailable)?))
 }

@@ -1,6 +1,8 @@
 //! `regrow context`, and the verbs of `regrow node` that set up machines.
 
 mod add;
+mod affected;
+mod confirm;
 mod context;
 mod join;
 mod machines;
@@ -21,6 +23,7 @@ use regrow_client::target::Target;
 pub enum NodeCommand {
     Add(add::Add),
     Upgrade(upgrade::Upgrade),
+    Confirm(confirm::Confirm),
     Init(join::Init),
     Token(token::Token),
     Join(join::Join),
@@ -36,6 +39,7 @@ impl NodeCommand {
         match self {
             NodeCommand::Add(verb) => machines::interruptible(verb.run(target)).await,
             NodeCommand::Upgrade(verb) => machines::interruptible(verb.run(target)).await,
+            NodeCommand::Confirm(verb) => verb.run(target).await,
             NodeCommand::Init(verb) => verb.run(target).await,
             NodeCommand::Token(verb) => verb.run(target).await,
             NodeCommand::Join(verb) => verb.run(target).await,

@@ -1,7 +1,8 @@
 //! The part of `regrow node remove` and `regrow node drain` that concerns keys.
 
 use super::waiting::retry;
-use crate::wire::{EXPEL, Expelled, HOLDERS, RETIRE, Removal};
+use crate::wire::{EXPEL, Expelled, HOLDERS, NODE_TOKENS, RETIRE, Removal};
+use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::exit::{Code, Failure, say};
@@ -17,11 +18,28 @@ pub struct Expulsion {
     /// Agents that still answer when the node has stopped.
     others: Vec<Client>,
     may_have_authority_key: bool,
+    tokens: TokenPolicy,
+}
+
+/// The fate of the tokens that a removed node has made.
+#[derive(Clone, Copy, PartialEq)]
+pub enum TokenPolicy {
+    /// They are revoked, on a terminal after a question.
+    Ask,
+    /// They are revoked.
+    Revoke,
+    /// They stay valid.
+    Keep,
 }
 
 impl Expulsion {
     /// Called before the node stops, which then erases the authority's key. `None`: there is nothing to revoke it from.
-    pub async fn prepare(target: &Target, client: &Client, node: &Name) -> Result<Option<Expulsion>, Failure> {
+    pub async fn prepare(
+        target: &Target,
+        client: &Client,
+        node: &Name,
+        tokens: TokenPolicy,
+    ) -> Result<Option<Expulsion>, Failure> {
         let info = match client.get::<ClusterInfo>(CLUSTER_INFO).await {
             Ok(info) if info.authority.is_empty() => return Ok(None),
             Ok(info) => info,
@@ -43,10 +61,11 @@ impl Expulsion {
                 urls.filter_map(|agent| Target { agent, ..target.clone() }.client().ok()).collect()
             }
         };
+        announce_tokens(client, node, tokens).await?;
         let removal = Removal { node: node.clone() };
         let may_have_authority_key =
             client.post::<bool>(RETIRE, &removal).await.map_or(info.shares_keys, |erased| !erased);
-        Ok(Some(Expulsion { removal, others, may_have_authority_key }))
+        Ok(Some(Expulsion { removal, others, may_have_authority_key, tokens }))
     }
 
     /// Called when the node has left. Returns whether the cluster knows certificates of it.
@@ -92,11 +111,43 @@ impl Expulsion {
         let mut result = Err(Failure::new(Code::NotFound, "no other agent can be asked"));
         for client in &self.others {
             if result.is_err() {
-                result = client.post(EXPEL, &self.removal).await;
+                result = self.ask(client).await;
             }
         }
         result
     }
+
+    async fn ask(&self, client: &Client) -> Result<Expelled, Failure> {
+        if self.tokens == TokenPolicy::Keep {
+            client.post::<()>(&format!("{NODE_TOKENS}/{}/keep", self.removal.node), &()).await?;
+        }
+        client.post(EXPEL, &self.removal).await
+    }
+}
+
+/// Names the node's tokens before anything changes.
+async fn announce_tokens(client: &Client, node: &Name, policy: TokenPolicy) -> Result<(), Failure> {
+    let names = match client.get::<Vec<String>>(&format!("{NODE_TOKENS}/{node}")).await {
+        Ok(names) if names.is_empty() => return Ok(()),
+        Ok(names) => names.join(", "),
+        Err(failure) if policy == TokenPolicy::Keep => {
+            let help = "--keep-tokens needs the role admin and agents of 0.3.0; --keep-keys revokes nothing";
+            return Err(Failure::new(failure.code, format!("cannot list the tokens of {node}: {failure}\n  {help}")));
+        }
+        // An operator revokes nothing, and an earlier release names the tokens afterwards.
+        Err(_) => return Ok(()),
+    };
+    if policy == TokenPolicy::Keep {
+        say(format!("These tokens were created on {node}, and stay valid: {names}"));
+        return Ok(());
+    }
+    say(format!(
+        "Warning: the tokens created on {node} end with it, unless you add --keep-tokens or --keep-keys: {names}"
+    ));
+    if policy == TokenPolicy::Ask && can_ask() {
+        tokio::task::spawn_blocking(|| confirm("Go ahead?")).await.map_err(Failure::failed)??;
+    }
+    Ok(())
 }
 
 /// Warns if only this node has the authority's key.

@@ -1,3 +1,4 @@
+use super::affected::{self, EarlierRelease};
 use super::machines::{MachineFlags, combined, named, whole_and_current};
 use super::waiting::{not_yet, retry};
 use crate::client::package::Package;
@@ -10,8 +11,8 @@ use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::ssh::{Ssh, SshHost};
 use regrow_client::target::Target;
 use regrow_control::status::{NodeStatus, Status};
-use regrow_model::Name;
 use regrow_model::run::Run;
+use regrow_model::{Name, View};
 use regrow_text::{columns, counted};
 use std::time::Duration;
 
@@ -22,6 +23,7 @@ const BACK_MAX: Duration = Duration::from_secs(60);
 
 /// Install a new version on one node after the other, over ssh
 ///
+/// First it lists the changes of behaviour that affect this cluster; --dry-run stops there.
 /// Instances keep running. A node takes no new jobs, and is upgraded when its running
 /// ones have ended. The command stops at the first node that does not come back. Run it
 /// again to continue: nodes that have the version are left alone.
@@ -83,6 +85,11 @@ impl Upgrade {
         print(&format!("To install: {source}\n{}", columns(&rows)))?;
         for member in status.members.iter().filter(|it| matches!(&*it.state, "failed" | "dead")) {
             say(format!("Warning: node {} has failed. Upgrade it when it is back.", member.name));
+        }
+        let outdated = nodes.iter().filter(|(_, remote)| !is_done(remote));
+        if let Some(oldest) = outdated.filter_map(|(node, _)| EarlierRelease::of(&node.version)).min() {
+            // Control nodes come first, and only they have the spec.
+            print_affected(oldest, &nodes[0].1).await?;
         }
         nodes.retain(|(_, remote)| !is_done(remote));
         if self.flags.dry_run || nodes.is_empty() {
@@ -165,6 +172,30 @@ impl Upgrade {
         say(format!("{name}: ready"));
         Ok(())
     }
+}
+
+async fn print_affected(since: EarlierRelease, remote: &RemoteMachine) -> Result<(), Failure> {
+    let view = read_spec(remote).await.unwrap_or_else(|failure| {
+        say(format!(
+            "Warning: cannot read the spec on {}, so no affected object is named: {failure}",
+            remote.login.host
+        ));
+        View::default()
+    });
+    let changes = String::from_iter(affected::changes(since, &view).iter().map(|change| format!("  - {change}\n")));
+    if !changes.is_empty() {
+        print(&format!("The upgrade affects:\n{changes}"))?;
+    }
+    print("All changes and steps: docs/guide/upgrade.md\n")
+}
+
+/// Uses the node's own command, because earlier releases have no route for these records.
+async fn read_spec(remote: &RemoteMachine) -> Result<View, Failure> {
+    let mut output = String::new();
+    for prefix in affected::RECORDS {
+        output += &remote.regrow(&format!("kv get {prefix} --prefix --json"), "").await?;
+    }
+    affected::read_records(&output).map_err(Failure::failed)
 }
 
 /// The node that a machine is, if it can be upgraded.
