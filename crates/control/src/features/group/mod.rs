@@ -40,6 +40,7 @@ mod ports;
 mod ready;
 pub(crate) mod room;
 mod run_once;
+pub(crate) mod slow_loop;
 mod status;
 mod substitute;
 pub(crate) mod target;

@@ -5,7 +5,7 @@ use super::balance::Balance;
 use super::cluster::Cluster;
 use super::placement::{Demand, Placement};
 use super::target::Target;
-use super::{at_most_one, home, leave, once, ready, status, trial};
+use super::{at_most_one, home, leave, once, ready, slow_loop, status, trial};
 use crate::features::service::endpoint;
 use crate::features::{Member, condition, ending, image, instance, record, span};
 use regrow_model::desired::{self, Assignment, Goal};
@@ -333,19 +333,23 @@ impl<'t, 'a> Turn<'t, 'a> {
         let same = member.assignment.version == self.target.version;
         let end = end(seen, member.assignment, self.target.group.spec.node_ports());
         let flees = self.flees_failed_start(member, seen);
+        let late_exit = slow_loop::late_exit(self.cluster.view, &self.wanted.spec, member.assignment, seen);
+        // Some workers exit on purpose after a number of jobs.
+        let has_finished = late_exit.is_some_and(|exit| exit.code == Some(0));
         let crashes = match (same, flees) {
             (false, _) => 0,
             (true, true) => member.assignment.crashes,
+            (true, false) if has_finished && self.status.and_then(trial::ends_at).is_none() => 0,
             (true, false) => end.crashes,
         };
-        let waits = if flees || end.port_refused && crashes == member.assignment.crashes {
+        let waits = if flees || late_exit.is_some() || end.port_refused && crashes == member.assignment.crashes {
             std::time::Duration::ZERO
         } else {
             wait(backoff, crashes, member.id, member.assignment.incarnation)
         };
         let not_before = if waits.is_zero() { Time::default() } else { seen.since.after(waits) };
         let mut events = Vec::new();
-        if crashes == 2 && member.assignment.crashes < 2 {
+        if crashes == 2 && member.assignment.crashes < 2 && late_exit.is_none() {
             let message = format!("exited {crashes} times in a row, next start in {}", span(waits));
             events.push(Draft::new(EventKind::BackingOff, Ref::instance(member.id), message, &seen.cause));
         }
@@ -526,14 +530,14 @@ impl<'t, 'a> Turn<'t, 'a> {
     /// Forgets the crashes of an instance that has been healthy for long enough.
     fn forgive(&mut self, member: &Member<'_>) {
         let Some(since) = member.healthy_since().filter(|_| member.assignment.crashes > 0) else { return };
+        let stable_after = slow_loop::stable_after(self.cluster.view, &self.wanted.spec, member.assignment);
         // All crashes of a trial count, however long the instance runs between them.
-        let due =
-            since.after(self.wanted.spec.backoff.reset.0).max(self.status.and_then(trial::ends_at).unwrap_or_default());
+        let due = since.after(stable_after).max(self.status.and_then(trial::ends_at).unwrap_or_default());
         if self.cluster.now < due {
             return self.cluster.plan.recheck(due);
         }
         let next = Assignment { crashes: 0, at: self.cluster.now, ..Assignment::clone(member.assignment) };
-        let why = format!("{} has been healthy for {}", member.id, self.wanted.spec.backoff.reset);
+        let why = format!("{} has been healthy for {}", member.id, span(stable_after));
         self.cluster.plan.actions.push(leave::put(member, next, why));
     }
 

@@ -1,6 +1,7 @@
 //! An instance as the commands, the API and the web page show it.
 
 use crate::features::deploy::records::awaited_by_instance;
+use crate::features::group::slow_loop;
 use crate::features::{image, unasked};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::{Entry, Handle, InstanceId, Name, Standing, Time, View, desired, observed};
@@ -58,6 +59,9 @@ pub(crate) fn instance_state(
     // Checks say whether an endpoint serves. Of others nobody knows while their node does not answer.
     let healthy =
         view.is_healthy(id) && !(is_unreachable && (endpoint.is_none() || is_missing(view, &assignment.node)));
+    if healthy && slow_loop::is_looping(view, &id.group, assignment) {
+        return (false, "failing");
+    }
     let state = match (phase, endpoint.map(|endpoint| endpoint.state)) {
         (Some(_), _) if view.is_lost(&assignment.node) => "lost",
         (Some(_), _) if !healthy && is_unreachable => "unreachable",
@@ -113,6 +117,9 @@ pub(crate) fn instance(view: &View, id: &InstanceId, assignment: &desired::Assig
         .filter(|endpoint| endpoint.state != EndpointState::Passing)
         .and_then(|endpoint| endpoint.checks.iter().find(|(_, check)| !check.passing))
         .map(|(label, check)| format!("{label}: {}", check.output));
+    let looping = slow_loop::is_looping(view, &id.group, assignment);
+    let failing =
+        failing.or_else(|| looping.then(|| format!("it exited after each of its last {} starts", assignment.crashes)));
     let awaited = phase
         .is_none()
         .then(|| image::awaited(view, assignment).or_else(|| awaited_by_instance(view, id, assignment)))
