@@ -1,7 +1,8 @@
 //! Images of this machine's Docker, by the `docker` command, which has the user's contexts and logins.
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::{Scratch, program};
+use serde_json::{Value, json};
 use std::path::Path;
 
 /// The id of an image that Docker has.
@@ -16,6 +17,30 @@ pub(crate) fn pulled(scratch: &Scratch, image: &str) -> Result<String> {
         id(scratch, image)
     };
     id(scratch, image).or_else(pull).map_err(|error| error.of(format!("cannot get the image {image}")))
+}
+
+/// The settings of an image that Docker has, with those of its base.
+pub(crate) fn config(scratch: &Scratch, image: &str) -> Result<Value> {
+    Ok(inspect(scratch, image)?["Config"].clone())
+}
+
+/// All that a container gets from an image. Two builds can agree in this and differ in their ids: with containerd's image
+/// store, the id also covers a record of the build with its time.
+pub(crate) fn content(scratch: &Scratch, image: &str) -> Result<Value> {
+    let found = inspect(scratch, image)?;
+    let mut config = found["Config"].as_object().cloned().unwrap_or_default();
+    // The id of the build's previous step.
+    config.remove("Image");
+    Ok(json!([found["Os"], found["Architecture"], found["Variant"], found["RootFS"], config]))
+}
+
+fn inspect(scratch: &Scratch, image: &str) -> Result<Value> {
+    let json = program::output(
+        scratch.command("docker").args(["image", "inspect", "--format", "{{json .}}", "--", image]),
+        "",
+    )?;
+    serde_json::from_str(&json)
+        .map_err(|error| Error::Failed(format!("cannot read Docker's description of {image}: {error}")))
 }
 
 pub(crate) fn save(scratch: &Scratch, images: &[&str], archive: &Path) -> Result<()> {

@@ -4,7 +4,6 @@ use super::installer::{ENVIRONMENT, Installer};
 use super::interpreter::{Declared, Interpreter};
 use super::{Language, NEVER, runtime_folder};
 use crate::error::{Cannot, Error, Result};
-use crate::image::{self, Destination};
 use crate::tree::{self, Entry, Listing};
 use crate::{Scratch, docker, program, say};
 use regrow_model::Name;
@@ -27,6 +26,8 @@ pub struct Slug<'a> {
     folder: &'a Path,
     /// By their paths in the release.
     pub files: BTreeMap<String, SlugFile>,
+    /// The paths of `VOLUME` in each built image, by the folder of its Dockerfile.
+    volumes: BTreeMap<String, Vec<String>>,
 }
 
 /// One file of a slug.
@@ -45,7 +46,7 @@ pub enum SlugFile {
 impl<'a> Slug<'a> {
     /// An empty one for the app in `folder`.
     pub fn new(scratch: &'a Scratch, folder: &'a Path) -> Slug<'a> {
-        Slug { scratch, folder, files: BTreeMap::new() }
+        Slug { scratch, folder, files: BTreeMap::new(), volumes: BTreeMap::new() }
     }
 
     /// Adds the app's files, after its dependencies are installed if `installs`, and after `build` if that is not empty.
@@ -93,8 +94,12 @@ impl<'a> Slug<'a> {
         tree::copy(self.folder, &sources, &context)?;
         // A tag of its own, because another deploy may be building the same app.
         let building = format!("{repository}:building-{}", scratch.id());
-        let id = image::of_dockerfile(scratch, &context.join(source), &Destination::new(&building, None)?)?;
-        let name = format!("{repository}:{:.12}", id.trim_start_matches("sha256:"));
+        let mut build = scratch.command("docker");
+        // An attestation has the time of the build, and would give the same image a new id.
+        build.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
+        program::run(build.args(["build", "--force-rm", "--tag", &building, "--"]).arg(context.join(source)))?;
+        let id = self.stable_id(&repository, &building)?;
+        let name = image_name(&repository, &id);
         let docker = |words: &[&str]| program::output(scratch.command("docker").args(words), "");
         docker(&["tag", &id, &name])?;
         docker(&["rmi", &building])?;
@@ -104,14 +109,24 @@ impl<'a> Slug<'a> {
         tree::remove(&archive)?;
         self.add(&target, &unpacked, tree::list_all(&unpacked)?)?;
         // The newest come first. Docker keeps one that a container uses.
-        let known = docker(&["images", "--format", "{{.Repository}}:{{.Tag}}", &repository])?;
-        let earlier = known.lines().filter(|other| *other != name && !other.contains(":building-"));
+        let known = self.finished_images(&repository)?;
+        let earlier = known.iter().filter(|other| **other != name);
         earlier.skip(IMAGES_KEPT - 1).for_each(|old| _ = docker(&["rmi", old]));
-        let config = docker(&["image", "inspect", "--format", "{{json .Config}}", &id])?;
+        let config = docker::config(scratch, &id)?;
         self.add_text(&BuiltImage::file(source), &serde_json::json!(BuiltImage { name, id }).to_string(), false)?;
-        let config: serde_json::Value = serde_json::from_str(&config).unwrap_or_default();
+        self.volumes.insert(source.to_owned(), volumes(&config));
         let exposed = config["ExposedPorts"].as_object().into_iter().flatten();
         Ok(exposed.filter_map(|(port, _)| port.strip_suffix("/tcp")?.parse().ok()).collect())
+    }
+
+    /// The paths of `VOLUME` in the image that was built from the folder `source`, with those of its base.
+    pub fn volumes_of_built(&self, source: &str) -> Vec<String> {
+        self.volumes.get(source).cloned().unwrap_or_default()
+    }
+
+    /// The same for any image; empty if this machine does not have it.
+    pub fn volumes_of(&self, image: &str) -> Vec<String> {
+        docker::config(self.scratch, image).map(|config| volumes(&config)).unwrap_or_default()
     }
 
     /// The paths in the app's folder that are shipped, and that builds see.
@@ -125,6 +140,27 @@ impl<'a> Slug<'a> {
         tree::write(&folder, name, text, is_executable)?;
         self.files.insert(name.to_owned(), SlugFile::File { path: folder.join(name), is_executable });
         Ok(())
+    }
+
+    /// The id of a new image, or that of an earlier one with the same content, whose containers can then go on running.
+    fn stable_id(&self, repository: &str, new: &str) -> Result<String> {
+        let id = docker::id(self.scratch, new)?;
+        let mut earlier = self.finished_images(repository)?;
+        if earlier.contains(&image_name(repository, &id)) {
+            return Ok(id);
+        }
+        // Of several equal images, each deploy must choose the same.
+        earlier.sort();
+        let content = docker::content(self.scratch, new)?;
+        let same =
+            earlier.iter().find(|image| docker::content(self.scratch, image).is_ok_and(|other| other == content));
+        Ok(same.and_then(|image| docker::id(self.scratch, image).ok()).unwrap_or(id))
+    }
+
+    fn finished_images(&self, repository: &str) -> Result<Vec<String>> {
+        let mut list = self.scratch.command("docker");
+        let names = program::output(list.args(["images", "--format", "{{.Repository}}:{{.Tag}}", repository]), "")?;
+        Ok(names.lines().filter(|name| !name.contains(":building-")).map(str::to_owned).collect())
     }
 
     fn build(installer: &Installer<'_>, languages: &[Language], command: &[String]) -> Result<()> {
@@ -193,6 +229,14 @@ impl<'a> Slug<'a> {
         }
         Ok(())
     }
+}
+
+fn image_name(repository: &str, id: &str) -> String {
+    format!("{repository}:{:.12}", id.trim_start_matches("sha256:"))
+}
+
+fn volumes(config: &serde_json::Value) -> Vec<String> {
+    config["Volumes"].as_object().into_iter().flatten().map(|(path, _)| path.clone()).collect()
 }
 
 /// The walk passes over an ignore file that it cannot read, and the files that it names would be shipped.
