@@ -30,6 +30,30 @@ fn a_staging_copy_has_its_own_of_everything() {
 }
 
 #[test]
+fn a_project_does_not_replace_another_of_its_name() {
+    needs!(SCRIPT, "busybox", "git", "haproxy");
+    run("apps/projects.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_deploy_succeeds_only_if_the_apps_work() {
+    needs!(SCRIPT, "busybox", "haproxy");
+    run("apps/verdicts.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_deploy_replaces_lost_files() {
+    needs!(SCRIPT, "busybox");
+    run("apps/lost_files.sh", 1, &[], &[]);
+}
+
+#[test]
+fn undeclared_state_gets_a_warning() {
+    needs!(SCRIPT, DOCKER, "busybox", "python3");
+    run("apps/state.sh", 1, &[], &[]);
+}
+
+#[test]
 fn faults_leave_one_whole_release() {
     needs!(SCRIPT, "busybox");
     run("apps/faults.sh", 4, &[], &[]);

@@ -22,8 +22,10 @@ const LESS_OPEN: &str = "This is published only at the node's address, which is 
 pub struct App<'a> {
     /// For the service `web`, or the only one with a port for HTTP.
     pub domains: &'a [Domain],
-    /// It runs beside another app from the same file, which has the fixed ports of the node.
-    pub is_copy: bool,
+    /// Its name as a copy: it runs beside another app from the same file, which has the fixed ports of the node.
+    pub copy: Option<&'a str>,
+    /// The caller sets [`crate::Translation::secrets`]. A deploy from git uses only their names.
+    pub sets_secrets: bool,
     /// Its containers reach each other on any node, without publishing a port.
     pub may_spread: bool,
 }
@@ -78,7 +80,7 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
             group["domain"] = json!(app.domains);
         }
         // With a free port, a new instance can start before the old one stops.
-        if port.is_some() || app.is_copy {
+        if port.is_some() || app.copy.is_some() {
             ["host_port", "host_address", "extra_ports"].into_iter().for_each(|key| group[key] = Value::Null);
         }
         let is_narrowed = !group["host_port"].is_null() || group["extra_ports"].get(0).is_some();

@@ -1,5 +1,6 @@
 //! The file as a whole: variables, the project's name, and which services are imported.
 
+use crate::copy::CopyVariables;
 use crate::node::Node;
 use crate::note::{self, Note, Severity};
 use crate::project::{Project, is_not_in_names, slug};
@@ -18,8 +19,10 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
     variables.insert("COMPOSE_PROJECT_NAME".to_owned(), name.clone());
     let root = &Node::new(&document, String::new(), "", &variables)?;
     let services = services(input, root, &variables, app.map(|_| name.as_str()))?;
+    let copy = app.filter(|app| app.sets_secrets).and_then(|app| app.copy);
+    let copy = copy.map(|name| CopyVariables::read(input, name)).transpose()?;
     let project =
-        Project { input, name, services, variables, root, is_app: app.is_some(), secrets: Default::default() };
+        Project { input, name, services, variables, root, is_app: app.is_some(), copy, secrets: Default::default() };
 
     let mut spec = json!({if project.is_app { "app" } else { "cluster" }: project.name, "services": {}, "groups": {}});
     let mut bytes = 0;

@@ -11,8 +11,10 @@ const BAD_NAME: &str = "A variable is left out: names have letters, digits, `_`,
 
 pub(crate) fn variables(project: &Project<'_>, service: &Node) -> Result<Value, Error> {
     let mut all = Variables::new();
+    // The variables for which a copy has only the value of its app.
+    let mut inherited = BTreeSet::new();
     for node in service.list("env_file") {
-        read_file(project, node, &mut all)?;
+        read_file(project, node, &mut all, &mut inherited)?;
         if all.extract_if(.., |name, _| !is_allowed(name)).count() > 0 {
             node.note(Severity::Lost, BAD_NAME);
         }
@@ -20,6 +22,10 @@ pub(crate) fn variables(project: &Project<'_>, service: &Node) -> Result<Value, 
     // The variables whose values the Compose file itself shows.
     let mut public = BTreeSet::new();
     for (name, value, node) in pairs(service, "environment") {
+        inherited.remove(name);
+        if let Some(copy) = &project.copy {
+            copy.check_shell(project, node, value.is_none().then_some(name))?;
+        }
         public.extend(value.filter(|_| !node.needs_more_than(&Variables::new())).map(|_| name));
         match value.or(project.variables.get(name).map(String::as_str)) {
             _ if !is_allowed(name) => node.lose(BAD_NAME),
@@ -29,6 +35,13 @@ pub(crate) fn variables(project: &Project<'_>, service: &Node) -> Result<Value, 
                 node.differs("This variable is not set, so it is left out. Add it to `environment` if it is needed.");
             }
         }
+    }
+    inherited.retain(|name| all.contains_key(name));
+    if !inherited.is_empty() {
+        let names = Vec::from_iter(inherited).join(", ");
+        return Err(service.invalid(&format!(
+            "the copy would get the app's values from `env_file`; add `--env-file FILE` with its own for {names}"
+        )));
     }
     let entry = |(name, value): (&String, &String)| {
         let is_secret = project.is_app && !public.contains(name.as_str()) && !dotenv::is_common(name, value);
@@ -52,7 +65,12 @@ pub(crate) fn labels(service: &Node) -> Value {
     labels
 }
 
-fn read_file(project: &Project<'_>, node: &Node, all: &mut Variables) -> Result<(), Error> {
+fn read_file(
+    project: &Project<'_>,
+    node: &Node,
+    all: &mut Variables,
+    inherited: &mut BTreeSet<String>,
+) -> Result<(), Error> {
     let file = node.as_text().or(node.text("path")).ok_or_else(|| node.invalid("`path` is missing"))?;
     let is_required = node.flag("required") != Some(false);
     // Otherwise a container in production would get the developer's values.
@@ -64,6 +82,20 @@ fn read_file(project: &Project<'_>, node: &Node, all: &mut Variables) -> Result<
         Some(_) if node.text("format").is_some() => node.lose(crate::note::OTHER_FILE),
         Some(text) => {
             let doubts = variables::read(file, &text, &project.variables, all)?;
+            if let Some(copy) = &project.copy {
+                let is_own_file = copy.owns_file(project, node, file);
+                let mut known = all.clone();
+                known.extend(project.variables.clone());
+                let mut of_file = Variables::new();
+                variables::read(file, &text, &known, &mut of_file)?;
+                for name in of_file.into_keys() {
+                    match copy.own.get(&name) {
+                        _ if is_own_file => _ = inherited.remove(&name),
+                        Some(value) => _ = all.insert(name, value.clone()),
+                        None => _ = inherited.insert(name),
+                    }
+                }
+            }
             doubts.iter().for_each(|advice| node.note(Severity::Doubtful, advice));
             node.differs("The variables are copied into the spec. Change them there, and keep passwords out of Git.");
         }

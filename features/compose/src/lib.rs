@@ -9,6 +9,7 @@
 
 mod app;
 mod command;
+mod copy;
 mod document;
 pub mod dotenv;
 mod environment;
@@ -105,6 +106,11 @@ pub fn translate(input: &Input<'_>) -> Result<Translation, Error> {
 /// those on settings that are not carried over.
 pub fn translate_app(input: &Input<'_>, app: &App<'_>) -> Result<Translation, Error> {
     checked(document::translate(input, Some(app))?)
+}
+
+/// The `name` of a Compose file, as it is written.
+pub fn written_name(text: &str) -> Option<String> {
+    yaml::parse(text).ok()?.get("name")?.as_str().map(str::to_owned)
 }
 
 fn checked(translation: Translation) -> Result<Translation, Error> {

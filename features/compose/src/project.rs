@@ -1,5 +1,6 @@
 //! The project that services belong to, and the rules of its names.
 
+use crate::copy::CopyVariables;
 use crate::node::Node;
 use crate::{Input, Variables};
 use regrow_model::Name;
@@ -16,6 +17,8 @@ pub(crate) struct Project<'a> {
     pub(crate) services: Vec<(String, &'a Node)>,
     /// It is translated for `regrow deploy`.
     pub(crate) is_app: bool,
+    /// For a copy that gets its values from this translation.
+    pub(crate) copy: Option<CopyVariables<'a>>,
     /// The values that an app gets as secrets.
     pub(crate) secrets: RefCell<BTreeMap<Name, String>>,
 }

@@ -6,7 +6,10 @@ use regrow_spec::SourceFile;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
-const FILES: [(&str, &str); 6] = [
+const FILES: [(&str, &str); 9] = [
+    ("live.env", "URL=pg://live\nV=live"),
+    ("qa.env", "URL=pg://qa\nV=qa\nFILE=web"),
+    (".env.staging", "URL=pg://staging"),
     (".env", "PASSWORD=hunter2\nEMPTY=\nV=file"),
     ("web.env", "MODE=production"),
     ("name.env", "COMPOSE_PROJECT_NAME=variable\nCOMPOSE_PROFILES=p"),
@@ -189,7 +192,8 @@ fn an_app_has_its_images_built_and_its_passwords_in_secrets() {
       db: {image: db, command: [serve, '${V}']}";
     let domains = ["shop.test".parse().unwrap()];
     let Translation { spec, secrets, .. } =
-        translate_app(&input(text), &App { domains: &domains, is_copy: false, may_spread: false }).unwrap();
+        translate_app(&input(text), &App { domains: &domains, copy: None, sets_secrets: true, may_spread: false })
+            .unwrap();
     assert!(!spec.contains("hunter2"), "{spec}");
     assert_eq!(json!(secrets), json!({"myshop-api-url": "pg://a:hunter2@db", "myshop-api-v": "v"}));
     let spec = json!(regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap());
@@ -209,9 +213,10 @@ fn an_app_has_its_images_built_and_its_passwords_in_secrets() {
         ("image: a, expose: [80], env_file: cut.env", "Line 1 uses a variable"),
     ] {
         let text = format!("services: {{web: {{{service}}}}}");
-        let why = translate_app(&input(&text), &App { domains: &domains, is_copy: false, may_spread: false })
-            .unwrap_err()
-            .to_string();
+        let why =
+            translate_app(&input(&text), &App { domains: &domains, copy: None, sets_secrets: true, may_spread: false })
+                .unwrap_err()
+                .to_string();
         assert!(why.contains(expected) && !why.contains("hunter2"), "{why}");
     }
 }
@@ -226,7 +231,7 @@ fn an_app_shares_its_builds_and_its_domain_leads_to_http() {
     let (domains, env_files) = (["shop.test".parse().unwrap()], ["web.env".to_owned()]);
     let Translation { spec, notes, .. } = translate_app(
         &Input { env_files: &env_files, ..input(text) },
-        &App { domains: &domains, is_copy: false, may_spread: false },
+        &App { domains: &domains, copy: None, sets_secrets: true, may_spread: false },
     )
     .unwrap();
     assert_eq!(
@@ -245,12 +250,40 @@ fn in_a_private_network_only_groups_with_data_stay_on_one_node() {
       cache: {image: redis}
       db: {image: db, volumes: ['data:/data']}
       backup: {image: backup, volumes: ['data:/data:ro']}";
-    let app = App { domains: &["shop.test".parse().unwrap()], is_copy: false, may_spread: true };
+    let app = App { domains: &["shop.test".parse().unwrap()], copy: None, sets_secrets: true, may_spread: true };
     let text = translate_app(&Input { node: Some("n1"), ..input(text) }, &app).unwrap().spec;
     let groups = regrow_spec::load(&[SourceFile { name: String::new(), text }]).unwrap().groups;
     let pinned = groups.iter().filter(|(_, group)| !group.placement.nodes.is_empty()).map(|(name, _)| name.as_str());
     assert_eq!(Vec::from_iter(pinned), ["myshop-backup", "myshop-db"]);
     assert!(groups.values().all(|group| group.service.is_some()));
+}
+
+#[test]
+fn a_copy_gets_no_value_of_its_app() {
+    for (service, env_file, expected) in [
+        ("env_file: live.env", Some("qa.env"), Ok("pg://qa qa")),
+        ("env_file: [{path: ./live.env}]", None, Err("its own for URL, V")),
+        ("env_file: live.env", Some(".env.staging"), Err("its own for V")),
+        ("env_file: [.env, live.env], environment: {V: x}", Some(".env.staging"), Ok("pg://staging")),
+        ("env_file: [live.env, .env.staging], environment: {V: x}", None, Ok("pg://staging")),
+        ("env_file: '${FILE:-live}.env'", Some("qa.env"), Ok("")),
+        ("env_file: '${FILE:-live}.env'", Some("web.env"), Err("its own for URL, V")),
+        ("environment: [V]", Some("qa.env"), Err("V from your shell")),
+        ("environment: {A: 'x${V}'}", Some("qa.env"), Err("V from your shell")),
+        ("environment: [V]", Some("web.env"), Ok("v")),
+    ] {
+        let text = format!("services: {{web: {{image: a, {service}}}}}");
+        let env_files = Vec::from_iter(env_file.map(str::to_owned));
+        let read = |path: &str| (input("").read)(path.trim_start_matches("./"));
+        let app = App { domains: &[], copy: Some("staging"), sets_secrets: true, may_spread: false };
+        match (translate_app(&Input { env_files: &env_files, read: &read, ..input(&text) }, &app), expected) {
+            (Ok(copy), Ok(values)) => {
+                assert_eq!(Vec::from_iter(copy.secrets.into_values()).join(" "), values, "{service}")
+            }
+            (Err(error), Err(part)) => assert!(error.to_string().contains(part), "{service}: {error}"),
+            (result, _) => panic!("{service}: {result:?}"),
+        }
+    }
 }
 
 fn input(text: &str) -> Input<'_> {

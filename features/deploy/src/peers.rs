@@ -26,6 +26,10 @@ impl Context {
                 break;
             }
             tokio::time::sleep(pause).await;
+            if !pause.is_zero() {
+                // An upload may have brought the files meanwhile.
+                here = presence(&blobs, id).await.map_err(failed)?;
+            }
             for (node, url) in self.peers().await? {
                 while let Presence::Lacks(wanted) = &here {
                     match self.download(url.clone(), app, wanted).await {

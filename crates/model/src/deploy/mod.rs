@@ -5,12 +5,14 @@
 
 mod commit;
 mod git_url;
+mod project;
 mod release;
 mod state;
 mod tree;
 
 pub use commit::{Commit, CommitId, CommitInfo, Source, Verdict};
 pub use git_url::{GitUrl, is_ref_name};
+pub use project::{Project, Repository};
 pub use release::{Release, ReleaseObject, UsedFiles};
 pub use state::{Checkout, Current, DeployState, Phase, Rollout};
 pub use tree::{BuiltImage, CommitFile, CommitFiles, Encryption, LAUNCHER, Tree, TreeEntry, join};

@@ -1,6 +1,6 @@
 //! How far a deploy is.
 
-use super::{Commit, CommitId};
+use super::{Commit, CommitId, Project};
 use crate::{CauseId, Digest, Ref, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +29,12 @@ pub struct DeployState {
     /// The commit that may do so, because a person has retried it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confirmed: Option<CommitId>,
+    /// For an app from a folder, the project of its current release, or else of its last upload.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub project: Option<Project>,
+    /// The last upload and its project, which replaces `project` if that upload becomes current.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next_project: Option<(CommitId, Project)>,
     /// Grows with each request to fetch at once.
     pub fetches_asked: u64,
     /// What `fetches_asked` was when the last fetch began.
@@ -81,7 +87,7 @@ pub enum Phase {
     CheckingOut,
     /// Its release commands run. Nothing that was there has changed.
     Releasing {
-        /// The commands, and the new objects that they wait for.
+        /// The commands, and the objects that they wait for and that were new or had lost their files.
         created: BTreeSet<Ref>,
     },
     /// It is applied, and must become healthy.

@@ -1,12 +1,12 @@
 //! The routes below `/api/apps`, by which a folder is deployed.
 
 use super::http::Backend;
-use super::{App, Diff, NewRelease, Queued};
+use super::{App, Diff, NewRelease, Origin, Queued};
 use crate::client::blobs::BATCH_MAX;
 use crate::client::pipe::{self, blocking};
 use crate::tasks::builder;
 use axum::body::{Body, Bytes};
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::response::IntoResponse;
 use axum::routing::{get, post, put};
 use axum::{Extension, Json};
@@ -23,9 +23,11 @@ use regrow_control::features::{network, route};
 use regrow_control::reconcile::Command;
 use regrow_model::deploy::{CommitId, CommitInfo};
 use regrow_model::key::Record;
+use regrow_model::limits::RELEASES_KEPT;
 use regrow_model::spec::NodeSelector;
 use regrow_model::{CauseId, Digest, Kind, Name, Ref, View};
 use regrow_node::clock::now;
+use serde::Deserialize;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::io;
@@ -35,6 +37,14 @@ const PERMISSIONS: &[Permission] = &[("/api/apps/*", |_| Asked::Objects(Access::
 
 /// Characters that the history keeps of an author or a subject.
 const TEXT_MAX: usize = 200;
+/// The limit of an upload's project as JSON.
+const PROJECT_BYTES_MAX: usize = 16 << 10;
+
+#[derive(Deserialize)]
+struct RemoveQuery {
+    #[serde(default)]
+    force: bool,
+}
 
 pub(crate) fn api(backend: Backend) -> Api {
     Api::new("/api/apps", PERMISSIONS)
@@ -122,13 +132,16 @@ async fn release(
 ) -> Result<(Extension<CauseId>, Json<Queued>), Refusal> {
     let (app, release) = (name(&app)?, NewRelease { new_secrets: Vec::new(), ..read(body)? });
     let Diff { commit, differences, refused } = backend.preview(&caller, app.clone(), &release).await?;
-    let NewRelease { tree, author, subject, settings, new_secrets: _ } = release;
+    let NewRelease { tree, author, subject, settings, project, new_secrets: _ } = release;
+    if serde_json::json!(project).to_string().len() > PROJECT_BYTES_MAX {
+        return Err(usage(format!("`project` has more than {PROJECT_BYTES_MAX} bytes")));
+    }
     if let Some(why) = refused {
         return Err(AgentError::Refused(format!("{app} was not deployed: {why}")).into());
     }
     let line = |text: String| text.chars().filter(|c| !c.is_control()).take(TEXT_MAX).collect();
     let info = CommitInfo { id: commit.clone(), author: line(author), subject: line(subject), upload: Some(tree) };
-    let upload = Box::new(Upload { info, folder: backend.deploys.folder_of_new(&app), settings });
+    let upload = Box::new(Upload { info, folder: backend.deploys.folder_of_new(&app), settings, project });
     let answer = backend.agent.command(by(&caller, Command::Upload(app, upload))).await?;
     Ok((Extension(answer.cause), Json(Queued { commit, differences, revision: answer.revision })))
 }
@@ -136,9 +149,11 @@ async fn release(
 async fn remove(
     backend: State<Backend>,
     Path(app): Path<String>,
+    Query(query): Query<RemoveQuery>,
     caller: Extension<RequestContext>,
 ) -> impl IntoResponse {
-    command(&backend.agent, by(&caller, Command::Deploy(name(&app)?, Box::new(Request::Remove)))).await
+    let request = if query.force { Request::ForceRemove } else { Request::Remove };
+    command(&backend.agent, by(&caller, Command::Deploy(name(&app)?, Box::new(request)))).await
 }
 
 impl Backend {
@@ -162,9 +177,17 @@ impl Backend {
             .flat_map(|it| it.secrets())
             .try_for_each(|it| may_use(caller, it.as_str()))?;
         let planned = self.agent.dry_run(move |it| {
-            Deploy::for_upload(&with_secrets(&it.view, new_secrets), &app, &folder, &settings, &cause, |deploy| {
-                deploy.preview_new(&build.release(deploy)?, now())
-            })
+            Deploy::for_upload(
+                &with_secrets(&it.view, new_secrets.clone()),
+                &app,
+                &folder,
+                &settings,
+                &cause,
+                |deploy| {
+                    deploy.check_new_secrets(&new_secrets).map_err(|error| error.to_string())?;
+                    deploy.preview_new(&build.release(deploy)?, now())
+                },
+            )
         });
         Ok(Diff::new(id, planned.await?.map_err(refusal)?))
     }
@@ -205,5 +228,20 @@ pub(crate) fn running(view: &View, app: &Name, this_node: Name) -> App {
         found.settings.domains.insert(in_spec(&route.name), view.routes[&route.name].spec.domain.to_vec());
         found.routes.push(route);
     }
+    let deploy = Deploy::of(view, app).ok();
+    found.origin = Some(deploy.filter(|deploy| !deploy.wanted.source.is_git()).map(origin).unwrap_or_default());
+    if let Some(deploy) = deploy {
+        found.health = deploy.health(now());
+        found.groups_down = deploy.groups_down(now());
+    }
     found
+}
+
+fn origin(deploy: Deploy<'_>) -> Origin {
+    let healthy = deploy.state.commits.iter().rev().filter(|commit| commit.release.is_some());
+    Origin {
+        project: deploy.state.project.clone(),
+        subjects: healthy.take(RELEASES_KEPT).map(|commit| commit.info.subject.clone()).collect(),
+        copy: deploy.wanted.spec.copy.clone(),
+    }
 }

@@ -12,7 +12,7 @@
 //! | `PUT /api/apps/{name}/files` with a tar archive | 200 |
 //! | `POST /api/apps/{name}/files` with digests | a tar archive |
 //! | `POST /api/apps/{name}/plan`, `/releases` with [`NewRelease`] | [`Diff`], [`Queued`] |
-//! | `POST /api/apps/{name}/remove` | as for `/api/apply` |
+//! | `POST /api/apps/{name}/remove`, with `?force=true` even if others call it | as for `/api/apply` |
 
 pub(crate) mod apps;
 pub mod http;
@@ -20,9 +20,9 @@ pub mod webhook;
 
 use crate::decide::default_spec::Settings;
 use regrow_control::apply::Difference;
-use regrow_control::features::deploy::UploadSettings;
+use regrow_control::features::deploy::{Health, UploadSettings};
 use regrow_control::features::route::RouteStatus;
-use regrow_model::deploy::CommitId;
+use regrow_model::deploy::{CommitId, Project};
 use regrow_model::{Digest, Name};
 use serde::{Deserialize, Serialize};
 
@@ -71,6 +71,27 @@ pub struct App {
     pub settings: Settings,
     /// Its routes.
     pub routes: Vec<RouteStatus>,
+    /// `None`: the agent is older than 0.3.0, and refuses [`NewRelease::project`].
+    #[serde(default)]
+    pub origin: Option<Origin>,
+    /// Whether its current release works, with its newest secrets.
+    #[serde(default)]
+    pub health: Health,
+    /// Its groups that have no healthy instance.
+    #[serde(default)]
+    pub groups_down: Vec<Name>,
+}
+
+/// The source of an app from a folder; empty for a new app.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Origin {
+    /// Its project, if a client has reported one.
+    pub project: Option<Project>,
+    /// The subjects of its last healthy releases, which begin with their commits by default.
+    pub subjects: Vec<String>,
+    /// Its name as a copy.
+    #[serde(rename = "as")]
+    pub copy: Option<Name>,
 }
 
 /// An upload that is to be deployed.
@@ -89,6 +110,9 @@ pub struct NewRelease {
     /// For a plan, secrets that count as present, because the client sets them before the release.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub new_secrets: Vec<Name>,
+    /// The project that it comes from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<Project>,
 }
 
 /// An upload that waits for its rollout.

@@ -1,8 +1,10 @@
 //! The folder of an app: the file that describes it, its spec, and its build.
 
-use super::compose;
+use super::compose::{self, Values};
 use super::secrets::SecretValues;
 use crate::decide::default_spec::{DefaultSpec, Settings};
+use crate::decide::project::default_name;
+use crate::decide::state_warnings::SpecSource;
 use clap::Args;
 use regrow_client::bundle::{self, DEFAULT};
 use regrow_client::exit::{Failure, say};
@@ -83,12 +85,31 @@ impl<'a> AppFolder<'a> {
         matches!(self.file, AppFile::Compose(_))
     }
 
-    /// The text of its spec, and the secrets that come with it. `env_file` is for a Compose file.
+    pub(super) fn spec_source(&self) -> SpecSource {
+        match self.file {
+            AppFile::Spec(..) => SpecSource::Written,
+            AppFile::Compose(_) => SpecSource::Compose,
+            AppFile::Procfile(_) | AppFile::Dockerfile => SpecSource::Derived,
+        }
+    }
+
+    /// Whether the app is named after the folder.
+    pub(super) fn has_derived_name(&self) -> bool {
+        self.flags.name.is_none() && self.spec_source() != SpecSource::Written
+    }
+
+    /// The `name` in its Compose file.
+    pub(super) fn compose_name(&self) -> Option<String> {
+        let AppFile::Compose(file) = &self.file else { return None };
+        regrow_compose::written_name(&regrow_text::read(&self.path.join(file)).ok()?)
+    }
+
+    /// The text of its spec, and the secrets that come with it. `values` is for a Compose file.
     pub(super) fn spec(
         &self,
         slug: &mut Slug<'_>,
         current: &Settings,
-        env_file: Option<&Path>,
+        values: Values<'_>,
     ) -> Result<(String, SecretValues), Failure> {
         let default = DefaultSpec { app: &self.app, domains: &self.flags.domain, current };
         let text = match &self.file {
@@ -99,7 +120,7 @@ impl<'a> AppFolder<'a> {
                 default.of_dockerfile(&slug.add_image(&self.deploy, "")?)
             }
             AppFile::Compose(file) => {
-                let translation = compose::translate(&self.path, file, &default, self.flags, env_file)?;
+                let translation = compose::translate(&self.path, file, &default, self.flags, values)?;
                 let secrets = translation.secrets.into_iter().map(|(name, it)| Ok((self.flags.prefixed(&name)?, it)));
                 return Ok((translation.spec, secrets.collect::<Result<_, Failure>>()?));
             }
@@ -128,7 +149,7 @@ impl<'a> AppFolder<'a> {
         Ok(resolved)
     }
 
-    fn resolve(&self, text: &str) -> Result<Resolved, Failure> {
+    pub(super) fn resolve(&self, text: &str) -> Result<Resolved, Failure> {
         let name = self.flags.file.as_deref().unwrap_or(DEFAULT).to_owned();
         let refuse = |errors: ResolveErrors| Failure::usage(errors.render(&[(name.clone(), text.to_owned())], false));
         let files = [SourceFile { name: name.clone(), text: text.to_owned() }];
@@ -242,8 +263,4 @@ fn app_name(flags: &AppFlags, folder: &Path, file: &AppFile) -> Result<Name, Fai
             name.ok_or_else(|| Failure::usage(format!("`{own}` cannot be the name of an app: give one with --name")))
         }
     }
-}
-
-fn default_name(folder: &Path) -> String {
-    folder.file_name().unwrap_or_default().to_string_lossy().to_lowercase().replace([' ', '_', '.'], "-")
 }

@@ -8,14 +8,27 @@ use regrow_compose::{App, Input, Translation};
 use regrow_model::Name;
 use std::path::Path;
 
-/// Also prints the settings that are not carried over. `env_file`: in place of `.env`.
+/// The source of the values of a Compose file's secrets.
+#[derive(Clone, Copy)]
+pub(super) enum Values<'a> {
+    /// The files on this machine, with this one in place of `.env`.
+    Local(Option<&'a Path>),
+    /// The cluster has them already.
+    Stored,
+}
+
+/// Also prints the settings that are not carried over.
 pub(super) fn translate(
     folder: &Path,
     file: &str,
     DefaultSpec { app, domains, current }: &DefaultSpec<'_>,
     flags: &AppFlags,
-    env_file: Option<&Path>,
+    values: Values<'_>,
 ) -> Result<Translation, Failure> {
+    let env_file = match values {
+        Values::Local(file) => file,
+        Values::Stored => None,
+    };
     if flags.spread == Some(true) && !current.is_private {
         return Err(Failure::usage("`--spread` needs `network: {private: true}` in the cluster's spec"));
     }
@@ -33,8 +46,12 @@ pub(super) fn translate(
         read: &|path| read_if_present(&folder.join(path)),
     };
     let kept = current.domains.values().next().map_or(&[][..], Vec::as_slice);
-    let app =
-        App { domains: if domains.is_empty() { kept } else { domains }, is_copy: flags.copy.is_some(), may_spread };
+    let app = App {
+        domains: if domains.is_empty() { kept } else { domains },
+        copy: flags.copy.as_ref().map(Name::as_str),
+        sets_secrets: matches!(values, Values::Local(_)),
+        may_spread,
+    };
     let translation = regrow_compose::translate_app(&input, &app).map_err(|error| {
         let why: Vec<String> = error.to_string().lines().map(plain).collect();
         Failure::usage(format!("cannot deploy {file}: {}", why.join("\n")))

@@ -1,21 +1,26 @@
 //! `regrow deploy` in the folder of an app.
 
 use super::app_folder::{AppFlags, AppFolder};
+use super::compose::Values;
 use super::secrets::{self, EnvFile, SecretValues};
 use super::ship::Shipment;
-use super::{diff, follow};
+use super::{diff, follow, git, local_state, project};
 use crate::api::{App, Diff, NewRelease, Queued};
 use crate::decide::default_spec::Settings;
+use crate::decide::project::{Domains, Mismatch};
+use crate::decide::state_warnings::{AppState, LocalState, SpecSource};
 use clap::Args;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_client::plan::differences;
+use regrow_control::apply::Verb;
 use regrow_control::features::deploy::UploadSettings;
 use regrow_delivery::app::Slug;
 use regrow_delivery::cli::CacheFolder;
-use regrow_model::Name;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use regrow_model::deploy::Project;
+use regrow_model::spec::{Group, Spec};
+use regrow_model::{Kind, Name};
+use std::path::PathBuf;
 
 #[derive(Args, Default, PartialEq)]
 pub(super) struct Folder {
@@ -27,6 +32,9 @@ pub(super) struct Folder {
     /// The release's description in `regrow deploy ls`. Default: the subject of the last commit
     #[arg(long, short, value_name = "TEXT")]
     message: Option<String>,
+    /// Replace the app of this name even if it seems to be another project. This one gets its variables and data
+    #[arg(long)]
+    take_over: bool,
     /// Print the app's spec, and deploy nothing
     #[arg(long, conflicts_with_all = ["dry_run", "json"])]
     print: bool,
@@ -54,45 +62,99 @@ impl Folder {
         };
         let scratch = CacheFolder::of_environment().scratch()?;
         let mut slug = Slug::new(&scratch, &folder.path);
-        let env_file = self.read_env_file(&folder, &slug, &current)?;
-        let (text, mut secrets) = folder.spec(&mut slug, &current, self.env_file.as_deref())?;
+        let sources = if self.print { Vec::new() } else { slug.source_paths()? };
+        let env_file = self.read_env_file(&folder, &sources, &current)?;
+        let values = if self.print && self.env_file.is_none() {
+            Values::Stored
+        } else {
+            Values::Local(self.env_file.as_deref())
+        };
+        let (text, mut secrets) = folder.spec(&mut slug, &current, values)?;
         if self.print {
             return print(&text);
         }
-        let spec = folder.build(&mut slug, &text)?;
-        let tree = Shipment::of(slug.files, spec.as_ref())?.send(client, app).await?;
-        drop(scratch);
-
         let environment = env_file.map(|file| {
             secrets.extend(file.secrets);
             file.variables
         });
+        let resolved = folder.build(&mut slug, &text)?;
+        // The agent reports the errors of a derived spec.
+        let spec = resolved
+            .clone()
+            .or_else(|| folder.resolve(&text).ok())
+            .map_or_else(|| Spec::empty(app), |resolved| resolved.spec);
+        report_state(&folder, &slug, &spec, &secrets);
+        let tree = Shipment::of(slug.files, resolved.as_ref())?.send(client, app).await?;
+        drop(scratch);
+
         let env_file = self.env_file.as_ref().filter(|_| folder.is_compose()).map(|path| path.display().to_string());
         let domain = self.app.copy.as_ref().map(|_| self.app.domain.clone()).unwrap_or_default();
-        let author = git(&folder.path, &["config", "user.name"]).or(std::env::var("USER").ok());
-        let subject = self.message.clone().or_else(|| git(&folder.path, &["log", "-1", "--format=%h %s"]));
-        let release = NewRelease {
+        let author = git::output(&folder.path, &["config", "user.name"]).or(std::env::var("USER").ok());
+        let subject = self.message.clone().or_else(|| git::output(&folder.path, &["log", "-1", "--format=%h %s"]));
+        let mut release = NewRelease {
             tree,
             author: author.unwrap_or_else(|| "unknown".to_owned()),
             subject: subject.unwrap_or_else(|| "from a folder".to_owned()),
             settings: UploadSettings { copy: self.app.copy.clone(), domain, environment, env_file },
             new_secrets: secrets.keys().cloned().collect(),
+            project: None,
         };
+        release.project = self.identify(client, &folder, &sources, &spec, &release).await?;
         self.release(client, app, &release, &secrets).await
+    }
+
+    /// The folder's project, if the agent records projects.
+    ///
+    /// Errors: the app belongs to another project, and the user has not confirmed the takeover.
+    async fn identify(
+        &self,
+        client: &Client,
+        folder: &AppFolder<'_>,
+        sources: &[PathBuf],
+        spec: &Spec,
+        release: &NewRelease,
+    ) -> Result<Option<Project>, Failure> {
+        let app = &folder.deploy;
+        // Another project may have taken the name during the build.
+        let running: App = client.get(&format!("/api/apps/{app}")).await?;
+        let Some(origin) = &running.origin else { return Ok(None) };
+        let project = project::describe(folder, sources);
+        let is_new = origin.project.is_none() && origin.subjects.is_empty();
+        // The agent refuses to turn an app into a copy, or a copy into an app.
+        if self.take_over || is_new || origin.copy != self.app.copy {
+            return Ok(Some(project));
+        }
+        let named = match (folder.spec_source(), &self.app.copy) {
+            (SpecSource::Written, None) => spec.routes.values().flat_map(|route| &route.domain).collect(),
+            _ => self.app.domain.iter().collect(),
+        };
+        let domains = Domains::compare(&running.settings.domains.values().flatten().collect(), &named);
+        match project::check(folder, sources, &project, origin, domains) {
+            Ok(()) => {}
+            Err(Mismatch::Domain(_))
+                if origin.project.is_none() && changes_only_routes(client, app, release).await? => {}
+            Err(mismatch) => project::confirm_takeover(app, origin, &mismatch, self.dry_run)?,
+        }
+        Ok(Some(project))
     }
 
     /// A Compose file reads its variables itself.
     fn read_env_file(
         &self,
         folder: &AppFolder<'_>,
-        slug: &Slug<'_>,
+        sources: &[PathBuf],
         current: &Settings,
     ) -> Result<Option<EnvFile>, Failure> {
         match &self.env_file {
             _ if self.print => Ok(None),
-            None => self.check_without_env_file(folder, current).map(|()| None),
+            None => {
+                if self.app.copy.is_some() {
+                    secrets::report_shipped(sources);
+                }
+                self.check_without_env_file(folder, current).map(|()| None)
+            }
             Some(path) => {
-                secrets::check_not_shipped(path, &folder.path, &slug.source_paths()?)?;
+                secrets::check_not_shipped(path, &folder.path, sources)?;
                 (!folder.is_compose()).then(|| EnvFile::read(path, &folder.deploy)).transpose()
             }
         }
@@ -148,7 +210,31 @@ impl Folder {
     }
 }
 
-fn git(folder: &Path, words: &[&str]) -> Option<String> {
-    let output = Command::new("git").args(words).current_dir(folder).output().ok().filter(|it| it.status.success())?;
-    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+/// Whether a release is the running one with other domains.
+async fn changes_only_routes(client: &Client, app: &Name, release: &NewRelease) -> Result<bool, Failure> {
+    let plan: Diff = client.post(&format!("/api/apps/{app}/plan"), release).await?;
+    // A release command counts as created.
+    let mut changed = plan.differences.iter().filter(|difference| difference.verb != Verb::Create);
+    Ok(changed.all(|difference| difference.object.kind == Kind::Route))
+}
+
+/// Warns of state that the app's instances would not share, and of data that one machine holds.
+fn report_state(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets: &SecretValues) {
+    let volumes = |group: &Group| match (group.image_folder(), &group.image) {
+        (Some(source), _) => slug.volumes_of_built(&source),
+        (None, Some(image)) => slug.volumes_of(image),
+        (None, None) => Vec::new(),
+    };
+    let image_volumes = spec.groups.iter().map(|(name, group)| (name, volumes(group))).collect();
+    let mut local = local_state::find(&folder.path);
+    let urls = secrets.iter().filter(|(_, value)| value.starts_with("sqlite") && value.contains(":/"));
+    local.extend(urls.map(|(name, _)| LocalState::SqliteUrl(name.clone())));
+    let state = AppState { spec, source: folder.spec_source(), image_volumes, local };
+    for [finding, remedy] in state.warnings() {
+        say(format!("warning: {}\n  {}", plain(&finding), plain(&remedy)));
+    }
+    if state.has_data() {
+        let app = &folder.deploy;
+        say(format!("{app} has data. Data with one copy does not survive the loss of its machine, so back it up."));
+    }
 }

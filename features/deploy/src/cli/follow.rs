@@ -1,9 +1,9 @@
-//! Follows a release from a folder to its verdict.
+//! Follows a release from a folder to its verdict, and then until the app works.
 
 use crate::api::{App, Queued};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
-use regrow_control::features::deploy::{DeployDetails, DeployError};
+use regrow_control::features::deploy::{DeployDetails, DeployError, Health};
 use regrow_control::features::route::{RouteState, RouteStatus};
 use regrow_model::Name;
 use regrow_model::deploy::{Commit, Verdict};
@@ -19,23 +19,30 @@ const FIGURES_GAP: Duration = Duration::from_secs(10);
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
 /// How long a new domain may take to get its certificate.
 const CERTIFICATE_WAIT_MAX: Duration = Duration::from_secs(60);
+/// How long the groups may make no progress with a new secret. A rollout has the same limit.
+const STALL_MAX: Duration = Duration::from_secs(900);
 
 pub(super) async fn run(client: &Client, app: &Name, queued: &Queued, json: bool) -> Result<(), Failure> {
     let mut follower =
         Follower { client, app, last_line: String::new(), said_at: Instant::now(), canaries: BTreeSet::new() };
     let (Commit { info, verdict, reason, .. }, position) = follower.verdict(queued).await?;
     let is_running = matches!(verdict, Verdict::Deployed | Verdict::Unchanged);
-    let routes = if is_running { follower.routes().await? } else { Vec::new() };
+    let failure = if is_running { follower.failure().await? } else { None };
+    let routes = if is_running && failure.is_none() { follower.routes().await? } else { Vec::new() };
     let urls: Vec<&String> = routes.iter().flat_map(|route| &route.urls).collect();
     if json {
-        print_json(
-            &serde_json::json!({"app": app, "release": info.id, "verdict": verdict, "reason": reason, "urls": urls}),
-        )?;
+        print_json(&serde_json::json!({
+            "app": app, "release": info.id, "verdict": verdict, "reason": reason, "urls": urls, "failure": failure
+        }))?;
     }
     let (id, word) = (info.id, verdict.as_str());
     if !is_running {
         let reason = reason.replace('\n', "\n    ");
         return Err(Failure::failed(format!("release {id} was {word}: {reason}\n  {app} stays {position}")));
+    }
+    if let Some(why) = failure {
+        let why = why.replace('\n', "\n    ");
+        return Err(Failure::failed(format!("{app} fails with release {id} and its variables: {why}")));
     }
     say(format!("Release {id} is {word}."));
     for route in &routes {
@@ -95,6 +102,27 @@ impl Follower<'_> {
                 }
                 Some(_) | None => deploy.status.notes.into_iter().take(1).for_each(|note| self.report(note)),
             }
+        }
+    }
+
+    /// Waits for the groups that the verdict does not cover, and returns why one has failed.
+    async fn failure(&mut self) -> Result<Option<String>, Failure> {
+        self.said_at = Instant::now();
+        loop {
+            let App { health, groups_down, .. } = self.get("apps").await?;
+            match health {
+                Health::Healthy => {
+                    for group in groups_down {
+                        say(format!(
+                            "warning: group/{group} has no healthy instance; see `regrow explain group/{group}`"
+                        ));
+                    }
+                    return Ok(None);
+                }
+                Health::Waiting(why) if self.said_at.elapsed() < STALL_MAX => self.report(why),
+                Health::Waiting(why) | Health::Failed(why) => return Ok(Some(why)),
+            }
+            tokio::time::sleep(2 * POLL).await;
         }
     }
 

@@ -3,8 +3,11 @@ mod compose;
 mod diff;
 mod folder;
 mod follow;
+mod git;
+mod local_state;
 mod ls;
 mod pack;
+mod project;
 mod secrets;
 mod ship;
 mod wait;
@@ -26,7 +29,7 @@ use wait::Wait;
 ///
 /// Without a command, it builds the app by its regrow.yaml, Procfile, Dockerfile or
 /// compose.yaml, sends the files that the cluster lacks, and follows the rollout.
-/// The exit code is 3 if the plan is not accepted, and 1 if the release fails after that.
+/// The exit code is 3 if the plan is not accepted, and 1 if the release or a new variable fails.
 /// Ctrl-C does not stop a rollout; `regrow deploy back` does.
 ///
 /// The commands are also for the repositories in the section `deploy` of the spec.
@@ -121,6 +124,9 @@ enum Command {
         /// Do not ask
         #[arg(long, short)]
         yes: bool,
+        /// Remove it even if another app, a job or a route calls it
+        #[arg(long)]
+        force: bool,
     },
 }
 
@@ -192,7 +198,7 @@ impl Deploy {
                 say(format!("Deploy {} rolls its new release back.", deploy.status.name));
                 Ok(())
             }
-            Command::Rm { name, yes } => remove(client, choose(&all, Some(name))?, yes).await,
+            Command::Rm { name, yes, force } => remove(client, choose(&all, Some(name))?, yes, force).await,
             Command::Sync(change) => change.run(client, &all, "sync", "fetches its branch").await,
             Command::Resume(change) => change.run(client, &all, "resume", "is resumed").await,
             Command::Retry(change) => change.run(client, &all, "retry", "tries its newest release again").await,
@@ -224,7 +230,7 @@ impl WhichCommit {
     }
 }
 
-async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool) -> Result<(), Failure> {
+async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool, force: bool) -> Result<(), Failure> {
     let (name, objects) =
         (&deploy.status.name, Vec::from_iter(deploy.objects.iter().map(ToString::to_string)).join(", "));
     match (is_confirmed || objects.is_empty(), can_ask()) {
@@ -232,7 +238,8 @@ async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool) -> 
         (false, true) => confirm(&format!("Remove {objects}?"))?,
         (false, false) => return Err(Failure::usage(format!("this would remove {objects}: add --yes"))),
     }
-    let _: Applied = client.post(&format!("/api/apps/{name}/remove"), &()).await?;
+    let query = if force { "?force=true" } else { "" };
+    let _: Applied = client.post(&format!("/api/apps/{name}/remove{query}"), &()).await?;
     say(format!("Deploy {name} is removed. Its data stays on the nodes."));
     Ok(())
 }

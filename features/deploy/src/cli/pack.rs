@@ -1,6 +1,7 @@
 //! `regrow deploy pack`, by which the leader builds a commit.
 
 use super::app_folder::{AppFlags, AppFolder};
+use super::compose::Values;
 use super::ship::Shipment;
 use crate::client::blobs::Blobs;
 use crate::decide::default_spec::Settings;
@@ -32,7 +33,7 @@ impl Pack {
         let scratch = CacheFolder::of_environment().scratch()?;
         let mut slug = Slug::new(&scratch, &folder.path);
         // A commit sets no secrets. If its spec names one that the cluster lacks, its verdict says so.
-        let (text, _) = folder.spec(&mut slug, &Settings { node: self.node, ..Settings::default() }, None)?;
+        let (text, _) = folder.spec(&mut slug, &Settings { node: self.node, ..Settings::default() }, Values::Stored)?;
         folder.build(&mut slug, &text)?;
         let stored = Shipment::of(slug.files, None)?.store(&Blobs { folder: self.blobs });
         print(&format!("{}\n", stored.map_err(|error| Failure::failed(format!("cannot keep the files: {error}")))?))

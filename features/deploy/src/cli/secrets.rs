@@ -10,6 +10,8 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+const REMEDY: &str = "add it to .gitignore or .regrowignore";
+
 /// Values by the names of their secrets.
 pub(super) type SecretValues = BTreeMap<Name, String>;
 
@@ -54,19 +56,23 @@ impl EnvFile {
 /// Refuses an environment file that is among the `sources` of the app in `folder`, and names others of its kind. To leave it out
 /// would not be enough: a later deploy without the flag would ship it.
 pub(super) fn check_not_shipped(file: &Path, folder: &Path, sources: &[PathBuf]) -> Result<(), Failure> {
-    const REMEDY: &str = "add it to .gitignore or .regrowignore";
     if file
         .canonicalize()
         .is_ok_and(|file| file.strip_prefix(folder).is_ok_and(|it| sources.iter().any(|other| other == it)))
     {
         return Err(Failure::usage(format!("{} would be shipped with the app\n  {REMEDY}", file.display())));
     }
+    report_shipped(sources);
+    Ok(())
+}
+
+/// Names the environment files among the `sources` of an app.
+pub(super) fn report_shipped(sources: &[PathBuf]) {
     let is_example = |name: &str| ["example", "sample", "template", "dist"].iter().any(|it| name.ends_with(it));
     for name in sources.iter().filter_map(|path| path.to_str()).filter(|it| it.starts_with(".env.") && !is_example(it))
     {
         say(format!("{} is shipped with the app. If it has secrets, {REMEDY}.", plain(name)));
     }
-    Ok(())
 }
 
 /// Sets all of them or none, and names those that change. Returns whether any does.

@@ -10,12 +10,14 @@ pub(crate) mod files;
 pub mod manifest;
 #[cfg(test)]
 mod preview_tests;
+pub(crate) mod project;
 #[cfg(test)]
 mod release_tests;
 #[cfg(test)]
 mod rollout_tests;
 mod shared;
 mod spec_files;
+pub(crate) mod state_warnings;
 #[cfg(test)]
 mod tests;
 mod watch;
@@ -25,7 +27,7 @@ use regrow_control::features::deploy::Deploy;
 use regrow_model::deploy::{CommitFile, CommitFiles, Release, ReleaseObject, Tree, UsedFiles};
 use regrow_model::limits::RELEASE_BYTES_MAX;
 use regrow_model::{Definition, Digest, Kind, Name, Ref, desired};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Turns the bytes of a text file into text with the same line ends. The error says what is wrong with its encoding.
 pub type Decode = fn(&[u8]) -> Result<String, String>;
@@ -40,6 +42,8 @@ pub struct Build {
     pub resolved: Resolved,
     /// Its files as nodes get them.
     pub tree: Tree,
+    /// Trees of the current release that no node has. Their objects move to the new tree, even if they are unchanged.
+    pub lost_trees: BTreeSet<Digest>,
     /// For each object that needs a folder, [`UsedFiles::watched`].
     watched: BTreeMap<Ref, BTreeMap<String, Digest>>,
     tree_id: Digest,
@@ -84,7 +88,7 @@ impl Build {
         let watched = watch::digests(paths, &resolved, &tree);
         let tree_id = if wanted.is_built() { manifest::Manifest::of(&tree).id } else { Digest::of_json(&tree) };
         resolved.root = wanted.tree_folder(tree_id);
-        Ok(Build { resolved, tree, watched, tree_id })
+        Ok(Build { resolved, tree, lost_trees: BTreeSet::new(), watched, tree_id })
     }
 
     /// The id of [`Build::tree`].
@@ -133,6 +137,7 @@ impl Build {
         };
         let same = old.filter(|old| version(deploy, &old.definition) == version(deploy, &definition));
         let unchanged = same.and_then(|old| old.files.as_ref()).filter(|old| old.watched == *watched);
+        let unchanged = unchanged.filter(|old| !self.lost_trees.contains(&old.tree));
         let (tree, built) = unchanged.map_or((self.tree_id, deploy.wanted.spec.build), |old| (old.tree, old.built));
         let files = Some(UsedFiles { tree, built, watched: watched.clone() });
         ReleaseObject { definition: definition.moved_to(deploy.wanted.tree_folder(tree)), files }

@@ -2,7 +2,7 @@
 
 use super::rollout_tests::{Shop, files, spec};
 use regrow_control::features::canary;
-use regrow_control::features::deploy::Request;
+use regrow_control::features::deploy::{Progress, Request};
 use regrow_control::world::{Fate, id};
 use regrow_model::Digest;
 use std::collections::BTreeSet;
@@ -61,6 +61,24 @@ fn a_group_that_fails_late_takes_the_others_back() {
     }
     assert_eq!(shop.serving(), "v1 v1 v1 v1");
     assert!(shop.last().starts_with("rolled back: group/api"), "{}", shop.last());
+}
+
+#[test]
+fn a_worker_that_fails_after_each_slow_start_is_reported_until_it_is_stable() {
+    for (code, expected) in [(1, Progress::Failed), (0, Progress::Current)] {
+        let mut shop = Shop::new("");
+        shop.push_files(files("groups: {worker: {command: [work]}}", &[]), true).pass(25);
+        for _ in 0..5 {
+            shop.world.finish(&id("worker-0"), code);
+            shop.pass(1);
+            assert_eq!(shop.serving(), "work", "it restarts without a backoff");
+            shop.pass(24);
+        }
+        assert_eq!(shop.deploy().progress(), expected);
+        assert_eq!(shop.deploy().groups_down(shop.world.now).is_empty(), code == 0);
+        shop.pass(40);
+        assert_eq!(shop.deploy().progress(), Progress::Current);
+    }
 }
 
 #[test]

@@ -130,6 +130,7 @@ async fn publish(context: &Context, deploy: Deploy<'_>, commit: &CommitId) -> Re
         None if deploy.wanted.spec.build => publish_built(context, deploy, commit).await?,
         None => publish_commit(context, deploy, commit).await?,
     };
+    build.lost_trees = lost_trees(context, deploy).await;
     // The password for a registry may be among the files.
     if build.resolved.spec.groups.values().any(|group| group.registry.is_some()) && uses_own_tree(&build, deploy)? {
         checkout::install(context, deploy, build.tree_id()).await?;
@@ -140,6 +141,21 @@ async fn publish(context: &Context, deploy: Deploy<'_>, commit: &CommitId) -> Re
     let release =
         context.agent.report(move |it| build.release(Deploy::of(&it.view, &name).map_err(|error| error.to_string())?));
     Ok(release.await.map_err(|error| BuildError::Unavailable(error.to_string()))??)
+}
+
+/// The shipped trees of the current release that this node neither has nor gets from another one.
+async fn lost_trees(context: &Context, deploy: Deploy<'_>) -> BTreeSet<Digest> {
+    let shipped: BTreeSet<Digest> = deploy.current().trees().filter(|tree| deploy.is_shipped(*tree)).collect();
+    let searches = shipped.into_iter().map(|tree| async move {
+        let folder = deploy.wanted.tree_folder(tree);
+        if blocking(move || std::fs::exists(folder)).await.unwrap_or(true) {
+            return None;
+        }
+        let why = context.fetch_tree(deploy.name, tree).await.err()?;
+        tracing::debug!("deploy/{}: the objects in tree {tree} move to the new release: {why}", deploy.name);
+        Some(tree)
+    });
+    futures_util::future::join_all(searches).await.into_iter().flatten().collect()
 }
 
 async fn publish_commit(context: &Context, deploy: Deploy<'_>, commit: &CommitId) -> Result<Build, BuildError> {

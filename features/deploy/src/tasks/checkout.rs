@@ -31,6 +31,10 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
         if has_result && done.as_ref() == Some(&wanted) && Instant::now() < due {
             continue;
         }
+        if let Some(corrected) = known.filter(|_| done.is_none()).and_then(|known| without_missing(deploy, known)) {
+            task.submit(Request::CheckedOut(snapshot.node.clone(), corrected)).await;
+            continue;
+        }
         let checkout = match update(&task.context, deploy, known).await {
             Ok(checkout) => checkout,
             Err(error) => {
@@ -47,6 +51,14 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
             (due, done) = (Instant::now() + deploy.wanted.spec.interval.0.min(SCAN_INTERVAL_MAX), Some(wanted));
         }
     }
+}
+
+/// The record without the trees that are not on this node, if it has any, as after a restore of the store. Instances then
+/// wait for their files, instead of failing to start while those are searched for.
+fn without_missing(deploy: Deploy<'_>, known: &Checkout) -> Option<Checkout> {
+    let mut corrected = known.clone();
+    corrected.trees.retain(|id| std::path::Path::new(&deploy.wanted.tree_folder(*id)).is_dir());
+    (corrected != *known).then_some(corrected)
 }
 
 /// Checks out a tree, or restores its edited files.

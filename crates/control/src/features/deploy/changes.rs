@@ -7,7 +7,7 @@ use crate::apply::difference::{Difference, Verb};
 use crate::features::{data, secret};
 use regrow_model::deploy::{Release, UsedFiles};
 use regrow_model::key::{Change, Record};
-use regrow_model::{CauseId, Ref, Time, View, observed};
+use regrow_model::{CauseId, Name, Ref, Time, View, desired, observed};
 use std::collections::BTreeSet;
 
 impl Deploy<'_> {
@@ -55,6 +55,8 @@ impl Deploy<'_> {
         }
         crate::features::route::check_release(self.view, self.name, release).map_err(|error| error.to_string())?;
         crate::features::network::check_release(self.view, self.name, release).map_err(|error| error.to_string())?;
+        self.check_callers(release).map_err(|error| error.to_string())?;
+        self.check_secrets_of_copy(release).map_err(|error| error.to_string())?;
         release.all().try_for_each(|(object, _)| match owner(self.view, object) {
             Some(other) if other != self.name => {
                 Err(format!("{object} belongs to deploy/{other}; rename one of the two"))
@@ -105,6 +107,11 @@ fn name_files(differences: &mut Vec<Difference>, object: &Ref, old: &UsedFiles, 
 /// object of the commit.
 fn retry(view: &View, change: &Change) -> Option<Change> {
     let Change::Put(Record::DesiredGroup(name, group)) = change else { return None };
+    retry_group(view, name, group)
+}
+
+/// Lets a group try this version again, if it has failed.
+pub(super) fn retry_group(view: &View, name: &Name, group: &desired::Group) -> Option<Change> {
     let (mut status, version) = (observed::Group::clone(view.group_status.get(name)?), group.version());
     status.bad.remove(status.bad.iter().position(|bad| bad.version == version)?);
     Some(Change::Put(Record::Group(name.clone(), Box::new(status))))

@@ -1,6 +1,7 @@
 //! The release commands: groups that run once, before a release changes anything. They exist only while they run.
 
 use super::edit::Edit;
+use super::health;
 use super::records::Deploy;
 use crate::features::data;
 use regrow_model::deploy::{Release, ReleaseObject};
@@ -11,10 +12,33 @@ use std::collections::BTreeSet;
 /// those takes over is removed at the same time. Returns all these objects.
 pub(super) fn start(edit: &mut Edit<'_>, release: &Release) -> BTreeSet<Ref> {
     let Deploy { view, .. } = edit.deploy;
-    let (mut created, mut next) = (BTreeSet::new(), Vec::from_iter(release.commands.keys().cloned()));
+    let mut created = awaited(release, |object| view.definition(object).is_none());
+    created.extend(predecessors(edit.deploy, release, &created));
+    let objects = release.all().map(|(object, released)| (object.clone(), released.clone())).collect();
+    edit.add(edit.deploy.write(&created, &Release { objects, ..Release::default() }, &edit.cause, edit.now).recorded);
+    created
+}
+
+/// Gives the new files to those objects that the commands wait for and whose files are lost: a database could never start
+/// otherwise. Returns those objects.
+pub(super) fn replace_lost(edit: &mut Edit<'_>, release: &Release, created: &BTreeSet<Ref>) -> BTreeSet<Ref> {
+    let deploy = edit.deploy;
+    let mut lost = &awaited(release, |_| true) - created;
+    lost.retain(|object| {
+        let files = deploy.current().objects.get(object).and_then(|current| current.files.as_ref());
+        files.is_some_and(|files| health::is_lost(deploy, files.tree))
+    });
+    edit.add(deploy.write(&lost, release, &edit.cause, edit.now).recorded);
+    lost
+}
+
+/// The commands and all that they wait for, as far as `follows` accepts the objects on the way.
+fn awaited(release: &Release, follows: impl Fn(&Ref) -> bool) -> BTreeSet<Ref> {
+    let mut found = BTreeSet::new();
+    let mut next = Vec::from_iter(release.commands.keys().cloned());
     while let Some(object) = next.pop() {
-        let Some(released) = release.get(&object).filter(|_| view.definition(&object).is_none()) else { continue };
-        if !created.insert(object.clone()) {
+        let Some(released) = release.get(&object).filter(|_| follows(&object)) else { continue };
+        if !found.insert(object.clone()) {
             continue;
         }
         match &released.definition {
@@ -32,10 +56,7 @@ pub(super) fn start(edit: &mut Edit<'_>, release: &Release) -> BTreeSet<Ref> {
             | Definition::Route(_) => {}
         }
     }
-    created.extend(predecessors(edit.deploy, release, &created));
-    let objects = release.all().map(|(object, released)| (object.clone(), released.clone())).collect();
-    edit.add(edit.deploy.write(&created, &Release { objects, ..Release::default() }, &edit.cause, edit.now).recorded);
-    created
+    found
 }
 
 /// Returns objects of [`start`] to the current release, which removes the new ones.

@@ -39,6 +39,12 @@ pub enum DeployError {
     Paused { deploy: Name, why: String },
     #[error(transparent)]
     Canary(#[from] crate::features::canary::CanaryError),
+    #[error("{caller} calls {callee}, which would be removed; change {caller} first")]
+    Called { caller: Ref, callee: Ref },
+    #[error("{0}\n  nothing was changed; `--force` removes the app anyway")]
+    StillNeeded(Box<DeployError>),
+    #[error("the secret `{secret}` belongs to deploy/{deploy}; choose another name for this app or copy")]
+    ForeignSecret { secret: Name, deploy: Name },
     #[error("deploy {0} is not paused")]
     NotPaused(Name),
     #[error("the newest commit of deploy {0} has not failed, so there is nothing to retry")]

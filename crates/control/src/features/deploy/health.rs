@@ -12,11 +12,12 @@ use regrow_model::desired::Goal;
 use regrow_model::observed::{EndpointState, Stage};
 use regrow_model::plan::Rule;
 use regrow_model::{Definition, Digest, Kind, Name, Ref, Revision, Time, View, observed};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Crashes in a row after which a commit has failed, even if the instance was healthy in between.
-const CRASHES_MAX: u32 = 3;
+pub(super) const CRASHES_MAX: u32 = 3;
 
 /// How long a template may fail while groups still change: it may only lack their endpoints.
 const TEMPLATE_GRACE: Duration = Duration::from_secs(30);
@@ -25,16 +26,24 @@ const TEMPLATE_GRACE: Duration = Duration::from_secs(30);
 const PLACEMENT_GRACE: Duration = Duration::from_secs(20);
 
 /// How long a group without checks is watched, in a deploy from a folder. A worker can take seconds to load and then fail.
-const UNCHECKED_WATCH: Duration = Duration::from_secs(10);
+pub(super) const UNCHECKED_WATCH: Duration = Duration::from_secs(10);
 
 /// So much of a failed instance's output fits into a verdict.
 const LAST_LINES_BYTES: usize = 1_100;
 
-/// The worst is the greatest.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Health {
+/// How long a node may report the files of the current release as lost after an upload has brought them again.
+const REFETCH_GRACE: Duration = Duration::from_secs(45);
+
+/// The state of a release's objects. The worst is the greatest.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Health {
+    /// All of them work.
+    #[default]
     Healthy,
+    /// One is not ready yet, for this reason.
     Waiting(String),
+    /// One has failed, for this reason.
     Failed(String),
 }
 
@@ -44,7 +53,8 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
         Phase::CheckingOut => {
             let earlier = commands::left_over(view, release).filter(|_| !rollout.is_return);
             let earlier = earlier.map(|command| Health::Waiting(format!("the last run of {command} is still ending")));
-            return worst(earlier.into_iter().chain([of_checkouts(deploy, &release.trees().collect())]));
+            let waited = now.since(rollout.since.unwrap_or(now));
+            return worst(earlier.into_iter().chain([of_checkouts(deploy, &release.trees().collect(), waited)]));
         }
         // Nothing else may cut a migration short.
         Phase::Releasing { .. } if commands::is_running(view, release) => release.commands.keys().cloned().collect(),
@@ -112,7 +122,7 @@ pub(super) fn late_failure(deploy: Deploy<'_>) -> Option<String> {
 }
 
 /// The end of the standard error of a failed instance, with a line break before each line.
-fn last_lines(view: &View, group: &Name, version: Digest) -> String {
+pub(super) fn last_lines(view: &View, group: &Name, version: Digest) -> String {
     let instances = view.assignments_of(group).filter_map(|(id, _)| view.instances.get(id));
     let exit = instances.filter(|it| it.version == version).find_map(|it| it.exit.as_ref());
     let tail = exit.map_or("", |exit| &exit.tail);
@@ -120,7 +130,7 @@ fn last_lines(view: &View, group: &Name, version: Digest) -> String {
     tail[start..].lines().skip((start > 0).into()).flat_map(|line| ["\n", line]).collect()
 }
 
-fn worst(all: impl Iterator<Item = Health>) -> Health {
+pub(super) fn worst(all: impl Iterator<Item = Health>) -> Health {
     all.max().unwrap_or(Health::Healthy)
 }
 
@@ -130,10 +140,21 @@ fn active_nodes(view: &View) -> impl Iterator<Item = &Name> {
     present.filter(|node| !view.is_unreachable(node) && !view.node_goals.contains_key(*node))
 }
 
-fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>) -> Health {
+/// Whether the nodes have tried to get a tree and none has it, as after a restore of the store on new machines.
+pub(super) fn is_lost(deploy: Deploy<'_>, tree: Digest) -> bool {
+    let checkouts = || active_nodes(deploy.view).filter_map(|node| deploy.checkout(node));
+    checkouts().any(|checkout| checkout.errors.contains_key(&tree))
+        && !checkouts().any(|checkout| checkout.trees.contains(&tree))
+}
+
+fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>, waited: Duration) -> Health {
+    let may_return = |tree: Digest| {
+        waited < REFETCH_GRACE && deploy.is_shipped(tree) && deploy.current().trees().any(|current| current == tree)
+    };
     let of_tree = |node: &Name, tree: &Digest| match deploy.checkout(node) {
         Some(checkout) if checkout.trees.contains(tree) => Health::Healthy,
         checkout => match checkout.and_then(|checkout| checkout.errors.get(tree)) {
+            Some(error) if may_return(*tree) => Health::Waiting(format!("node/{node}: {error}")),
             Some(error) => Health::Failed(format!(
                 "node/{node}: {error}\nto deploy without this node, run `regrow node drain {node}`"
             )),
@@ -144,7 +165,7 @@ fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>) -> Health {
     worst(active_nodes(deploy.view).filter(needs_files).flat_map(|node| trees.iter().map(|tree| of_tree(node, tree))))
 }
 
-fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Health {
+pub(super) fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Health {
     if let Some(status) = MachineGroupStatus::of(view, name, now).filter(|_| view.machine_groups.contains_key(name)) {
         return match (status.refused.is_some(), status.settled) {
             (true, _) => Health::Failed(format!("group/{name}: {}", status.summary())),
@@ -159,6 +180,12 @@ fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Health {
     {
         let (secret, lines) = (new_secret(view, name).unwrap_or_default(), last_lines(view, name, version));
         return Health::Failed(format!("{object}: {}{secret}{lines}", bad.reason));
+    }
+    let mut restarted =
+        view.assignments_of(name).filter(|(_, assigned)| assigned.version == version && assigned.at >= since);
+    if let Some((id, looping)) = restarted.find(|(_, assigned)| group::slow_loop::is_looping(view, name, assigned)) {
+        let lines = last_lines(view, name, version);
+        return Health::Failed(format!("{object}: {id} exited {} times in a row{lines}", looping.crashes));
     }
     if group::standing(view, &Roster::of_group(view, name), name, now).settled {
         return Health::Healthy;
@@ -191,7 +218,7 @@ fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Health {
 }
 
 /// A commit may fail only because it comes with a value that has never worked.
-fn new_secret(view: &View, group: &Name) -> Option<String> {
+pub(super) fn new_secret(view: &View, group: &Name) -> Option<String> {
     let (wanted, good) =
         (&view.groups.get(group)?.secrets, &view.group_status.get(group)?.good.as_ref()?.group.secrets);
     let (name, _) = wanted.iter().find(|(name, version)| good.get(*name).is_some_and(|good| good != *version))?;
@@ -234,7 +261,7 @@ fn of_routes(view: &View, names: &BTreeSet<&Name>) -> Health {
     }))
 }
 
-fn of_template(view: &View, name: &Name, grace: Duration, now: Time) -> Health {
+pub(super) fn of_template(view: &View, name: &Name, grace: Duration, now: Time) -> Health {
     let Some(template) = view.templates.get(name) else { return Health::Healthy };
     worst(active_nodes(view).map(|node| {
         let status = view.template_status.get(&(name.clone(), node.clone()));

@@ -17,15 +17,18 @@ mod edit;
 pub(crate) mod error;
 mod health;
 mod history;
+mod neighbours;
 mod previews;
 pub(crate) mod records;
 mod request;
 mod rollout;
+mod running;
 pub mod settings;
 mod status;
 mod upload;
 
 pub use error::DeployError;
+pub use health::Health;
 pub use history::{Fetched, next_to_build};
 pub use previews::is_of_preview;
 pub use records::{Deploy, owner};

@@ -4,7 +4,7 @@ use super::edit::{Edit, shortened};
 use super::error::DeployError;
 use super::history::{Fetched, next_to_build};
 use super::records::Deploy;
-use super::{history, previews, rollout, upload};
+use super::{health, history, previews, rollout, upload};
 use crate::features::canary::{self, CanaryError};
 use regrow_model::deploy::{Checkout, CommitId, Release, Source, Verdict};
 use regrow_model::event::EventKind;
@@ -31,8 +31,10 @@ pub enum Request {
     Retry,
     /// Decide on all canaries of the release that is being rolled out.
     Canaries(canary::Request),
-    /// Remove a deploy from a folder, and all its objects.
+    /// Remove a deploy from a folder, and all its objects, unless others call them.
     Remove,
+    /// The same, even if others call them.
+    ForceRemove,
     /// The leader has fetched.
     Fetched {
         /// The cause of the settings that it used.
@@ -79,7 +81,12 @@ impl Request {
         let deploy = Deploy::of(view, name)?;
         let (mut edit, state) = (Edit::new(deploy, cause.clone(), now), deploy.state);
         match self {
-            Request::Remove => return upload::remove(deploy, cause),
+            Request::Remove => {
+                let removal = upload::remove(deploy, cause)?;
+                deploy.check_callers(&Release::default()).map_err(|call| DeployError::StillNeeded(Box::new(call)))?;
+                return Ok(removal);
+            }
+            Request::ForceRemove => return upload::remove(deploy, cause),
             Request::Sync if !deploy.wanted.source.is_git() => return Err(DeployError::FromFolder(name.clone())),
             Request::Sync => edit.state.fetches_asked += 1,
             Request::Pause(why) => pause(&mut edit, why),
@@ -161,7 +168,11 @@ fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
 }
 
 fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
-    let head = edit.deploy.failed_head().ok_or_else(|| DeployError::NotFailed(edit.deploy.name.clone()))?;
+    let deploy = edit.deploy;
+    // A new build of the commit replaces files that no node has any more.
+    let needs_build = deploy.wanted.spec.build && deploy.current().trees().any(|tree| health::is_lost(deploy, tree));
+    let rebuilt = deploy.state.head.as_ref().filter(|_| needs_build).and_then(|head| deploy.state.commit(head));
+    let head = deploy.failed_head().or(rebuilt).ok_or_else(|| DeployError::NotFailed(deploy.name.clone()))?;
     edit.state.failed = None;
     edit.state.confirmed = edit.state.unconfirmed.take();
     history::queue(edit, &head.info);

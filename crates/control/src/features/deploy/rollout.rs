@@ -1,8 +1,8 @@
 //! The way of one commit: check out, run its commands, apply, watch, and keep or roll back.
 
-use super::commands;
 use super::edit::Edit;
 use super::health::{self, Health};
+use super::{changes, commands};
 use crate::apply::difference::Difference;
 use crate::features::canary::CanaryStatus;
 use regrow_model::deploy::{Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, Source, Verdict};
@@ -27,6 +27,12 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
         let before = deploy.state.commits.iter().take_while(|known| known.info.id != *commit);
         if before.filter(|known| known.verdict != Verdict::Skipped).last().is_some_and(|known| known.verdict.is_bad()) {
             edit.event(EventKind::Deployed, &format!("{} matches what runs", deploy.title(commit)));
+        }
+        // The same upload again asks for another try, also of a secret that has failed.
+        if !deploy.wanted.source.is_git() {
+            let retries =
+                deploy.running_groups().filter_map(|(name, group)| changes::retry_group(deploy.view, name, group));
+            edit.recorded.changes.extend(retries);
         }
         edit.set_verdict(commit, Verdict::Unchanged, "");
         return make_current(edit, commit, id);
@@ -110,7 +116,11 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
             commands::undo(edit, &release.commands.keys().cloned().collect());
             apply(edit, rollout, release, created);
         }
-        (Phase::CheckingOut | Phase::Releasing { .. }, Health::Waiting(_)) => {}
+        (Phase::CheckingOut, Health::Waiting(_)) => {}
+        (Phase::Releasing { created }, Health::Waiting(_)) => {
+            let created = created | &commands::replace_lost(edit, release, created);
+            set_phase(edit, rollout, Phase::Releasing { created }, since);
+        }
         (Phase::CheckingOut | Phase::Releasing { .. }, Health::Failed(why)) => {
             abort(edit, rollout, Verdict::Refused, &why)
         }
@@ -184,18 +194,25 @@ fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release, created: &BT
     let (deploy, now, commit) = (edit.deploy, edit.now, &rollout.commit);
     let touched = deploy.touched(release);
     let before = |object: &Ref| {
-        Some((object.clone(), ReleaseObject { definition: deploy.view.definition(object)?, files: None }))
+        let definition = if created.contains(object) {
+            deploy.current().objects.get(object)?.definition.clone()
+        } else {
+            deploy.view.definition(object)?
+        };
+        Some((object.clone(), ReleaseObject { definition, files: None }))
     };
-    let removed_ahead = deploy.current().objects.iter().filter(|(object, _)| created.contains(object));
-    let removed_ahead = removed_ahead.filter(|(object, _)| release.get(object).is_none());
-    let removed_ahead = removed_ahead.map(|(object, released)| (object.clone(), released.clone()));
-    let objects = touched.difference(created).filter_map(before).chain(removed_ahead).collect();
-    let undo = edit.store(&Release { objects, ..Release::default() });
+    let undo = edit.store(&Release { objects: touched.iter().filter_map(before).collect(), ..Release::default() });
     let applied = deploy.write(&touched, release, &edit.cause, now);
     let changes = summary(&applied.differences);
     edit.set_verdict(commit, Verdict::Deploying, &changes);
     edit.event(EventKind::DeployStarted, &format!("deploying {}: {changes}", deploy.title(commit)));
     edit.add(applied.recorded);
+    // An unchanged group that is down may have failed only because its files were lost.
+    if deploy.wanted.is_built() {
+        let down = deploy.groups_down(now).into_iter().filter(|name| !touched.contains(&Ref::new(Kind::Group, name)));
+        let retries = down.filter_map(|name| changes::retry_group(deploy.view, &name, &deploy.view.groups[&name]));
+        edit.recorded.changes.extend(retries);
+    }
     set_phase(edit, rollout, Phase::Applied { undo, healthy_since: None }, now);
 }
 
@@ -216,6 +233,9 @@ fn succeed(edit: &mut Edit<'_>, Rollout { commit, release, .. }: &Rollout) {
 fn make_current(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
     edit.state.current = Some(Current { commit: commit.clone(), release });
     edit.state.failed = None;
+    if let Some((_, project)) = edit.state.next_project.take_if(|(upload, _)| upload == commit) {
+        edit.state.project = Some(project);
+    }
     let mut from_here = edit.state.commits.iter_mut().skip_while(|known| known.info.id != *commit);
     if let Some(commit) = from_here.next() {
         (commit.release, commit.abandoned) = (Some(release), false);

@@ -40,7 +40,7 @@ pub enum Progress {
     Paused,
     /// The last fetch failed.
     Unreachable,
-    /// The head of the branch was refused or rolled back.
+    /// The head of the branch was refused or rolled back, or a group of the current release fails.
     Failed,
     /// Something was changed by hand.
     Drifted,
@@ -159,7 +159,7 @@ impl<'a> Deploy<'a> {
             }
             Progress::Paused => state.paused.is_some(),
             Progress::Unreachable => state.fetch_error.is_some(),
-            Progress::Failed => self.failed_head().is_some(),
+            Progress::Failed => self.failed_head().is_some() || self.failing_groups().next().is_some(),
             Progress::Drifted => !state.drift.is_empty(),
             Progress::Current => true,
         };
@@ -200,6 +200,7 @@ impl<'a> Deploy<'a> {
         notes.extend(state.paused.iter().map(|why| format!("paused until `regrow deploy resume {name}`: {why}")));
         notes.extend(state.fetch_error.clone());
         notes.extend(self.failed_head().map(|head| format!("{} was {}", self.title(&head.info.id), head.summary())));
+        notes.extend(self.failing_groups());
         match history::queued(state).count() {
             0 => {}
             1 => notes.push(format!("1 {} is queued", self.wanted.source.noun())),

@@ -5,7 +5,7 @@ use super::error::DeployError;
 use super::history::{self, Fetched};
 use super::records::Deploy;
 use super::settings;
-use regrow_model::deploy::{CommitInfo, DeployState, Source};
+use regrow_model::deploy::{CommitInfo, DeployState, Project, Source};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::spec::EnvironmentValue;
@@ -22,6 +22,8 @@ pub struct Upload {
     pub folder: String,
     /// Its flags.
     pub settings: UploadSettings,
+    /// The project that it comes from, if the client says so.
+    pub project: Option<Project>,
 }
 
 /// The flags of `regrow deploy` that become settings of the deploy. Those that are not given stay as they are.
@@ -94,6 +96,13 @@ impl Upload {
             }
             // To deploy the same files again is to ask for another try.
             edit.state.failed = None;
+            if let Some(project) = &self.project {
+                edit.state.next_project = Some((self.info.id.clone(), project.clone()));
+                // The app keeps its variables even if its first release fails.
+                if deploy.state.current.is_none() {
+                    edit.state.project = Some(project.clone());
+                }
+            }
             history::add(&mut edit, &Fetched { commits: vec![self.info.clone()], continues: true });
             edit.event(EventKind::DeployAsked, &format!("{} was uploaded", deploy.title(&self.info.id)));
             edit.finish()

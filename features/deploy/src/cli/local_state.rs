@@ -1,0 +1,77 @@
+//! Looks in an app's folder for signs that it keeps state in files: an SQLite database, or uploads.
+
+use crate::decide::state_warnings::{LocalState, sqlite_file_in};
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+/// Source: sqlite.org/fileformat.html, "The Database Header".
+const SQLITE_HEADER: &[u8; 16] = b"SQLite format 3\0";
+const UPLOAD_FOLDERS: [&str; 7] =
+    ["uploads", "upload", "media", "public/uploads", "static/uploads", "storage/app", "wp-content/uploads"];
+/// Folders with dependencies or tests, whose databases are not the app's.
+const SKIPPED: [&str; 9] =
+    ["node_modules", "vendor", "venv", "target", "test", "tests", "spec", "fixtures", "testdata"];
+const CODE_EXTENSIONS: [&str; 16] =
+    ["py", "rb", "js", "mjs", "cjs", "ts", "php", "pl", "go", "rs", "exs", "sh", "yml", "toml", "prisma", "properties"];
+/// The search is part of each deploy, so it ends after this many entries, those nearest to the top first.
+const ENTRIES_MAX: usize = 2_000;
+const CODE_BYTES_MAX: u64 = 64 << 10;
+
+/// Ignored files count too: a developer's own database shows where the app creates one.
+pub(super) fn find(folder: &Path) -> BTreeSet<LocalState> {
+    let files = files(folder);
+    let databases = files.iter().filter(|path| is_database(path)).filter_map(|path| path.strip_prefix(folder).ok());
+    let mut found: BTreeSet<_> = databases.map(|path| LocalState::Sqlite(path.display().to_string())).collect();
+    if found.is_empty() {
+        found.extend(files.iter().filter(|path| is_code(path)).find_map(|path| {
+            let code = read_start(path, CODE_BYTES_MAX)?;
+            Some(LocalState::Sqlite(sqlite_file_in(&String::from_utf8_lossy(&code))?.to_owned()))
+        }));
+    }
+    let has_code = |uploads: &Path| files.iter().any(|path| path.starts_with(uploads) && is_code(path));
+    let uploads = UPLOAD_FOLDERS.into_iter().filter(|name| folder.join(name).is_dir() && !has_code(&folder.join(name)));
+    found.extend(uploads.map(|name| LocalState::Uploads(name.to_owned())));
+    found
+}
+
+fn files(top: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    let mut folders = vec![top.to_owned()];
+    let mut left = ENTRIES_MAX;
+    while !folders.is_empty() {
+        let level = std::mem::take(&mut folders);
+        for entry in level.iter().flat_map(fs::read_dir).flatten().flatten().take(left) {
+            left -= 1;
+            let is_skipped =
+                entry.file_name().to_str().is_none_or(|name| name.starts_with('.') || SKIPPED.contains(&name));
+            match entry.file_type() {
+                Ok(kind) if kind.is_dir() && !is_skipped => folders.push(entry.path()),
+                Ok(kind) if kind.is_file() && !is_skipped => files.push(entry.path()),
+                Ok(_) | Err(_) => {}
+            }
+        }
+    }
+    files.sort();
+    files
+}
+
+fn is_database(path: &Path) -> bool {
+    let has_header = || read_start(path, SQLITE_HEADER.len() as u64).is_some_and(|start| start == SQLITE_HEADER);
+    has_extension(path, &["sqlite", "sqlite3"]) || !is_code(path) && has_header()
+}
+
+fn is_code(path: &Path) -> bool {
+    has_extension(path, &CODE_EXTENSIONS) || path.ends_with("Procfile") || path.ends_with("Dockerfile")
+}
+
+fn has_extension(path: &Path, extensions: &[&str]) -> bool {
+    path.extension().is_some_and(|found| extensions.iter().any(|extension| found == *extension))
+}
+
+fn read_start(path: &Path, bytes: u64) -> Option<Vec<u8>> {
+    let mut start = Vec::new();
+    File::open(path).ok()?.take(bytes).read_to_end(&mut start).ok()?;
+    Some(start)
+}

@@ -1,0 +1,53 @@
+#!/bin/bash
+# A deploy names the state that several instances would split. An image that is built again restarts nothing.
+# shellcheck source=tests/delivery/lib.sh disable=SC2016
+. "$REPOSITORY/tests/delivery/lib.sh"
+
+mkdir -p /var/lib/docker blog base notes bin
+mount -t tmpfs none /var/lib/docker
+start 1 docker dockerd
+export REGROW_DATA=$PWD/n1
+soon docker version
+agent 1
+plan() { regrow deploy --dry-run -C "$@"; }
+
+echo 'web: python3 app.py' >blog/Procfile
+lacks 'warning|has data' plan blog
+echo 'import sqlite3; sqlite3.connect("posts.db").execute("create table posts (text)")' >blog/app.py
+has 'SQLite file posts.db.*`size: 1` and `data: \[posts.db\]`' plan blog
+sed -i s/posts.db/store/ blog/app.py
+env -C blog python3 app.py
+mkdir blog/uploads
+printf 'store\nuploads\n' >blog/.gitignore
+has 'SQLite file store.*the folder uploads' plan blog
+echo '{app: blog, groups: {web: {command: [python3, app.py], data: [uploads]}}}' >blog/regrow.yaml
+lacks warning plan blog
+has 'one copy does not survive the loss of its machine' plan blog
+
+echo "--- the volume of a base image"
+cp /bin/busybox base
+printf 'FROM scratch\nCOPY busybox /\nVOLUME /data /tmp\n' >base/Dockerfile
+docker build --tag base base
+printf 'FROM base\nEXPOSE 80\nCMD ["/busybox", "httpd", "-f"]\n' >notes/Dockerfile
+regrow deploy -C notes 2>said
+has 'group/notes-web has its own volume /data.*notes-web-data:/data' cat said
+lacks 'volume /tmp' cat said
+echo 'services: {web: {image: base, scale: 2}}' >blog/compose.yaml
+has 'own volume /data.*one replica' plan blog --file compose.yaml
+
+echo "--- without the cache, each build has a new id"
+cat >bin/docker <<END
+#!/bin/bash
+[ "\$1" != build ] || set -- build --no-cache "\${@:2}"
+exec $(command -v docker) "\$@"
+END
+chmod +x bin/docker
+PATH=$PWD/bin:$PATH has 'is unchanged' regrow deploy -C notes
+echo 'ENV MODE=other' >>notes/Dockerfile
+has 'image: ' plan notes
+
+echo "--- Compose files with different names are different projects"
+echo '{name: one, services: {web: {image: base, scale: 0}}}' >blog/compose.yaml
+regrow deploy -C blog --file compose.yaml
+sed s/one/two/ blog/compose.yaml >blog/compose.two.yaml
+has 'its Compose file has the name `one`' exits 3 plan blog --file compose.two.yaml
