@@ -1,6 +1,7 @@
 //! The embedded engine. See `docs/design/0002-store-engine.md`.
 
 mod base;
+mod counts;
 mod eval;
 mod frame;
 mod hash;
@@ -152,6 +153,18 @@ impl Engine {
     async fn read_range(&self, request: RangeRequest) -> Result<RangeResponse> {
         check::range(&request)?;
         let pin = self.0.shared.pin(request.revision.0)?;
+        if !counts::Counts::is_page(&request) {
+            return self.scan(request, &pin).await;
+        }
+        let range = request.range();
+        let known = lock(&self.0.shared.counts).take(&range, pin.rev);
+        let mut page = self.scan(RangeRequest { skip_count: known.is_some(), ..request }, &pin).await?;
+        page.count = known.unwrap_or(page.count);
+        lock(&self.0.shared.counts).note_rest(&range, pin.rev, &page);
+        Ok(page)
+    }
+
+    async fn scan(&self, request: RangeRequest, pin: &shared::Pin<'_>) -> Result<RangeResponse> {
         let mut scan = Scan::new(request, pin.rev);
         while !scan.step(&self.0.shared) {
             tokio::task::yield_now().await;

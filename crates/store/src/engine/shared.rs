@@ -11,6 +11,7 @@ use std::{
 
 use tokio::sync::{Semaphore, watch};
 
+use super::counts::Counts;
 use super::index::Index;
 use super::leases::Leases;
 use super::log::Segment;
@@ -56,6 +57,8 @@ pub(crate) struct Shared {
     pub(crate) batch: Mutex<()>,
     /// Room for snapshots.
     pub(crate) snapshots: Arc<Semaphore>,
+    /// No other lock is taken while this one is held.
+    pub(crate) counts: Mutex<Counts>,
     pins: Mutex<BTreeMap<i64, usize>>,
 }
 
@@ -81,6 +84,7 @@ impl Shared {
             closed: AtomicBool::new(false),
             batch: Mutex::default(),
             snapshots: Arc::new(Semaphore::new(SNAPSHOTS_MAX)),
+            counts: Mutex::default(),
             pins: Mutex::default(),
         }
     }
