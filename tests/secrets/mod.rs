@@ -21,3 +21,9 @@ fn imports_and_rights() {
     needs!(SCRIPT, "ansible-playbook");
     run("secrets/import.sh", 1, &[], &[]);
 }
+
+#[test]
+fn a_restore_checks_the_master_key() {
+    needs!(SCRIPT);
+    run("secrets/restore.sh", 1, &[], &[]);
+}

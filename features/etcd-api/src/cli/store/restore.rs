@@ -4,14 +4,16 @@ use clap::Args;
 use regrow_agent::is_in_use;
 use regrow_client::exit::{Code, Failure, print_json, say};
 use regrow_client::progress::Progress;
+use regrow_client::store_target::failed;
 use regrow_client::target::Target;
-use regrow_encryption::{EncryptedDisk, MasterKeySource, MasterKeys};
+use regrow_encryption::{EncryptedDisk, MasterKeySource, MasterKeys, WrappedKey};
 use regrow_model::Key;
 use regrow_model::key::STORE_MEMBERS;
+use regrow_model::secret::Keyring;
 use regrow_store::backup::{self, BackupError, Checksum, Summary};
 use regrow_store::disk::{Disk, RealDisk};
 use regrow_store::relocate::{RESERVED, Standing};
-use regrow_store::{DeleteRangeRequest, Engine, Error, Options, Store};
+use regrow_store::{DeleteRangeRequest, Engine, Error, Options, RangeRequest, Store};
 use regrow_text::size;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -35,7 +37,7 @@ pub(super) struct Restore {
     /// Accept a file without a checksum, such as the database of a stopped etcd member
     #[arg(long)]
     skip_hash_check: bool,
-    /// For an encrypted snapshot, its master key, as for `regrow agent`
+    /// The master key, as for `regrow agent`. It must open the snapshot and its secrets
     #[arg(long, env = "REGROW_MASTER_KEY_FROM", value_name = "SOURCE", hide_env_values = true)]
     master_key: Option<MasterKeySource>,
     /// Print JSON instead of text
@@ -74,8 +76,9 @@ impl Restore {
             Ok(told) => told.map_err(|error| refused(&self.file, &data, error)),
             Err(error) => Err(Failure::failed(format!("the restore was aborted: {error}"))),
         };
-        let told = match told {
-            Ok(told) => told,
+        let prepared = async { Ok::<_, Failure>((told?, self.prepare(&own, &masters).await?)) };
+        let (told, secrets_error) = match prepared.await {
+            Ok(prepared) => prepared,
             Err(mut failure) => {
                 if had_store && let Err(error) = std::fs::rename(&aside, &own) {
                     failure.message.push_str(&format!("\n  the old store is in {} now: {error}", aside.display()));
@@ -83,7 +86,9 @@ impl Restore {
                 return Err(failure);
             }
         };
-        forget_places(&data.join("store"), &masters).await.map_err(regrow_client::store_target::failed)?;
+        if let Some(error) = &secrets_error {
+            say(format!("Warning: the secrets cannot be opened: {error}\n  start the agent with their master key"));
+        }
         if was_moved {
             std::fs::remove_file(&moved)
                 .map_err(|error| Failure::failed(format!("cannot remove {}: {error}", moved.display())))?;
@@ -92,11 +97,13 @@ impl Restore {
             return print_json(&json!({
                 "data": data, "revision": told.revision.0, "compacted_revision": told.oldest.0, "keys": told.keys,
                 "versions": told.versions, "leases": told.leases, "bytes": told.bytes, "sha256": told.sha256,
+                "secrets_locked": secrets_error.is_some(),
             }));
         }
+        let verdict = if secrets_error.is_some() { "secrets locked" } else { "verified" };
         let key = if self.master_key.is_some() { ", and the same --master-key" } else { "" };
         say(format!(
-            "Restored {} into {}: revision {}, {} keys, {} leases, verified\nStart it with: regrow agent --data {}{key}",
+            "Restored {} into {}: revision {}, {} keys, {} leases, {verdict}\nStart it with: regrow agent --data {}{key}",
             self.file.display(),
             data.display(),
             told.revision,
@@ -115,6 +122,36 @@ impl Restore {
         }
         Ok(())
     }
+
+    /// Makes the restored store ready for an agent. Returns why the default master key does not open its secrets; the
+    /// agent may be given another key.
+    ///
+    /// Errors: `--master-key` does not open them. The store is then removed.
+    async fn prepare(&self, folder: &Path, masters: &MasterKeys) -> Result<Option<std::io::Error>, Failure> {
+        let engine = open(folder, masters).map_err(failed)?;
+        forget_places(&engine).await.map_err(failed)?;
+        let keyring = engine.range(RangeRequest::key(Key::Keyring.to_string())).await.map_err(failed)?.kvs.pop();
+        engine.close();
+        match keyring.and_then(|keyring| open_data_keys(&keyring.value, masters).err()) {
+            Some(error) if self.master_key.is_some() => {
+                std::fs::remove_dir_all(folder)
+                    .map_err(|error| Failure::failed(format!("cannot remove {}: {error}", folder.display())))?;
+                Err(Failure::failed(format!(
+                    "cannot open the secrets in {}: {error}\n  nothing was restored; name their master key, or leave out \
+                     --master-key to restore them locked",
+                    self.file.display()
+                )))
+            }
+            error => Ok(error),
+        }
+    }
+}
+
+fn open_data_keys(keyring: &[u8], masters: &MasterKeys) -> std::io::Result<()> {
+    let Keyring { master, data_keys, .. } = serde_json::from_slice(keyring)?;
+    data_keys
+        .into_iter()
+        .try_for_each(|sealed| masters.unwrap_key(&WrappedKey { master: master.clone(), sealed }).map(drop))
 }
 
 /// An encrypted snapshot becomes an encrypted store, with a new data key.
@@ -140,20 +177,22 @@ fn is_elsewhere(data: &Path) -> bool {
     standing.is_some_and(|standing| standing.place.host.as_deref() != Some(own.trim()))
 }
 
-/// Removes what a backup says of where the store was, and of its members there: agents would go to the old ones.
-async fn forget_places(folder: &Path, masters: &MasterKeys) -> Result<(), Error> {
+fn open(folder: &Path, masters: &MasterKeys) -> Result<Engine, Error> {
     let disk = RealDisk::open(folder).and_then(|disk| EncryptedDisk::new(Arc::new(disk), masters));
     let disk = disk.map_err(|source| Error::Disk {
         action: "open",
         file: folder.display().to_string(),
         source: source.into(),
     })?;
-    let engine = Engine::open_at(Arc::new(disk), folder.to_owned(), Options::default())?;
+    Engine::open_at(Arc::new(disk), folder.to_owned(), Options::default())
+}
+
+/// Removes what a backup says of where the store was, and of its members there: agents would go to the old ones.
+async fn forget_places(engine: &Engine) -> Result<(), Error> {
     let members = Key::StoreMembers.to_string();
     for prefix in [RESERVED, STORE_MEMBERS, &members] {
         engine.delete_range(DeleteRangeRequest::prefix(prefix.to_owned())).await?;
     }
-    engine.close();
     Ok(())
 }
 
