@@ -37,6 +37,9 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
         let text = sources.iter().find(|file| file.name == doubt.file).map_or("", |file| &file.text);
         say(doubt.render_warning(text, colour));
     }
+    if let Some(note) = spec.governor.budget.scope_note() {
+        say(format!("Note: {note}."));
+    }
     let sources = template_sources(&spec, &real)?;
     let text = |folder: &Path| folder.to_str().map(str::to_owned).ok_or_else(|| not_utf8(folder));
     let real_root = if real == named { None } else { Some(text(&real)?) };

@@ -68,6 +68,8 @@ pub enum Feature {
     LogOptions,
     /// `decrypt` of a deploy.
     Decrypt,
+    /// `scope` of the governor's budget.
+    BudgetScope,
     /// `fallback_urls` of a directory, and `device` of an OpenID provider.
     LoginOptions,
     /// `ec2.queue` and `spot.zones` of a group of machines.
@@ -75,7 +77,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    const ALL: [Feature; 31] = [
+    const ALL: [Feature; 32] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -105,6 +107,7 @@ impl Feature {
         Feature::OnCall,
         Feature::LogOptions,
         Feature::Decrypt,
+        Feature::BudgetScope,
         Feature::LoginOptions,
         Feature::CloudOptions,
     ];
@@ -134,6 +137,7 @@ impl Feature {
             Feature::LoginOptions => "ldap.fallback_urls, oidc.device",
             Feature::CloudOptions => "ec2.queue, spot.zones",
             Feature::Decrypt => "deploy.decrypt",
+            Feature::BudgetScope => "governor.budget.scope",
             Feature::LogOptions => "logs: tenant, headers, cert, bulk_settings",
             Feature::OnCall => "remind_every, notify silence, slack_webhook, pagerduty, ntfy, heartbeat",
             Feature::InlineSecrets => "${secret.NAME}",
@@ -176,6 +180,7 @@ impl Feature {
             | Feature::OnCall
             | Feature::LoginOptions
             | Feature::Decrypt
+            | Feature::BudgetScope
             | Feature::CloudOptions
             | Feature::LogOptions
             | Feature::ContainerSettings
@@ -200,6 +205,7 @@ impl Feature {
                 let used = [
                     (!cluster.proxy.is_default()).then_some(Feature::Routes),
                     (!cluster.network.is_default()).then_some(Feature::PrivateNetwork),
+                    cluster.governor.budget.scope.map(|_| Feature::BudgetScope),
                     announces.then_some(Feature::DeployTopic),
                     cluster.access.has_options().then_some(Feature::LoginOptions),
                     cluster.logs.values().any(spec::LogTarget::has_options).then_some(Feature::LogOptions),

@@ -477,6 +477,9 @@ pub struct Problem {
 pub struct Governor {
     /// When each disruptive change of the current window was let through, oldest first.
     pub spent: Vec<Time>,
+    /// With a large budget, its changes in batches instead: the time of each batch's last change, and their number.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub batches: Vec<(Time, u32)>,
 }
 
 /// The store's backups on a node: `/regrow/observed/backup/<node>`.

@@ -97,6 +97,7 @@ impl Timed for observed::Template {
 impl Timed for observed::Governor {
     fn times(&mut self, each: &mut dyn FnMut(&mut Time, Sort)) {
         self.spent.iter_mut().for_each(|spent| each(spent, Happened));
+        self.batches.iter_mut().for_each(|(last, _)| each(last, Happened));
     }
 }
 

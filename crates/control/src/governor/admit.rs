@@ -1,17 +1,16 @@
 //! Letting actions through.
 
+use super::budget::Spent;
 use super::freeze::frozen;
 use crate::features::Roster;
 use crate::features::member::FailedShare;
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::Governor;
 use regrow_model::plan::{Disruption, Held, Rule};
 use regrow_model::{Action, InstanceId, Name, Plan, Planned, Time, View, spec};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Most disruptions that one plan lets through; the rest follow when these are recorded. Each carries the whole list of
-/// what was spent, which would otherwise grow with the square of the plan.
+/// Most disruptions that one plan lets through; the rest follow when these are recorded.
 pub const DISRUPTIONS_PER_PLAN_MAX: usize = 128;
 
 /// Lets through what the rules allow and moves the rest to [`Plan::held`]. What is let through carries the governor's
@@ -77,14 +76,17 @@ struct Gate<'a> {
     partitioned: Option<String>,
     /// Healthy instances of each group that are to go on, less what this plan takes away.
     healthy: BTreeMap<Name, BTreeSet<&'a InstanceId>>,
-    /// Each group's disruptions of the window, oldest first, with this plan's.
-    spent: BTreeMap<Name, Vec<Time>>,
+    /// Each group's disruptions of the window, with this plan's.
+    spent: BTreeMap<Name, Spent>,
+    /// The disruptions of all groups, if they share the budget.
+    shared: Option<Spent>,
     admitted: usize,
 }
 
 impl<'a> Gate<'a> {
     fn of(view: &'a View, rules: &'a spec::Governor, now: Time) -> Gate<'a> {
         let pause = view.pause.as_ref().filter(|pause| pause.until.is_none_or(|until| until > now));
+        let records = view.governor.values().map(|record| &**record);
         Gate {
             view,
             freeze: &rules.freeze,
@@ -95,6 +97,7 @@ impl<'a> Gate<'a> {
             partitioned: FailedShare::of(view, now).why(),
             healthy: BTreeMap::new(),
             spent: BTreeMap::new(),
+            shared: rules.budget.is_shared().then(|| Spent::of(records, &rules.budget, now)),
             admitted: 0,
         }
     }
@@ -121,12 +124,14 @@ impl<'a> Gate<'a> {
             );
             return Some(Refusal { rule: Rule::MinHealthy, why, until: None });
         }
-        let (budget, spent) = (self.budget, self.spent(&disruption.group));
-        if spent.len() >= budget.changes as usize {
-            // The place of the oldest that must fall out for one more.
-            let oldest = spent.len().saturating_sub(budget.changes.max(1) as usize);
-            let until = spent.get(oldest).map(|at| at.after(budget.per.0));
-            let why = format!("the budget of {} changes in {} is used up", spent.len(), budget.per);
+        let budget = self.budget;
+        let until = match &self.shared {
+            Some(spent) => spent.used_up_until(budget),
+            None => self.spent(&disruption.group).used_up_until(budget),
+        };
+        if until.is_some() {
+            let whose = if budget.is_shared() { "the cluster's" } else { "the" };
+            let why = format!("{whose} budget of {} changes in {} is used up", budget.changes, budget.per);
             return Some(Refusal { rule: Rule::Budget, why, until });
         }
         if self.admitted >= DISRUPTIONS_PER_PLAN_MAX {
@@ -140,16 +145,18 @@ impl<'a> Gate<'a> {
     fn spend(&mut self, disruption: &Disruption) -> Change {
         self.healthy(&disruption.group).remove(&disruption.instance);
         self.admitted += 1;
-        let (now, spent) = (self.now, self.spent(&disruption.group));
-        spent.push(now);
-        Change::Put(Record::Governor(disruption.group.clone(), Governor { spent: spent.clone() }))
+        let Gate { budget, now, .. } = *self;
+        if let Some(shared) = &mut self.shared {
+            shared.add(now);
+        }
+        let spent = self.spent(&disruption.group);
+        spent.add(now);
+        Change::Put(Record::Governor(disruption.group.clone(), spent.record(budget)))
     }
 
-    fn spent(&mut self, group: &Name) -> &mut Vec<Time> {
-        self.spent.entry(group.clone()).or_insert_with(|| {
-            let recorded = self.view.governor.get(group).into_iter().flat_map(|record| &record.spent);
-            recorded.copied().filter(|at| at.after(self.budget.per.0) > self.now).collect()
-        })
+    fn spent(&mut self, group: &Name) -> &mut Spent {
+        let record = self.view.governor.get(group).map(|record| &**record);
+        self.spent.entry(group.clone()).or_insert_with(|| Spent::of(record, self.budget, self.now))
     }
 
     fn healthy(&mut self, group: &Name) -> &mut BTreeSet<&'a InstanceId> {

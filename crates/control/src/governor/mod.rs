@@ -9,7 +9,7 @@
 //!    taken away for any reason, and nothing that ran on them is replaced (`features::member`).
 //! 3. **Floor.** None may leave fewer healthy instances in its group than `min_healthy`. Taking away one that is not
 //!    healthy costs nothing.
-//! 4. **Budget.** No more than `budget.changes` of one group in any window of `budget.per`.
+//! 4. **Budget.** No more than `budget.changes` in any window of `budget.per`: of one group, or of all (`budget.scope`).
 //!
 //! Guarantees: what is let through pays in the same transaction, so that a crash forgets no payment. Replacing the dead
 //! disturbs nothing and is never held. While stopping everything, nothing is held.
@@ -22,6 +22,7 @@
 //! (`features::member`).
 
 mod admit;
+pub(crate) mod budget;
 mod freeze;
 
 pub use admit::{DISRUPTIONS_PER_PLAN_MAX, admit};

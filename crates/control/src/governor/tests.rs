@@ -91,6 +91,44 @@ fn each_group_has_a_budget_of_its_own_until_it_is_gone() {
 }
 
 #[test]
+fn a_budget_for_the_cluster_counts_all_groups_also_removed_ones() {
+    let mut world = World::web(json!({"size": 3}));
+    world.governor(json!({"budget": {"changes": 3, "per": "1m", "scope": "cluster"}}));
+    world.group("worker", json!({"size": 2, "service": null}));
+    world.group("mailer", json!({"size": 1, "service": null}));
+    world.settle();
+    world.view.delete(&Key::DesiredGroup(name("worker")));
+    world.settle();
+    world.group("web", json!({"size": 2}));
+    world.group("mailer", json!({"size": 0, "service": null}));
+    let plan = world.settle();
+    assert!(lines(&plan).contains("the cluster's budget of 3 changes in 1m is used up"), "{}", lines(&plan));
+    assert_eq!(world.processes.len(), 3);
+    world.pass(61 * SECOND);
+    assert_eq!(world.processes.len(), 2);
+    assert!(!world.view.governor.contains_key(&name("worker")));
+}
+
+#[test]
+fn a_large_budget_holds_with_a_small_record() {
+    use super::budget::Spent;
+    let budget = regrow_model::spec::Budget { changes: 1_000, ..Default::default() };
+    let mut record = regrow_model::observed::Governor::default();
+    let mut admitted = Vec::new();
+    for now in (0..180_000).step_by(20).map(regrow_model::Time) {
+        let mut spent = Spent::of([&record], &budget, now);
+        if spent.used_up_until(&budget).is_none() {
+            spent.add(now);
+            record = spent.record(&budget);
+            admitted.push(now.0);
+            assert!(json!(record).to_string().len() < 400);
+        }
+    }
+    assert_eq!(admitted.len(), 3_000);
+    assert!(admitted.windows(1_001).all(|times| (60_000..=63_750).contains(&(times[1_000] - times[0]))));
+}
+
+#[test]
 fn what_is_let_through_pays_in_its_own_transaction() {
     let world = shrinking(json!({}));
     let plan = world.plan();

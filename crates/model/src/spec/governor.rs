@@ -22,17 +22,45 @@ pub struct Governor {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Budget {
-    /// Changes of one group in any window of `per`. 1 to 10,000; default 120: a rolling replace of a hundred goes through at once,
+    /// Changes in any window of `per`. 1 to 10,000; default 120: a rolling replace of a hundred goes through at once,
     /// a planner that loops does not.
     #[schemars(range(min = 1, max = limits::BUDGET_CHANGES_MAX))]
     pub changes: u32,
     /// The window. Default 1 m.
     pub per: Span,
+    /// Whether each group has this budget, or all groups share it. Default `group`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scope: Option<BudgetScope>,
+}
+
+/// The changes that count against one budget.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum BudgetScope {
+    /// The changes of one group.
+    Group,
+    /// The changes of all groups together.
+    Cluster,
+}
+
+impl Budget {
+    /// Whether all groups share it.
+    pub fn is_shared(&self) -> bool {
+        self.scope == Some(BudgetScope::Cluster)
+    }
+
+    /// A note for a spec that sets a budget without a scope, and may have been written for release 0.1.0.
+    pub fn scope_note(&self) -> Option<&'static str> {
+        (self.scope.is_none() && *self != Budget::default()).then_some(
+            "`governor.budget` counts for each group; add `scope: cluster` for one budget as in 0.1.0, or `scope: group` to \
+             hide this note",
+        )
+    }
 }
 
 impl Default for Budget {
     fn default() -> Budget {
-        Budget { changes: 120, per: Span::secs(60) }
+        Budget { changes: 120, per: Span::secs(60), scope: None }
     }
 }
 

@@ -51,7 +51,7 @@ pub use check::{Check, CheckKind};
 pub use container::{ByteSize, ContainerSettings, Device, is_host_name};
 pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Previews, Signers, is_spec_file};
 pub use extra_port::ExtraPort;
-pub use governor::{Budget, Freeze, Governor};
+pub use governor::{Budget, BudgetScope, Freeze, Governor};
 pub use group::{Backoff, Cpus, Group, Hook, Hooks, Limits, Logs, Ports, Registry, Stop, Update};
 pub use job::{
     Adhoc, Ansible, Checkout, Concurrency, Down, Exec, Http, Job, JobKind, OnLoss, Parameter, ParameterType, Retry,

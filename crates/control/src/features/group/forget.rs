@@ -4,6 +4,7 @@ use super::cluster::Cluster;
 use super::leave;
 use crate::features::service::endpoint;
 use crate::features::{member, record};
+use crate::governor::budget;
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::{Change, Key};
 use regrow_model::observed::Phase;
@@ -34,7 +35,9 @@ pub(super) fn group(cluster: &mut Cluster<'_>, name: &Name) {
     if let Some(cause) = cluster.view.group_status.get(name).and_then(|status| last_cause(status)) {
         delete(Key::Group(name.clone()), format!("group {name} is gone"), cause);
     }
-    if cluster.view.governor.contains_key(name) {
+    if let Some(until) = budget::shared_until(cluster.view, name).filter(|until| *until > cluster.now) {
+        cluster.plan.recheck(until);
+    } else if cluster.view.governor.contains_key(name) {
         delete(
             Key::Governor(name.clone()),
             format!("forget the budget of group {name}"),
