@@ -1,7 +1,10 @@
-//! Removes the leftovers of instances and templates that were removed.
+//! Removes the leftovers of instances, templates and services that were removed.
 
 use super::Agent;
 use crate::background::{Task, Ticker};
+use regrow_control::features::service::removed::unused_indexes;
+use regrow_model::Key;
+use regrow_store::{Compare, CompareOp, CompareTarget, DeleteRangeRequest, Op, Revision, TxnRequest};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -34,5 +37,19 @@ async fn run(agent: Agent, mut ticker: Ticker) {
         }
         let world = world.clone();
         let _ = tokio::task::spawn_blocking(move || world.tidy(&instances, &templates)).await;
+        ticker.report(&remove_service_indexes(&agent).await);
     }
+}
+
+async fn remove_service_indexes(agent: &Agent) -> Result<(), regrow_store::Error> {
+    let unused = agent.inspect(|reconciler| reconciler.leads().then(|| unused_indexes(reconciler.view()))).await;
+    for (service, revision) in unused.ok().flatten().unwrap_or_default() {
+        tracing::debug!("removing the index of the removed service/{service}");
+        let key = Key::Service(service).to_string();
+        // A new endpoint writes the index too.
+        let unchanged = Compare::new(key.clone(), CompareOp::Equal, CompareTarget::ModRevision(Revision(revision.0)));
+        let success = vec![Op::DeleteRange(DeleteRangeRequest::key(key))];
+        agent.store.txn(TxnRequest { compare: vec![unchanged], success, failure: Vec::new() }).await?;
+    }
+    Ok(())
 }

@@ -13,6 +13,7 @@
 pub(crate) mod checks;
 pub(crate) mod endpoint;
 mod health;
+pub mod removed;
 mod target;
 
 pub use health::{Checked, Health};
