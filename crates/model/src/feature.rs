@@ -70,6 +70,8 @@ pub enum Feature {
     Decrypt,
     /// `scope` of the governor's budget.
     BudgetScope,
+    /// The older commits of a deploy in records of their own.
+    CommitArchive,
     /// `fallback_urls` of a directory, and `device` of an OpenID provider.
     LoginOptions,
     /// `ec2.queue` and `spot.zones` of a group of machines.
@@ -77,7 +79,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    const ALL: [Feature; 32] = [
+    const ALL: [Feature; 33] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -108,6 +110,7 @@ impl Feature {
         Feature::LogOptions,
         Feature::Decrypt,
         Feature::BudgetScope,
+        Feature::CommitArchive,
         Feature::LoginOptions,
         Feature::CloudOptions,
     ];
@@ -138,6 +141,7 @@ impl Feature {
             Feature::CloudOptions => "ec2.queue, spot.zones",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
+            Feature::CommitArchive => "commit archive",
             Feature::LogOptions => "logs: tenant, headers, cert, bulk_settings",
             Feature::OnCall => "remind_every, notify silence, slack_webhook, pagerduty, ntfy, heartbeat",
             Feature::InlineSecrets => "${secret.NAME}",
@@ -181,6 +185,7 @@ impl Feature {
             | Feature::LoginOptions
             | Feature::Decrypt
             | Feature::BudgetScope
+            | Feature::CommitArchive
             | Feature::CloudOptions
             | Feature::LogOptions
             | Feature::ContainerSettings

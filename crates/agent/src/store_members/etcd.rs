@@ -115,6 +115,10 @@ pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Resul
     // etcd 3.4 copies its read buffer for each read and each renewal, and that never shrinks. Its first size is 512 writes,
     // which this limit and one more transaction stay below.
     add("backend-batch-limit", "380");
+    // etcd keeps its log in memory: 5,000 entries for slow members, and all since its last snapshot, by default 100,000.
+    add("snapshot-count", "1000");
+    // Each file of the log has 64 MB. etcd still keeps all that it needs to start from its last snapshot.
+    add("max-wals", "1");
     add("auto-compaction-mode", "revision");
     add("auto-compaction-retention", &HISTORY.to_string());
     add("quota-backend-bytes", &quota.0.to_string());

@@ -59,7 +59,7 @@ fn deploy(deploy: Deploy<'_>, now: Time) -> State {
         Source::Folder => "comes from a folder".to_owned(),
     };
     lines.push(format!("{source}; its files are in {}", wanted.folder));
-    let newest = deploy.state.commits.iter().rev().take(5);
+    let newest = deploy.history().rev().take(5);
     lines.extend(newest.map(|commit| format!("{} \"{}\" {}", commit.info.id, commit.info.subject, commit.summary())));
     State { summary, lines, parts: Vec::new(), cause: deploy.state.rollout.as_ref().map(|it| it.cause.clone()) }
 }

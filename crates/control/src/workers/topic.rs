@@ -86,6 +86,7 @@ impl Topic {
             | Key::Pool(_)
             | Key::Backup(_)
             | Key::Governor(_)
+            | Key::Commit(..)
             | Key::Keyring
             | Key::NodeKeys(_)
             | Key::Event(_)

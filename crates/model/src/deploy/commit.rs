@@ -59,6 +59,15 @@ pub struct Commit {
     pub unreported: bool,
 }
 
+/// A commit that has left its deploy's state: `/regrow/observed/commit/<deploy>/<digest of its id>`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ArchivedCommit {
+    /// Later commits of the history have higher numbers.
+    pub number: u64,
+    /// The commit with its verdict.
+    pub commit: Commit,
+}
+
 /// What came of a commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -9,7 +9,7 @@ mod release;
 mod state;
 mod tree;
 
-pub use commit::{Commit, CommitId, CommitInfo, Source, Verdict};
+pub use commit::{ArchivedCommit, Commit, CommitId, CommitInfo, Source, Verdict};
 pub use git_url::{GitUrl, is_ref_name};
 pub use release::{Release, ReleaseObject, UsedFiles};
 pub use state::{Checkout, Current, DeployState, Phase, Rollout};

@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct DeployState {
     /// The branch's newest commit at the last fetch.
     pub head: Option<CommitId>,
-    /// Each once, in the order in which they are applied. At most [`crate::limits::COMMITS_KEPT`].
+    /// Each once, in the order in which they are applied. With the older ones, which are each an
+    /// [`super::ArchivedCommit`], at most [`crate::limits::COMMITS_KEPT`].
     pub commits: Vec<Commit>,
     /// The last commit that became healthy.
     pub current: Option<Current>,

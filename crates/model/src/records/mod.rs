@@ -19,7 +19,7 @@ pub use indexes::{Endpoints, HasNode, InstanceTable};
 pub use unknown::Unknown;
 
 use crate::condition::Condition;
-use crate::deploy::{Checkout, DeployState, Release};
+use crate::deploy::{ArchivedCommit, Checkout, DeployState, Release};
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::machines::{MachineGroupState, Notice};
 use crate::pool::PoolState;
@@ -149,6 +149,9 @@ records! {
     Images(node: Name) = "observed/images", observed::Images, images: BTreeMap<Name, Entry<observed::Images>>;
     /// The commits of a deploy, and how far it is.
     Deploy(name: Name) = "observed/deploy", Box<DeployState>, deploy_states: BTreeMap<Name, Entry<DeployState>>;
+    /// An older commit, by deploy and the digest of its id.
+    Commit(deploy: Name, id: Digest) = "observed/commit", Box<ArchivedCommit>,
+        archived_commits: BTreeMap<Name, BTreeMap<Digest, Entry<ArchivedCommit>>>;
     /// The objects of a commit, by deploy and id.
     Release(deploy: Name, id: Digest) = "observed/release", Release,
         releases: BTreeMap<Name, BTreeMap<Digest, Entry<Release>>>;

@@ -121,7 +121,9 @@ impl View {
                 Key::DesiredTemplate(name) => is_unread && is(Kind::Template, name),
                 Key::DesiredRoute(name) => is(Kind::Route, name),
                 Key::DesiredJob(name) => is(Kind::Job, name),
-                Key::DesiredDeploy(name) | Key::Deploy(name) | Key::Release(name, _) => is(Kind::Deploy, name),
+                Key::DesiredDeploy(name) | Key::Deploy(name) | Key::Release(name, _) | Key::Commit(name, _) => {
+                    is(Kind::Deploy, name)
+                }
                 Key::Pool(name) => is(Kind::Pool, name),
                 Key::Cluster => is_unread && object.kind == Kind::Pool,
                 _ => false,

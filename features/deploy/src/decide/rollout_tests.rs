@@ -42,6 +42,9 @@ pub(super) fn spec(web: &str, api: &str) -> String {
 impl Shop {
     pub(super) fn new(settings: &str) -> Shop {
         let mut shop = Shop { world: World::new(), commits: BTreeMap::new(), slow: BTreeSet::new() };
+        let mut node = regrow_model::observed::Node::clone(&shop.world.view.nodes[&name("n1")]);
+        node.features = regrow_model::feature::Feature::known();
+        shop.world.put(regrow_model::key::Record::Node(name("n1"), node));
         shop.world.broken.insert("broken".to_owned());
         shop.apply(settings, "").expect("applied");
         shop
@@ -267,8 +270,31 @@ fn a_thousand_nodes_wait_for_the_last_one_until_it_is_lost() {
 fn unrelated_commits_do_not_push_the_way_back_out_of_the_history() {
     let mut shop = Shop::new("healthy_for: 0s");
     (0..130).for_each(|number| shop.push(&format!("w{}", number.min(15)), "a1").pass(1));
-    assert_eq!((shop.deploy().state.commits.len(), shop.deploy().releases().count()), (COMMITS_KEPT, RELEASES_KEPT));
+    assert_eq!((shop.deploy().history().count(), shop.deploy().releases().count()), (COMMITS_KEPT, RELEASES_KEPT));
     assert_eq!(shop.deploy().back_to(None).expect("a commit").commit.to_string(), "00000014");
+}
+
+#[test]
+fn the_state_stays_small_while_all_nodes_know_the_archive() {
+    let mut shop = Shop::new("healthy_for: 0s");
+    let ids = |shop: &Shop| Vec::from_iter(shop.deploy().history().map(|commit| commit.info.id.clone()));
+    (0..12).for_each(|number| shop.push(&format!("w{number}"), "a1").pass(1));
+    assert_eq!(shop.deploy().state.commits.len(), 3);
+
+    shop.ask(Request::Back(Some("00000004".to_owned())));
+    shop.pass(1);
+    assert_eq!(shop.serving(), "a1 a1 w4 w4");
+    assert_eq!(shop.deploy().back_to(None).expect("a commit").commit.to_string(), "00000003");
+    shop.ask(Request::Resume);
+    shop.pass(1);
+    assert_eq!(shop.deploy().state.commits.len(), 3);
+    assert_eq!(ids(&shop), Vec::from_iter(shop.commits.keys().cloned()));
+
+    // The new node is of an earlier release.
+    shop.world.nodes(2);
+    shop.ask(Request::Sync);
+    assert_eq!(shop.deploy().state.commits.len(), 12);
+    assert_eq!(shop.world.view.archived_commits.values().flatten().count(), 0);
 }
 
 /// Random pushes, forced pushes, kills and lost transactions: no broken commit becomes current, each commit gets a
@@ -300,7 +326,7 @@ fn any_history_ends_at_a_healthy_commit() {
             assert!(!matches!(programs[current(&shop)], ("broken", _) | (_, "broken")), "seed {seed}");
         }
         shop.pass(200);
-        let verdicts: Vec<Verdict> = shop.deploy().state.commits.iter().map(|commit| commit.verdict).collect();
+        let verdicts: Vec<Verdict> = shop.deploy().history().map(|commit| commit.verdict).collect();
         assert!(
             verdicts.len() == programs.len() && !verdicts.iter().any(|it| it.is_pending()),
             "seed {seed}: {verdicts:?}"

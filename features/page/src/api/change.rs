@@ -308,7 +308,7 @@ async fn of_deploy(pages: &Pages, name: &Name, request: &deploy::Request) -> Res
     let steps = pages.agent.dry_run(move |it| {
         let deploy = Deploy::of(&it.view, &name).ok().filter(|_| is_back)?;
         let target = deploy.back_to(None).ok()?;
-        let info = &deploy.state.commit(&target.commit)?.info;
+        let info = &deploy.find(target.commit.as_str()).ok()?.info;
         let changes = deploy.preview(deploy.release(target.release)?, regrow_node::clock::now());
         let changes = changes.map_or_else(|why| why, |all| all.iter().map(ToString::to_string).collect());
         Some(html! { "back to " b { (info.id) } ": " (info.subject) @if !changes.is_empty() { pre { (changes) } } })

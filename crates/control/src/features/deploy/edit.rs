@@ -1,5 +1,6 @@
 //! One transaction on a deploy: its next state, other records, and events.
 
+use super::archive;
 use super::records::Deploy;
 use crate::features::record;
 use regrow_model::deploy::{Commit, CommitId, DeployState, Phase, Release, Verdict};
@@ -14,7 +15,7 @@ const REASON_BYTES_MAX: usize = 1_500;
 
 pub(super) struct Edit<'a> {
     pub(super) deploy: Deploy<'a>,
-    /// The next state.
+    /// The next state, with all commits of the history.
     pub(super) state: DeployState,
     pub(super) recorded: Recorded,
     pub(super) cause: CauseId,
@@ -24,7 +25,7 @@ pub(super) struct Edit<'a> {
 
 impl<'a> Edit<'a> {
     pub(super) fn new(deploy: Deploy<'a>, cause: CauseId, now: Time) -> Edit<'a> {
-        Edit { deploy, state: deploy.state.clone(), recorded: Recorded::default(), cause, now, recheck_at: Vec::new() }
+        Edit { deploy, state: deploy.whole_state(), recorded: Recorded::default(), cause, now, recheck_at: Vec::new() }
     }
 
     /// Whether a time has come. If not, the planner runs again then.
@@ -83,7 +84,7 @@ impl<'a> Edit<'a> {
     /// The transaction. It also removes the releases and checkouts that are no longer needed.
     pub(super) fn finish(self) -> Recorded {
         let Edit { deploy, mut state, mut recorded, .. } = self;
-        if state == *deploy.state {
+        if state == deploy.whole_state() {
             return recorded;
         }
         trim(&mut state);
@@ -96,6 +97,7 @@ impl<'a> Edit<'a> {
             .filter(|(node, _)| is_gone(node))
             .map(|(node, _)| Key::Checkout(name.clone(), node.clone()));
         recorded.changes.extend(unused.chain(gone).map(Change::Delete));
+        recorded.changes.extend(archive::split_off(deploy, &mut state));
         recorded.changes.push(Change::Put(Record::Deploy(name.clone(), Box::new(state))));
         recorded
     }

@@ -82,7 +82,7 @@ impl<'a> Deploy<'a> {
     /// Errors: `NoCommit`.
     pub fn find(self, digits: &str) -> Result<&'a Commit, DeployError> {
         let lower = digits.to_ascii_lowercase();
-        let mut found = self.state.commits.iter().filter(|commit| commit.info.id.as_str().starts_with(&lower));
+        let mut found = self.history().filter(|commit| commit.info.id.as_str().starts_with(&lower));
         match (found.next(), found.next()) {
             (Some(commit), None) if digits.len() >= DIGITS_MIN => Ok(commit),
             _ => Err(DeployError::NoCommit { deploy: self.name.clone(), digits: digits.to_owned() }),
@@ -99,7 +99,7 @@ impl<'a> Deploy<'a> {
             (None, None) => return Err(none()),
             (None, Some(current)) if self.state.rollout.is_some() => return Ok(current.clone()),
             (None, Some(current)) => {
-                let earlier = self.state.commits.iter().take_while(|commit| commit.info.id != current.commit);
+                let earlier = self.history().take_while(|commit| commit.info.id != current.commit);
                 earlier
                     .filter(|commit| !commit.abandoned && commit.release.is_some_and(|id| id != current.release))
                     .last()

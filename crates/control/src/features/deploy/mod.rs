@@ -10,6 +10,7 @@
 //!
 //! Caveats: a rollback restores definitions and files, not the data that the failed version has changed.
 
+mod archive;
 mod changes;
 mod commands;
 mod drift;

@@ -24,7 +24,7 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
     let Edit { deploy, .. } = *edit;
     if deploy.touched(release).is_empty() && release.commands == deploy.current().commands {
         let id = edit.store(release);
-        let before = deploy.state.commits.iter().take_while(|known| known.info.id != *commit);
+        let before = deploy.history().take_while(|known| known.info.id != *commit);
         if before.filter(|known| known.verdict != Verdict::Skipped).last().is_some_and(|known| known.verdict.is_bad()) {
             edit.event(EventKind::Deployed, &format!("{} matches what runs", deploy.title(commit)));
         }

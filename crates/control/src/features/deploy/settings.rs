@@ -86,7 +86,8 @@ fn remove(deploy: Deploy<'_>, cause: &CauseId, applied: &mut Applied) {
     applied.undefine(deploy.view, &deploy.object(), cause);
     let releases = deploy.releases().map(|(id, _)| Key::Release(deploy.name.clone(), id));
     let checkouts = deploy.checkouts().map(|(node, _)| Key::Checkout(deploy.name.clone(), node.clone()));
-    let keys = releases.chain(checkouts).chain([Key::Deploy(deploy.name.clone())]);
+    let commits = deploy.archived().map(|(id, _)| Key::Commit(deploy.name.clone(), id));
+    let keys = releases.chain(checkouts).chain(commits).chain([Key::Deploy(deploy.name.clone())]);
     applied.recorded.changes.extend(keys.map(Change::Delete));
 }
 

@@ -142,7 +142,7 @@ impl<'a> Deploy<'a> {
                 .filter(|object| object.kind == Kind::Group)
                 .filter_map(|object| CanaryStatus::of(self.view, &object.name, now))
                 .collect(),
-            commits: self.state.commits.iter().rev().cloned().collect(),
+            commits: self.history().rev().cloned().collect(),
         }
     }
 
@@ -181,7 +181,7 @@ impl<'a> Deploy<'a> {
 
     /// Whether the last fetch failed, or the last commit with a verdict. A commit that is being tried has mended nothing yet.
     pub fn is_failing(self) -> bool {
-        let mut verdicts = self.state.commits.iter().map(|commit| commit.verdict);
+        let mut verdicts = self.history().map(|commit| commit.verdict);
         let last = verdicts.rfind(|verdict| !verdict.is_pending() && *verdict != Verdict::Skipped);
         self.state.fetch_error.is_some() || last.is_some_and(|verdict| verdict.is_bad())
     }
