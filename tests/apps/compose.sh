@@ -57,10 +57,13 @@ images=()
 for version in two three four; do
     echo $version >shop/version
     images+=("$(deploy -f compose.yaml 2>&1 | sed -n 's/^ *image: .* → //p' | tail -n 1)")
+    # A node adds such an alias if its Docker gives the image another id than the Docker that built it.
+    docker tag "${images[-1]}" regrow-pinned:$version
 done
 is four get shop.localhost/version
 is pass-of-production get shop.localhost/db.txt
 soon has 'No such image' exits 1 docker image inspect "${images[0]}"
+soon has 'No such image' exits 1 docker image inspect regrow-pinned:two
 docker image inspect "${images[@]:1}" >/dev/null
 
 echo "--- a copy has its own network, volume and password"
@@ -69,3 +72,13 @@ has "would get the app's passwords" exits 2 deploy -f compose.yaml --as staging 
 deploy -f compose.yaml --as staging --domain staging.localhost --env-file staging.env
 has 'add `--env-file staging.env` again' exits 2 deploy -f compose.yaml --as staging
 is pass-of-staging get staging.localhost/db.txt
+
+echo "--- a removed copy leaves its volume, and the app's images"
+has staging docker network ls
+regrow deploy rm staging-shop --yes
+soon lacks staging docker ps --all
+touch -c -d '-1 minute' n1-apps/staging-shop/releases/*.json
+soon lacks staging docker network ls
+lacks staging docker images
+has staging docker volume ls
+docker image inspect "${images[@]:1}" >/dev/null

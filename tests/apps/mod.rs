@@ -30,6 +30,25 @@ fn a_staging_copy_has_its_own_of_everything() {
 }
 
 #[test]
+fn a_removed_app_leaves_only_its_data() {
+    needs!(SCRIPT, "busybox");
+    run("apps/leftovers.sh", 3, &[], &[]);
+}
+
+#[test]
+fn an_idle_node_reads_no_deployed_file() {
+    needs!(SCRIPT, "busybox", "git");
+    run("apps/idle.sh", 1, &[], &[]);
+}
+
+#[test]
+#[ignore = "make soak: 1,000 deploys"]
+fn a_node_stops_growing() {
+    needs!(SCRIPT, "busybox", "etcd");
+    run("apps/growth.sh", 3, &[], &[]);
+}
+
+#[test]
 fn faults_leave_one_whole_release() {
     needs!(SCRIPT, "busybox");
     run("apps/faults.sh", 4, &[], &[]);

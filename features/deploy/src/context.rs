@@ -3,6 +3,8 @@
 use super::file_store::FileStore;
 use crate::client::blobs::Blobs;
 use crate::client::build::BuildFolder;
+use crate::client::edit_watcher::EditWatcher;
+use crate::client::folder_list::FolderList;
 use crate::client::{Mirror, Remote};
 use regrow_agent::Agent;
 use regrow_api::AgentError;
@@ -25,10 +27,11 @@ pub(crate) struct Context {
     pub(super) agent: Agent,
     store: Arc<dyn Store>,
     /// The folder with a mirror for each deploy.
-    folder: PathBuf,
+    pub(super) folder: PathBuf,
     /// The folder with the [`Blobs`] of each app.
     pub(super) uploads: PathBuf,
     mirrors: Mutex<BTreeMap<Name, Arc<Mirror>>>,
+    pub(super) edit_watcher: EditWatcher,
     pub(super) builds: BuildFolder,
     /// A slow branch must not hold up a release.
     pub(super) preview_builds: BuildFolder,
@@ -60,6 +63,7 @@ impl Context {
             store,
             folder,
             mirrors: Mutex::default(),
+            edit_watcher: EditWatcher::default(),
             builds,
             preview_builds,
         }
@@ -74,6 +78,14 @@ impl Context {
         mirrors.entry(name.clone()).or_insert_with(|| Arc::new(Mirror::open(self.folder.join(name.as_str())))).clone()
     }
 
+    pub(super) fn forget_mirror(&self, name: &Name) {
+        regrow_sys::lock(&self.mirrors).remove(name);
+    }
+
+    pub(super) fn folder_list(&self) -> FolderList {
+        FolderList(self.agent.data.join("deploy-folders"))
+    }
+
     pub(super) fn blobs(&self, app: &Name) -> Blobs {
         Blobs { folder: self.uploads.join(app.as_str()) }
     }
@@ -85,8 +97,12 @@ impl Context {
 
     /// The folder of a new app is beside the data folder, which other users cannot enter.
     pub(super) fn folder_of_new(&self, app: &Name) -> String {
+        format!("{}/{app}", self.apps_folder())
+    }
+
+    pub(super) fn apps_folder(&self) -> String {
         let data = std::path::absolute(&self.agent.data).unwrap_or_else(|_| self.agent.data.clone());
-        format!("{}-apps/{app}", data.components().as_path().display())
+        format!("{}-apps", data.components().as_path().display())
     }
 
     pub(super) fn files<'a>(&'a self, deploy: &'a Name) -> FileStore<'a> {
@@ -122,6 +138,7 @@ impl Snapshot {
             cluster: all.cluster.clone(),
             deploys: all.deploys.clone(),
             deploy_states: all.deploy_states.clone(),
+            archived_commits: all.archived_commits.clone(),
             releases: all.releases.clone(),
             checkouts: own.collect(),
             ..View::default()

@@ -43,6 +43,19 @@ impl FileError {
     }
 }
 
+/// The deploys that have files in the store. It reads one key of each.
+pub(super) async fn deploys_with_files(store: &dyn Store) -> Result<Vec<Name>, FileError> {
+    let mut request = RangeRequest { keys_only: true, limit: 1, skip_count: true, ..RangeRequest::prefix(FILES) };
+    let mut names = Vec::new();
+    while let Some(found) = store.range(request.clone()).await?.kvs.pop() {
+        let name = found.key[FILES.len()..].split(|byte| *byte == b'/').next().unwrap_or_default();
+        names.extend(Name::new(&String::from_utf8_lossy(name)).ok());
+        // `0` is the byte after `/`.
+        request.key = [FILES.as_bytes(), name, b"0"].concat().into();
+    }
+    Ok(names)
+}
+
 impl FileStore<'_> {
     /// Writes a tree, and those of its `contents` that the store does not have.
     pub(super) async fn put(&self, tree: &Tree, mut contents: Vec<Vec<u8>>) -> Result<(), FileError> {

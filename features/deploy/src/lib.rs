@@ -1,6 +1,6 @@
 //! The work of deploys that needs git, files or the network. `control::features::deploy` decides.
 //!
-//! For each deploy the leader runs `builder`, and for git also `fetcher` and `reporter`. Every node runs `checkout`.
+//! For each deploy the leader runs `builder`, and for git also `fetcher` and `reporter`. Every node runs `checkout` and `cleanup`.
 //! They do not wait for each other: a forge that is down holds up no rollout. Each reads the records and submits what
 //! it found, so it can be stopped at any time.
 
@@ -47,6 +47,8 @@ pub fn start(agent: &Agent) -> Feature {
     Feature {
         tasks: vec![
             regrow_agent::Task::new("uploads", context.clone(), tasks::uploads::run).every(tasks::uploads::PERIOD),
+            regrow_agent::Task::new("release-clean-up", context.clone(), tasks::cleanup::run)
+                .every(tasks::cleanup::PERIOD),
             regrow_agent::Task::new("previews", context.clone(), tasks::previews::run).every(tasks::previews::PERIOD),
             regrow_agent::Task::new("deploys", context, supervise).on_change(TICK),
         ],
@@ -65,9 +67,7 @@ async fn supervise(context: Arc<Context>, mut ticker: Ticker) {
             running.extract_if(.., |name, _| !view.deploys.contains_key(name)).map(|it| it.0).collect();
         for name in removed {
             context.mirror(&name).clear();
-            if *leads && let Err(error) = context.files(&name).remove_all().await {
-                tracing::warn!("cannot remove the files of deploy/{name} from the store: {error}");
-            }
+            context.forget_mirror(&name);
         }
         for (name, wanted) in &view.deploys {
             if running.get(name).is_some_and(|known| known.settings == wanted.cause && known.leads == *leads) {

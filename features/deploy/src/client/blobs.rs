@@ -8,7 +8,9 @@
 //!
 //! Blobs travel as a tar archive in which each has its digest as its name. All methods block.
 
+use super::folder_list::entries;
 use crate::decide::manifest::{Index, Page};
+use crate::decide::retention::GRACE;
 use regrow_model::Digest;
 use regrow_model::deploy::Tree;
 use regrow_model::limits::{MANIFEST_BYTES_MAX, UPLOAD_FILE_BYTES_MAX};
@@ -18,6 +20,7 @@ use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::time::{Duration, SystemTime};
 
 /// Blobs that one transfer asks for.
@@ -28,6 +31,11 @@ const UNSYNCED_BYTES_MAX: u64 = 64 << 20;
 const SYNCED_SINGLY_MAX: usize = 32;
 /// The store is on the same disk, and must not find it full.
 const FREE_BYTES_MIN: u64 = 128 << 20;
+/// A transfer without a new file for so long was left by a killed build.
+const TRANSFER_PAUSE_MAX: Duration = Duration::from_secs(3_600);
+
+/// Held while blobs are removed, so that no tree is found complete and then loses some.
+static SWEEP: Mutex<()> = Mutex::new(());
 
 #[derive(Clone)]
 pub(crate) struct Blobs {
@@ -44,9 +52,7 @@ pub(crate) enum Presence {
 /// As much of a tree as this node knows.
 struct PartialTree {
     tree: Tree,
-    /// The index and the pages.
-    manifest: Vec<Digest>,
-    /// Those of them that are not here.
+    /// The index or the pages that are not here.
     unread: Vec<Digest>,
 }
 
@@ -77,6 +83,7 @@ impl Blobs {
 
     /// Counts as a use of a tree.
     pub(crate) fn keep(&self, id: Digest) -> io::Result<()> {
+        let _no_sweep = regrow_sys::lock(&SWEEP);
         File::create(self.create("roots")?.join(id.to_string()))?.set_modified(SystemTime::now())
     }
 
@@ -105,8 +112,10 @@ impl Blobs {
     }
 
     pub(crate) fn add(&self, blob: Digest, bytes: &[u8]) -> io::Result<()> {
-        if self.path(blob).exists() {
-            return Ok(());
+        let _no_sweep = regrow_sys::lock(&SWEEP);
+        // No complete manifest may name the blob yet, so only its time protects it.
+        if let Some(file) = if_exists(File::open(self.path(blob)))? {
+            return file.set_modified(SystemTime::now());
         }
         self.create("blobs")?;
         regrow_sys::file::replace(&self.path(blob), bytes, regrow_sys::file::PRIVATE)
@@ -150,20 +159,44 @@ impl Blobs {
         self.commit(incoming.path(), &unsynced).map(|()| count)
     }
 
-    /// Removes all that belongs to no tree that was used within `age`.
-    pub(crate) fn prune(&self, age: Duration) -> io::Result<()> {
-        let is_old = |path: &Path| {
-            path.metadata().and_then(|it| it.modified()).is_ok_and(|at| at.elapsed().is_ok_and(|it| it > age))
-        };
+    /// The trees with the time of their last use.
+    pub(crate) fn last_uses(&self) -> io::Result<Vec<(SystemTime, Digest)>> {
+        self.list("roots")?.into_iter().map(|id| Ok((self.root(id).metadata()?.modified()?, id))).collect()
+    }
+
+    /// Whether a transfer is in progress.
+    pub(crate) fn is_receiving(&self) -> bool {
+        let age = |transfer: PathBuf| transfer.metadata().ok()?.modified().ok()?.elapsed().ok();
+        entries(&self.folder.join("incoming")).filter_map(age).any(|age| age < TRANSFER_PAUSE_MAX)
+    }
+
+    /// Removes the `expired` trees, and all blobs that no other tree has. Those that were just used stay.
+    pub(crate) fn sweep(&self, expired: &[Digest]) -> io::Result<()> {
+        let _sweep = regrow_sys::lock(&SWEEP);
+        let limit = SystemTime::now() - GRACE;
+        let is_old = |path: &PathBuf| path.metadata().and_then(|file| file.modified()).is_ok_and(|at| at < limit);
+        expired.iter().map(|id| self.root(*id)).filter(is_old).try_for_each(fs::remove_file)?;
         let mut unused = self.list("blobs")?;
-        for id in self.list("roots")? {
-            let root = self.folder.join(format!("roots/{id}"));
-            match is_old(&root) {
-                true => fs::remove_file(root)?,
-                false => self.read_tree(id)?.blobs().for_each(|blob| _ = unused.remove(&blob)),
+        let roots = self.list("roots")?;
+        // Releases share most of their pages.
+        let mut pages = BTreeSet::new();
+        for id in &roots {
+            unused.remove(id);
+            pages.extend(self.read_index(*id)?.into_iter().flat_map(|index| index.pages));
+        }
+        for page in pages {
+            unused.remove(&page);
+            let Some(json) = if_exists(self.read(page, MANIFEST_BYTES_MAX))? else { continue };
+            let part = Tree { entries: serde_json::from_slice(&json)?, ..Tree::default() };
+            part.contents().for_each(|blob| _ = unused.remove(&blob));
+        }
+        unused.into_iter().map(|blob| self.path(blob)).filter(is_old).try_for_each(fs::remove_file)?;
+        if roots.is_empty() {
+            for folder in ["blobs", "roots", "incoming", ""] {
+                let _ = fs::remove_dir(self.folder.join(folder));
             }
         }
-        unused.into_iter().map(|blob| self.path(blob)).filter(|path| is_old(path)).try_for_each(fs::remove_file)
+        Ok(())
     }
 
     /// Removes the transfers of an earlier agent.
@@ -187,7 +220,7 @@ impl Blobs {
 
     fn read_tree(&self, id: Digest) -> io::Result<PartialTree> {
         let Some(Index { pages, shared_folders, has_other_users }) = self.read_index(id)? else {
-            return Ok(PartialTree { tree: Tree::default(), manifest: vec![id], unread: vec![id] });
+            return Ok(PartialTree { tree: Tree::default(), unread: vec![id] });
         };
         let (mut entries, mut unread, mut room) = (Vec::new(), Vec::new(), MANIFEST_BYTES_MAX);
         for page in &pages {
@@ -201,7 +234,7 @@ impl Blobs {
         }
         // They are sorted, so the map is built without a search for each.
         let tree = Tree { entries: entries.into_iter().collect(), shared_folders, has_other_users };
-        Ok(PartialTree { tree, manifest: [vec![id], pages].concat(), unread })
+        Ok(PartialTree { tree, unread })
     }
 
     fn list(&self, name: &str) -> io::Result<HashSet<Digest>> {
@@ -214,14 +247,12 @@ impl Blobs {
         DirBuilder::new().recursive(true).mode(0o700).create(&path).map(|()| path)
     }
 
+    fn root(&self, id: Digest) -> PathBuf {
+        self.folder.join(format!("roots/{id}"))
+    }
+
     fn path(&self, blob: Digest) -> PathBuf {
         self.folder.join(format!("blobs/{blob}"))
-    }
-}
-
-impl PartialTree {
-    fn blobs(&self) -> impl Iterator<Item = Digest> {
-        self.manifest.iter().copied().chain(self.tree.contents())
     }
 }
 
@@ -309,7 +340,7 @@ mod tests {
             File::open(file.unwrap().path()).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
         }
         blobs.keep(new).unwrap();
-        blobs.prune(Duration::from_secs(3_600)).unwrap();
+        blobs.sweep(&[old, new]).unwrap();
         assert!(blobs.missing(new).unwrap().is_empty());
         assert_eq!(blobs.list("blobs").unwrap().len(), 4);
     }

@@ -10,6 +10,7 @@
 //! Only files that are still as they were written are ever deleted. Others are moved to `saved`. All methods block.
 
 use super::cannot;
+use super::folder_list::entries;
 use regrow_model::deploy::{Tree, TreeEntry};
 use regrow_model::{Digest, desired};
 use regrow_node::release::{DECRYPTED_MODE, Stamp, Stamps};
@@ -19,10 +20,10 @@ use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown, symlink};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-/// An unused tree stays for this time, and so do this many of them: a job may still run in one.
-const UNUSED_KEPT: (Duration, usize) = (Duration::from_secs(3_600), 5);
+/// So many of the last used trees are searched for the files of a new one.
+const TREES_SEARCHED: usize = 5;
 
 /// Writes the plain bytes of the content with this digest.
 pub type Fill<'a> = &'a dyn Fn(Digest, &mut File) -> io::Result<()>;
@@ -54,26 +55,38 @@ impl DeployFolder<'_> {
         let file = path.join(".lock");
         let locked =
             File::options().append(true).create(true).mode(0o600).open(&file).and_then(|it| it.lock().map(|()| it));
-        Ok(DeployFolder { deploy, folder, _lock: locked.map_err(cannot("lock", &file))? })
+        let lock = locked.map_err(cannot("lock", &file))?;
+        // The last holder of the lock has removed the folder.
+        if !file.exists() {
+            return DeployFolder::open(deploy);
+        }
+        Ok(DeployFolder { deploy, folder, _lock: lock })
     }
 
     /// The files of a tree that were changed or removed; `None` if the tree is not there. Counts as a use of it.
     pub fn edited(&self, id: Digest) -> Option<BTreeSet<String>> {
-        let (folder, stamps) = (Some(self.tree(id)).filter(|folder| folder.is_dir())?, self.stamps(id)?);
-        let _ = File::open(self.stamps_file(id)).and_then(|file| file.set_modified(SystemTime::now()));
-        Some(
-            stamps
-                .into_iter()
-                .filter(|(path, known)| stamp(&folder.join(path)).ok() != Some(*known))
-                .map(|it| it.0)
-                .collect(),
-        )
+        let stamps = self.stamps(id).filter(|_| self.mark_used(id))?;
+        Some(self.differing(id, stamps))
+    }
+
+    /// Counts as a use of a tree, and returns whether it is there.
+    pub(crate) fn mark_used(&self, id: Digest) -> bool {
+        let Ok(file) = File::open(self.stamps_file(id)) else { return false };
+        let _ = file.set_modified(SystemTime::now());
+        self.tree(id).is_dir()
+    }
+
+    /// The files of a tree that differ from their stamps.
+    pub(crate) fn differing(&self, id: Digest, stamps: Stamps) -> BTreeSet<String> {
+        let folder = self.tree(id);
+        let differing = stamps.into_iter().filter(|(path, known)| stamp(&folder.join(path)).ok() != Some(*known));
+        differing.map(|(path, _)| path).collect()
     }
 
     /// The contents that the last used trees have under the same paths, so that they need not be downloaded.
     pub fn known_contents(&self, tree: &Tree) -> BTreeMap<Digest, Vec<u8>> {
         let others: Vec<PathBuf> =
-            self.by_last_use().into_iter().take(UNUSED_KEPT.1).map(|(_, id)| self.tree(id)).collect();
+            by_last_use(&self.deploy.folder).into_iter().take(TREES_SEARCHED).map(|(_, id)| self.tree(id)).collect();
         let find = |(path, entry): (&String, &TreeEntry)| {
             let TreeEntry::File { content, .. } = entry else { return None };
             let mut copies = others.iter().filter_map(|other| fs::read(other.join(path)).ok());
@@ -84,7 +97,7 @@ impl DeployFolder<'_> {
 
     /// The trees that are there, the last used first.
     pub fn trees(&self) -> Vec<Digest> {
-        self.by_last_use().into_iter().map(|(_, id)| id).collect()
+        by_last_use(&self.deploy.folder).into_iter().map(|(_, id)| id).collect()
     }
 
     /// The tree that was created last.
@@ -127,11 +140,28 @@ impl DeployFolder<'_> {
         installed.map_err(cannot("write to", Path::new(&self.deploy.folder)))
     }
 
-    /// Removes old trees that are not in `used`.
-    pub fn prune(&self, used: &BTreeSet<Digest>) -> Result<(), String> {
-        let unused = self.by_last_use().into_iter().filter(|(_, id)| !used.contains(id)).skip(UNUSED_KEPT.1);
-        let mut old = unused.filter(|(last_use, _)| last_use.elapsed().is_ok_and(|age| age > UNUSED_KEPT.0));
-        old.try_for_each(|(_, id)| self.remove(id).map_err(cannot("remove", &self.tree(id))))
+    /// Removes a tree, unless it was used after `unused_at`.
+    pub(crate) fn remove_unused(&self, id: Digest, unused_at: SystemTime) -> io::Result<()> {
+        match regrow_sys::file::if_exists(self.stamps_file(id).metadata())? {
+            Some(stamps) if stamps.modified()? < unused_at => self.remove(id),
+            _ => Ok(()),
+        }
+    }
+
+    /// Removes an interrupted checkout, and Regrow's own folders if they are empty.
+    pub(crate) fn remove_empty_parts(&self) {
+        let _ = fs::remove_dir_all(Path::new(&self.deploy.trees_folder()).join(".new"));
+        for part in ["releases", "saved", "shared"] {
+            let _ = fs::remove_dir(Path::new(&self.deploy.folder).join(part));
+        }
+    }
+
+    /// Removes the folder if it has only its lock.
+    pub(crate) fn remove_if_empty(self) {
+        let folder = Path::new(&self.deploy.folder);
+        if entries(folder).count() == 1 {
+            let _ = fs::remove_file(folder.join(".lock")).and_then(|()| fs::remove_dir(folder));
+        }
     }
 
     fn remove(&self, id: Digest) -> io::Result<()> {
@@ -161,21 +191,7 @@ impl DeployFolder<'_> {
         shared.try_for_each(|folder| create_folders(Path::new(&self.deploy.shared(folder))))
     }
 
-    /// The trees that are there, the last used first.
-    fn by_last_use(&self) -> Vec<(SystemTime, Digest)> {
-        let tree = |file: fs::DirEntry| {
-            Some((
-                file.metadata().ok()?.modified().ok()?,
-                Digest::parse(file.file_name().to_str()?.strip_suffix(".json")?)?,
-            ))
-        };
-        let mut all: Vec<_> =
-            fs::read_dir(self.deploy.trees_folder()).into_iter().flatten().flatten().filter_map(tree).collect();
-        all.sort_by(|one, other| other.cmp(one));
-        all
-    }
-
-    fn tree(&self, id: Digest) -> PathBuf {
+    pub(crate) fn tree(&self, id: Digest) -> PathBuf {
         self.deploy.tree_folder(id).into()
     }
 
@@ -187,9 +203,20 @@ impl DeployFolder<'_> {
         self.tree(id).with_extension("json")
     }
 
-    fn stamps(&self, id: Digest) -> Option<Stamps> {
+    pub(crate) fn stamps(&self, id: Digest) -> Option<Stamps> {
         serde_json::from_slice(&fs::read(self.stamps_file(id)).ok()?).ok()
     }
+}
+
+/// The trees in the folder of a deploy with the time of their last use, the last used first. It needs no lock.
+pub(crate) fn by_last_use(folder: impl AsRef<Path>) -> Vec<(SystemTime, Digest)> {
+    let tree = |file: PathBuf| {
+        let id = Digest::parse(file.file_name()?.to_str()?.strip_suffix(".json")?)?;
+        Some((file.metadata().ok()?.modified().ok()?, id))
+    };
+    let mut all: Vec<_> = entries(&folder.as_ref().join("releases")).filter_map(tree).collect();
+    all.sort_by(|one, other| other.cmp(one));
+    all
 }
 
 /// A tree that is checked out already.

@@ -5,12 +5,15 @@
 pub(crate) mod blobs;
 pub(crate) mod build;
 mod decrypt;
+pub(crate) mod edit_watcher;
 pub mod folder;
+pub(crate) mod folder_list;
 pub mod forge;
 mod mirror;
 mod objects;
 pub(crate) mod pipe;
 mod remote;
+pub(crate) mod scan;
 mod signature;
 
 pub use decrypt::decrypt;

@@ -12,6 +12,7 @@ pub mod manifest;
 mod preview_tests;
 #[cfg(test)]
 mod release_tests;
+pub(crate) mod retention;
 #[cfg(test)]
 mod rollout_tests;
 mod shared;

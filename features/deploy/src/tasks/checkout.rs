@@ -1,15 +1,18 @@
 //! Keeps the trees of a deploy on this node, and reports the files in them that were edited.
 
 use super::images;
+use crate::client::pipe::blocking;
+use crate::client::scan::Scan;
 use crate::client::{DeployFolder, decrypt};
 use crate::context::{Context, Task};
 use crate::file_store::FileError;
 use regrow_control::features::deploy::{Deploy, Request};
 use regrow_model::Digest;
-use regrow_model::deploy::{Checkout, Tree, TreeEntry};
+use regrow_model::deploy::{BuiltImage, Checkout, Tree, TreeEntry};
 use regrow_model::limits::TREE_BYTES_MAX;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
+use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -19,7 +22,15 @@ const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// Edited files that a node reports.
 const EDITED_MAX: usize = 10;
 
+/// The facts about a needed tree that are kept between two updates.
+#[derive(Default)]
+struct KnownTree {
+    scan: Option<Scan>,
+    images: Option<Vec<(BuiltImage, PathBuf)>>,
+}
+
 pub(crate) async fn run(mut task: Task) -> Option<()> {
+    let mut trees = BTreeMap::new();
     let (mut due, mut done) = (Instant::now(), None);
     loop {
         let snapshot = task.next().await?;
@@ -31,7 +42,7 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
         if has_result && done.as_ref() == Some(&wanted) && Instant::now() < due {
             continue;
         }
-        let checkout = match update(&task.context, deploy, known).await {
+        let checkout = match update(&task.context, deploy, known, &mut trees).await {
             Ok(checkout) => checkout,
             Err(error) => {
                 task.wait_after(&error.to_string()).await;
@@ -39,11 +50,6 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
             }
         };
         if known == Some(&checkout) || task.submit(Request::CheckedOut(snapshot.node.clone(), checkout)).await {
-            if done.as_ref() != Some(&wanted)
-                && let Err(error) = prune(&task.context, deploy).await
-            {
-                tracing::warn!("deploy/{}: {error}", task.name);
-            }
             (due, done) = (Instant::now() + deploy.wanted.spec.interval.0.min(SCAN_INTERVAL_MAX), Some(wanted));
         }
     }
@@ -51,6 +57,10 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
 
 /// Checks out a tree, or restores its edited files.
 pub(super) async fn install(context: &Context, deploy: Deploy<'_>, id: Digest) -> Result<(), FileError> {
+    let folders = context.folder_list();
+    let folder = deploy.wanted.folder.clone();
+    // The clean-up tries this again, and reports a failure.
+    let _ = blocking(move || folders.add(&folder)).await;
     if !deploy.is_shipped(id) {
         return install_stored(context, deploy, id).await;
     }
@@ -120,44 +130,43 @@ async fn decrypted(
 }
 
 /// Errors: the store does not answer. Other failures are part of the result.
-async fn update(context: &Context, deploy: Deploy<'_>, known: Option<&Checkout>) -> Result<Checkout, FileError> {
+async fn update(
+    context: &Context,
+    deploy: Deploy<'_>,
+    known: Option<&Checkout>,
+    trees: &mut BTreeMap<Digest, KnownTree>,
+) -> Result<Checkout, FileError> {
     let mut checkout = Checkout { restores: deploy.state.restores, ..Checkout::default() };
-    for id in deploy.needed_trees() {
-        let mut edited = in_folder(deploy, move |folder| Ok(folder.edited(id))).await.unwrap_or_default();
+    let needed = deploy.needed_trees();
+    trees.retain(|id, _| needed.contains(id));
+    for id in needed {
+        let tree = trees.entry(id).or_default();
         // A tree that returns into use is restored too.
         let restore = known.is_some_and(|known| known.restores != checkout.restores || !known.trees.contains(&id));
-        if edited.as_ref().is_none_or(|edited| restore && !edited.is_empty()) {
+        tree.scan = scan(context, deploy, id, tree.scan.take().filter(|_| !restore)).await;
+        if tree.scan.as_ref().is_none_or(|scan| restore && !scan.edited.is_empty()) {
             match install(context, deploy, id).await {
-                Ok(()) => edited = Some(BTreeSet::new()),
+                Ok(()) => *tree = KnownTree { scan: scan(context, deploy, id, None).await, images: None },
                 Err(error) if error.is_retryable() => return Err(error),
                 Err(error) => _ = checkout.errors.insert(id, error.to_string()),
             }
         }
+        let Some(scan) = &tree.scan else { continue };
         if deploy.is_shipped(id)
-            && let Err(why) = images::load(context, deploy.wanted, id).await
+            && let Err(error) = images::load(context, deploy.wanted, id, &mut tree.images).await
         {
-            checkout.errors.insert(id, why);
-        } else if let Some(edited) = edited {
+            checkout.errors.insert(id, error.to_string());
+        } else {
             checkout.trees.insert(id);
-            checkout.edited.extend(edited.into_iter().take(EDITED_MAX));
+            checkout.edited.extend(scan.edited.iter().take(EDITED_MAX).cloned());
         }
     }
     Ok(checkout)
 }
 
-async fn prune(context: &Context, deploy: Deploy<'_>) -> Result<(), FileError> {
-    let name = deploy.name.clone();
-    let used =
-        context.agent.inspect(move |it| Deploy::of(it.view(), &name).map(|deploy| deploy.trees_in_use(it.node())));
-    let Ok(Ok(used)) = used.await else { return Ok(()) };
-    if deploy.wanted.is_built() {
-        let (mut kept, all) = (used.clone(), in_folder(deploy, |folder| Ok(folder.trees())).await?);
-        let mut old = all.into_iter().filter(|id| !used.contains(id));
-        // The release before stays loaded, so that the way back is quick.
-        kept.extend(old.next());
-        images::prune(context, deploy.wanted, &kept, &old.collect()).await;
-    }
-    in_folder(deploy, move |folder| folder.prune(&used)).await
+async fn scan(context: &Context, deploy: Deploy<'_>, id: Digest, last: Option<Scan>) -> Option<Scan> {
+    let watcher = context.edit_watcher.clone();
+    in_folder(deploy, move |folder| Ok(Scan::of(&folder, id, last, &watcher))).await.unwrap_or_default()
 }
 
 async fn in_folder<T: Send + 'static>(

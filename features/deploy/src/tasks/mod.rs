@@ -2,6 +2,7 @@
 
 pub(crate) mod builder;
 pub(crate) mod checkout;
+pub(crate) mod cleanup;
 pub(crate) mod fetcher;
 mod images;
 pub(crate) mod previews;

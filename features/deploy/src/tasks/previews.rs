@@ -1,5 +1,6 @@
 //! Deletes the files and data of removed previews from this node.
 
+use crate::client::folder::by_last_use;
 use crate::client::pipe::blocking;
 use crate::context::Context;
 use regrow_agent::Ticker;
@@ -31,7 +32,9 @@ async fn round(context: &Context) -> Result<(), String> {
     let used = context.agent.inspect(|it| used_paths(it.view(), it.node())).await.map_err(|error| error.to_string())?;
     let Some(used) = used else { return Ok(()) };
     unused.retain(|folder| !used.iter().any(|path| path.starts_with(folder)));
-    let removed = blocking(move || unused.iter().try_for_each(fs::remove_dir_all));
+    // The clean-up of releases comes first, because it finds a preview's images in its trees.
+    let has_no_trees = |folder: &&PathBuf| by_last_use(folder).is_empty();
+    let removed = blocking(move || unused.iter().filter(has_no_trees).try_for_each(fs::remove_dir_all));
     removed.await.map_err(|error| format!("cannot remove the folder of a preview: {error}"))
 }
 

@@ -1,4 +1,4 @@
-//! Keeps the files of all kept releases on this node, so that the way back outlives any other node. Removes the rest.
+//! Keeps the files of all kept releases on this node, so that the way back outlives any other node.
 
 use crate::client::pipe::blocking;
 use crate::context::Context;
@@ -7,40 +7,43 @@ use regrow_control::features::deploy::Deploy;
 use regrow_model::{Digest, Name, View};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 pub(crate) const PERIOD: Duration = Duration::from_secs(600);
-/// Unused files stay for so long, so that a deploy that has failed or was cut off need not send them again.
-const UNUSED_KEPT: Duration = Duration::from_secs(6 * 3_600);
+/// Work that reads the lists of all files is repeated only after this time.
+pub(super) const FULL_CHECK_PERIOD: Duration = Duration::from_secs(24 * 3_600);
 
 pub(crate) async fn run(context: Arc<Context>, mut ticker: Ticker) {
     loop {
-        ticker.tick().await;
-        ticker.report(&round(&context).await);
+        let mut complete = BTreeSet::new();
+        let start = Instant::now();
+        while start.elapsed() < FULL_CHECK_PERIOD {
+            ticker.tick().await;
+            ticker.report(&round(&context, &mut complete).await);
+        }
     }
 }
 
-async fn round(context: &Arc<Context>) -> Result<(), String> {
-    // A record that this agent cannot read may need any file.
-    let looked = context
-        .agent
-        .inspect(|it| (kept(it.view()), it.view().unknown.is_empty() && it.view().nodes.contains_key(it.node())));
-    let (trees, knows_all) = looked.await.map_err(|error| error.to_string())?;
-    let (used, shared) = (trees.clone(), context.clone());
-    let pruned = blocking(move || {
-        used.iter().try_for_each(|(app, id)| shared.blobs(app).keep(*id))?;
-        shared.all_blobs().filter(|_| knows_all).try_for_each(|blobs| blobs.prune(UNUSED_KEPT))
-    });
-    let mut result = pruned.await.map_err(|error| format!("cannot clean up {}: {error}", context.uploads.display()));
+/// `complete`: the trees whose files are known to be here.
+async fn round(context: &Arc<Context>, complete: &mut BTreeSet<(Name, Digest)>) -> Result<(), String> {
+    let trees = context.agent.inspect(|reconciler| kept(reconciler.view())).await.map_err(|error| error.to_string())?;
+    complete.retain(|tree| trees.contains(tree));
+    let missing = &trees - complete;
+    let shared = context.clone();
+    let marked = blocking(move || trees.iter().try_for_each(|(app, id)| shared.blobs(app).keep(*id)));
+    let mut result = marked.await.map_err(|error| format!("cannot write to {}: {error}", context.uploads.display()));
     // A worker fetches a release when it needs it.
-    for (app, id) in trees.into_iter().filter(|_| !context.agent.is_worker()) {
-        let fetched = context.fetch_tree(&app, id).await;
-        result = result.and(fetched.map(drop).map_err(|why| format!("a release of deploy/{app}: {why}")));
+    for (app, id) in missing.into_iter().filter(|_| !context.agent.is_worker()) {
+        match context.fetch_tree(&app, id).await {
+            Ok(_) => _ = complete.insert((app, id)),
+            Err(why) => result = result.and(Err(format!("a release of deploy/{app}: {why}"))),
+        }
     }
     result
 }
 
-fn kept(view: &View) -> BTreeSet<(Name, Digest)> {
+/// The shipped trees of all releases that the store keeps, and the uploads that are queued.
+pub(super) fn kept(view: &View) -> BTreeSet<(Name, Digest)> {
     let mut all = BTreeSet::new();
     for deploy in Deploy::all(view) {
         let queued = deploy.state.commits.iter().filter(|it| it.verdict.is_pending()).filter_map(|it| it.info.upload);

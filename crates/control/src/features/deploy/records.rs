@@ -88,15 +88,6 @@ impl<'a> Deploy<'a> {
             .map_or(self.wanted.is_built(), |it| it.built || !self.wanted.source.is_git())
     }
 
-    /// The needed trees, and those of older commits that instances on a node still run in.
-    pub fn trees_in_use(self, node: &Name) -> BTreeSet<Digest> {
-        let here = self.view.assignments.on(node).map(|(_, assignment)| assignment);
-        let paths = here.flat_map(|assignment| assignment.value.workload.node_paths());
-        let parent = self.wanted.trees_folder();
-        let trees = paths.filter_map(|path| Digest::parse(path.strip_prefix(&parent)?.split('/').nth(1)?));
-        trees.chain(self.needed_trees()).collect()
-    }
-
     /// Whether a worker needs its files: for an instance or its checks, or for a template, which all nodes render.
     pub fn is_needed_on(self, worker: &Name) -> bool {
         let owns = |kind, name| self.owns(&Ref::new(kind, name));

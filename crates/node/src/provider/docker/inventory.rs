@@ -5,6 +5,7 @@
 use super::engine::{self, found, refused};
 use super::{Containers, create, image};
 use crate::durable;
+use crate::error::error;
 use bollard::Docker;
 use bollard::models::ContainerSummary;
 use bollard::query_parameters::{
@@ -14,7 +15,8 @@ use bollard::query_parameters::{
 use regrow_control::doctor::DockerFacts;
 use regrow_control::features::image::unused::{Resource, ResourceKind};
 use regrow_model::Name;
-use regrow_model::observed::WorldError;
+use regrow_model::deploy::BuiltImage;
+use regrow_model::observed::{WorldError, WorldErrorKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::PoisonError;
@@ -70,11 +72,44 @@ impl Containers {
         found(&format!("cannot remove {} {}", resource.kind.as_str(), resource.name), removed).map(drop)
     }
 
-    /// Removes a tag, and with its last tag the image. Docker refuses that while a container uses it.
-    pub async fn untag(&self, name: &str) -> Result<(), WorldError> {
+    /// Removes the tag of a release's image. Unless the image has another name, it goes too, with its aliases.
+    ///
+    /// Errors: a container still uses the image, or Docker fails.
+    pub async fn remove_built(&self, built: &BuiltImage) -> Result<(), WorldError> {
+        let cannot = format!("cannot remove image {}", built.name);
         let client = self.engine.client().await?;
-        let removed = client.remove_image(name, Some(RemoveImageOptionsBuilder::default().build()), None).await;
-        found(&format!("cannot remove image {name}"), removed).map(drop)
+        let Some(image) = image::inspect_pinned(&client, &built.id).await? else { return Ok(()) };
+        let id = image.id.unwrap_or_default();
+        // Podman puts a registry before each name.
+        let is_name = |tag: &String| tag.ends_with(&built.name);
+        let mut tags = image.repo_tags.unwrap_or_default();
+        let is_last_name = tags.iter().all(|tag| is_name(tag) || tag.contains(image::ALIASES));
+        if is_last_name {
+            // Docker would refuse only the last tag, and an instance needs the alias to start again.
+            let all = engine::list(&client, Some(ListContainersOptionsBuilder::default().all(true).build())).await;
+            let all = all.map_err(|source| refused(&cannot, &source))?;
+            if all.iter().any(|container| container.image_id.as_ref() == Some(&id)) {
+                return Err(error(WorldErrorKind::Other, format!("{cannot}: a container uses it")));
+            }
+        } else {
+            tags.retain(is_name);
+        }
+        // The name goes first, because another attempt finds the image by its alias.
+        tags.sort_by_key(|tag| !is_name(tag));
+        for tag in tags {
+            tracing::debug!("removing image {tag}");
+            found(&cannot, client.remove_image(&tag, Some(RemoveImageOptionsBuilder::default().build()), None).await)?;
+        }
+        if is_last_name {
+            self.change_own_images(|own| drop(own.remove(&id)));
+        }
+        Ok(())
+    }
+
+    /// Whether this agent has put an image of this name on the node. It does not ask Docker.
+    pub fn has_loaded(&self, name: &str) -> bool {
+        let own: BTreeMap<String, OwnImage> = durable::read_json(&self.data.join(OWN_IMAGES)).unwrap_or_default();
+        own.values().any(|image| image.name == name)
     }
 
     /// Records that this agent has put an image on the node.

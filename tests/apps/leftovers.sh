@@ -1,0 +1,54 @@
+#!/bin/bash
+# A removed app leaves its data and its secrets, and nothing else: on a control node, on one that was down, and on a worker.
+# shellcheck source=tests/workers/lib.sh
+. "$REPOSITORY/tests/workers/lib.sh"
+
+own_node 1
+own_node 2
+worker 3
+cat >shop/regrow.yaml <<'END'
+app: shop
+groups:
+  web: {command: [busybox, httpd, -f, -p, '${PORT}'], drain: 0s, check: {tcp: true}, placement: {nodes: [n3]}}
+  db:
+    command: [sh, -c, 'echo row >>data/rows; exec busybox httpd -f -p $PORT']
+    data: [data]
+    drain: 0s
+    check: {tcp: true}
+    placement: {nodes: [n1]}
+END
+echo PASSWORD=opens-the-data >app.env
+echo code-of-the-app >shop/code
+deploy --env-file app.env
+echo code-of-the-copy >shop/code
+deploy --as staging
+copies_of() { exits '0|1' grep -rl "$1" files? n?/uploads | cut -d/ -f1 | xargs; }
+is 'files1 files2 files3 n1 n2 n3' copies_of code-of-the-app
+echo photo >"$(echo files3/shop/releases/*/)upload"
+start 1 job env -C files1/shop/releases/*/ sleep 600
+
+stop TERM n2
+regrow deploy rm shop --yes
+soon is 1 count 3 busybox
+soon is 1 count 1 busybox
+# Files that were just used stay for half a minute.
+find files?/*/releases/*.json n?/uploads -type f -exec touch -c -d '-1 minute' {} +
+own_node 2
+soon is files1 copies_of code-of-the-app
+
+echo "--- a release stays while a process runs in it"
+stop TERM job
+soon is '' copies_of code-of-the-app
+soon is staging-shop ls files2
+soon is staging-shop ls n3/uploads
+is 'files1 files2 files3 n1 n2 n3' copies_of code-of-the-copy
+is row cat files1/shop/shared/data/rows
+is photo cat files3/shop/saved/*/upload
+has shop-password regrow secret ls
+
+echo "--- the store forgets its services"
+stop TERM n2
+stop TERM n1
+own_node 1
+soon lacks /service/web regrow kv ls /regrow/observed/
+has /service/staging-web regrow kv ls /regrow/observed/
