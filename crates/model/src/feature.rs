@@ -70,6 +70,10 @@ pub enum Feature {
     LogOptions,
     /// `decrypt` of a deploy.
     Decrypt,
+    /// `scope` of the governor's budget.
+    BudgetScope,
+    /// The older commits of a deploy in records of their own.
+    CommitArchive,
     /// `fallback_urls` of a directory, and `device` of an OpenID provider.
     LoginOptions,
     /// `ec2.queue` and `spot.zones` of a group of machines.
@@ -77,7 +81,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    const ALL: [Feature; 32] = [
+    const ALL: [Feature; 34] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -108,6 +112,8 @@ impl Feature {
         Feature::OnCall,
         Feature::LogOptions,
         Feature::Decrypt,
+        Feature::BudgetScope,
+        Feature::CommitArchive,
         Feature::LoginOptions,
         Feature::CloudOptions,
     ];
@@ -138,6 +144,8 @@ impl Feature {
             Feature::LoginOptions => "ldap.fallback_urls, oidc.device",
             Feature::CloudOptions => "ec2.queue, spot.zones",
             Feature::Decrypt => "deploy.decrypt",
+            Feature::BudgetScope => "governor.budget.scope",
+            Feature::CommitArchive => "commit archive",
             Feature::LogOptions => "logs: tenant, headers, cert, bulk_settings",
             Feature::OnCall => "remind_every, notify silence, slack_webhook, pagerduty, ntfy, heartbeat",
             Feature::InlineSecrets => "${secret.NAME}",
@@ -181,6 +189,8 @@ impl Feature {
             | Feature::OnCall
             | Feature::LoginOptions
             | Feature::Decrypt
+            | Feature::BudgetScope
+            | Feature::CommitArchive
             | Feature::CloudOptions
             | Feature::LogOptions
             | Feature::ContainerSettings
@@ -205,6 +215,7 @@ impl Feature {
                 let used = [
                     (!cluster.proxy.is_default()).then_some(Feature::Routes),
                     (!cluster.network.is_default()).then_some(Feature::PrivateNetwork),
+                    cluster.governor.budget.scope.map(|_| Feature::BudgetScope),
                     announces.then_some(Feature::DeployTopic),
                     cluster.access.has_options().then_some(Feature::LoginOptions),
                     cluster.logs.values().any(spec::LogTarget::has_options).then_some(Feature::LogOptions),

@@ -238,7 +238,7 @@ pub(crate) fn running(view: &View, app: &Name, this_node: Name) -> App {
 }
 
 fn origin(deploy: Deploy<'_>) -> Origin {
-    let healthy = deploy.state.commits.iter().rev().filter(|commit| commit.release.is_some());
+    let healthy = deploy.history().rev().filter(|commit| commit.release.is_some());
     Origin {
         project: deploy.state.project.clone(),
         subjects: healthy.take(RELEASES_KEPT).map(|commit| commit.info.subject.clone()).collect(),

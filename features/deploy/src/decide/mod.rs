@@ -13,6 +13,7 @@ mod preview_tests;
 pub(crate) mod project;
 #[cfg(test)]
 mod release_tests;
+pub(crate) mod retention;
 #[cfg(test)]
 mod rollout_tests;
 mod shared;
