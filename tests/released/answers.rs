@@ -352,6 +352,9 @@ fn lacks(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
                 }
             }
         }
+        // Each release adds to the features of a node.
+        (Value::Array(old), Value::Array(new))
+            if path.ends_with(".features") && old.iter().all(|name| new.contains(name)) => {}
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
             old.iter()
                 .zip(new)

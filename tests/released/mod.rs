@@ -3,6 +3,8 @@
 //! The recordings beside this file are named after the commit that made them. To record one:
 //!
 //!     REGROW_PROGRAM=$(scripts/build-release.sh COMMIT) REGROW_RECORD=COMMIT make t T=released::
+//!
+//! The store of the third release is recorded only if its archive is missing.
 
 mod answers;
 mod store;
