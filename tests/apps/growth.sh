@@ -1,7 +1,7 @@
 #!/bin/bash
 # After 1,000 deploys and 50 copies that came and went, each node's memory with etcd, and its disk apart from logs, are at
 # most 1.3 times those after 200 deploys. Each deploy ships a new file of 100 kB and replaces an instance.
-# The code of a debug build takes 100 MB, which makes the limit easier: REGROW_BUILT can name the optimised binary.
+# The agent's code does not count: in a debug build it takes 100 MB, which would hide any growth.
 # shellcheck source=tests/apps/lib.sh
 . "$REPOSITORY/tests/apps/lib.sh"
 
@@ -51,7 +51,7 @@ deploy_and_measure() { # FIRST LAST: these releases of each app
         etcd_kb=$(memory VmRSS "$(pids $host etcd)")
         disk_kb=$(exits '0|1' du -skc --exclude=logs n$host files$host | awk 'END {print $1}')
         echo "n$host after $deploys deploys and $SECONDS s: agent $agent_kb kB (heap $heap_kb), etcd $etcd_kb kB, disk $disk_kb kB"
-        printf '%s\n' "n$host memory $((agent_kb + etcd_kb))" "n$host disk $disk_kb" >>"after-$deploys"
+        printf '%s\n' "n$host memory $((heap_kb + etcd_kb))" "n$host disk $disk_kb" >>"after-$deploys"
     done
 }
 
