@@ -27,7 +27,9 @@ with_disk() { # FOLDER: the database stops, and is to start with this folder as 
     regrow group scale db 1
 }
 
+# The agent has mounts of its own, which must follow those of this script.
 mount --make-rprivate /
+mount --make-rshared /
 mkdir disk blank db
 mount --bind disk db
 agent 1

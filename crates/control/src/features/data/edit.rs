@@ -176,6 +176,8 @@ impl<'a> DataEdit<'a> {
             if is_named || data.state == DataState::Unidentified {
                 if let Some(from) = runs_on.filter(|node| **node != data.node) {
                     risks.push(DataRisk::Returns { instance: id.clone(), from: from.clone(), to: data.node.clone() });
+                } else if !self.view.groups.contains_key(name) && super::of(self.view, id).is_some() {
+                    risks.push(DataRisk::Inherited { instance: id.clone(), node: data.node.clone() });
                 }
                 continue;
             }

@@ -19,6 +19,9 @@ pub enum DataRisk {
     Replaced { instance: InstanceId, node: Name, location: String },
     #[error("{instance} leaves its files on {from}, and starts on the data that it has on {to}, which can be older")]
     Returns { instance: InstanceId, from: Name, to: Name },
+    /// A new group names orphaned data. That is right for an app that is deployed again, and wrong for another one.
+    #[error("{instance} starts on the data that a removed group has left on {node}; `regrow data ls` shows it")]
+    Inherited { instance: InstanceId, node: Name },
     #[error(
         "the instances can each have their own {location}, and then do not see each other's writes; run one instance, or \
          share one path on one node with `placement: {{nodes: [NODE]}}`"
@@ -45,7 +48,10 @@ impl DataRisk {
     fn needs_confirmation(&self) -> bool {
         match self {
             DataRisk::Replaced { .. } | DataRisk::Returns { .. } => true,
-            DataRisk::Orphaned { .. } | DataRisk::Split { .. } | DataRisk::SplitBetweenGroups { .. } => false,
+            DataRisk::Orphaned { .. }
+            | DataRisk::Inherited { .. }
+            | DataRisk::Split { .. }
+            | DataRisk::SplitBetweenGroups { .. } => false,
         }
     }
 }

@@ -140,6 +140,15 @@ fn a_return_to_dropped_data_needs_a_confirmation() {
 }
 
 #[test]
+fn a_new_group_on_orphaned_data_gets_a_warning() {
+    let groups = "db: {command: [v1], data: [tables]}";
+    let mut world = running(groups);
+    assert!(matches!(apply(&mut world, "", false).as_deref(), Ok([DataRisk::Orphaned { .. }])));
+    world.pass(MINUTE);
+    assert!(matches!(apply(&mut world, groups, false).as_deref(), Ok([DataRisk::Inherited { .. }])));
+}
+
+#[test]
 fn state_behind_several_instances_gets_a_warning() {
     for (groups, warnings) in [
         ("web: {command: [v1], size: 2, domain: a.test, data: [uploads]}", 1),
