@@ -6,7 +6,7 @@
 use super::{FIRST, SECOND, THIRD, is_recording, recording, set_secret};
 use crate::support::http::{ask, post};
 use crate::support::needs::{DOCKER, SCRIPT};
-use crate::support::{Cluster, program, script, until};
+use crate::support::{Cluster, script, until};
 use regrow_testing::needs;
 use serde_json::{Map, Value, json};
 
@@ -309,8 +309,11 @@ fn ask_third() -> Session {
     let mut session = ask_second();
     let responses = session.cluster.path("responses.json");
     let archive = recording(&format!("store-{THIRD}.tar.gz"));
-    let variables =
-        [("PROGRAM", program().as_ref()), ("ARCHIVE", archive.as_os_str()), ("RESPONSES", responses.as_os_str())];
+    let variables = [
+        ("PROGRAM", session.cluster.program.as_os_str()),
+        ("ARCHIVE", archive.as_os_str()),
+        ("RESPONSES", responses.as_os_str()),
+    ];
     if is_recording(THIRD) && !archive.exists() {
         script::run("released/apps_record.sh", 1, &[], &variables);
     }

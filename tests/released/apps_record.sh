@@ -3,6 +3,7 @@
 # shellcheck source=tests/released/apps_machine.sh
 . "$REPOSITORY/tests/released/apps_machine.sh"
 
+has 0.2.0 regrow --version
 import_image
 write_apps n1 n1-apps/blog
 regrow secret new-key master.key
