@@ -51,7 +51,7 @@ const BANNED: [(&str, &str); 15] = [
 
 /// Sources with a `read_to_string`: of files that the kernel or Regrow itself writes, and of what programs say. What people
 /// save is read through `text`, which knows byte-order marks and other encodings.
-const READS_OWN_FILES: [&str; 14] = [
+const READS_OWN_FILES: [&str; 16] = [
     "crates/agent/src/folder.rs",
     "crates/agent/src/hangup.rs",
     "crates/agent/src/requests.rs",
@@ -64,6 +64,8 @@ const READS_OWN_FILES: [&str; 14] = [
     "crates/node/src/provider/process/record.rs",
     "crates/regrow/src/cli/redis/launch.rs",
     "crates/store/src/disk/real.rs",
+    "features/deploy/src/client/edit_watcher.rs",
+    "features/deploy/src/client/folder_list.rs",
     "features/etcd-api/src/cli/store/relocate.rs",
     "features/etcd-api/src/cli/store/restore.rs",
 ];

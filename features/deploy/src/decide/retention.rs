@@ -1,7 +1,7 @@
 //! How long a node keeps the files of releases that nothing uses.
 
 use regrow_model::Digest;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 /// Files that were used within this time always stay: an upload may be on its way, or another agent on this machine
 /// may need them. Agents mark the trees that they need every 10 s.
@@ -29,13 +29,14 @@ impl Retention {
     /// For a deploy that is gone.
     pub(crate) const NONE: Retention = Retention { count_min: 0, count_max: 0, age_max: Duration::ZERO };
 
-    /// The trees to remove. `unused` has each with the time of its last use.
-    pub(crate) fn expired(self, mut unused: Vec<(SystemTime, Digest)>, now: SystemTime) -> Vec<Digest> {
-        unused.sort_by(|one, other| other.cmp(one));
-        let expired = unused.into_iter().enumerate().skip(self.count_min).filter(|(place, (last_use, _))| {
-            let age = now.duration_since(*last_use).unwrap_or_default();
-            age > GRACE && (*place >= self.count_max || age > self.age_max)
-        });
+    /// The trees to remove. `unused` has each with the time since its last use.
+    pub(crate) fn expired(self, mut unused: Vec<(Duration, Digest)>) -> Vec<Digest> {
+        unused.sort();
+        let expired = unused
+            .into_iter()
+            .enumerate()
+            .skip(self.count_min)
+            .filter(|&(place, (age, _))| age > GRACE && (place >= self.count_max || age > self.age_max));
         expired.map(|(_, (_, id))| id).collect()
     }
 }
@@ -46,7 +47,6 @@ mod tests {
 
     #[test]
     fn the_oldest_trees_expire_by_count_and_by_age() {
-        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_000_000);
         for (retention, seconds_apart, kept) in [
             (Retention::CHECKOUTS, 1, 20),
             (Retention::CHECKOUTS, 60, 10),
@@ -57,9 +57,9 @@ mod tests {
             (Retention::UNKNOWN_APP, 60, 20),
             (Retention::NONE, 20, 1),
         ] {
-            let tree = |number: u64| (now - Duration::from_secs(number * seconds_apart), Digest::of_json(&number));
+            let tree = |number: u64| (Duration::from_secs(number * seconds_apart), Digest::of_json(&number));
             let expected: Vec<Digest> = (kept + 1..=20).map(|number| tree(number).1).collect();
-            assert_eq!(retention.expired((1..=20).rev().map(tree).collect(), now), expected, "{seconds_apart} s");
+            assert_eq!(retention.expired((1..=20).rev().map(tree).collect()), expected, "{seconds_apart} s");
         }
     }
 }

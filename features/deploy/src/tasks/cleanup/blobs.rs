@@ -1,6 +1,6 @@
 //! Removes the uploaded files that no kept release has.
 
-use super::{CleanupError, Needs, in_folder, names_in, removals};
+use super::{CleanupError, Needs, in_folder, names_in, removals, with_ages};
 use crate::client::blobs::Blobs;
 use crate::context::Context;
 use crate::decide::retention::Retention;
@@ -56,10 +56,10 @@ impl Sweep {
         let has_trees = !unused.is_empty();
         unused.retain(|(_, id)| !self.needs.uploads.contains(&(self.app.clone(), *id)));
         let (of_removed, others) = unused.into_iter().partition(|(last_use, _)| Some(*last_use) <= self.removed_at);
-        let mut expired = Retention::NONE.expired(of_removed, self.needs.at);
+        let mut expired = Retention::NONE.expired(with_ages(of_removed, self.needs.at));
         let retention =
             if self.needs.deploys.contains_key(&self.app) { Retention::UPLOADS } else { Retention::UNKNOWN_APP };
-        expired.extend(retention.expired(others, self.needs.at));
+        expired.extend(retention.expired(with_ages(others, self.needs.at)));
         if expired.is_empty() && has_trees && !self.is_first {
             return Ok(());
         }

@@ -144,3 +144,8 @@ async fn names_in(parent: &Path) -> Result<Vec<Name>, CleanupError> {
     let name = |path: PathBuf| Name::new(path.file_name()?.to_str()?).ok();
     in_folder(parent, move || Ok(crate::client::folder_list::entries(&folder).filter_map(name).collect())).await
 }
+
+/// Each tree with the time since its last use.
+fn with_ages(trees: Vec<(SystemTime, Digest)>, now: SystemTime) -> Vec<(Duration, Digest)> {
+    trees.into_iter().map(|(last_use, id)| (now.duration_since(last_use).unwrap_or_default(), id)).collect()
+}

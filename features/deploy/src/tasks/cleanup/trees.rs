@@ -1,7 +1,7 @@
 //! Removes the checkouts of old releases and of removed deploys.
 
 use super::docker::{self, Images};
-use super::{CleanupError, Needs, in_folder};
+use super::{CleanupError, Needs, in_folder, with_ages};
 use crate::client::folder::{DeployFolder, by_last_use};
 use crate::client::folder_list::{FolderList, entries};
 use crate::context::Context;
@@ -66,7 +66,7 @@ fn plans(context: &Context, needs: &Needs) -> Vec<FolderPlan> {
         let mut unused = all.clone();
         unused.retain(|(_, id)| !paths.iter().any(|path| path.starts_with(deploy.tree_folder(*id))));
         let retention = if is_gone { Retention::NONE } else { Retention::CHECKOUTS };
-        let mut expired = retention.expired(unused.clone(), needs.at);
+        let mut expired = retention.expired(with_ages(unused.clone(), needs.at));
         // A job or a shell may still run in the tree.
         expired.retain(|id| {
             inode(Path::new(&deploy.tree_folder(*id))).is_none_or(|tree| !working_folders.contains(&tree))
