@@ -8,6 +8,8 @@ use crate::world::{Fate, World, id, name};
 use regrow_model::data::{DataKind, Dataset, ExpectedData, FileSystem, Marker};
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::EventKind;
+use regrow_model::feature::Feature;
+use regrow_model::key::Record;
 use regrow_model::{Action, Digest, Revision, Time};
 use serde_json::json;
 use std::time::Duration;
@@ -75,8 +77,7 @@ fn a_folder_in_memory_is_empty_only_after_a_reboot() {
 
 /// Applies these groups, and returns the warnings of the plan.
 fn apply(world: &mut World, groups: &str, orphan_data: bool) -> Result<Vec<DataRisk>, OrderError> {
-    let cluster = &world.view.cluster.as_ref().expect("a cluster").name;
-    let files = [("regrow.yaml".to_owned(), format!("cluster: {cluster}\ngroups: {{{groups}}}"))];
+    let files = [("regrow.yaml".to_owned(), format!("cluster: shop\ngroups: {{{groups}}}"))];
     let resolved = apply::resolve("/srv", &files, &Default::default()).expect("a valid spec");
     let command = Command::Apply(Box::new(apply::Resolved { orphan_data, ..resolved }));
     let cause = world.cause();
@@ -89,6 +90,11 @@ fn apply(world: &mut World, groups: &str, orphan_data: bool) -> Result<Vec<DataR
 fn running(groups: &str) -> World {
     let mut world = World::new();
     world.nodes(3);
+    for (node, record) in world.view.nodes.clone() {
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        let upgraded = observed::Node { version, features: Feature::known(), ..observed::Node::clone(&record) };
+        world.put(Record::Node(node, upgraded));
+    }
     ["n1", "n3"].iter().for_each(|node| world.node_goal(node, Some(NodeGoal::Drain)));
     apply(&mut world, groups, false).expect("it is new");
     world.pass(MINUTE);
