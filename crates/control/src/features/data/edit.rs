@@ -26,6 +26,7 @@ pub(crate) fn follow(view: &View, applied: &mut Applied, cause: &CauseId) {
     for name in edit.changed.clone() {
         edit.take_over(name, &leftovers);
         edit.check_return(name);
+        edit.check_other_nodes(name);
     }
     edit.leave(&leftovers);
     edit.check_splits();
@@ -139,17 +140,18 @@ impl<'a> DataEdit<'a> {
             }
             let own = self.records.get(&heir);
             let is_tied = placed.contains(&heir) || self.keeps_data(&heir);
-            let is_tied_elsewhere = is_tied && own.is_some_and(|own| own.node != record.node);
             let generation = |data: &Data| data.current(location).map(|dataset| dataset.marker.generation);
             let is_newest = own.and_then(generation) <= generation(record);
             // A worker can report any location. Data that no spec named must not draw a group and its secrets there.
             let tags = self.view.tags(&record.node).cloned().unwrap_or_default();
             let is_wanted = *was_in_use || is_newest && group.spec.placement.allows(&record.node, &tags);
-            if is_tied_elsewhere || !is_wanted {
+            if !is_wanted {
                 continue;
             }
             let datasets = own.map(|own| own.datasets.clone()).unwrap_or_default();
-            let mut data = Data { datasets, cause: self.cause.clone(), ..Data::clone(record) };
+            // A slot that must stay on another node takes the record too, so that it does not start empty there.
+            let home = own.filter(|own| is_tied && own.node != record.node).unwrap_or(record);
+            let mut data = Data { datasets, cause: self.cause.clone(), ..home.clone() };
             let inherited = record.datasets.iter().filter(|dataset| dataset.location == *location);
             inherited.cloned().for_each(|dataset| data.put(dataset));
 
@@ -188,6 +190,26 @@ impl<'a> DataEdit<'a> {
             }));
             if let Some(node) = runs_on {
                 data.node = node.clone();
+            }
+        }
+    }
+
+    /// Reports the added locations of a group whose current data is not on the node of their slot.
+    fn check_other_nodes(&mut self, name: &Name) {
+        for (id, data) in self.records.iter().filter(|(id, _)| id.group == *name) {
+            for location in self.added_locations(id) {
+                let is_moving = data.state == DataState::Moved;
+                let Some(dataset) = data.current(&location).filter(|dataset| dataset.node != data.node && !is_moving)
+                else {
+                    continue;
+                };
+                let risk = DataRisk::Elsewhere {
+                    instance: id.clone(),
+                    home: data.node.clone(),
+                    node: dataset.node.clone(),
+                    location,
+                };
+                self.risks.entry(name.clone()).or_default().push(risk);
             }
         }
     }

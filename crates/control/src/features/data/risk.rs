@@ -19,6 +19,11 @@ pub enum DataRisk {
     Replaced { instance: InstanceId, node: Name, location: String },
     #[error("{instance} leaves its files on {from}, and starts on the data that it has on {to}, which can be older")]
     Returns { instance: InstanceId, from: Name, to: Name },
+    #[error(
+        "{instance} has its other data on {home}, but {location} is on {node}; it starts only when that is copied, or after \
+         `regrow data accept {instance}`"
+    )]
+    Elsewhere { instance: InstanceId, home: Name, node: Name, location: String },
     /// A new group names orphaned data. That is right for an app that is deployed again, and wrong for another one.
     #[error("{instance} starts on the data that a removed group has left on {node}; `regrow data ls` shows it")]
     Inherited { instance: InstanceId, node: Name },
@@ -47,7 +52,7 @@ impl DataRisk {
     /// Whether a script must confirm it too. Scripts have always removed groups without a confirmation.
     fn needs_confirmation(&self) -> bool {
         match self {
-            DataRisk::Replaced { .. } | DataRisk::Returns { .. } => true,
+            DataRisk::Replaced { .. } | DataRisk::Returns { .. } | DataRisk::Elsewhere { .. } => true,
             DataRisk::Orphaned { .. }
             | DataRisk::Inherited { .. }
             | DataRisk::Split { .. }

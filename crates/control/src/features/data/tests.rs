@@ -146,6 +146,16 @@ fn a_return_to_dropped_data_needs_a_confirmation() {
 }
 
 #[test]
+fn orphaned_data_on_another_node_needs_a_confirmation() {
+    let mut world = running("db: {command: [v1], data: [tables]}");
+    apply(&mut world, "store: {command: [v1], data: [other], placement: {nodes: [n3]}}", true)
+        .expect("it is confirmed");
+    world.pass(MINUTE);
+    let refusal = apply(&mut world, "store: {command: [v2], data: [other, tables]}", false).expect_err("it is on n2");
+    assert!(refusal.to_string().contains("/srv/tables is on n2"), "{refusal}");
+}
+
+#[test]
 fn a_new_group_on_orphaned_data_gets_a_warning() {
     let groups = "db: {command: [v1], data: [tables]}";
     let mut world = running(groups);

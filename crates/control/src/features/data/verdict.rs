@@ -61,7 +61,7 @@ pub enum Mismatch {
 impl Mismatch {
     /// The error of the start that it prevents.
     pub fn refusal(&self, instance: &InstanceId, location: &DataLocation) -> WorldError {
-        let text = format!("its {location} {self}; to start without its data, run `regrow data accept {instance}`");
+        let text = format!("its {location} {self}; to start on what is there now, run `regrow data accept {instance}`");
         WorldError { kind: WorldErrorKind::NotFound, text }
     }
 }
