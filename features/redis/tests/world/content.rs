@@ -46,11 +46,14 @@ async fn read_all(servers: &[Address], databases: &[u32], old: bool) -> Result<C
                 link.ok(&Command::new("SELECT").number(*db)).await?;
             }
             let mut cursor = Bytes::from_static(b"0");
+            // SCAN can return a key again while the server shrinks its table.
+            let mut scanned = std::collections::BTreeSet::new();
             loop {
                 let answer = link.call(&Command::new("SCAN").arg(&cursor).arg("COUNT").number(500)).await?;
                 let parts = answer.array().context("SCAN")?;
-                let keys: Vec<Bytes> =
+                let mut keys: Vec<Bytes> =
                     parts[1].array().context("keys")?.iter().filter_map(Value::bytes).cloned().collect();
+                keys.retain(|key| scanned.insert(key.clone()));
                 for (key, content) in read(&mut link, &keys, old).await? {
                     let before = all.insert((*db, key.clone()), content);
                     anyhow::ensure!(servers.len() == 1 || before.is_none() || databases.len() > 1, "{key:?} is twice");
