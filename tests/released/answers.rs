@@ -351,6 +351,8 @@ fn lacks(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
                     Some(new) => lacks(&path, value, new, found),
                     // For a reader of JSON both say that there is none.
                     None if value.is_null() => {}
+                    // It is there only in the first seconds of an instance.
+                    None if key == "watched" => {}
                     None => found.push(format!("{path} is gone; it was {value}")),
                 }
             }
