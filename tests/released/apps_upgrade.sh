@@ -28,6 +28,8 @@ is 0.2.0 node_versions
 printf '10.77.0.1 site.localhost\n10.77.0.2 wiki.localhost\n10.77.0.3 blog.localhost\n' >>hosts
 for app in site wiki blog; do start_load 5 $app "https://$app.localhost"; done
 use_binary "$new"
+# As the guide says: a leader of 0.2.0 would move instances away from an agent that restarts.
+regrow pause upgrade
 # The worker comes first, so that it also works under control nodes of the old release.
 for host in 4 2 1 3; do
     stop TERM "n$host"
@@ -35,6 +37,7 @@ for host in 4 2 1 3; do
     settled
     is "$pids_before" all_pids
 done
+regrow resume
 soon is "$(regrow --version | cut -d' ' -f2)" node_versions
 soon is 'blog-0 wiki-web-0' adopted
 regrow deploy -C site

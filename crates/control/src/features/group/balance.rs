@@ -77,6 +77,9 @@ impl<'b, 'a> Balance<'b, 'a> {
     /// The instance that should move first, if one should.
     pub(super) fn surplus<'m>(&self, members: &'m [Member<'a>]) -> Option<&'m Member<'a>> {
         let heaviest = members.iter().max_by_key(|member| self.weight(&member.assignment.node))?;
-        self.is_crowded(&heaviest.assignment.node).then_some(heaviest)
+        let node = &heaviest.assignment.node;
+        // A node whose agent restarts counts as full, but its instances must keep running.
+        let has_known_load = nodes::load(self.view, node).is_some();
+        (has_known_load && self.is_crowded(node)).then_some(heaviest)
     }
 }

@@ -407,3 +407,15 @@ fn an_update_counts_a_new_node_for_the_floor_of_a_per_node_group() {
     world.pass(Duration::from_secs(60));
     assert_eq!(world.view.assignments.values().filter(|it| it.workload.command()[0] == "v2").count(), 3);
 }
+
+#[test]
+fn the_restart_of_an_agent_moves_nothing() {
+    let mut world = World::web(json!({"size": 2}));
+    world.nodes(3);
+    world.pass(120 * SECOND);
+    let node = world.view.assignments[&id("web-1")].node.clone();
+    let mut record = regrow_model::observed::Node::clone(&world.view.nodes[&node]);
+    record.away = true;
+    world.put(regrow_model::key::Record::Node(node, record));
+    assert_eq!(lines(&world.plan()), "");
+}
