@@ -3,7 +3,7 @@
 
 use super::{SECOND, THIRD, set_secret};
 use crate::support::hosts::{Hosts, shop, write_shop};
-use crate::support::needs::{DOCKER, NAMESPACES, SCRIPT, WEB};
+use crate::support::needs::{DOCKER, NAMESPACES, SCRIPT, SSHD, WEB};
 use crate::support::{Cluster, instances, script, until};
 use regrow_testing::needs;
 use serde_json::Value;
@@ -117,6 +117,12 @@ fn from_the_second_release() {
 fn with_apps_from_the_last_release() {
     needs!(SCRIPT, DOCKER, "git", "haproxy", "wrk");
     script::run("released/apps_upgrade.sh", 5, &[], &[("OLD", build(THIRD).as_ref())]);
+}
+
+#[test]
+fn over_ssh_from_the_last_release() {
+    needs!(SCRIPT, SSHD, "busybox", "etcd", "haproxy", "strip", "sudo");
+    script::run("released/ssh_upgrade.sh", 3, &[], &[("OLD", build(THIRD).as_ref())]);
 }
 
 /// The path of a release's binary.

@@ -10,6 +10,7 @@ mod over_ssh;
 pub mod removal;
 mod token;
 mod upgrade;
+mod upgrade_pause;
 mod waiting;
 
 pub use context::Context;

@@ -1,5 +1,6 @@
 use super::affected::{self, EarlierRelease};
 use super::machines::{MachineFlags, combined, named, whole_and_current};
+use super::upgrade_pause;
 use super::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::RemoteMachine;
@@ -97,7 +98,9 @@ impl Upgrade {
         }
         self.flags.confirm().await?;
         for (done, (node, remote)) in nodes.iter().enumerate() {
-            self.upgrade(node, remote, &package, &cluster).await.map_err(|failure| {
+            let upgraded = self.upgrade(node, remote, &package, &cluster).await;
+            upgrade_pause::end(&cluster).await;
+            upgraded.map_err(|failure| {
                 named(
                     format!(
                         "the upgrade has stopped after {done} of {}, at {}",
@@ -148,7 +151,11 @@ impl Upgrade {
                 .then_some(())
                 .ok_or_else(|| not_yet(format!("jobs still run on {name}; `regrow job runs` lists them")))
         };
-        retry(self.wait, &idle).await?;
+        let prepare_restart = async || {
+            retry(self.wait, &idle).await?;
+            retry(BACK_MAX, async || upgrade_pause::begin(cluster).await).await
+        };
+        prepare_restart().await?;
         if !remote.machine.digests.contains(&package.build.sha256) {
             say(format!("{name}: installing regrow"));
             tokio::select! {
@@ -157,7 +164,7 @@ impl Upgrade {
             }
             // A package has restarted the agent already.
             if !package.build.is_packaged() {
-                retry(self.wait, &idle).await?;
+                prepare_restart().await?;
             }
         }
         say(format!("{name}: restarting the agent"));
