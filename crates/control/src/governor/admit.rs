@@ -1,6 +1,6 @@
 //! Letting actions through.
 
-use super::budget::Spent;
+use super::budget::SpentBudget;
 use super::freeze::frozen;
 use crate::features::Roster;
 use crate::features::member::FailedShare;
@@ -77,9 +77,9 @@ struct Gate<'a> {
     /// Healthy instances of each group that are to go on, less what this plan takes away.
     healthy: BTreeMap<Name, BTreeSet<&'a InstanceId>>,
     /// Each group's disruptions of the window, with this plan's.
-    spent: BTreeMap<Name, Spent>,
+    spent: BTreeMap<Name, SpentBudget>,
     /// The disruptions of all groups, if they share the budget.
-    shared: Option<Spent>,
+    shared: Option<SpentBudget>,
     admitted: usize,
 }
 
@@ -97,7 +97,7 @@ impl<'a> Gate<'a> {
             partitioned: FailedShare::of(view, now).why(),
             healthy: BTreeMap::new(),
             spent: BTreeMap::new(),
-            shared: rules.budget.is_shared().then(|| Spent::of(records, &rules.budget, now)),
+            shared: rules.budget.is_shared().then(|| SpentBudget::of(records, &rules.budget, now)),
             admitted: 0,
         }
     }
@@ -154,9 +154,9 @@ impl<'a> Gate<'a> {
         Change::Put(Record::Governor(disruption.group.clone(), spent.record(budget)))
     }
 
-    fn spent(&mut self, group: &Name) -> &mut Spent {
+    fn spent(&mut self, group: &Name) -> &mut SpentBudget {
         let record = self.view.governor.get(group).map(|record| &**record);
-        self.spent.entry(group.clone()).or_insert_with(|| Spent::of(record, self.budget, self.now))
+        self.spent.entry(group.clone()).or_insert_with(|| SpentBudget::of(record, self.budget, self.now))
     }
 
     fn healthy(&mut self, group: &Name) -> &mut BTreeSet<&'a InstanceId> {

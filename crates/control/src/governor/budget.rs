@@ -13,16 +13,16 @@ const EXACT_CHANGES_MAX: u32 = 128;
 const BATCHES: u128 = 16;
 
 /// The number of changes at each time of the current window.
-pub(super) struct Spent(BTreeMap<Time, u32>);
+pub(super) struct SpentBudget(BTreeMap<Time, u32>);
 
-impl Spent {
+impl SpentBudget {
     /// The sum of some records.
-    pub(super) fn of<'a>(records: impl IntoIterator<Item = &'a Governor>, budget: &Budget, now: Time) -> Spent {
+    pub(super) fn of<'a>(records: impl IntoIterator<Item = &'a Governor>, budget: &Budget, now: Time) -> SpentBudget {
         let mut counts = BTreeMap::new();
         for (at, count) in records.into_iter().flat_map(changes).filter(|(at, _)| at.after(budget.per.0) > now) {
             *counts.entry(at).or_default() += count;
         }
-        Spent(counts)
+        SpentBudget(counts)
     }
 
     pub(super) fn add(&mut self, now: Time) {

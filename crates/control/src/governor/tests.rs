@@ -111,12 +111,12 @@ fn a_budget_for_the_cluster_counts_all_groups_also_removed_ones() {
 
 #[test]
 fn a_large_budget_holds_with_a_small_record() {
-    use super::budget::Spent;
+    use super::budget::SpentBudget;
     let budget = regrow_model::spec::Budget { changes: 1_000, ..Default::default() };
     let mut record = regrow_model::observed::Governor::default();
     let mut admitted = Vec::new();
     for now in (0..180_000).step_by(20).map(regrow_model::Time) {
-        let mut spent = Spent::of([&record], &budget, now);
+        let mut spent = SpentBudget::of([&record], &budget, now);
         if spent.used_up_until(&budget).is_none() {
             spent.add(now);
             record = spent.record(&budget);

@@ -1,6 +1,6 @@
 //! An operator who edits the spec of a database amid the trouble, and disks that are not the right ones after a reboot.
 
-use super::ledger::{Confirmation, Ledger};
+use super::ledger::{Confirmation, WriteLedger};
 use super::{Fleet, Rule, Step};
 use crate::spec_generator::name;
 use regrow_control::apply::{self, OrderError, Resolved};
@@ -19,10 +19,10 @@ const FOLDERS: [&str; 3] = ["tables", "journal", "uploads"];
 
 /// The operator's side of a run.
 #[derive(Debug)]
-pub(super) struct Editor {
+pub(super) struct SpecEditor {
     /// The specs that were applied, the last one last.
     history: Vec<DatabaseSpec>,
-    ledger: Ledger,
+    ledger: WriteLedger,
 }
 
 #[derive(Clone, Debug)]
@@ -35,11 +35,11 @@ struct DatabaseSpec {
     is_container: bool,
 }
 
-impl Editor {
-    pub(super) fn new(is_container: bool) -> Editor {
+impl SpecEditor {
+    pub(super) fn new(is_container: bool) -> SpecEditor {
         let folders = BTreeSet::from([FOLDERS[0]]);
         let first = DatabaseSpec { group: GROUPS[0], size: 2, folders, version: 0, is_broken: false, is_container };
-        Editor { history: vec![first], ledger: Ledger::default() }
+        SpecEditor { history: vec![first], ledger: WriteLedger::default() }
     }
 }
 
@@ -271,7 +271,7 @@ impl Fleet<'_> {
         self.editor.as_ref().and_then(|editor| editor.history.last()).expect("a run with edits").clone()
     }
 
-    fn editor(&mut self) -> &mut Editor {
+    fn editor(&mut self) -> &mut SpecEditor {
         self.editor.as_mut().expect("a run with edits")
     }
 

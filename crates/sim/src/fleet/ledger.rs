@@ -23,7 +23,7 @@ pub(super) enum DataLoss {
 
 /// All maps are by location, which has the slot in it and is the same on every node.
 #[derive(Debug, Default)]
-pub(super) struct Ledger {
+pub(super) struct WriteLedger {
     writes: u64,
     last_writes: BTreeMap<String, u64>,
     confirmations: BTreeMap<String, Confirmation>,
@@ -32,7 +32,7 @@ pub(super) struct Ledger {
     destinations: BTreeMap<u32, usize>,
 }
 
-impl Ledger {
+impl WriteLedger {
     /// A process starts on a volume and writes to it. That uses up a confirmation.
     pub(super) fn start(&mut self, location: &str, volume: &mut Volume, now: Time) -> Result<(), DataLoss> {
         match (self.loss(location, volume), self.confirmations.remove(location)) {

@@ -164,7 +164,7 @@ pub(crate) struct Fleet<'s> {
     size: u32,
     /// The first node that each instance started on.
     data: BTreeMap<InstanceId, usize>,
-    editor: Option<edits::Editor>,
+    editor: Option<edits::SpecEditor>,
     troubled: bool,
     switches_network: bool,
     tally: Tally,
@@ -274,7 +274,7 @@ impl<'s> Fleet<'s> {
     }
 
     fn through_edits(&mut self, trouble: Duration) -> Result<(), (Rule, String)> {
-        self.editor = Some(edits::Editor::new(self.generator.has_containers()));
+        self.editor = Some(edits::SpecEditor::new(self.generator.has_containers()));
         self.until(BEGIN.after(Duration::from_secs(5)))?;
         self.repair();
         self.edit();
