@@ -109,6 +109,18 @@ fn an_app_keeps_its_files_through_releases() {
 }
 
 #[test]
+fn files_of_a_running_app_become_its_data() {
+    needs!(SCRIPT);
+    support::script::run("data/late.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_rollback_does_not_start_on_an_old_copy() {
+    needs!(SCRIPT);
+    support::script::run("data/copies.sh", 1, &[], &[]);
+}
+
+#[test]
 fn volumes_have_an_identity() {
     needs!(SCRIPT, DOCKER);
     support::script::run("data/volumes.sh", 1, &[], &[]);

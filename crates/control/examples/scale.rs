@@ -191,6 +191,7 @@ impl Cluster {
             handle: None,
             exit: None,
             error: None,
+            awaits_data: false,
             hooks: BTreeMap::new(),
             since,
             cause: cause.clone(),

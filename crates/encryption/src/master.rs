@@ -158,7 +158,7 @@ fn parse(text: &Secret) -> Result<Vec<Key>, String> {
 fn from_file(path: &Path) -> Result<Secret, String> {
     match path.metadata() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Err(
-            "there is no such file; copy it from another node, or create the cluster's first key with `regrow secret new-key`".to_owned(),
+            "there is no such file; copy it from another node, or create the cluster's first key with `regrow secret new-key FILE`".to_owned(),
         ),
         Ok(file) if file.is_file() && file.mode() & 0o026 != 0 => Err("other users have access to it; run `chmod 600` on it".to_owned()),
         _ => Secret::read(path).map_err(|error| error.to_string()),

@@ -9,8 +9,9 @@ use std::fmt;
 use std::path::Path;
 
 /// A path that does not exist yet is taken for a file if it has one of these extensions.
-const FILE_EXTENSIONS: [&str; 11] =
-    ["csv", "db", "db3", "duckdb", "json", "rdb", "sqlite", "sqlite3", "txt", "yaml", "yml"];
+const TEXT_EXTENSIONS: [&str; 5] = ["csv", "json", "txt", "yaml", "yml"];
+/// The same for these. No database truncates its file to nothing.
+const DATABASE_EXTENSIONS: [&str; 6] = ["db", "db3", "duckdb", "rdb", "sqlite", "sqlite3"];
 
 /// Containers often mount these without `:ro`, and keep nothing there.
 const SYSTEM_PATHS: [&str; 5] = ["/dev", "/proc", "/sys", "/etc/localtime", "/etc/timezone"];
@@ -36,6 +37,9 @@ pub struct Dataset {
     /// The id of the user that the instance last ran as on it. The user of an image counts as root.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<u32>,
+    /// The slot has left this location for one that had files already, so those may be a copy that is newer by now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub successor: Option<String>,
 }
 
 /// The identity that is written on the data.
@@ -161,7 +165,16 @@ impl Workload {
 
 /// Whether a path of `data` means a file. A slash at its end makes it a folder.
 pub fn names_file(path: &str) -> bool {
-    path.rsplit_once('.').is_some_and(|(_, extension)| FILE_EXTENSIONS.contains(&extension))
+    names_database(path) || has_extension(path, &TEXT_EXTENSIONS)
+}
+
+/// Whether a path of `data` means the file of a database.
+pub fn names_database(path: &str) -> bool {
+    has_extension(path, &DATABASE_EXTENSIONS)
+}
+
+fn has_extension(path: &str, extensions: &[&str]) -> bool {
+    path.rsplit_once('.').is_some_and(|(_, extension)| extensions.contains(&extension))
 }
 
 fn of_mount(mount: &Mount) -> Option<DataLocation> {

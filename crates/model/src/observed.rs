@@ -134,6 +134,9 @@ pub struct Instance {
     pub exit: Option<Exit>,
     /// Why it could not be started, with [`Phase::Exited`] and no exit.
     pub error: Option<WorldError>,
+    /// That error was of the kind [`WorldErrorKind::WrongData`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_data: bool,
     /// What is known of the jobs that accompany this life.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hooks: BTreeMap<Moment, HookState>,
@@ -169,6 +172,9 @@ pub struct Data {
     /// All data that the slot has had, also on other nodes and at locations that its group no longer names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub datasets: Vec<Dataset>,
+    /// The removed app that has left this data, until the slot starts again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removed_app: Option<Box<crate::deploy::RemovedApp>>,
 }
 
 impl Data {
@@ -181,6 +187,7 @@ impl Data {
             claimed: false,
             state: DataState::Identified,
             datasets: Vec::new(),
+            removed_app: None,
         }
     }
 
@@ -618,6 +625,8 @@ pub enum WorldErrorKind {
     Unavailable,
     /// The image of a container is not on the node.
     NoImage,
+    /// The data of an instance is not its own, current data. It is stored as `not-found`, which earlier releases can read.
+    WrongData,
     /// It answered, and the answer was no.
     Refused,
     /// Anything else.

@@ -154,6 +154,6 @@ fn stop(service: &Node) -> Value {
     });
     json!({
         "signal": signal.filter(|signal| *signal != default.signal),
-        "grace": service.duration("stop_grace_period").map(Span).filter(|grace| *grace != default.grace),
+        "grace": service.duration("stop_grace_period").map(Span),
     })
 }

@@ -115,6 +115,8 @@ pub(crate) fn start_failed(
     match error.kind {
         // The record of the node's images has these.
         WorldErrorKind::Unavailable | WorldErrorKind::NoImage => return None,
+        // It concerns one slot, and no other node could start that.
+        WorldErrorKind::WrongData => return None,
         // The next port is tried.
         WorldErrorKind::PortInUse if !has_fixed_port => return None,
         WorldErrorKind::PortInUse

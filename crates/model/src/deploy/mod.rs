@@ -12,7 +12,7 @@ mod tree;
 
 pub use commit::{ArchivedCommit, Commit, CommitId, CommitInfo, Source, Verdict};
 pub use git_url::{GitUrl, is_ref_name};
-pub use project::{Project, Repository};
+pub use project::{Project, RemovedApp, Repository};
 pub use release::{Release, ReleaseObject, UsedFiles};
 pub use state::{Checkout, Current, DeployState, Phase, Rollout};
 pub use tree::{BuiltImage, CommitFile, CommitFiles, Encryption, LAUNCHER, Tree, TreeEntry, join};

@@ -1,6 +1,7 @@
 //! The project that an app was uploaded from.
 
 use super::CommitId;
+use crate::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -20,6 +21,15 @@ pub struct Project {
     /// The git repository that the folder is in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repository: Option<Repository>,
+}
+
+/// An app that was removed and has left data. Another project must not get that data by taking the name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemovedApp {
+    /// The name of its deploy.
+    pub name: Name,
+    /// The project that it came from.
+    pub project: Project,
 }
 
 /// A clone of a git repository.

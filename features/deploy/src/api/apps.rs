@@ -19,9 +19,9 @@ use regrow_api::mount::{Api, Permission, name, read, usage};
 use regrow_api::wire::{BODY_BYTES_MAX, Refusal};
 use regrow_control::access::{Access, Asked, Identity};
 use regrow_control::features::deploy::{Deploy, DeployError, Request, Upload, owner};
-use regrow_control::features::{network, route};
+use regrow_control::features::{data, network, route};
 use regrow_control::reconcile::Command;
-use regrow_model::deploy::{CommitId, CommitInfo};
+use regrow_model::deploy::{CommitId, CommitInfo, RemovedApp};
 use regrow_model::key::Record;
 use regrow_model::limits::RELEASES_KEPT;
 use regrow_model::spec::NodeSelector;
@@ -229,10 +229,15 @@ pub(crate) fn running(view: &View, app: &Name, this_node: Name) -> App {
         found.routes.push(route);
     }
     let deploy = Deploy::of(view, app).ok();
-    found.origin = Some(deploy.filter(|deploy| !deploy.wanted.source.is_git()).map(origin).unwrap_or_default());
+    found.origin = Some(match deploy {
+        Some(deploy) if deploy.wanted.source.is_git() => Origin::default(),
+        Some(deploy) => origin(deploy),
+        None => data::removed_app(view, app).map(origin_of_data).unwrap_or_default(),
+    });
     if let Some(deploy) = deploy {
         found.health = deploy.health(now());
         found.groups_down = deploy.groups_down(now());
+        found.postponed = deploy.postponed_updates().collect();
     }
     found
 }
@@ -243,5 +248,10 @@ fn origin(deploy: Deploy<'_>) -> Origin {
         project: deploy.state.project.clone(),
         subjects: healthy.take(RELEASES_KEPT).map(|commit| commit.info.subject.clone()).collect(),
         copy: deploy.wanted.spec.copy.clone(),
+        is_removed: false,
     }
+}
+
+fn origin_of_data(app: &RemovedApp) -> Origin {
+    Origin { project: Some(app.project.clone()), is_removed: true, ..Origin::default() }
 }

@@ -80,6 +80,9 @@ pub struct App {
     /// Its groups that have no healthy instance.
     #[serde(default)]
     pub groups_down: Vec<Name>,
+    /// A line for each database that keeps its earlier version until an absent replica is back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub postponed: Vec<String>,
 }
 
 /// The source of an app from a folder; empty for a new app.
@@ -92,6 +95,9 @@ pub struct Origin {
     /// Its name as a copy.
     #[serde(rename = "as")]
     pub copy: Option<Name>,
+    /// Only its data is left.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_removed: bool,
 }
 
 /// An upload that is to be deployed.

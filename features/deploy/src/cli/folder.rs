@@ -121,7 +121,8 @@ impl Folder {
         let project = project::describe(folder, sources);
         let is_new = origin.project.is_none() && origin.subjects.is_empty();
         // The agent refuses to turn an app into a copy, or a copy into an app.
-        if self.take_over || is_new || origin.copy != self.app.copy {
+        let is_refused = origin.copy != self.app.copy && !origin.is_removed;
+        if self.take_over || is_new || is_refused {
             return Ok(Some(project));
         }
         let named = match (folder.spec_source(), &self.app.copy) {

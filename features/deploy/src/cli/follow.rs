@@ -109,9 +109,10 @@ impl Follower<'_> {
     async fn failure(&mut self) -> Result<Option<String>, Failure> {
         self.said_at = Instant::now();
         loop {
-            let App { health, groups_down, .. } = self.get("apps").await?;
+            let App { health, groups_down, postponed, .. } = self.get("apps").await?;
             match health {
                 Health::Healthy => {
+                    postponed.iter().for_each(|update| say(format!("warning: {update}")));
                     for group in groups_down {
                         say(format!(
                             "warning: group/{group} has no healthy instance; see `regrow explain group/{group}`"

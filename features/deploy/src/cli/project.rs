@@ -74,7 +74,9 @@ pub(super) fn confirm_takeover(
     is_dry_run: bool,
 ) -> Result<(), Failure> {
     let place = origin.project.as_ref().map(|known| format!(", from {} on {},", known.folder, known.host));
-    let finding = plain(&format!("the app {app}{} seems to be another project: {mismatch}", place.unwrap_or_default()));
+    let noun = if origin.is_removed { "removed app" } else { "app" };
+    let finding =
+        plain(&format!("the {noun} {app}{} seems to be another project: {mismatch}", place.unwrap_or_default()));
     let advice = "to run both, give this one another name with `--name`, or with `app` in regrow.yaml";
     if can_ask() && !is_dry_run {
         say(format!("warning: {finding}\n  {advice}"));

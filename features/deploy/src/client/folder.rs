@@ -127,7 +127,7 @@ impl DeployFolder<'_> {
                 stamps.insert(path.clone(), linked.map_or_else(|| write(&target, entry, fill), Ok)?);
             }
             rustix::fs::syncfs(&self.folder)?;
-            durable::write_json(&self.stamps_file(id), &stamps)?;
+            self.write_stamps(id, &stamps)?;
             if !folder.exists() {
                 return fs::rename(&staging, &folder);
             }
@@ -188,11 +188,15 @@ impl DeployFolder<'_> {
             self.folder.set_permissions(Permissions::from_mode(self.folder.metadata()?.mode() | 0o011))?;
         }
         let mut shared = tree.shared_folders.iter().map(String::as_str).chain([""]);
-        shared.try_for_each(|folder| create_shared(Path::new(&self.deploy.shared(folder))))
+        shared.try_for_each(|folder| create_shared(&self.shared(folder)))
     }
 
     pub(crate) fn tree(&self, id: Digest) -> PathBuf {
         self.deploy.tree_folder(id).into()
+    }
+
+    pub(super) fn shared(&self, path: &str) -> PathBuf {
+        self.deploy.shared(path).into()
     }
 
     fn saved(&self, id: Digest) -> PathBuf {
@@ -201,6 +205,10 @@ impl DeployFolder<'_> {
 
     fn stamps_file(&self, id: Digest) -> PathBuf {
         self.tree(id).with_extension("json")
+    }
+
+    pub(super) fn write_stamps(&self, id: Digest, stamps: &Stamps) -> io::Result<()> {
+        durable::write_json(&self.stamps_file(id), stamps)
     }
 
     pub(crate) fn stamps(&self, id: Digest) -> Option<Stamps> {
@@ -234,7 +242,7 @@ impl Base {
     }
 }
 
-fn stamp(path: &Path) -> io::Result<Stamp> {
+pub(super) fn stamp(path: &Path) -> io::Result<Stamp> {
     path.symlink_metadata().map(|file| (file.len(), file.mode(), file.mtime(), file.mtime_nsec()))
 }
 
@@ -280,7 +288,7 @@ fn create_folders(path: &Path) -> io::Result<()> {
 }
 
 /// A new folder inside an app's data belongs to the owner of that data.
-fn create_shared(path: &Path) -> io::Result<()> {
+pub(super) fn create_shared(path: &Path) -> io::Result<()> {
     let missing: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
     let Some(existing) = missing.last().and_then(|top| top.parent()) else { return Ok(()) };
     let above = existing.metadata()?;

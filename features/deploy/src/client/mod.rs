@@ -4,6 +4,7 @@
 
 pub(crate) mod blobs;
 pub(crate) mod build;
+pub(crate) mod carry_over;
 mod decrypt;
 pub(crate) mod edit_watcher;
 pub mod folder;

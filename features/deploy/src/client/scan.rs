@@ -14,20 +14,25 @@ const SMALL_FILES_MAX: usize = 200;
 const PAUSE_PER_FILE: Duration = Duration::from_millis(50);
 
 /// The last comparison of a tree's files with their stamps.
-pub(crate) struct Scan {
+pub(crate) struct TreeScan {
     /// The files that were changed or removed.
     pub(crate) edited: BTreeSet<String>,
     expires: Instant,
     watch: Option<Watch>,
 }
 
-impl Scan {
+impl TreeScan {
     /// The `last` scan if it still holds, or a new one; `None` if the tree is not there. Counts as a use of the tree.
-    pub(crate) fn of(folder: &DeployFolder<'_>, id: Digest, last: Option<Scan>, watcher: &EditWatcher) -> Option<Scan> {
+    pub(crate) fn of(
+        folder: &DeployFolder<'_>,
+        id: Digest,
+        last: Option<TreeScan>,
+        watcher: &EditWatcher,
+    ) -> Option<TreeScan> {
         if !folder.mark_used(id) {
             return None;
         }
-        if let Some(last) = last.filter(Scan::still_holds) {
+        if let Some(last) = last.filter(TreeScan::still_holds) {
             return Some(last);
         }
         let stamps = folder.stamps(id)?;
@@ -43,7 +48,7 @@ impl Scan {
                 Err(error) => tracing::warn!("cannot watch {}, so edits there are found late: {error}", root.display()),
             }
         }
-        Some(Scan { edited: folder.differing(id, stamps), expires, watch })
+        Some(TreeScan { edited: folder.differing(id, stamps), expires, watch })
     }
 
     fn still_holds(&self) -> bool {

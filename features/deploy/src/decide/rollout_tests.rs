@@ -142,6 +142,33 @@ fn a_commit_that_removes_all_groups_waits_for_a_retry() {
 }
 
 #[test]
+fn an_absent_replica_postpones_only_the_update_of_its_database() {
+    let version = |program: &str| {
+        let groups = format!("db: {{size: 3, command: [{program}], data: [tables]}}, web: {{command: [{program}]}}");
+        files(&format!("groups: {{{groups}}}"), &[])
+    };
+    let programs = |shop: &Shop| {
+        let healthy = shop.world.view.assignments.iter().filter(|(id, _)| shop.world.view.is_healthy(id));
+        Vec::from_iter(healthy.map(|(_, assignment)| assignment.workload.command()[0].as_str())).join(" ")
+    };
+    let mut shop = Shop::new("");
+    shop.world.nodes(3);
+    shop.push_files(version("v1"), true).pass(60);
+    shop.world.node_goal("n3", Some(regrow_model::desired::NodeGoal::Drain));
+    shop.pass(30);
+
+    shop.push_files(version("v2"), true).pass(60);
+    assert!(shop.last().starts_with("deployed"), "{}", shop.last());
+    assert_eq!(programs(&shop), "v1 v1 v2");
+    assert_eq!(shop.deploy().postponed_updates().count(), 1);
+
+    shop.world.node_goal("n3", None);
+    shop.pass(60);
+    assert_eq!(programs(&shop), "v2 v2 v2 v2");
+    assert_eq!(shop.deploy().postponed_updates().count(), 0);
+}
+
+#[test]
 fn a_branch_that_was_never_fetched_is_worse_than_a_forge_that_is_down() {
     let mut shop = Shop::new("");
     shop.push("v1", "v1").pass(60);

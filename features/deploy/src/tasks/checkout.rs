@@ -1,8 +1,9 @@
 //! Keeps the trees of a deploy on this node, and reports the files in them that were edited.
 
 use super::images;
+use crate::client::carry_over::carry_over;
 use crate::client::pipe::blocking;
-use crate::client::scan::Scan;
+use crate::client::scan::TreeScan;
 use crate::client::{DeployFolder, decrypt};
 use crate::context::{Context, Task};
 use crate::file_store::FileError;
@@ -25,7 +26,7 @@ const EDITED_MAX: usize = 10;
 /// The facts about a needed tree that are kept between two updates.
 #[derive(Default)]
 struct KnownTree {
-    scan: Option<Scan>,
+    scan: Option<TreeScan>,
     images: Option<Vec<(BuiltImage, PathBuf)>>,
 }
 
@@ -164,7 +165,10 @@ async fn update(
             }
         }
         let Some(scan) = &tree.scan else { continue };
-        if deploy.is_shipped(id)
+        let is_new = known.is_none_or(|known| !known.trees.contains(&id));
+        if is_new && let Err(error) = take_written_files(deploy, id).await {
+            checkout.errors.insert(id, error.to_string());
+        } else if deploy.is_shipped(id)
             && let Err(error) = images::load(context, deploy.wanted, id, &mut tree.images).await
         {
             checkout.errors.insert(id, error.to_string());
@@ -176,9 +180,18 @@ async fn update(
     Ok(checkout)
 }
 
-async fn scan(context: &Context, deploy: Deploy<'_>, id: Digest, last: Option<Scan>) -> Option<Scan> {
+/// Gives the tree of a rollout the files that the current release has written at the paths of its data.
+async fn take_written_files(deploy: Deploy<'_>, id: Digest) -> Result<(), FileError> {
+    let running: BTreeSet<Digest> = deploy.current().trees().collect();
+    if running.is_empty() || running.contains(&id) {
+        return Ok(());
+    }
+    in_folder(deploy, move |folder| carry_over(&folder, id, &running).map_err(|error| error.to_string())).await
+}
+
+async fn scan(context: &Context, deploy: Deploy<'_>, id: Digest, last: Option<TreeScan>) -> Option<TreeScan> {
     let watcher = context.edit_watcher.clone();
-    in_folder(deploy, move |folder| Ok(Scan::of(&folder, id, last, &watcher))).await.unwrap_or_default()
+    in_folder(deploy, move |folder| Ok(TreeScan::of(&folder, id, last, &watcher))).await.unwrap_or_default()
 }
 
 async fn in_folder<T: Send + 'static>(

@@ -4,9 +4,11 @@
 use super::risk::DataRisk;
 use super::split;
 use crate::apply::applied::Applied;
+use crate::features::deploy::Deploy;
 use crate::features::group::{data_locations, reaches};
 use crate::features::route::has_domain;
-use regrow_model::data::DataState;
+use regrow_model::data::{DataState, names_file};
+use regrow_model::deploy::RemovedApp;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Data;
@@ -27,8 +29,10 @@ pub(crate) fn follow(view: &View, applied: &mut Applied, cause: &CauseId) {
         edit.take_over(name, &leftovers);
         edit.check_return(name);
         edit.check_other_nodes(name);
+        edit.check_placement(name);
     }
     edit.leave(&leftovers);
+    edit.note_removed_apps();
     edit.check_splits();
 
     let DataEdit { records, mut risks, events, .. } = edit;
@@ -47,6 +51,12 @@ pub(crate) fn share_location(one: &spec::Group, other: &spec::Group) -> bool {
         group.data.iter().chain(volumes).cloned().collect()
     };
     !sources(one).is_disjoint(&sources(other))
+}
+
+/// A file exists only once its program has created it.
+fn exists(data: &Data) -> bool {
+    data.state == DataState::Unidentified
+        || data.datasets.iter().any(|dataset| dataset.has_files || !names_file(&dataset.location))
 }
 
 /// Data of a slot whose group does not name it after the change.
@@ -178,12 +188,14 @@ impl<'a> DataEdit<'a> {
             if is_named || data.state == DataState::Unidentified {
                 if let Some(from) = runs_on.filter(|node| **node != data.node) {
                     risks.push(DataRisk::Returns { instance: id.clone(), from: from.clone(), to: data.node.clone() });
-                } else if !self.view.groups.contains_key(name) && super::of(self.view, id).is_some() {
+                } else if !self.view.groups.contains_key(name)
+                    && super::of(self.view, id).is_some_and(|old| exists(old))
+                {
                     risks.push(DataRisk::Inherited { instance: id.clone(), node: data.node.clone() });
                 }
                 continue;
             }
-            risks.extend(data.datasets.iter().map(|dataset| DataRisk::Replaced {
+            risks.extend(data.datasets.iter().map(|dataset| DataRisk::Unused {
                 instance: id.clone(),
                 node: dataset.node.clone(),
                 location: dataset.location.clone(),
@@ -214,6 +226,20 @@ impl<'a> DataEdit<'a> {
         }
     }
 
+    /// Reports the slots that a changed `placement` does not move.
+    fn check_placement(&mut self, name: &Name) {
+        let Some(group) = self.after(name).filter(|group| group.spec.has_data()) else { return };
+        if self.before(name).is_some_and(|before| before.spec.placement == group.spec.placement) {
+            return;
+        }
+        for (id, data) in self.records.iter().filter(|(id, _)| id.group == *name && id.slot < group.spec.size) {
+            if self.view.tags(&data.node).is_some_and(|tags| !group.spec.placement.allows(&data.node, tags)) {
+                let risk = DataRisk::Stays { instance: id.clone(), node: data.node.clone() };
+                self.risks.entry(name.clone()).or_default().push(risk);
+            }
+        }
+    }
+
     /// Removes data from its old slot if it needs no record there, and reports the rest.
     fn leave(&mut self, leftovers: &[Leftover<'_>]) {
         let starts_anything = self.starts_anything();
@@ -221,7 +247,8 @@ impl<'a> DataEdit<'a> {
             let instance = leftover.instance.clone();
             let node = leftover.record.node.clone();
             let location = leftover.location.clone();
-            if self.taken.contains(&(node.clone(), location.clone())) || self.is_of_removed_preview(&location) {
+            let is_deleted = self.is_of_removed_preview(&location) && !self.view.is_worker(&node);
+            if is_deleted || self.taken.contains(&(node.clone(), location.clone())) {
                 self.forget(leftover);
                 continue;
             }
@@ -242,6 +269,18 @@ impl<'a> DataEdit<'a> {
                 DataRisk::Replaced { instance, node, location }
             };
             self.risks.entry(leftover.instance.group.clone()).or_default().push(risk);
+        }
+    }
+
+    fn note_removed_apps(&mut self) {
+        for change in self.changes {
+            let Change::Delete(Key::DesiredDeploy(name)) = change else { continue };
+            let Ok(deploy) = Deploy::of(self.view, name) else { continue };
+            let Some(project) = deploy.state.project.clone() else { continue };
+            let app = RemovedApp { name: name.clone(), project };
+            for (_, data) in self.records.iter_mut().filter(|(id, _)| deploy.owns(&Ref::new(Kind::Group, &id.group))) {
+                data.removed_app = Some(Box::new(app.clone()));
+            }
         }
     }
 
@@ -284,7 +323,7 @@ impl<'a> DataEdit<'a> {
         neighbours.any(|(id, _)| self.reaches(self.after(&id.group), id, &leftover.location))
     }
 
-    /// The nodes delete the folder of a preview with its data.
+    /// Control nodes delete the folder of a preview with its data. A worker cannot tell that a preview is gone.
     fn is_of_removed_preview(&self, location: &str) -> bool {
         self.changes.iter().any(|change| {
             let Change::Delete(Key::DesiredDeploy(name)) = change else { return false };

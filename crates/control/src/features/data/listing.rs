@@ -20,7 +20,7 @@ pub struct DataStatus {
     /// See [`regrow_model::data::Marker::generation`].
     pub generation: Option<Revision>,
     /// Whether a group uses it.
-    pub state: Ownership,
+    pub state: DataUse,
     /// The instances that use it, or used it last.
     pub owners: Vec<InstanceId>,
     /// The deploy that these belong to.
@@ -32,7 +32,7 @@ pub struct DataStatus {
 /// Whether a group uses data. If slots share the data, the first of their states counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Ownership {
+pub enum DataUse {
     /// An instance runs on it, or is to start on it.
     Used,
     /// Its group names it, and is too small to have its slot.
@@ -41,24 +41,24 @@ pub enum Ownership {
     Orphaned,
 }
 
-impl Ownership {
+impl DataUse {
     /// As in JSON.
     pub fn as_str(self) -> &'static str {
         match self {
-            Ownership::Used => "used",
-            Ownership::Idle => "idle",
-            Ownership::Orphaned => "orphaned",
+            DataUse::Used => "used",
+            DataUse::Idle => "idle",
+            DataUse::Orphaned => "orphaned",
         }
     }
 
-    pub(super) fn of(view: &View, id: &InstanceId, data: &Data, node: &Name, location: &str) -> Ownership {
-        let Some(group) = view.groups.get(&id.group).filter(|_| *node == data.node) else { return Ownership::Orphaned };
+    pub(super) fn of(view: &View, id: &InstanceId, data: &Data, node: &Name, location: &str) -> DataUse {
+        let Some(group) = view.groups.get(&id.group).filter(|_| *node == data.node) else { return DataUse::Orphaned };
         // After a rollback, another version runs than the spec's.
         let target = Target::of(group, view.group_status.get(&id.group).map(|status| &*status.value));
         if !reaches(view, group, id, location) && !reaches(view, &target.group, id, location) {
-            return Ownership::Orphaned;
+            return DataUse::Orphaned;
         }
-        if id.slot < group.spec.size || view.assignments.contains_key(id) { Ownership::Used } else { Ownership::Idle }
+        if id.slot < group.spec.size || view.assignments.contains_key(id) { DataUse::Used } else { DataUse::Idle }
     }
 }
 
@@ -88,7 +88,7 @@ fn of_slot(view: &View, id: &InstanceId, data: &Data) -> Vec<DataStatus> {
         location: location.map(str::to_owned),
         id: dataset.map(|dataset| dataset.marker.id),
         generation: dataset.map(|dataset| dataset.marker.generation),
-        state: location.map_or(Ownership::Orphaned, |location| Ownership::of(view, id, data, node, location)),
+        state: location.map_or(DataUse::Orphaned, |location| DataUse::of(view, id, data, node, location)),
         owners: vec![id.clone()],
         app: app.cloned(),
         bytes: None,

@@ -33,7 +33,13 @@ pub use request::{DataError, Request};
 pub use risk::{DataRisk, Unconfirmed};
 
 use regrow_model::data::DataState;
-use regrow_model::{Entry, InstanceId, View, observed};
+use regrow_model::deploy::RemovedApp;
+use regrow_model::{Entry, InstanceId, Name, View, observed};
+
+/// The removed app of this name, if it has left data.
+pub fn removed_app<'a>(view: &'a View, name: &Name) -> Option<&'a RemovedApp> {
+    all(view).filter_map(|(_, data)| data.value.removed_app.as_deref()).find(|app| app.name == *name)
+}
 
 /// The record of a slot that has data.
 pub(crate) fn of<'a>(view: &'a View, id: &InstanceId) -> Option<&'a Entry<observed::Data>> {

@@ -1,11 +1,13 @@
 //! The step before a start: the node prepares the slot's data, and that is recorded.
 
 use crate::features::{instance, record};
-use regrow_model::data::{DataCheck, DataState};
+use regrow_model::data::{DataCheck, DataState, Dataset, ExpectedData};
 use regrow_model::desired::{Assignment, Goal};
+use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Data, Phase, WorldError, WorldErrorKind};
-use regrow_model::{Action, Entry, InstanceId, Key, Outcome, Planned, Recorded, Ref, Time, View};
+use regrow_model::{Action, CauseId, Entry, InstanceId, Key, Outcome, Planned, Recorded, Ref, Time, View};
+use std::path::Path;
 
 /// Whether the data of an instance allows its start.
 pub(crate) enum Readiness {
@@ -57,12 +59,46 @@ pub fn outcome(view: &View, check: &DataCheck, outcome: &Outcome, now: Time) -> 
                 None => Data::on(&check.node, &assignment.cause, now),
             };
             data.state = DataState::Identified;
+            data.removed_app = None;
+            note_successor(&mut data, check, datasets);
             datasets.iter().cloned().for_each(|dataset| data.put(dataset));
-            Recorded { changes: vec![Change::Put(Record::Data(id.clone(), data))], events: Vec::new() }
+            let events = emptied(check, datasets, &assignment.cause);
+            Recorded { changes: vec![Change::Put(Record::Data(id.clone(), data))], events }
         }
         Outcome::Failed { error, .. } => instance::refused(view, id, assignment, error, now),
         _ => Recorded::default(),
     }
+}
+
+/// If a start adopts files at a new location, the locations that it leaves may have been copied there.
+fn note_successor(data: &mut Data, check: &DataCheck, prepared: &[Dataset]) {
+    let mut locations = check.locations.iter().zip(prepared);
+    let adopted = locations.find(|((_, expected), dataset)| *expected == ExpectedData::New && dataset.has_files);
+    let Some((_, adopted)) = adopted else { return };
+    let is_kept = |old: &Dataset| {
+        let path = Path::new(&old.location);
+        prepared.iter().any(|new| path.starts_with(&new.location) || Path::new(&new.location).starts_with(path))
+    };
+    // Data that is older than the kept data was left at an earlier start.
+    let kept = data.datasets.iter().filter(|old| old.node == check.node && is_kept(old));
+    let last_start = kept.map(|old| old.marker.generation).min();
+    for old in data.datasets.iter_mut().filter(|old| old.node == check.node && !is_kept(old)) {
+        if Some(old.marker.generation) >= last_start {
+            old.successor.get_or_insert_with(|| adopted.location.clone());
+        }
+    }
+}
+
+/// An event for each location that has lost its files. The start goes on, because a drained queue looks the same.
+fn emptied(check: &DataCheck, prepared: &[Dataset], cause: &CauseId) -> Vec<Draft> {
+    let mut events = Vec::new();
+    for ((location, expected), dataset) in check.locations.iter().zip(prepared) {
+        if matches!(expected, ExpectedData::Recorded(before) if before.has_files) && !dataset.has_files {
+            let message = format!("starts on its {location}, which had content and is empty now");
+            events.push(Draft::new(EventKind::Adopted, Ref::instance(&check.instance), message, cause));
+        }
+    }
+    events
 }
 
 fn is_complete(data: &Data, check: &DataCheck) -> bool {

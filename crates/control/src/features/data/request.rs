@@ -1,6 +1,6 @@
 //! An operator's decisions about the data of one slot.
 
-use super::listing::Ownership;
+use super::listing::DataUse;
 use super::risk::Unconfirmed;
 use regrow_model::data::DataState;
 use regrow_model::desired::Assignment;
@@ -72,7 +72,7 @@ fn forget(view: &View, id: &InstanceId, cause: &CauseId) -> Result<Recorded, Dat
     let before = super::of(view, id).ok_or_else(|| DataError::NotFound(id.clone()))?;
     let mut data = Data::clone(before);
     data.datasets
-        .retain(|dataset| Ownership::of(view, id, before, &dataset.node, &dataset.location) != Ownership::Orphaned);
+        .retain(|dataset| DataUse::of(view, id, before, &dataset.node, &dataset.location) != DataUse::Orphaned);
     if data.datasets.is_empty() && view.groups.get(&id.group).is_none_or(|group| !group.spec.has_data()) {
         data.state = DataState::Forgotten;
     }

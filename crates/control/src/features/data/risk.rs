@@ -17,6 +17,13 @@ pub enum DataRisk {
     Orphaned { instance: InstanceId, node: Name, location: String },
     #[error("the data of {instance} in {location} on {node} is orphaned, and the next start can be on empty data")]
     Replaced { instance: InstanceId, node: Name, location: String },
+    /// Right for another app whose group has the same name, and wrong for a renamed app.
+    #[error("{instance} starts without the data that an earlier {instance} has left in {location} on {node}")]
+    Unused { instance: InstanceId, node: Name, location: String },
+    #[error(
+        "{instance} stays with its data on {node}, although `placement` excludes that node; see `regrow group move --help`"
+    )]
+    Stays { instance: InstanceId, node: Name },
     #[error("{instance} leaves its files on {from}, and starts on the data that it has on {to}, which can be older")]
     Returns { instance: InstanceId, from: Name, to: Name },
     #[error(
@@ -52,9 +59,13 @@ impl DataRisk {
     /// Whether a script must confirm it too. Scripts have always removed groups without a confirmation.
     fn needs_confirmation(&self) -> bool {
         match self {
-            DataRisk::Replaced { .. } | DataRisk::Returns { .. } | DataRisk::Elsewhere { .. } => true,
+            DataRisk::Replaced { .. }
+            | DataRisk::Unused { .. }
+            | DataRisk::Returns { .. }
+            | DataRisk::Elsewhere { .. } => true,
             DataRisk::Orphaned { .. }
             | DataRisk::Inherited { .. }
+            | DataRisk::Stays { .. }
             | DataRisk::Split { .. }
             | DataRisk::SplitBetweenGroups { .. } => false,
         }

@@ -34,6 +34,7 @@ fn dataset() -> Dataset {
         began_empty: true,
         file_system: disk("/srv"),
         user: None,
+        successor: None,
     }
 }
 
@@ -72,6 +73,15 @@ fn a_folder_in_memory_is_empty_only_after_a_reboot() {
     for (boot, verdict) in [("first", Err(Mismatch::Empty)), ("second", Ok(()))] {
         let found = FoundData { file_system: in_boot(boot), ..found(Content::Empty, Marking::Unmarked, "") };
         assert_eq!(judge(DataKind::Folder, &expected, &found), verdict);
+    }
+}
+
+#[test]
+fn a_database_file_is_never_empty_again() {
+    let empty = found(Content::Empty, Marking::Marked(marker("own", 7)), "/srv");
+    for (location, verdict) in [("/srv/shop.sqlite3", Err(Mismatch::Truncated)), ("/srv/queue.txt", Ok(()))] {
+        let expected = ExpectedData::Recorded(Dataset { location: location.to_owned(), ..dataset() });
+        assert_eq!(judge(DataKind::File, &expected, &empty), verdict);
     }
 }
 
@@ -162,6 +172,41 @@ fn a_new_group_on_orphaned_data_gets_a_warning() {
     assert!(matches!(apply(&mut world, "", false).as_deref(), Ok([DataRisk::Orphaned { .. }])));
     world.pass(MINUTE);
     assert!(matches!(apply(&mut world, groups, false).as_deref(), Ok([DataRisk::Inherited { .. }])));
+}
+
+#[test]
+fn a_placement_that_cannot_move_data_gets_a_warning() {
+    let mut world = running("db: {command: [v1], data: [tables]}");
+    let risks = apply(&mut world, "db: {command: [v1], data: [tables], placement: {nodes: [n3]}}", false);
+    assert!(matches!(risks.as_deref(), Ok([DataRisk::Stays { .. }])), "{risks:?}");
+}
+
+#[test]
+fn only_a_replaced_location_gets_a_successor() {
+    for (paths, successor) in [("copy", Some("/srv/copy")), ("pg/tables, added", None), ("pg", None)] {
+        let mut world = running("db: {command: [v1], data: [pg/tables]}");
+        apply(&mut world, &format!("db: {{command: [v2], data: [{paths}]}}"), true).expect(paths);
+        world.pass(MINUTE);
+        let old = world.view.data[&id("db-0")].current("/srv/pg/tables").expect("it stays recorded");
+        assert_eq!(old.successor.as_deref(), successor, "{paths}");
+    }
+}
+
+#[test]
+fn missing_data_does_not_fail_a_version_on_trial() {
+    let mut world = running("db: {command: [v1], data: [tables]}");
+    apply(&mut world, "db: {command: [v2], data: [tables]}", false).expect("an update");
+    world.pass(MINUTE / 4);
+    world.refused.insert("v2".to_owned(), observed::WorldErrorKind::WrongData);
+    world.kill(&id("db-0"));
+    world.pass(5 * MINUTE);
+    assert!((5..25).contains(&world.told(EventKind::StartFailed).len()), "the attempts back off");
+    assert!(world.view.conditions.is_empty());
+
+    world.refused.clear();
+    world.pass(2 * MINUTE);
+    assert_eq!(world.told(EventKind::RolledBack), Vec::<String>::new());
+    assert!(world.view.is_healthy(&id("db-0")));
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! Compares the data that a node finds with the data that belongs there. Real and simulated nodes both ask here.
 
-use regrow_model::data::{DataCheck, DataKind, DataLocation, Dataset, ExpectedData, FileSystem, Marker};
+use regrow_model::data::{
+    DataCheck, DataKind, DataLocation, Dataset, ExpectedData, FileSystem, Marker, names_database,
+};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::{Digest, InstanceId, Name, Revision, Time};
 use std::path::Path;
@@ -50,6 +52,10 @@ pub enum Mismatch {
     Missing,
     #[error("was replaced by an empty one: mount its disk, or restore it")]
     Empty,
+    #[error("was truncated: restore it")]
+    Truncated,
+    #[error("may be outdated, because the instance has run on {successor} since: name that in the spec again")]
+    Superseded { successor: String },
     #[error("is on the disk at {mount}, which is not mounted: mount it")]
     Unmounted { mount: String },
     #[error("is an outdated copy, of generation {found}: restore generation {current}, which was last used on {node}")]
@@ -62,7 +68,7 @@ impl Mismatch {
     /// The error of the start that it prevents.
     pub fn refusal(&self, instance: &InstanceId, location: &DataLocation) -> WorldError {
         let text = format!("its {location} {self}; to start on what is there now, run `regrow data accept {instance}`");
-        WorldError { kind: WorldErrorKind::NotFound, text }
+        WorldError { kind: WorldErrorKind::WrongData, text }
     }
 }
 
@@ -76,6 +82,10 @@ pub fn judge(kind: DataKind, expected: &ExpectedData, found: &FoundData) -> Resu
             let is_own_copy = marker.id == current.marker.id && found.content == Content::Files;
             if is_own_copy && !is_overwritten { judge_marker(current, marker) } else { Ok(()) }
         }
+        (ExpectedData::Recorded(current), _) if let Some(successor) = successor_of(current, found) => {
+            Err(Mismatch::Superseded { successor: successor.clone() })
+        }
+        (ExpectedData::Recorded(current), _) if is_truncated(kind, current, found) => Err(Mismatch::Truncated),
         (ExpectedData::Recorded(current), Marking::Marked(marker)) => judge_marker(current, marker),
         (ExpectedData::Recorded(current), Marking::Unmarked | Marking::Unsupported) => {
             judge_unmarked(kind, current, found)
@@ -109,7 +119,23 @@ pub fn identify(check: &DataCheck, location: &str, expected: &ExpectedData, foun
         began_empty: expected.dataset().map_or(found.content != Content::Files, |dataset| dataset.began_empty),
         file_system: found.file_system.clone(),
         user: None,
+        successor: None,
     }
+}
+
+/// The location that has replaced this one, unless an operator has put other files here since.
+fn successor_of<'a>(current: &'a Dataset, found: &FoundData) -> Option<&'a String> {
+    let is_as_left = match found.marking {
+        Marking::Marked(marker) => marker == current.marker,
+        Marking::Unsupported => true,
+        Marking::Unmarked => found.content != Content::Files,
+    };
+    current.successor.as_ref().filter(|_| is_as_left)
+}
+
+fn is_truncated(kind: DataKind, current: &Dataset, found: &FoundData) -> bool {
+    let is_database = kind == DataKind::File && names_database(&current.location);
+    is_database && current.has_files && found.content == Content::Empty && found.marking != Marking::Unmarked
 }
 
 fn judge_marker(current: &Dataset, found: Marker) -> Result<(), Mismatch> {

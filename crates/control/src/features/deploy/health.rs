@@ -187,7 +187,8 @@ pub(super) fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Heal
         let lines = last_lines(view, name, version);
         return Health::Failed(format!("{object}: {id} exited {} times in a row{lines}", looping.crashes));
     }
-    if group::standing(view, &Roster::of_group(view, name), name, now).settled {
+    let is_settled = group::standing(view, &Roster::of_group(view, name), name, now).settled;
+    if is_settled || group::awaited_replica(view, name).is_some() {
         return Health::Healthy;
     }
     if wanted.spec.once {

@@ -3,7 +3,7 @@
 
 use super::health::{self, CRASHES_MAX, Health, UNCHECKED_WATCH};
 use super::records::Deploy;
-use crate::features::group::slow_loop;
+use crate::features::group::{awaited_replica, slow_loop};
 use crate::features::instance::status::instance;
 use regrow_model::deploy::{Commit, Verdict};
 use regrow_model::{Kind, Name, Time, View, desired};
@@ -36,6 +36,14 @@ impl<'a> Deploy<'a> {
             }
             let crashes = view.assignments_of(name).map(|(_, assignment)| assignment.crashes).min()?;
             (crashes >= CRASHES_MAX).then(|| crash_loop(name, crashes))
+        })
+    }
+
+    /// A line for each database whose update waits for an absent replica.
+    pub fn postponed_updates(self) -> impl Iterator<Item = String> {
+        self.running_groups().filter_map(move |(name, _)| {
+            let replica = awaited_replica(self.view, name)?;
+            Some(format!("the update of group/{name} waits until {replica} is back"))
         })
     }
 

@@ -201,6 +201,7 @@ impl<'a> Deploy<'a> {
         notes.extend(state.fetch_error.clone());
         notes.extend(self.failed_head().map(|head| format!("{} was {}", self.title(&head.info.id), head.summary())));
         notes.extend(self.failing_groups());
+        notes.extend(self.postponed_updates());
         match history::queued(state).count() {
             0 => {}
             1 => notes.push(format!("1 {} is queued", self.wanted.source.noun())),

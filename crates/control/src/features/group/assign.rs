@@ -54,6 +54,12 @@ pub(super) fn wait(backoff: &Backoff, crashes: u32, id: &InstanceId, incarnation
     wait - wait / 4 * u32::try_from(drawn).unwrap_or_default() / 1_000
 }
 
+/// How long a slot waits after a start that its data has prevented: twice as long as before that start.
+pub(super) fn wait_for_data(backoff: &Backoff, refused: &Assignment) -> Duration {
+    let last = refused.not_before.since(refused.at);
+    last.saturating_mul(2).max(backoff.first.0).min(backoff.max.0)
+}
+
 /// What an end means for the next life.
 pub(super) struct End {
     /// Ends in a row before the instance was healthy for `backoff.reset`; the one that is looked at is counted.

@@ -37,6 +37,7 @@ pub mod one_off;
 mod placement;
 mod pool;
 mod ports;
+mod postponed;
 mod ready;
 pub(crate) mod room;
 mod run_once;
@@ -51,6 +52,7 @@ mod workload;
 
 pub(crate) use cache::Cache;
 pub(crate) use nodes::delays_leave;
+pub(crate) use postponed::awaited_replica;
 pub(crate) use status::standing;
 pub(crate) use substitute::uses_port;
 pub(crate) use target::Target;

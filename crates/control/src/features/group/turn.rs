@@ -1,6 +1,6 @@
 //! One group's turn: each of its slots one step on.
 
-use super::assign::{Life, assignment, end, wait};
+use super::assign::{Life, assignment, end, wait, wait_for_data};
 use super::balance::Balance;
 use super::cluster::Cluster;
 use super::placement::{Demand, Placement};
@@ -13,7 +13,7 @@ use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::plan::{Held, Rule};
 use regrow_model::spec::Share;
-use regrow_model::{CauseId, InstanceId, Kind, Name, Ref, Time, observed};
+use regrow_model::{CauseId, Digest, InstanceId, Kind, Name, Ref, Time, observed};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -197,13 +197,17 @@ impl<'t, 'a> Turn<'t, 'a> {
     /// Whether a failed start was the node's fault, and the slot moves. That is no crash of its version.
     fn flees_failed_start(&self, member: &Member<'a>, seen: &observed::Instance) -> bool {
         let version = member.assignment.version;
-        let is_good = self.status.and_then(|status| status.good.as_ref()).is_some_and(|good| good.version == version);
+        let is_good = self.is_good(version);
         let runs = |other: &Member<'_>| other.assignment.version == version && other.running_since().is_some();
         seen.error.as_ref().is_some_and(|error| {
             (error.kind == observed::WorldErrorKind::DiskFull || is_good || self.members.iter().any(runs))
                 && !self.wanted.spec.has_data()
                 && self.cluster.places.avoids(self.demand(), &member.assignment.node)
         })
+    }
+
+    fn is_good(&self, version: Digest) -> bool {
+        self.status.and_then(|status| status.good.as_ref()).is_some_and(|good| good.version == version)
     }
 
     /// The recorded change to the target version.
@@ -233,8 +237,10 @@ impl<'t, 'a> Turn<'t, 'a> {
             Goal::Run => {
                 let until = member.assignment.not_before;
                 if until > self.cluster.now {
-                    let crashes = member.assignment.crashes;
-                    let why = format!("it exited {crashes} times in a row");
+                    let why = match member.instance.is_some_and(|seen| seen.awaits_data) {
+                        true => "it waits for its data".to_owned(),
+                        false => format!("it exited {} times in a row", member.assignment.crashes),
+                    };
                     self.hold(member.id, Rule::Backoff, format!("start {}", member.id), why, Some(until));
                     self.cluster.plan.recheck(until);
                 }
@@ -331,6 +337,13 @@ impl<'t, 'a> Turn<'t, 'a> {
         };
         let backoff = &self.target.group.spec.backoff;
         let same = member.assignment.version == self.target.version;
+        // A new version may name the wrong data, and must be able to fail.
+        if seen.awaits_data && same && self.is_good(member.assignment.version) {
+            let not_before = self.cluster.now.after(wait_for_data(backoff, member.assignment));
+            let life = self.next(member, member.assignment.crashes, not_before, &seen.cause);
+            self.assign(member.id, Some((member, false)), life, why, Vec::new(), false);
+            return;
+        }
         let end = end(seen, member.assignment, self.target.group.spec.node_ports());
         let flees = self.flees_failed_start(member, seen);
         let late_exit = slow_loop::late_exit(self.cluster.view, &self.wanted.spec, member.assignment, seen);

@@ -8,7 +8,7 @@ use crate::features::{condition, hint, image, span, unasked};
 use regrow_model::desired::{Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Instance, Phase, WorldError};
+use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Instance, Phase, WorldError, WorldErrorKind};
 use regrow_model::process::Exit;
 use regrow_model::{
     Action, CauseId, Handle, InstanceId, Name, Outcome, Planned, Recorded, Ref, Time, View, Workload, limits,
@@ -220,7 +220,10 @@ fn start_failed(
 ) -> Recorded {
     let mut recorded = Recorded::default();
     let phase = if perhaps_there { Phase::Stopping } else { Phase::Exited };
-    let next = Instance { phase, error: Some(error.clone()), since: now, ..seen.clone() };
+    let awaits_data = error.kind == WorldErrorKind::WrongData;
+    let kind = if awaits_data { WorldErrorKind::NotFound } else { error.kind };
+    let stored = WorldError { kind, text: error.text.clone() };
+    let next = Instance { phase, error: Some(stored), awaits_data, since: now, ..seen.clone() };
     recorded.changes.push(Change::Put(Record::Instance(id.clone(), Box::new(next))));
     down(view, id, seen.incarnation, &seen.cause, now, &mut recorded.changes);
     let message = error.text.clone();

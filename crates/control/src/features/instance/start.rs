@@ -91,6 +91,7 @@ pub(super) fn first_record(assignment: &desired::Assignment, now: Time) -> Insta
         handle: None,
         exit: None,
         error: None,
+        awaits_data: false,
         hooks: BTreeMap::new(),
         since: now,
         cause: assignment.cause.clone(),

@@ -76,8 +76,19 @@ fn runs(world: &mut World, id: &InstanceId, state: EndpointState) {
     let (version, phase) = (wanted.version, Phase::Running);
     let (exit, error, hooks) = (None, None, BTreeMap::new());
     let cause_ = cause.clone();
-    let seen =
-        Instance { node: node.clone(), incarnation, phase, version, handle, exit, error, hooks, since, cause: cause_ };
+    let seen = Instance {
+        node: node.clone(),
+        incarnation,
+        phase,
+        version,
+        handle,
+        exit,
+        error,
+        awaits_data: false,
+        hooks,
+        since,
+        cause: cause_,
+    };
     world.put(Record::Instance(id.clone(), Box::new(seen)));
     let (address, port, instance, checks) = (wanted.address.clone(), wanted.port, id.clone(), BTreeMap::new());
     let endpoint = Endpoint { node, instance, incarnation, address, port, state, checks, since, cause, canary: None };

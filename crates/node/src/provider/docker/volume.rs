@@ -2,7 +2,7 @@
 
 use super::engine::{self, found, refused};
 use super::{Containers, create};
-use crate::data::Storage;
+use crate::data::DataPlace;
 use crate::error::error;
 use bollard::Docker;
 use bollard::models::{Volume, VolumeCreateRequest};
@@ -14,12 +14,12 @@ use std::path::PathBuf;
 
 impl Containers {
     /// Where the files of a volume are.
-    pub(crate) async fn volume_storage(&self, name: &str) -> Result<Storage, WorldError> {
+    pub(crate) async fn volume_storage(&self, name: &str) -> Result<DataPlace, WorldError> {
         let client = self.engine.client().await?;
-        let Some(volume) = inspect(&client, name).await? else { return Ok(Storage::NoVolume) };
+        let Some(volume) = inspect(&client, name).await? else { return Ok(DataPlace::NoVolume) };
         let path = PathBuf::from(volume.mountpoint);
         let is_plain_folder = volume.driver == "local" && volume.options.is_empty() && path.is_dir();
-        Ok(if is_plain_folder { Storage::Path(path) } else { Storage::HiddenVolume })
+        Ok(if is_plain_folder { DataPlace::Path(path) } else { DataPlace::HiddenVolume })
     }
 
     /// Creates a volume, unless it exists.

@@ -157,10 +157,11 @@ impl Group {
 
 async fn move_instance(target: &Target, id: &InstanceId, to: &Name, yes: bool, wait: &Wait) -> Result<(), Failure> {
     if !yes {
+        let effect = format!("{id} would start empty unless its files are on {to} already");
         if !can_ask() {
-            return Err(Failure::new(Code::Refused, format!("{id} would start on {to} without its data: add --yes")));
+            return Err(Failure::new(Code::Refused, format!("{effect}: add --yes")));
         }
-        confirm(&format!("{id} will start on {to} without the data that it has now. Go on?"))?;
+        confirm(&format!("{effect}. Go on?"))?;
     }
     let wanted = Move { node: to.clone() };
     let applied: Applied = target.client()?.post(&format!("/api/instances/{id}/move"), &wanted).await?;

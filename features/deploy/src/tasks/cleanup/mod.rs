@@ -54,7 +54,7 @@ struct Needs {
 
 /// The work of earlier rounds, which is not repeated.
 #[derive(Default)]
-struct Done {
+struct EarlierRounds {
     images: docker::Images,
     /// The apps whose blobs were swept.
     swept: BTreeSet<Name>,
@@ -64,7 +64,7 @@ struct Done {
 
 pub(crate) async fn run(context: Arc<Context>, mut ticker: Ticker) {
     loop {
-        let mut done = Done::default();
+        let mut done = EarlierRounds::default();
         let start = Instant::now();
         while start.elapsed() < FULL_CHECK_PERIOD {
             ticker.tick().await;
@@ -75,7 +75,7 @@ pub(crate) async fn run(context: Arc<Context>, mut ticker: Ticker) {
     }
 }
 
-async fn round(context: &Arc<Context>, done: &mut Done) -> Result<(), CleanupError> {
+async fn round(context: &Arc<Context>, done: &mut EarlierRounds) -> Result<(), CleanupError> {
     if context.agent.store_outage().is_some() {
         return Ok(());
     }
@@ -99,6 +99,9 @@ impl Needs {
         }
         let running = view.assignments.on(node).flat_map(|(_, assignment)| assignment.value.workload.node_paths());
         let mut paths: Vec<PathBuf> = running.map(PathBuf::from).collect();
+        // The update of a database can outlast many releases, and may still be rolled back.
+        let updating = view.group_status.values().filter(|status| status.rollout.is_some());
+        paths.extend(updating.filter_map(|status| Some(PathBuf::from(&status.good.as_ref()?.group.root))));
         let mut building = BTreeSet::new();
         for deploy in Deploy::all(view) {
             paths.extend(deploy.needed_trees().into_iter().map(|id| PathBuf::from(deploy.wanted.tree_folder(id))));

@@ -103,6 +103,7 @@ impl Cluster {
             handle: None,
             exit: None,
             error: None,
+            awaits_data: false,
             hooks: Default::default(),
             since: self.now,
             cause,
