@@ -5,7 +5,8 @@ use crate::node::Node;
 use crate::project::Project;
 use crate::{Error, Severity, Variables};
 use regrow_model::deploy::join;
-use regrow_model::spec::{ExtraPort, Volume};
+use regrow_model::duration::Span;
+use regrow_model::spec::{ExtraPort, TimeLimit, Volume};
 use regrow_model::{Domain, Name};
 use serde_json::{Value, json};
 
@@ -79,6 +80,7 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
             group["port"] = json!(port);
             group["domain"] = json!(app.domains);
         }
+        allow_initialisation(group);
         // With a free port, a new instance can start before the old one stops.
         if port.is_some() || app.copy.is_some() {
             ["host_port", "host_address", "extra_ports"].into_iter().for_each(|key| group[key] = Value::Null);
@@ -98,11 +100,42 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
     Ok(())
 }
 
+/// Notes the volumes that can start empty where Compose would have found data.
+pub(crate) fn note_empty_volumes(project: &Project<'_>, name_in_compose: Option<&str>) {
+    let other_name = name_in_compose.filter(|name| *name != project.name);
+    let volumes = project.root.get("volumes").into_iter().flat_map(Node::entries);
+    for volume in volumes.filter(|volume| !volume.is_unread()) {
+        if volume.text("external.name").is_some() || volume.flag("external") == Some(true) {
+            volume.note(
+                Severity::Lost,
+                "If this external volume is not on the node at the first start, it is created empty.",
+            );
+        } else if let Some(other) = other_name.filter(|_| volume.get("name").is_none()) {
+            let advice = format!(
+                "The name of this volume begins with `{}_`. To use the data that Compose has in `{other}_…`, give it a `name`.",
+                project.name
+            );
+            volume.note(Severity::Lost, &advice);
+        }
+    }
+}
+
+/// Gives a database the time to initialise that a spec without `health_within` would give it.
+fn allow_initialisation(group: &mut Value) {
+    let is_database = group["domain"].is_null() && volumes(group).any(|volume| volume.is_data());
+    let within = serde_json::from_value::<Span>(group["update"]["health_within"].clone());
+    if is_database && within.is_ok_and(|within| within.0 < TimeLimit::HealthWithin.with_data()) {
+        group["update"]["health_within"] = json!(Span(TimeLimit::HealthWithin.with_data()));
+    }
+}
+
+fn volumes(group: &Value) -> impl Iterator<Item = Volume> {
+    group["volumes"].as_array().into_iter().flatten().filter_map(|volume| volume.as_str()?.parse().ok())
+}
+
 /// Whether a group mounts nothing that only one node has.
 fn can_move(group: &Value) -> bool {
-    let mut volumes =
-        group["volumes"].as_array().into_iter().flatten().filter_map(|it| it.as_str()?.parse::<Volume>().ok());
-    volumes.all(|volume| volume.read_only && volume.source.starts_with('.'))
+    volumes(group).all(|volume| volume.read_only && volume.source.starts_with('.'))
 }
 
 /// Lets a group run on any node if it can. Its name leads there because it is a service.

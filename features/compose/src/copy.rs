@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use crate::project::Project;
-use crate::{Error, Input, Variables, variables};
+use crate::{Error, Input, Variables, dotenv, variables};
 use std::path::Path;
 
 /// The variables that are meant for a copy.
@@ -10,16 +10,31 @@ pub(crate) struct CopyVariables<'a> {
     name: &'a str,
     /// Those of `--env-file`.
     pub(crate) own: Variables,
+    /// The other variables for which the shell has the value of the app's `.env`.
+    sourced: Vec<String>,
 }
 
 impl<'a> CopyVariables<'a> {
     pub(crate) fn read(input: &Input<'_>, name: &'a str) -> Result<CopyVariables<'a>, Error> {
-        let mut own = Variables::new();
+        let mut names = Variables::new();
         for file in input.env_files {
-            let text = (input.read)(file).map_err(Error::Read)?.unwrap_or_default();
-            variables::read(file, &text, input.environment, &mut own)?;
+            variables::read(file, &text_of(input, file)?, input.environment, &mut names)?;
         }
-        Ok(CopyVariables { name, own })
+        // The files are read again, so that their lines use each other's values and not those of the shell.
+        let mut shell = input.environment.clone();
+        shell.retain(|name, _| !names.contains_key(name));
+        // A line can also take its own variable from the shell, as in `A=${A}`.
+        let mut own = input.environment.clone();
+        for file in input.env_files {
+            variables::read(file, &text_of(input, file)?, &shell, &mut own)?;
+        }
+        own.retain(|name, _| names.contains_key(name));
+
+        let mut of_app = Variables::new();
+        // The copy does not need `.env` to be valid.
+        let _ = text_of(input, ".env").and_then(|text| variables::read(".env", &text, &Variables::new(), &mut of_app));
+        of_app.retain(|name, value| shell.get(name) == Some(value) && !dotenv::is_common(name, value));
+        Ok(CopyVariables { name, own, sourced: of_app.into_keys().collect() })
     }
 
     /// Whether an entry of `env_file` is for the copy: `--env-file` names or chooses it, or its path has the copy's name.
@@ -38,7 +53,7 @@ impl<'a> CopyVariables<'a> {
         for (name, value) in self
             .own
             .iter()
-            .filter(|(name, value)| project.input.environment.get(*name).is_some_and(|shell| shell != *value))
+            .filter(|(name, value)| project.variables.get(*name) != Some(*value) && *name != "COMPOSE_PROJECT_NAME")
         {
             let mut intended = project.variables.clone();
             intended.insert(name.clone(), value.clone());
@@ -48,6 +63,19 @@ impl<'a> CopyVariables<'a> {
                 )));
             }
         }
+        for name in &self.sourced {
+            let mut others = project.variables.clone();
+            others.remove(name);
+            if passed == Some(name) || entry.needs_more_than(&others) {
+                return Err(entry.invalid(&format!(
+                    "the copy would get the app's {name} from your shell; give it its own in `--env-file`"
+                )));
+            }
+        }
         Ok(())
     }
+}
+
+fn text_of(input: &Input<'_>, file: &str) -> Result<String, Error> {
+    Ok((input.read)(file).map_err(Error::Read)?.unwrap_or_default())
 }

@@ -15,6 +15,7 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
     let mut notes = Vec::new();
     let document = first_format::upgrade(yaml::parse(input.text)?);
     let mut variables = variables(input, &mut notes)?;
+    let name_in_compose = name(&Input { project_name: None, folder: "", ..*input }, &document, &variables).ok();
     let name = name(input, &document, &variables)?;
     variables.insert("COMPOSE_PROJECT_NAME".to_owned(), name.clone());
     let root = &Node::new(&document, String::new(), "", &variables)?;
@@ -45,6 +46,9 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
         spec["groups"][name] = group;
     }
     app.map(|settings| app::complete(&project, settings, &mut spec)).transpose()?;
+    if app.is_some_and(|app| app.copy.is_none()) {
+        app::note_empty_volumes(&project, name_in_compose.as_deref());
+    }
 
     ["name", "version"].into_iter().filter_map(|key| root.get(key)).for_each(Node::skip);
     for section in ["volumes", "networks", "secrets", "configs"].into_iter().filter_map(|key| root.get(key)) {

@@ -81,7 +81,9 @@ fn read_file(
         None => node.differs("This optional file does not exist. If you create it, import again."),
         Some(_) if node.text("format").is_some() => node.lose(crate::note::OTHER_FILE),
         Some(text) => {
-            let doubts = variables::read(file, &text, &project.variables, all)?;
+            let mut scope = project.variables.clone();
+            scope.extend(project.copy.iter().flat_map(|copy| copy.own.clone()));
+            let doubts = variables::read(file, &text, &scope, all)?;
             if let Some(copy) = &project.copy {
                 let is_own_file = copy.owns_file(project, node, file);
                 let mut known = all.clone();

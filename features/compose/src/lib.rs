@@ -108,9 +108,13 @@ pub fn translate_app(input: &Input<'_>, app: &App<'_>) -> Result<Translation, Er
     checked(document::translate(input, Some(app))?)
 }
 
-/// The `name` of a Compose file, as it is written.
-pub fn written_name(text: &str) -> Option<String> {
-    yaml::parse(text).ok()?.get("name")?.as_str().map(str::to_owned)
+/// The project's name as its files have it: `COMPOSE_PROJECT_NAME` in the text of `.env`, or else `name`.
+pub fn written_name(text: &str, env_text: &str) -> Option<String> {
+    let mut variables = Variables::new();
+    // The translation reports a file that is not valid.
+    let _ = variables::read(".env", env_text, &Variables::new(), &mut variables);
+    let in_file = || yaml::parse(text).ok()?.get("name")?.as_str().map(str::to_owned);
+    variables.remove("COMPOSE_PROJECT_NAME").filter(|name| !name.is_empty()).or_else(in_file)
 }
 
 fn checked(translation: Translation) -> Result<Translation, Error> {

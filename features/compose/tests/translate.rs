@@ -6,7 +6,8 @@ use regrow_spec::SourceFile;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
-const FILES: [(&str, &str); 9] = [
+const FILES: [(&str, &str); 10] = [
+    ("derived.env", "V=qa\nURL=pg://${V}"),
     ("live.env", "URL=pg://live\nV=live"),
     ("qa.env", "URL=pg://qa\nV=qa\nFILE=web"),
     (".env.staging", "URL=pg://staging"),
@@ -271,6 +272,8 @@ fn a_copy_gets_no_value_of_its_app() {
         ("environment: [V]", Some("qa.env"), Err("V from your shell")),
         ("environment: {A: 'x${V}'}", Some("qa.env"), Err("V from your shell")),
         ("environment: [V]", Some("web.env"), Ok("v")),
+        ("environment: [URL]", Some("derived.env"), Err("URL from your shell")),
+        ("env_file: .env", Some("derived.env"), Ok("pg://qa qa")),
     ] {
         let text = format!("services: {{web: {{image: a, {service}}}}}");
         let env_files = Vec::from_iter(env_file.map(str::to_owned));
@@ -284,6 +287,35 @@ fn a_copy_gets_no_value_of_its_app() {
             (result, _) => panic!("{service}: {result:?}"),
         }
     }
+}
+
+#[test]
+fn a_copy_gets_nothing_from_a_sourced_env_file() {
+    let environment = &[("PASSWORD".to_owned(), "hunter2".to_owned())].into();
+    let text = "services: {web: {image: a, environment: {URL: 'pg://${PASSWORD}'}}}";
+    let app = App { domains: &[], copy: Some("staging"), sets_secrets: true, may_spread: false };
+    let error =
+        translate_app(&Input { environment, env_files: &["qa.env".to_owned()], ..input(text) }, &app).unwrap_err();
+    assert!(error.to_string().contains("the app's PASSWORD from your shell"), "{error}");
+}
+
+#[test]
+fn the_database_of_an_app_gets_time_and_notes_on_its_volumes() {
+    let text = "name: prod
+volumes: {renamed: {}, outside: {external: true}, named: {name: pg}}
+services:
+  db: {image: a, volumes: ['renamed:/a', 'outside:/b', 'named:/c'], healthcheck: {test: ready}, stop_grace_period: 10s}";
+    let app = App { domains: &[], copy: None, sets_secrets: true, may_spread: false };
+    let Translation { spec, notes, .. } =
+        translate_app(&Input { project_name: Some("shop"), ..input(text) }, &app).unwrap();
+    let mut places = Vec::from_iter(notes.into_iter().flat_map(|note| note.places));
+    places.sort();
+    assert_eq!(places, ["volumes.outside", "volumes.renamed"]);
+
+    let spec = regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap();
+    let group = spec.groups.values().next().unwrap();
+    assert_eq!(spec::TimeLimit::HealthWithin.of(group).as_secs(), 300);
+    assert_eq!(spec::TimeLimit::StopGrace.of(group).as_secs(), 10);
 }
 
 fn input(text: &str) -> Input<'_> {

@@ -30,9 +30,11 @@ impl TimeLimit {
     /// The limit for a group: the longer default if it has data, unless its spec sets the key.
     pub fn of(self, group: &Group) -> Duration {
         let is_set = !self.is_default_in(group) || group.explicit_limits.contains(&self);
-        if is_set || !group.has_data() {
-            return self.value_in(group);
-        }
+        if is_set || !group.has_data() { self.value_in(group) } else { self.with_data() }
+    }
+
+    /// The default for a group with data.
+    pub fn with_data(self) -> Duration {
         Duration::from_secs(match self {
             TimeLimit::HealthWithin => 5 * 60,
             TimeLimit::ReplaceFailing => 60 * 60,

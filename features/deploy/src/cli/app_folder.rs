@@ -98,10 +98,11 @@ impl<'a> AppFolder<'a> {
         self.flags.name.is_none() && self.spec_source() != SpecSource::Written
     }
 
-    /// The `name` in its Compose file.
-    pub(super) fn compose_name(&self) -> Option<String> {
+    /// The name of its Compose project. `env_file` replaces `.env`.
+    pub(super) fn compose_name(&self, env_file: Option<&Path>) -> Option<String> {
         let AppFile::Compose(file) = &self.file else { return None };
-        regrow_compose::written_name(&regrow_text::read(&self.path.join(file)).ok()?)
+        let env_text = regrow_text::read(env_file.unwrap_or(&self.path.join(".env"))).unwrap_or_default();
+        regrow_compose::written_name(&regrow_text::read(&self.path.join(file)).ok()?, &env_text)
     }
 
     /// The text of its spec, and the secrets that come with it. `values` is for a Compose file.

@@ -118,7 +118,7 @@ impl Folder {
         // Another project may have taken the name during the build.
         let running: App = client.get(&format!("/api/apps/{app}")).await?;
         let Some(origin) = &running.origin else { return Ok(None) };
-        let project = project::describe(folder, sources);
+        let project = project::describe(folder, sources, self.env_file.as_deref());
         let is_new = origin.project.is_none() && origin.subjects.is_empty();
         // The agent refuses to turn an app into a copy, or a copy into an app.
         let is_refused = origin.copy != self.app.copy && !origin.is_removed;

@@ -24,7 +24,7 @@ const FILES_COMPARED: usize = 200;
 const DIGITS_MIN: usize = 7;
 
 /// `sources`: the paths in the folder that are shipped.
-pub(super) fn describe(folder: &AppFolder<'_>, sources: &[PathBuf]) -> Project {
+pub(super) fn describe(folder: &AppFolder<'_>, sources: &[PathBuf], env_file: Option<&Path>) -> Project {
     let names = sources.iter().filter_map(|path| path.iter().next()?.to_str());
     let names: BTreeSet<&str> =
         names.filter(|name| !USUAL_ENTRIES.iter().any(|usual| name.starts_with(usual))).collect();
@@ -32,7 +32,7 @@ pub(super) fn describe(folder: &AppFolder<'_>, sources: &[PathBuf]) -> Project {
         host: rustix::system::uname().nodename().to_string_lossy().into_owned(),
         folder: folder.path.display().to_string(),
         entries: names.into_iter().take(ENTRIES_MAX).map(str::to_owned).collect(),
-        compose_name: folder.compose_name(),
+        compose_name: folder.compose_name(env_file),
         repository: git::repository(&folder.path),
     }
 }
