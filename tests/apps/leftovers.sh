@@ -19,12 +19,16 @@ groups:
 END
 echo PASSWORD=opens-the-data >app.env
 echo code-of-the-app >shop/code
+mkdir shop/media
+echo logo >shop/media/logo
 deploy --env-file app.env
 echo code-of-the-copy >shop/code
 deploy --as staging
 copies_of() { exits '0|1' grep -rl "$1" files? n?/uploads | cut -d/ -f1 | xargs; }
 is 'files1 files2 files3 n1 n2 n3' copies_of code-of-the-app
 echo photo >"$(echo files3/shop/releases/*/)upload"
+mv files3/shop/releases/*/media other-disk
+ln -s "$PWD/other-disk" "$(echo files3/shop/releases/*/)media"
 start 1 job env -C files1/shop/releases/*/ sleep 600
 
 stop TERM n2
@@ -44,6 +48,7 @@ soon is staging-shop ls n3/uploads
 is 'files1 files2 files3 n1 n2 n3' copies_of code-of-the-copy
 is row cat files1/shop/shared/data/rows
 is photo cat files3/shop/saved/*/upload
+is logo cat other-disk/logo
 has shop-password regrow secret ls
 
 echo "--- the store forgets its services"
@@ -52,3 +57,12 @@ stop TERM n1
 own_node 1
 soon lacks /service/web regrow kv ls /regrow/observed/
 has /service/staging-web regrow kv ls /regrow/observed/
+
+echo "--- a node that starts with an empty store, weeks later, keeps its uploads"
+stop TERM n1
+mv n1/store lost-store
+find files1/*/releases/*.json n1/uploads -type f -exec touch -c -d '-30 days' {} +
+for pid in $(pids 1 busybox); do kill "$pid"; done
+own_node 1
+soon lacks files1 copies_of code-of-the-copy
+has n1 copies_of code-of-the-copy

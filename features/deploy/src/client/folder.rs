@@ -168,12 +168,7 @@ impl DeployFolder<'_> {
         let saved = self.saved(id);
         if self.tree(id).exists() {
             rename(&self.tree(id), &saved)?;
-            for (path, known) in self.stamps(id).unwrap_or_default() {
-                if stamp(&saved.join(&path)).ok() == Some(known) {
-                    fs::remove_file(saved.join(path))?;
-                }
-            }
-            if !remove_empty(&saved)? {
+            if !remove_shipped(&saved, "", &self.stamps(id).unwrap_or_default())? {
                 tracing::warn!(
                     "kept files that were written into a deployed folder in {}; use `data` for them",
                     saved.display()
@@ -305,13 +300,17 @@ fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)
 }
 
-/// Removes empty folders and Python's caches, and returns whether nothing is left.
-fn remove_empty(folder: &Path) -> io::Result<bool> {
+/// Removes unchanged files, empty folders and Python's caches, and returns whether nothing is left. It follows no link.
+///
+/// `prefix`: the folder's path in its tree, with a slash at the end.
+fn remove_shipped(folder: &Path, prefix: &str, stamps: &Stamps) -> io::Result<bool> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
+        let in_tree = format!("{prefix}{}", entry.file_name().display());
         match entry.file_type()?.is_dir() {
             true if entry.file_name() == "__pycache__" => fs::remove_dir_all(entry.path())?,
-            true => _ = remove_empty(&entry.path())?,
+            true => _ = remove_shipped(&entry.path(), &format!("{in_tree}/"), stamps)?,
+            false if stamps.get(&in_tree) == Some(&stamp(&entry.path())?) => fs::remove_file(entry.path())?,
             false => {}
         }
     }

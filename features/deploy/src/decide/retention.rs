@@ -25,7 +25,8 @@ impl Retention {
         Retention { count_min: 0, count_max: 4, age_max: Duration::from_secs(6 * 3_600) };
     /// For the uploads of an app that the store does not know. They may be the only copy of its releases, and the store
     /// may be about to be restored.
-    pub(crate) const UNKNOWN_APP: Retention = Retention { count_max: usize::MAX, ..Retention::UPLOADS };
+    pub(crate) const UNKNOWN_APP: Retention =
+        Retention { count_min: 0, count_max: usize::MAX, age_max: Duration::from_secs(7 * 24 * 3_600) };
     /// For a deploy that is gone.
     pub(crate) const NONE: Retention = Retention { count_min: 0, count_max: 0, age_max: Duration::ZERO };
 
@@ -54,7 +55,7 @@ mod tests {
             (Retention::CHECKOUTS, 30_000, 5),
             (Retention::UPLOADS, 60, 4),
             (Retention::UPLOADS, 30_000, 0),
-            (Retention::UNKNOWN_APP, 60, 20),
+            (Retention::UNKNOWN_APP, 30_000, 20),
             (Retention::NONE, 20, 1),
         ] {
             let tree = |number: u64| (Duration::from_secs(number * seconds_apart), Digest::of_json(&number));

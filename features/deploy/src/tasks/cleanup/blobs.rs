@@ -4,7 +4,7 @@ use super::{CleanupError, Needs, in_folder, names_in, removals, with_ages};
 use crate::client::blobs::Blobs;
 use crate::context::Context;
 use crate::decide::retention::Retention;
-use regrow_model::Name;
+use regrow_model::{Digest, Name};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -57,9 +57,7 @@ impl Sweep {
         unused.retain(|(_, id)| !self.needs.uploads.contains(&(self.app.clone(), *id)));
         let (of_removed, others) = unused.into_iter().partition(|(last_use, _)| Some(*last_use) <= self.removed_at);
         let mut expired = Retention::NONE.expired(with_ages(of_removed, self.needs.at));
-        let retention =
-            if self.needs.deploys.contains_key(&self.app) { Retention::UPLOADS } else { Retention::UNKNOWN_APP };
-        expired.extend(retention.expired(with_ages(others, self.needs.at)));
+        expired.extend(self.expired(others));
         if expired.is_empty() && has_trees && !self.is_first {
             return Ok(());
         }
@@ -68,5 +66,16 @@ impl Sweep {
             self.blobs.keep(*id)?;
         }
         self.blobs.sweep(&expired)
+    }
+
+    fn expired(&self, mut unused: Vec<(SystemTime, Digest)>) -> Vec<Digest> {
+        if self.needs.deploys.contains_key(&self.app) {
+            return Retention::UPLOADS.expired(with_ages(unused, self.needs.at));
+        }
+        // The time during which the node was down does not count.
+        for (last_use, _) in &mut unused {
+            *last_use = self.needs.joined_at.max(*last_use);
+        }
+        Retention::UNKNOWN_APP.expired(with_ages(unused, self.needs.at))
     }
 }

@@ -42,6 +42,8 @@ enum CleanupError {
 struct Needs {
     /// When the view was read. A file that was used later may belong to a newer deploy.
     at: SystemTime,
+    /// When this agent joined the store that it has now.
+    joined_at: SystemTime,
     leads: bool,
     has_docker: bool,
     deploys: BTreeMap<Name, Arc<desired::Deploy>>,
@@ -111,6 +113,7 @@ impl Needs {
         }
         Some(Needs {
             at: SystemTime::now(),
+            joined_at: SystemTime::UNIX_EPOCH + Duration::from_millis(view.nodes[node].since.0),
             leads: reconciler.leads(),
             has_docker: view.images.get(node).is_some_and(|images| images.no_docker.is_none()),
             deploys: view.deploys.iter().map(|(name, wanted)| (name.clone(), wanted.value.clone())).collect(),
