@@ -34,6 +34,8 @@ has 'group/notes-web has its own volume /data.*notes-web-data:/data' cat said
 lacks 'volume /tmp' cat said
 echo 'services: {web: {image: base, scale: 2}}' >blog/compose.yaml
 has 'own volume /data.*one replica' plan blog --file compose.yaml
+echo 'services: {web: {image: base}}' >blog/compose.yaml
+has 'volume /data, which is empty after a rename' plan blog --file compose.yaml
 
 echo "--- without the cache, each build has a new id"
 cat >bin/docker <<END
@@ -51,3 +53,5 @@ echo '{name: one, services: {web: {image: base, scale: 0}}}' >blog/compose.yaml
 regrow deploy -C blog --file compose.yaml
 sed s/one/two/ blog/compose.yaml >blog/compose.two.yaml
 has 'its Compose file has the name `one`' exits 3 plan blog --file compose.two.yaml
+echo COMPOSE_PROJECT_NAME=three >three.env
+has 'has the name `one`' exits 3 plan blog --file compose.yaml --env-file three.env

@@ -26,6 +26,7 @@ is row cat old/table
 regrow data accept db-0 --yes
 soon is 'row row' xargs -a old/table
 
+soon only_pid
 rm old/table
-kill "$(pids 1 sleep)"
+kill "$(only_pid)"
 soon has 'had content and is empty now' regrow events

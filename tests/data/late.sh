@@ -2,9 +2,12 @@
 # An app names its data only after it has run for a while. Later, another project takes its name.
 # shellcheck source=tests/apps/lib.sh disable=SC2119
 . "$REPOSITORY/tests/apps/lib.sh"
+# shellcheck source=tests/data/lib.sh
+. "$REPOSITORY/tests/data/lib.sh"
 
 spec() { # DATA MIGRATION
     cat >shop/regrow.yaml <<END
+app: shop
 release: ["$2"]
 groups:
   web:
@@ -12,11 +15,17 @@ groups:
     data: [$1]
     check: {script: ["true"], interval: 200ms}
     drain: 0s
+    placement: {nodes: [n1]}
 END
 }
 photos() { wc -l <$shared/uploads/photos; }
 has_more_photos() { [ "$(photos)" -gt "$1" ]; }
+repository() { # FOLDER
+    git init -q "$1"
+    git -C "$1" remote add origin "git@git.test:team/$1.git"
+}
 shared=files1/shop/shared
+repository shop
 mkdir shop/uploads
 touch shop/uploads/.gitkeep
 
@@ -40,13 +49,19 @@ cp -p "$first/shop.db" $shared
 deploy
 soon is 'row row' xargs -a $shared/shop.db
 
+echo "--- so must a file that has replaced its link"
+echo saved >dump
+mv dump "/proc/$(only_pid)/cwd/shop.db"
+touch shop/new-code
+has 'has replaced the link' exits 1 deploy
+
 echo "--- the data outlives its first release, and stays with its project"
 regrow deploy rm shop --yes
 soon test ! -e "$first"
 is $'.gitkeep\nfirst\nphotos' env LC_ALL=C ls -A $shared/uploads
 mkdir -p other/shop
 cp shop/regrow.yaml other/shop
-touch other/shop/server.js
+repository other/shop
 has 'the removed app shop.* another project' exits 3 regrow deploy -C other/shop </dev/null
 deploy
 soon is 'row row row' xargs -a $shared/shop.db

@@ -16,3 +16,7 @@ is_refused() { # PATTERN: an instance cannot start for this reason
 stop_group() { # GROUP
     regrow group scale "$1" 0 --wait 1m
 }
+
+only_pid() { # Of the cluster's one instance
+    regrow status --json | jq -e '.groups[0].instances[0].pid'
+}

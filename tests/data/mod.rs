@@ -110,7 +110,7 @@ fn an_app_keeps_its_files_through_releases() {
 
 #[test]
 fn files_of_a_running_app_become_its_data() {
-    needs!(SCRIPT);
+    needs!(SCRIPT, "git");
     support::script::run("data/late.sh", 1, &[], &[]);
 }
 

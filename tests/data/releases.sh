@@ -11,7 +11,7 @@ app: $1
 release: {in: tasks, command: ["$4"]}
 groups:
   tasks: {size: 0, command: ["true"]}
-  web: {command: [python3, web.py], user: nobody, data: [$3], check: &check {script: ["true"], interval: 200ms}, drain: 0s}
+  web: {command: [python3, web.py], user: ${RUNS_AS:-nobody}, data: [$3], check: &check {script: ["true"], interval: 200ms}, drain: 0s}
   $2:
     command: [sh, -c, 'echo \${INSTANCE} >>graph.db/table; exec flock -nF graph.db/table sleep 600']
     data: [graph.db/]
@@ -22,7 +22,8 @@ END
 }
 cat >shop/web.py <<'END'
 import os, signal, sqlite3
-sqlite3.connect("shop.sqlite3").executescript("create table if not exists starts (n); insert into starts values (1)")
+database = sqlite3.connect("shop.sqlite3")
+database.executescript("pragma journal_mode = wal; create table if not exists starts (n); insert into starts values (1)")
 if os.path.islink("uploads"):
     open("uploads/avatars/1.png", "w").close()
 signal.pause()
@@ -33,7 +34,7 @@ shared=files1/shop/shared
 starts() { python3 -c "import sqlite3; print(*sqlite3.connect('file:$shared/shop.sqlite3?mode=ro', uri=True).execute('select count(*) from starts').fetchone())"; }
 
 own_node 1
-spec shop db shop.sqlite3 true
+RUNS_AS=daemon spec shop db shop.sqlite3 true
 deploy
 soon is 1 starts
 spec shop db 'shop.sqlite3, uploads' true

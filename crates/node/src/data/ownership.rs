@@ -7,11 +7,14 @@ use regrow_control::features::data::verdict::Content;
 use regrow_model::Workload;
 use regrow_model::data::{DataKind, DataLocation, ExpectedData};
 use regrow_model::observed::{WorldError, WorldErrorKind};
-use rustix::fs::{AtFlags, Gid, Mode, Uid, chmod, chown, chownat, stat};
+use rustix::fs::{AtFlags, CWD, Gid, Mode, Uid, chmod, chown, chownat, lstat, stat};
 use rustix::process::geteuid;
 use std::io;
 use std::ops::ControlFlow;
 use std::path::Path;
+
+/// SQLite keeps these files beside a database. Source: sqlite.org/tempfiles.html.
+const JOURNAL_SUFFIXES: [&str; 3] = ["-journal", "-shm", "-wal"];
 
 /// The user and the group that an instance runs as.
 #[derive(Clone, Copy, Debug)]
@@ -68,6 +71,12 @@ impl Owner {
             }
             Ok(ControlFlow::Continue(()))
         })?;
+        for suffix in JOURNAL_SUFFIXES.iter().filter(|_| top.is_file()) {
+            let journal = format!("{}{suffix}", top.display());
+            if lstat(&journal).is_ok_and(|file| file.st_uid == previous.as_raw()) {
+                chownat(CWD, &journal, Some(self.user), self.group, AtFlags::SYMLINK_NOFOLLOW)?;
+            }
+        }
         if stat(top)?.st_uid == previous.as_raw() { self.take(top) } else { Ok(()) }
     }
 }

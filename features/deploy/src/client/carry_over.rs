@@ -6,6 +6,7 @@
 use super::DeployFolder;
 use super::folder::{create_shared, stamp};
 use regrow_model::Digest;
+use regrow_node::release::Stamp;
 use regrow_sys::file::{if_exists, sync_folder_of};
 use rustix::fs::{CWD, FileType, RenameFlags, renameat_with};
 use std::collections::BTreeSet;
@@ -24,6 +25,12 @@ pub(crate) enum CarryOverError {
         to.display()
     )]
     SingleFile { from: PathBuf, to: PathBuf },
+    #[error(
+        "the app has replaced the link {} by a file, which the new release would lack; name a folder in `data` for that \
+         file, and copy it there",
+        .0.display()
+    )]
+    ReplacedLink(PathBuf),
     #[error("cannot move the app's files from {} to {}: {error}; copy them, and deploy again", from.display(), to.display())]
     Move { from: PathBuf, to: PathBuf, error: io::Error },
 }
@@ -63,7 +70,7 @@ pub(crate) fn carry_over(
 
 fn links_to_shared(folder: &DeployFolder<'_>, tree: Digest) -> Vec<String> {
     let stamps = folder.stamps(tree).into_iter().flatten();
-    let links = stamps.filter(|(_, (_, mode, ..))| FileType::from_raw_mode(*mode) == FileType::Symlink);
+    let links = stamps.filter(|(_, known)| is_link(known));
     let paths = links.map(|(path, _)| path);
     paths.filter(|path| is_link_to(&folder.tree(tree).join(path), &folder.shared(path))).collect()
 }
@@ -73,6 +80,9 @@ impl WrittenPath<'_> {
         let failed = |error| CarryOverError::Move { from: self.in_tree.clone(), to: self.in_shared.clone(), error };
         if !self.has_written_files().map_err(failed)? {
             return Ok(());
+        }
+        if self.has_replaced_link() {
+            return Err(CarryOverError::ReplacedLink(self.in_tree.clone()));
         }
         self.remove_unused_link().map_err(failed)?;
         let existing = Listing::of(&self.in_shared).map_err(failed)?;
@@ -102,11 +112,19 @@ impl WrittenPath<'_> {
         Ok(Listing::of(&self.in_tree)?.files.iter().any(|file| file.is_file() && !is_as_shipped(file)))
     }
 
+    /// Many programs save by renaming a new file over the old one.
+    fn has_replaced_link(&self) -> bool {
+        let was_link =
+            self.folder.stamps(self.tree).is_some_and(|stamps| stamps.get(self.relative).is_some_and(is_link));
+        let modified = |path: &Path| path.metadata().and_then(|file| file.modified()).ok();
+        was_link && self.in_tree.is_file() && modified(&self.in_tree) > modified(&self.in_shared)
+    }
+
     /// `empty_folders`: those that the new release has created in `shared`.
     fn move_folder(&self, empty_folders: &[PathBuf]) -> io::Result<()> {
         empty_folders.iter().rev().try_for_each(fs::remove_dir)?;
 
-        // Otherwise the removal of the tree would delete its shipped files from the data.
+        // Otherwise a change of the data would count as an edit of the release, and be reverted.
         let mut stamps = self.folder.stamps(self.tree).unwrap_or_default();
         stamps.retain(|path, _| !Path::new(path).starts_with(self.relative));
         self.folder.write_stamps(self.tree, &stamps)?;
@@ -151,6 +169,10 @@ impl Listing {
         }
         Ok(listing)
     }
+}
+
+fn is_link((_, mode, ..): &Stamp) -> bool {
+    FileType::from_raw_mode(*mode) == FileType::Symlink
 }
 
 fn is_link_to(link: &Path, target: &Path) -> bool {

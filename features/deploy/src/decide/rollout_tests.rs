@@ -169,6 +169,15 @@ fn an_absent_replica_postpones_only_the_update_of_its_database() {
 }
 
 #[test]
+fn the_data_of_a_group_outside_the_app_gets_a_warning() {
+    let mut shop = Shop::new("");
+    shop.apply("", "groups: {wiki: {command: [v1], data: [/srv/pg]}}").expect("applied");
+    shop.push_files(files("groups: {db: {command: [v1], data: [/srv/pg]}}", &[]), true).pass(60);
+    let plan = &shop.deploy().state.commits[0].reason;
+    assert!(plan.contains("group wiki, which is not of this app, writes to /srv/pg too"), "{plan}");
+}
+
+#[test]
 fn a_branch_that_was_never_fetched_is_worse_than_a_forge_that_is_down() {
     let mut shop = Shop::new("");
     shop.push("v1", "v1").pass(60);

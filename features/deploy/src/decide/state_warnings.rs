@@ -43,10 +43,12 @@ impl AppState<'_> {
     /// Each has a finding and its remedy.
     pub(crate) fn warnings(&self) -> Vec<[String; 2]> {
         let mut warnings = Vec::new();
-        for (name, group) in self.spec.groups.iter().filter(|(_, group)| has_several(group)) {
-            warnings.extend(self.undeclared_volumes(name, group).map(|path| {
-                let finding = format!("each instance of group/{name} has its own volume {path}, so its data is split");
-                [finding, self.remedy(name, group, path)]
+        for (name, group) in self.spec.groups.iter().filter(|(_, group)| !group.once) {
+            warnings.extend(self.undeclared_volumes(name, group).map(|path| self.of_volume(path, name, group)));
+            let snapshots = group.data.iter().filter(|path| path.ends_with(".rdb") && !path.starts_with('/'));
+            warnings.extend(snapshots.map(|path| {
+                let finding = format!("Redis replaces {path} when it saves, so that file does not outlive a release");
+                [finding, "give Redis a `dir` of its own, and name that folder in `data`".to_owned()]
             }));
         }
         if let Some((name, group)) = self.group_with_local_state() {
@@ -79,6 +81,15 @@ impl AppState<'_> {
         let with_code = groups.filter(|(_, group)| group.provider == Provider::Process || group.has_own_image());
         let largest = with_code.max_by_key(|(_, group)| group.size).filter(|_| !self.has_data());
         largest.filter(|(_, group)| self.source == SpecSource::Derived || has_several(group))
+    }
+
+    fn of_volume(&self, path: &str, name: &Name, group: &Group) -> [String; 2] {
+        let finding = if has_several(group) {
+            format!("each instance of group/{name} has its own volume {path}, so its data is split")
+        } else {
+            format!("the image of group/{name} has a volume {path}, which is empty after a rename or a move")
+        };
+        [finding, self.remedy(name, group, path)]
     }
 
     fn of_local(&self, state: &LocalState, name: &Name, group: &Group) -> [String; 2] {

@@ -2,7 +2,7 @@
 //! is left behind becomes a risk in the plan.
 
 use super::risk::DataRisk;
-use super::split;
+use super::{mounts, split};
 use crate::apply::applied::Applied;
 use crate::features::deploy::Deploy;
 use crate::features::group::{data_locations, reaches};
@@ -30,6 +30,7 @@ pub(crate) fn follow(view: &View, applied: &mut Applied, cause: &CauseId) {
         edit.check_return(name);
         edit.check_other_nodes(name);
         edit.check_placement(name);
+        edit.check_mounts(name);
     }
     edit.leave(&leftovers);
     edit.note_removed_apps();
@@ -238,6 +239,16 @@ impl<'a> DataEdit<'a> {
                 self.risks.entry(name.clone()).or_default().push(risk);
             }
         }
+    }
+
+    fn check_mounts(&mut self, name: &Name) {
+        let Some(after) = self.after(name) else { return };
+        let mut risks = mounts::lone_databases(self.view, name, after);
+        if let Some(before) = self.before(name) {
+            let slots = self.records.keys().filter(|id| id.group == *name);
+            risks.extend(slots.flat_map(|id| mounts::remounted(self.view, id, before, after)));
+        }
+        self.risks.entry(name.clone()).or_default().extend(risks);
     }
 
     /// Removes data from its old slot if it needs no record there, and reports the rest.

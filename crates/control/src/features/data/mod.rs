@@ -14,6 +14,7 @@ mod edit;
 mod expect;
 pub mod listing;
 mod memory;
+mod mounts;
 mod prepare;
 mod request;
 mod risk;

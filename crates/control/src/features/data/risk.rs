@@ -44,6 +44,17 @@ pub enum DataRisk {
          `placement: {{nodes: [NODE]}}`"
     )]
     SplitBetweenGroups { location: String, other: Name },
+    #[error("{instance} would see {location} at {to} instead of {from}, and starts empty if it still looks there")]
+    Remounted { instance: InstanceId, location: String, from: String, to: String },
+    #[error(
+        "the journal of {location} stays in the container, so its last transactions are lost at a restart; mount a folder \
+         that has the file"
+    )]
+    LoneDatabase { location: String },
+    #[error(
+        "group {other}, which is not of this app, writes to {location} too; unless that is intended, rename it here"
+    )]
+    SharedWithOther { location: String, other: Name },
 }
 
 /// A change would start an instance without its current data. Nothing was changed.
@@ -61,11 +72,14 @@ impl DataRisk {
         match self {
             DataRisk::Replaced { .. }
             | DataRisk::Unused { .. }
+            | DataRisk::Remounted { .. }
             | DataRisk::Returns { .. }
             | DataRisk::Elsewhere { .. } => true,
             DataRisk::Orphaned { .. }
             | DataRisk::Inherited { .. }
             | DataRisk::Stays { .. }
+            | DataRisk::LoneDatabase { .. }
+            | DataRisk::SharedWithOther { .. }
             | DataRisk::Split { .. }
             | DataRisk::SplitBetweenGroups { .. } => false,
         }

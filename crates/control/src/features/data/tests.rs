@@ -182,6 +182,22 @@ fn a_placement_that_cannot_move_data_gets_a_warning() {
 }
 
 #[test]
+fn a_container_must_find_its_data_at_the_same_path() {
+    let groups = |volume: &str| format!("db: {{provider: docker, image: 'db:1', command: [v1], volumes: ['{volume}']}}");
+    for (volume, is_refused) in [
+        ("./data/pg:/var/pg/", false),
+        ("./data:/var", false),
+        ("./data:/var/pg", true),
+        ("./data/pg:/var/other", true),
+    ] {
+        let mut world = running(&groups("./data/pg:/var/pg"));
+        assert_eq!(apply(&mut world, &groups(volume), false).is_err(), is_refused, "{volume}");
+    }
+    let risks = apply(&mut running(""), &groups("./shop.db:/app/shop.db"), false);
+    assert!(matches!(risks.as_deref(), Ok([DataRisk::LoneDatabase { .. }])), "{risks:?}");
+}
+
+#[test]
 fn only_a_replaced_location_gets_a_successor() {
     for (paths, successor) in [("copy", Some("/srv/copy")), ("pg/tables, added", None), ("pg", None)] {
         let mut world = running("db: {command: [v1], data: [pg/tables]}");

@@ -89,6 +89,7 @@ impl Deploy<'_> {
             applied.recorded.changes.iter().filter_map(|change| retry(self.view, change)).collect();
         applied.recorded.changes.extend(retried);
         data::follow(self.view, &mut applied, cause);
+        self.warn_of_shared_data(&mut applied);
         applied
     }
 }

@@ -1,10 +1,14 @@
-//! Protects the other apps of a cluster from a deploy: their calls to it, and their secrets.
+//! Protects the other apps of a cluster from a deploy: their calls to it, their secrets and their data.
 
 use super::error::DeployError;
 use super::records::Deploy;
+use crate::apply::applied::Applied;
+use crate::features::data::DataRisk;
+use crate::features::group::data_locations;
 use regrow_model::deploy::Release;
+use regrow_model::key::{Change, Record};
 use regrow_model::spec::LinkVariable;
-use regrow_model::{Kind, Name, Ref};
+use regrow_model::{InstanceId, Kind, Name, Ref, desired};
 use std::collections::BTreeSet;
 
 impl Deploy<'_> {
@@ -42,6 +46,38 @@ impl Deploy<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Adds a warning for each location of a written group that a group outside this app has too.
+    pub(super) fn warn_of_shared_data(self, applied: &mut Applied) {
+        for change in &applied.recorded.changes {
+            let Change::Put(Record::DesiredGroup(name, group)) = change else { continue };
+            if !group.spec.has_data() {
+                continue;
+            }
+            let object = Ref::new(Kind::Group, name);
+            if let Some(difference) = applied.differences.iter_mut().find(|difference| difference.object == object) {
+                difference.data_risks.extend(self.shared_data(name, group));
+            }
+        }
+    }
+
+    fn shared_data(self, name: &Name, group: &desired::Group) -> Vec<DataRisk> {
+        let locations = |name: &Name, group: &desired::Group| {
+            data_locations(self.view, group, &InstanceId { group: name.clone(), slot: 0 })
+        };
+        let own = locations(name, group);
+        let is_foreign = |other: &Name| other != name && !self.owns(&Ref::new(Kind::Group, other));
+        let mut risks = Vec::new();
+        for (other, group) in
+            self.view.groups.iter().filter(|(other, group)| group.spec.has_data() && is_foreign(other))
+        {
+            let shared = locations(other, group).into_iter().filter(|location| own.contains(location));
+            risks.extend(
+                shared.map(|location| DataRisk::SharedWithOther { location: location.name, other: other.clone() }),
+            );
+        }
+        risks
     }
 
     /// A secret that the current release uses already is shared on purpose.

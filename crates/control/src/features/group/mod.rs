@@ -57,7 +57,7 @@ pub(crate) use status::standing;
 pub(crate) use substitute::uses_port;
 pub(crate) use target::Target;
 pub(crate) use topic::Topic;
-pub(crate) use workload::{data_locations, reaches};
+pub(crate) use workload::{data_locations, paths_in_container, reaches};
 
 use regrow_model::{Plan, Time, View};
 

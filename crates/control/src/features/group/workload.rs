@@ -11,8 +11,8 @@ use regrow_model::secret::{Placeholder, SecretVariable, SecretVersion};
 use regrow_model::spec::{LinkVariable, Provider, Volume};
 use regrow_model::{InstanceId, View, Workload, desired};
 use regrow_render::absolute;
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 /// The workload of a slot at a place.
 pub(super) fn workload(view: &View, target: &Target<'_>, id: &InstanceId, place: &Placement) -> Workload {
@@ -34,6 +34,21 @@ pub(crate) fn reaches(view: &View, group: &desired::Group, id: &InstanceId, loca
         Workload::Process(process) => process.data.iter().any(contains),
         Workload::Docker(container) => container.mounts.iter().any(|mount| !mount.read_only && contains(&mount.source)),
     }
+}
+
+/// The paths at which the container of a slot sees a location. A process has none.
+pub(crate) fn paths_in_container(
+    view: &View,
+    group: &desired::Group,
+    id: &InstanceId,
+    location: &str,
+) -> BTreeSet<PathBuf> {
+    let Workload::Docker(container) = in_slot(view, group, id) else { return BTreeSet::new() };
+    let inside = |mount: &Mount| {
+        let rest = Path::new(location).strip_prefix(&mount.source).ok()?;
+        Some(Path::new(&mount.target).components().chain(rest.components()).collect())
+    };
+    container.mounts.iter().filter_map(inside).collect()
 }
 
 /// The workload at the slot's present place. The paths of its data do not depend on the node's name.
