@@ -27,7 +27,7 @@ const PROGRAM: &str = "etcd";
 const NAME_OF_NODES: &str = "localhost";
 /// Revisions that etcd keeps. Fewer than in the embedded store, which also looks at their size: etcd refuses writes when
 /// history has filled its quota.
-const HISTORY: u32 = 10_000;
+pub(super) const HISTORY: u32 = 10_000;
 
 /// The member's settings, which are known without the store.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

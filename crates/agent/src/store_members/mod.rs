@@ -8,6 +8,7 @@
 //! **Guarantees.** A member goes on while its agent is restarted, as instances do. It stops only when the record gives its
 //! place to another node, or when the store was moved away.
 
+mod compact;
 mod defragment;
 mod etcd;
 mod process;
@@ -64,9 +65,10 @@ pub(super) struct MemberSupervisor {
 }
 
 impl MemberSupervisor {
-    pub(super) fn tasks(self) -> [Task; 3] {
+    pub(super) fn tasks(self) -> [Task; 4] {
         let replacement = replace::MemberReplacement::new(self.agent.clone(), self.switch.clone(), self.access.clone());
         [
+            compact::task(self.agent.clone()),
             defragment::task(self.agent.clone(), self.access.clone()),
             Task::new("store-replace", Arc::new(replacement), async |it, ticker| it.run(ticker).await)
                 .on_leader()

@@ -183,7 +183,8 @@ fn a_placement_that_cannot_move_data_gets_a_warning() {
 
 #[test]
 fn a_container_must_find_its_data_at_the_same_path() {
-    let groups = |volume: &str| format!("db: {{provider: docker, image: 'db:1', command: [v1], volumes: ['{volume}']}}");
+    let groups =
+        |volume: &str| format!("db: {{provider: docker, image: 'db:1', command: [v1], volumes: ['{volume}']}}");
     for (volume, is_refused) in [
         ("./data/pg:/var/pg/", false),
         ("./data:/var", false),
