@@ -34,7 +34,7 @@ memory() { # FIELD PID, kB
 }
 
 is_clean() { # HOST
-    lacks copy ls "files$1" "n$1/uploads" && [ "$(find "files$1" -name bundle | wc -l)" -le 22 ]
+    lacks copy find "files$1" "n$1/uploads" -maxdepth 1 && [ "$(find "files$1" -name bundle | wc -l)" -le 22 ]
 }
 
 deploy_and_measure() { # FIRST LAST: these releases of each app

@@ -8,7 +8,10 @@ use regrow_model::{Digest, Name};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
+
+/// A node goes on marking the uploads of an app as used until it learns of the removal, and its clock can be ahead.
+const REMOVAL_LAG: Duration = Duration::from_secs(10);
 
 /// The clean-up of one app's uploads.
 struct Sweep {
@@ -34,7 +37,8 @@ pub(super) async fn clean(
     // A build writes its blobs from another process.
     for app in apps.into_iter().filter(|app| !needs.building.contains(app)) {
         // A worker gets no events, and can fetch all files again.
-        let removed_at = if context.agent.is_worker() { Some(needs.at) } else { removals.get(&app).copied() };
+        let by_events = removals.get(&app).map(|at| *at + REMOVAL_LAG);
+        let removed_at = if context.agent.is_worker() { Some(needs.at) } else { by_events };
         let sweep = Sweep {
             blobs: context.blobs(&app),
             needs: needs.clone(),
