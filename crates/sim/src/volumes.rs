@@ -12,6 +12,8 @@ pub(crate) struct Volume {
     marker: Option<Marker>,
     /// The number of the last write to it, and its time. Every write in a run has another number.
     pub(crate) last_write: Option<(u64, Time)>,
+    /// A start was prepared on a copy in its place. No node can know whether that start has written anything.
+    pub(crate) is_bypassed: bool,
 }
 
 /// The volumes of one node, by location.
@@ -31,7 +33,12 @@ impl Volumes {
         let mut datasets = Vec::new();
         for (location, expected) in &check.locations {
             let dataset = identify(check, &location.name, expected, &self.look(&location.name), now);
-            self.get_mut(&location.name).marker = Some(dataset.marker);
+            let volume = self.get_mut(&location.name);
+            volume.marker = Some(dataset.marker);
+            volume.is_bypassed = false;
+            if let Some(real) = self.hidden.as_mut().and_then(|hidden| hidden.get_mut(&location.name)) {
+                real.is_bypassed = true;
+            }
             datasets.push(dataset);
         }
         Outcome::DataPrepared { datasets }

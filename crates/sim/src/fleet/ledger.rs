@@ -70,6 +70,7 @@ impl WriteLedger {
     /// Whether a node may refuse a volume. It may not refuse the last write, unless the operator has given that up.
     pub(super) fn is_in_doubt(&self, location: &str, volume: &Volume) -> bool {
         volume.last_write.is_none()
+            || volume.is_bypassed
             || self.loss(location, volume).is_some()
             || self.confirmations.contains_key(location)
     }
