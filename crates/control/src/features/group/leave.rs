@@ -15,6 +15,11 @@ use std::time::Duration;
 /// others of its group serve.
 pub(super) fn remove(cluster: &mut Cluster<'_>, member: &Member<'_>, others: u32, why: &str, cause: Option<&CauseId>) {
     match member.assignment.goal {
+        goal if !member.is_live() && would_leave_gap(cluster, member) => {
+            if goal == Goal::Run {
+                stop(cluster, member, why);
+            }
+        }
         _ if !member.is_live() => {
             let planned = deleted(cluster, member);
             cluster.plan.actions.push(planned);
@@ -27,6 +32,18 @@ pub(super) fn remove(cluster: &mut Cluster<'_>, member: &Member<'_>, others: u32
         Goal::Drain => drain(cluster, member, others),
         Goal::Stop => {}
     }
+}
+
+/// Slots with data go from the highest down. A group that grows again meanwhile keeps the slots that it still has, so a
+/// higher one would run in the place of the one with the data.
+fn would_leave_gap(cluster: &Cluster<'_>, member: &Member<'_>) -> bool {
+    let group = cluster.view.groups.get(&member.id.group);
+    let is_highest = cluster.roster.members(&member.id.group).last().is_none_or(|last| last.id == member.id);
+    let has_numbered_data = match group {
+        Some(group) => group.spec.has_data() && group.spec.placement.per_node.is_none(),
+        None => !member.assignment.workload.data_locations().is_empty(),
+    };
+    has_numbered_data && !is_highest
 }
 
 /// Tells an instance to go. Through its pools when it is in any; an instance that takes no traffic is stopped without
