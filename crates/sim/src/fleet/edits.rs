@@ -136,7 +136,9 @@ impl Fleet<'_> {
         let Some(editor) = &mut self.editor else { return };
         let node = &mut self.hosts[host];
         // The move has given up all that the old node still writes.
-        let is_at_home = self.store.truth().data.get(instance).is_some_and(|data| data.node == node.name);
+        let truth = self.store.truth();
+        let is_renamed = !truth.groups.contains_key(&instance.group);
+        let is_at_home = !is_renamed && truth.data.get(instance).is_some_and(|data| data.node == node.name);
         let has_moved_away = editor.ledger.has_left(instance.slot, host) && !is_at_home;
         for location in workload.data_locations().iter().filter(|_| !has_moved_away) {
             let volume = node.volumes.get_mut(&location.name);

@@ -1,7 +1,8 @@
 //! The data that an instance must find on its node.
 
-use regrow_model::data::{DataCheck, DataLocation, DataState, ExpectedData};
+use regrow_model::data::{DataCheck, DataLocation, DataState, Dataset, ExpectedData};
 use regrow_model::desired::Assignment;
+use regrow_model::observed::Data;
 use regrow_model::{InstanceId, Name, View};
 
 /// The check of an instance's data. `None`: its workload has no data.
@@ -32,6 +33,11 @@ pub(super) fn check_at(
     })
 }
 
+/// Whether a move has confirmed that the slot may start without a dataset. It cannot have meant one that began later.
+pub(super) fn is_left_by_move(data: &Data, dataset: &Dataset) -> bool {
+    data.state == DataState::Moved && dataset.node != data.node && dataset.since <= data.since
+}
+
 fn expected(view: &View, id: &InstanceId, node: &Name, location: &str) -> ExpectedData {
     let record = super::of(view, id);
     let state = record.filter(|data| data.node == *node).map_or(DataState::Identified, |data| data.state);
@@ -49,7 +55,7 @@ fn expected(view: &View, id: &InstanceId, node: &Name, location: &str) -> Expect
     newest.user = own.and_then(|dataset| dataset.user);
     match state {
         DataState::Accepted => ExpectedData::Accepted(newest),
-        DataState::Moved if newest.node != *node => ExpectedData::Moved(newest),
+        DataState::Moved if record.is_some_and(|data| is_left_by_move(data, &newest)) => ExpectedData::Moved(newest),
         DataState::Moved | DataState::Identified | DataState::Unidentified | DataState::Forgotten => {
             ExpectedData::Recorded(newest)
         }

@@ -85,6 +85,15 @@ fn a_database_file_is_never_empty_again() {
     }
 }
 
+#[test]
+fn a_move_confirms_only_the_loss_of_earlier_data() {
+    for (moved_at, is_confirmed) in [(Time(150), true), (Time(50), false)] {
+        let data = observed::Data::on(&name("n2"), &World::new().cause(), moved_at);
+        let moved = observed::Data { state: DataState::Moved, ..data };
+        assert_eq!(expect::is_left_by_move(&moved, &dataset()), is_confirmed);
+    }
+}
+
 /// Applies these groups, and returns the warnings of the plan.
 fn apply(world: &mut World, groups: &str, orphan_data: bool) -> Result<Vec<DataRisk>, OrderError> {
     let files = [("regrow.yaml".to_owned(), format!("cluster: shop\ngroups: {{{groups}}}"))];
@@ -144,6 +153,22 @@ fn a_renamed_group_starts_on_its_data_when_the_old_one_has_stopped() {
     assert_eq!(world.view.instances[&id("postgres-0")].node, name("n2"));
     let listed = listing::list(&world.view);
     assert!(matches!(&listed[..], [only] if only.owners == [id("postgres-0")]), "{listed:?}");
+}
+
+#[test]
+fn a_group_that_grows_while_it_stops_keeps_its_lowest_slots() {
+    let groups = |size: u32| format!("db: {{command: [v1], size: {size}, data: ['tables-${{SLOT}}']}}");
+    let mut world = running(&groups(2));
+    apply(&mut world, &groups(0), false).expect("it stops");
+    for _ in 0..10 {
+        world.round(|planned| match &planned.action {
+            Action::Stop { instance, .. } if instance.slot == 1 => Fate::Left,
+            _ => Fate::Done,
+        });
+    }
+    apply(&mut world, &groups(1), false).expect("it starts");
+    world.pass(MINUTE);
+    assert!(world.processes.keys().eq([&id("db-0")]), "{:?}", world.processes);
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! The effect of a change of groups on their data. Data follows its location to another group, as after a rename. Data that
 //! is left behind becomes a risk in the plan.
 
+mod checks;
+
 use super::risk::DataRisk;
-use super::{mounts, split};
 use crate::apply::applied::Applied;
 use crate::features::deploy::Deploy;
 use crate::features::group::{data_locations, reaches};
-use crate::features::route::has_domain;
-use regrow_model::data::{DataState, names_file};
+use regrow_model::data::DataState;
 use regrow_model::deploy::RemovedApp;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -52,12 +52,6 @@ pub(crate) fn share_location(one: &spec::Group, other: &spec::Group) -> bool {
         group.data.iter().chain(volumes).cloned().collect()
     };
     !sources(one).is_disjoint(&sources(other))
-}
-
-/// A file exists only once its program has created it.
-fn exists(data: &Data) -> bool {
-    data.state == DataState::Unidentified
-        || data.datasets.iter().any(|dataset| dataset.has_files || !names_file(&dataset.location))
 }
 
 /// Data of a slot whose group does not name it after the change.
@@ -174,83 +168,6 @@ impl<'a> DataEdit<'a> {
         }
     }
 
-    /// Looks at the earlier data of a group that had none in its spec, and now has some.
-    fn check_return(&mut self, name: &Name) {
-        let had_data = self.before(name).is_some_and(|group| group.spec.has_data());
-        let Some(group) = self.after(name).filter(|group| group.spec.has_data() && !group.spec.once && !had_data)
-        else {
-            return;
-        };
-        let slots = self.records.iter_mut().filter(|(id, _)| id.group == *name);
-        let risks = self.risks.entry(name.clone()).or_default();
-        for (id, data) in slots {
-            let runs_on = self.view.assignments.get(id).map(|assignment| &assignment.node);
-            let is_named = data.datasets.iter().any(|dataset| reaches(self.view, group, id, &dataset.location));
-            if is_named || data.state == DataState::Unidentified {
-                if let Some(from) = runs_on.filter(|node| **node != data.node) {
-                    risks.push(DataRisk::Returns { instance: id.clone(), from: from.clone(), to: data.node.clone() });
-                } else if !self.view.groups.contains_key(name)
-                    && super::of(self.view, id).is_some_and(|old| exists(old))
-                {
-                    risks.push(DataRisk::Inherited { instance: id.clone(), node: data.node.clone() });
-                }
-                continue;
-            }
-            risks.extend(data.datasets.iter().map(|dataset| DataRisk::Unused {
-                instance: id.clone(),
-                node: dataset.node.clone(),
-                location: dataset.location.clone(),
-            }));
-            if let Some(node) = runs_on {
-                data.node = node.clone();
-            }
-        }
-    }
-
-    /// Reports the added locations of a group whose current data is not on the node of their slot.
-    fn check_other_nodes(&mut self, name: &Name) {
-        for (id, data) in self.records.iter().filter(|(id, _)| id.group == *name) {
-            for location in self.added_locations(id) {
-                let is_moving = data.state == DataState::Moved;
-                let Some(dataset) = data.current(&location).filter(|dataset| dataset.node != data.node && !is_moving)
-                else {
-                    continue;
-                };
-                let risk = DataRisk::Elsewhere {
-                    instance: id.clone(),
-                    home: data.node.clone(),
-                    node: dataset.node.clone(),
-                    location,
-                };
-                self.risks.entry(name.clone()).or_default().push(risk);
-            }
-        }
-    }
-
-    /// Reports the slots that a changed `placement` does not move.
-    fn check_placement(&mut self, name: &Name) {
-        let Some(group) = self.after(name).filter(|group| group.spec.has_data()) else { return };
-        if self.before(name).is_some_and(|before| before.spec.placement == group.spec.placement) {
-            return;
-        }
-        for (id, data) in self.records.iter().filter(|(id, _)| id.group == *name && id.slot < group.spec.size) {
-            if self.view.tags(&data.node).is_some_and(|tags| !group.spec.placement.allows(&data.node, tags)) {
-                let risk = DataRisk::Stays { instance: id.clone(), node: data.node.clone() };
-                self.risks.entry(name.clone()).or_default().push(risk);
-            }
-        }
-    }
-
-    fn check_mounts(&mut self, name: &Name) {
-        let Some(after) = self.after(name) else { return };
-        let mut risks = mounts::lone_databases(self.view, name, after);
-        if let Some(before) = self.before(name) {
-            let slots = self.records.keys().filter(|id| id.group == *name);
-            risks.extend(slots.flat_map(|id| mounts::remounted(self.view, id, before, after)));
-        }
-        self.risks.entry(name.clone()).or_default().extend(risks);
-    }
-
     /// Removes data from its old slot if it needs no record there, and reports the rest.
     fn leave(&mut self, leftovers: &[Leftover<'_>]) {
         let starts_anything = self.starts_anything();
@@ -292,22 +209,6 @@ impl<'a> DataEdit<'a> {
             for (_, data) in self.records.iter_mut().filter(|(id, _)| deploy.owns(&Ref::new(Kind::Group, &id.group))) {
                 data.removed_app = Some(Box::new(app.clone()));
             }
-        }
-    }
-
-    fn check_splits(&mut self) {
-        let new_routes = self.changes.iter().filter_map(|change| match change {
-            Change::Put(Record::DesiredRoute(_, route)) => Some(&route.spec),
-            _ => None,
-        });
-        let routes: Vec<&spec::Route> = self.view.routes.values().map(|route| &route.spec).chain(new_routes).collect();
-        for name in &self.changed {
-            let Some(group) = self.after(name).filter(|group| group.spec.has_data()) else { continue };
-            let risks = split::split_by_size(self.view, name, group, has_domain(routes.iter().copied(), &group.spec));
-            self.risks.entry(Name::clone(name)).or_default().extend(risks);
-        }
-        for (name, risk) in split::split_between_groups(self.view, &self.groups) {
-            self.risks.entry(name).or_default().push(risk);
         }
     }
 
