@@ -1,9 +1,11 @@
 #!/bin/bash
 # After 1,000 deploys and 50 copies that came and went, each node's memory with etcd, and its disk apart from logs, are at
 # most 1.3 times those after 200 deploys. Each deploy ships a new file of 100 kB and replaces an instance.
-# The agent's code does not count: in a debug build it takes 100 MB, which would hide any growth.
 # shellcheck source=tests/apps/lib.sh
 . "$REPOSITORY/tests/apps/lib.sh"
+
+# The resident code of an agent from a release build. That of a debug build is twice as large, and would hide growth.
+CODE_KB_MAX=50000
 
 for host in 1 2 3; do own_node $host; done
 regrow store replicate
@@ -46,12 +48,13 @@ deploy_and_measure() { # FIRST LAST: these releases of each app
     for pid in "${running[@]}"; do wait "$pid"; done
     for host in 1 2 3; do
         soon is_clean $host
-        agent_kb=$(memory VmRSS "$(<n$host.pid)")
+        code_kb=$(memory RssFile "$(<n$host.pid)")
         heap_kb=$(memory RssAnon "$(<n$host.pid)")
+        agent_kb=$((heap_kb + (code_kb < CODE_KB_MAX ? code_kb : CODE_KB_MAX)))
         etcd_kb=$(memory VmRSS "$(pids $host etcd)")
         disk_kb=$(exits '0|1' du -skc --exclude=logs n$host files$host | awk 'END {print $1}')
         echo "n$host after $deploys deploys and $SECONDS s: agent $agent_kb kB (heap $heap_kb), etcd $etcd_kb kB, disk $disk_kb kB"
-        printf '%s\n' "n$host memory $((heap_kb + etcd_kb))" "n$host disk $disk_kb" >>"after-$deploys"
+        printf '%s\n' "n$host memory $((agent_kb + etcd_kb))" "n$host disk $disk_kb" >>"after-$deploys"
     done
 }
 
