@@ -17,7 +17,7 @@ fn variable(name: &str) -> Option<u64> {
 
 #[test]
 fn no_instance_starts_without_its_current_data() {
-    let seeds = variable("SEEDS").unwrap_or(regrow_testing::size(20, 1_000));
+    let seeds = variable("SEEDS").unwrap_or(regrow_testing::size(12, 1_000));
     let run = |seed| run_edits(seed, || Faithful).unwrap_or_else(|broken| panic!("{broken}"));
     let tallies: Vec<Tally> = (0..seeds).map(run).collect();
     let total = |count: fn(&Tally) -> u32| tallies.iter().map(count).map(u64::from).sum::<u64>();

@@ -23,6 +23,8 @@ pub(super) struct SpecEditor {
     /// The specs that were applied, the last one last.
     history: Vec<DatabaseSpec>,
     ledger: WriteLedger,
+    /// The instance and the incarnation that each host has started last in each slot.
+    last_runs: BTreeMap<(usize, u32), (InstanceId, u64)>,
 }
 
 #[derive(Clone, Debug)]
@@ -39,7 +41,7 @@ impl SpecEditor {
     pub(super) fn new(is_container: bool) -> SpecEditor {
         let folders = BTreeSet::from([FOLDERS[0]]);
         let first = DatabaseSpec { group: GROUPS[0], size: 2, folders, version: 0, is_broken: false, is_container };
-        SpecEditor { history: vec![first], ledger: WriteLedger::default() }
+        SpecEditor { history: vec![first], ledger: WriteLedger::default(), last_runs: BTreeMap::new() }
     }
 }
 
@@ -132,7 +134,7 @@ impl Fleet<'_> {
 
     /// A new process reads its data, and writes to it. See [`Rule::CurrentData`].
     pub(super) fn use_data(&mut self, host: usize, start: &Action) {
-        let Action::Start { instance, workload, .. } = start else { return };
+        let Action::Start { instance, incarnation, workload, .. } = start else { return };
         let Some(editor) = &mut self.editor else { return };
         let node = &mut self.hosts[host];
         // The move has given up all that the old node still writes.
@@ -140,9 +142,12 @@ impl Fleet<'_> {
         let is_renamed = !truth.groups.contains_key(&instance.group);
         let is_at_home = !is_renamed && truth.data.get(instance).is_some_and(|data| data.node == node.name);
         let has_moved_away = editor.ledger.has_left(instance.slot, host) && !is_at_home;
+        let run = (instance.clone(), *incarnation);
+        let is_restart = editor.last_runs.insert((host, instance.slot), run.clone()) == Some(run);
+        let record = if is_restart { WriteLedger::restart } else { WriteLedger::start };
         for location in workload.data_locations().iter().filter(|_| !has_moved_away) {
             let volume = node.volumes.get_mut(&location.name);
-            if let Err(loss) = editor.ledger.start(&location.name, volume, self.timeline.now()) {
+            if let Err(loss) = record(&mut editor.ledger, &location.name, volume, self.timeline.now()) {
                 let what = format!("{instance} starts on {}, where its {location} is {loss:?}", node.name);
                 self.broken.get_or_insert((Rule::CurrentData, what));
             }

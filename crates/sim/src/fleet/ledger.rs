@@ -46,6 +46,13 @@ impl WriteLedger {
         Ok(())
     }
 
+    /// A restart without the store must find the last write too. It continues the same run, and no marker can tell a copy
+    /// from within a run from its original.
+    pub(super) fn restart(&mut self, location: &str, volume: &mut Volume, now: Time) -> Result<(), DataLoss> {
+        let is_current = volume.last_write.is_some() && self.loss(location, volume).is_none();
+        if is_current { Ok(()) } else { self.start(location, volume, now) }
+    }
+
     pub(super) fn confirm(&mut self, location: String, confirmation: Confirmation) {
         let known = self.confirmations.entry(location).or_insert(confirmation);
         *known = confirmation.max(*known);
