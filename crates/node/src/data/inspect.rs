@@ -1,6 +1,6 @@
 //! Reads the facts about a location. Blocks, and changes nothing.
 
-use super::{DataPlace, marker, walk};
+use super::{BackingFiles, marker, walk};
 use crate::error::io_error;
 use regrow_control::features::data::verdict::{Content, FoundData, Marking};
 use regrow_model::Time;
@@ -17,7 +17,7 @@ use std::{fs, io};
 const BLOCK_BYTES: u64 = 512;
 
 pub(super) fn look(
-    storage: &DataPlace,
+    storage: &BackingFiles,
     location: &DataLocation,
     expected: &ExpectedData,
 ) -> Result<FoundData, WorldError> {
@@ -29,9 +29,9 @@ pub(super) fn look(
         is_first_start: false,
     };
     let path = match storage {
-        DataPlace::Path(path) => path,
-        DataPlace::HiddenVolume => return Ok(unseen(Content::Files)),
-        DataPlace::NoVolume => return Ok(unseen(Content::Missing)),
+        BackingFiles::Path(path) => path,
+        BackingFiles::HiddenVolume => return Ok(unseen(Content::Files)),
+        BackingFiles::NoVolume => return Ok(unseen(Content::Missing)),
     };
     let content = match content(path) {
         Ok(content) => content,

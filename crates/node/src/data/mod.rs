@@ -24,7 +24,7 @@ pub struct LocalData<'a> {
 
 /// Where the files of a location are.
 #[derive(Clone, Debug)]
-pub(crate) enum DataPlace {
+pub(crate) enum BackingFiles {
     /// At this path, if it exists.
     Path(PathBuf),
     /// In a volume that is mounted only while a container uses it, or that the agent cannot see.
@@ -69,8 +69,8 @@ impl LocalData<'_> {
     /// The path of a location's files, if the agent can see them.
     pub async fn path(self, location: &str) -> Option<PathBuf> {
         match self.storage(location).await.ok()? {
-            DataPlace::Path(path) => Some(path),
-            DataPlace::HiddenVolume | DataPlace::NoVolume => None,
+            BackingFiles::Path(path) => Some(path),
+            BackingFiles::HiddenVolume | BackingFiles::NoVolume => None,
         }
     }
 
@@ -101,7 +101,7 @@ impl LocalData<'_> {
             let owner = ownership::Owner::of(&check.workload)?;
             create::if_missing(&location, &check.workload, owner)?;
             let found = inspect::look(&storage, &location, &expected)?;
-            if let DataPlace::Path(path) = &storage {
+            if let BackingFiles::Path(path) = &storage {
                 ownership::follow_user(path, &location, &check.workload, owner, &expected, found.content)?;
             }
             let dataset = mark(&check, &storage, &location, &expected, found)?;
@@ -141,7 +141,7 @@ impl LocalData<'_> {
         check: &DataCheck,
         location: &DataLocation,
         expected: &ExpectedData,
-    ) -> Result<(DataPlace, FoundData), WorldError> {
+    ) -> Result<(BackingFiles, FoundData), WorldError> {
         let storage = self.storage(&location.name).await?;
         let slot = self.providers.processes.folder(&check.instance);
         let instance = check.instance.clone();
@@ -158,9 +158,9 @@ impl LocalData<'_> {
         .await?
     }
 
-    async fn storage(self, location: &str) -> Result<DataPlace, WorldError> {
+    async fn storage(self, location: &str) -> Result<BackingFiles, WorldError> {
         if location.starts_with('/') {
-            return Ok(DataPlace::Path(location.into()));
+            return Ok(BackingFiles::Path(location.into()));
         }
         self.providers.containers.volume_storage(location).await
     }
@@ -169,7 +169,7 @@ impl LocalData<'_> {
 /// Gives data its next generation.
 fn mark(
     check: &DataCheck,
-    storage: &DataPlace,
+    storage: &BackingFiles,
     location: &DataLocation,
     expected: &ExpectedData,
     found: FoundData,
@@ -177,7 +177,7 @@ fn mark(
     let next = |marking| identify(check, &location.name, expected, &FoundData { marking, ..found.clone() }, now());
     let can_mark = found.content != Content::Missing && found.marking != Marking::Unsupported;
     let path = match storage {
-        DataPlace::Path(path) if can_mark => path,
+        BackingFiles::Path(path) if can_mark => path,
         _ => return Ok(next(found.marking)),
     };
     let source = match marker::update(path, next) {

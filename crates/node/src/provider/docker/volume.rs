@@ -2,7 +2,7 @@
 
 use super::engine::{self, found, refused};
 use super::{Containers, create};
-use crate::data::DataPlace;
+use crate::data::BackingFiles;
 use crate::error::error;
 use bollard::Docker;
 use bollard::models::{Volume, VolumeCreateRequest};
@@ -14,12 +14,12 @@ use std::path::PathBuf;
 
 impl Containers {
     /// Where the files of a volume are.
-    pub(crate) async fn volume_storage(&self, name: &str) -> Result<DataPlace, WorldError> {
+    pub(crate) async fn volume_storage(&self, name: &str) -> Result<BackingFiles, WorldError> {
         let client = self.engine.client().await?;
-        let Some(volume) = inspect(&client, name).await? else { return Ok(DataPlace::NoVolume) };
+        let Some(volume) = inspect(&client, name).await? else { return Ok(BackingFiles::NoVolume) };
         let path = PathBuf::from(volume.mountpoint);
         let is_plain_folder = volume.driver == "local" && volume.options.is_empty() && path.is_dir();
-        Ok(if is_plain_folder { DataPlace::Path(path) } else { DataPlace::HiddenVolume })
+        Ok(if is_plain_folder { BackingFiles::Path(path) } else { BackingFiles::HiddenVolume })
     }
 
     /// Creates a volume, unless it exists.
