@@ -172,6 +172,9 @@ pub struct Data {
     /// All data that the slot has had, also on other nodes and at locations that its group no longer names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub datasets: Vec<Dataset>,
+    /// After a move, the newest generation that the slot may leave behind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_after: Option<crate::Revision>,
     /// The removed app that has left this data, until the slot starts again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removed_app: Option<Box<crate::deploy::RemovedApp>>,
@@ -187,6 +190,7 @@ impl Data {
             claimed: false,
             state: DataState::Identified,
             datasets: Vec::new(),
+            moved_after: None,
             removed_app: None,
         }
     }

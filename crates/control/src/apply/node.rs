@@ -119,6 +119,9 @@ pub fn move_instance(
     if let Some(record) = record {
         data.datasets.clone_from(&record.datasets);
         data.state = if record.node == *node { record.state } else { DataState::Moved };
+        // After a restore of the store, its revision can be below a generation.
+        let generations = record.datasets.iter().map(|dataset| dataset.marker.generation);
+        data.moved_after = generations.chain([view.revision]).max();
     }
     Ok(Recorded {
         changes: vec![Change::Put(Record::Data(id.clone(), data))],

@@ -35,7 +35,8 @@ pub(super) fn check_at(
 
 /// Whether a move has confirmed that the slot may start without a dataset. It cannot have meant one that began later.
 pub(super) fn is_left_by_move(data: &Data, dataset: &Dataset) -> bool {
-    data.state == DataState::Moved && dataset.node != data.node && dataset.since <= data.since
+    let is_earlier = Some(dataset.marker.generation) <= data.moved_after;
+    data.state == DataState::Moved && dataset.node != data.node && is_earlier
 }
 
 fn expected(view: &View, id: &InstanceId, node: &Name, location: &str) -> ExpectedData {

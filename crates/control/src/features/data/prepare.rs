@@ -59,6 +59,7 @@ pub fn outcome(view: &View, check: &DataCheck, outcome: &Outcome, now: Time) -> 
                 None => Data::on(&check.node, &assignment.cause, now),
             };
             data.state = DataState::Identified;
+            data.moved_after = None;
             data.removed_app = None;
             note_successor(&mut data, check, datasets);
             datasets.iter().cloned().for_each(|dataset| data.put(dataset));

@@ -31,6 +31,12 @@ pub enum DataRisk {
          `regrow data accept {instance}`"
     )]
     Elsewhere { instance: InstanceId, home: Name, node: Name, location: String },
+    /// A stopped group gets its first data. No record says where it ran.
+    #[error(
+        "the group is stopped, so it can start on another node than before, without the files that it wrote there; name \
+         that node with `placement: {{nodes: [NODE]}}`, or use `regrow group move` once it has started"
+    )]
+    UnknownNode,
     /// A new group names orphaned data. That is right for an app that is deployed again, and wrong for another one.
     #[error("{instance} starts on the data that a removed group has left on {node}; `regrow data ls` shows it")]
     Inherited { instance: InstanceId, node: Name },
@@ -77,6 +83,7 @@ impl DataRisk {
             | DataRisk::Elsewhere { .. } => true,
             DataRisk::Orphaned { .. }
             | DataRisk::Inherited { .. }
+            | DataRisk::UnknownNode
             | DataRisk::Stays { .. }
             | DataRisk::LoneDatabase { .. }
             | DataRisk::SharedWithOther { .. }

@@ -87,9 +87,10 @@ fn a_database_file_is_never_empty_again() {
 
 #[test]
 fn a_move_confirms_only_the_loss_of_earlier_data() {
-    for (moved_at, is_confirmed) in [(Time(150), true), (Time(50), false)] {
-        let data = observed::Data::on(&name("n2"), &World::new().cause(), moved_at);
-        let moved = observed::Data { state: DataState::Moved, ..data };
+    for (revision, is_confirmed) in [(7, true), (6, false)] {
+        // The clock of the node that takes the order is behind.
+        let data = observed::Data::on(&name("n2"), &World::new().cause(), Time(50));
+        let moved = observed::Data { state: DataState::Moved, moved_after: Some(Revision(revision)), ..data };
         assert_eq!(expect::is_left_by_move(&moved, &dataset()), is_confirmed);
     }
 }
@@ -312,5 +313,16 @@ fn a_migration_waits_for_a_quorum_of_replicas() {
         world.group("migrate", json!({"service": null, "once": true, "size": 0, "after": ["group/web"]}));
         world.pass(MINUTE);
         assert_eq!(world.processes.contains_key(&id("migrate-0")), runs, "{lost:?}");
+    }
+}
+
+#[test]
+fn a_stopped_group_that_gets_data_is_asked_for_its_node() {
+    for (size, placement, expected) in
+        [(0, "{}", vec![DataRisk::UnknownNode]), (0, "{nodes: [n2]}", Vec::new()), (1, "{}", Vec::new())]
+    {
+        let mut world = running(&format!("db: {{command: [v1], size: {size}}}"));
+        let with_data = format!("db: {{command: [v1], data: [pg], placement: {placement}}}");
+        assert_eq!(apply(&mut world, &with_data, false).expect("it only warns"), expected, "{size} {placement}");
     }
 }

@@ -44,6 +44,20 @@ impl DataEdit<'_> {
         }
     }
 
+    /// Reports a group that gets its first data while no instance ties it to a node.
+    pub(super) fn check_stopped(&mut self, name: &Name) {
+        let Some(group) = self.after(name).filter(|group| group.spec.has_data() && !group.spec.once) else { return };
+        let was_stopped = self.before(name).is_some_and(|before| before.spec.size == 0 && !before.spec.has_data());
+        if !was_stopped || self.records.keys().any(|id| id.group == *name) {
+            return;
+        }
+        let is_allowed =
+            |node: &&Name| self.view.tags(node).is_some_and(|tags| group.spec.placement.allows(node, tags));
+        if self.view.nodes.keys().filter(is_allowed).count() > 1 {
+            self.risks.entry(name.clone()).or_default().push(DataRisk::UnknownNode);
+        }
+    }
+
     /// Reports the added locations of a group whose current data is not on the node of their slot.
     pub(super) fn check_other_nodes(&mut self, name: &Name) {
         for (id, data) in self.records.iter().filter(|(id, _)| id.group == *name) {

@@ -28,6 +28,7 @@ pub(crate) fn follow(view: &View, applied: &mut Applied, cause: &CauseId) {
     for name in edit.changed.clone() {
         edit.take_over(name, &leftovers);
         edit.check_return(name);
+        edit.check_stopped(name);
         edit.check_other_nodes(name);
         edit.check_placement(name);
         edit.check_mounts(name);
