@@ -1,7 +1,7 @@
 #!/bin/bash
-# An app names its data only after it has run for a while. Later, another project takes its name.
-# shellcheck source=tests/apps/lib.sh disable=SC2119
-. "$REPOSITORY/tests/apps/lib.sh"
+# An app on a worker names its data only after it has run for a while. Later, another project takes its name.
+# shellcheck source=tests/workers/lib.sh disable=SC2119
+. "$REPOSITORY/tests/workers/lib.sh"
 # shellcheck source=tests/data/lib.sh
 . "$REPOSITORY/tests/data/lib.sh"
 
@@ -15,7 +15,7 @@ groups:
     data: [$1]
     check: {script: ["true"], interval: 200ms}
     drain: 0s
-    placement: {nodes: [n1]}
+    placement: {nodes: [n2]}
 END
 }
 photos() { wc -l <$shared/uploads/photos; }
@@ -24,18 +24,26 @@ repository() { # FOLDER
     git init -q "$1"
     git -C "$1" remote add origin "git@git.test:team/$1.git"
 }
-shared=files1/shop/shared
+shared=files2/shop/shared
 repository shop
 mkdir shop/uploads
 touch shop/uploads/.gitkeep
 
 own_node 1
+worker 2
 spec '' true
+# The worker is asked for the files only when it gets its first instance.
+touch files2/shop
+has 'node/n2: ' exits 1 timeout 60 regrow deploy -C shop
+rm files2/shop
 deploy
-first=$(dirname files1/shop/releases/*/shop.db)
+first=$(dirname files2/shop/releases/*/shop.db)
 echo first >"$first/uploads/first"
 
 echo "--- a folder moves, and the old release goes on writing to it"
+# This link remains if an agent is killed just before it moves the folder.
+mkdir -p $shared
+ln -s "$PWD/n1-apps/shop/shared/uploads" $shared/uploads
 spec uploads false
 exits 1 deploy
 is first cat $shared/uploads/first
@@ -46,8 +54,17 @@ spec 'uploads, shop.db' true
 has 'would start without a file' exits 1 deploy
 is row cat "$first/shop.db"
 cp -p "$first/shop.db" $shared
+regrow group scale web 0 --wait 1m
+# The worker must go on using the release, or it would delete the file.
+for _ in 1 2; do
+    touch stopped
+    soon has . find "$first"* -maxdepth 0 -newer stopped
+done
+echo late >>"$first/shop.db"
+has 'an older copy' exits 1 deploy
+cp -p "$first/shop.db" $shared
 deploy
-soon is 'row row' xargs -a $shared/shop.db
+soon is 'row late row' xargs -a $shared/shop.db
 
 echo "--- so must a file that has replaced its link"
 echo saved >dump
@@ -64,4 +81,4 @@ cp shop/regrow.yaml other/shop
 repository other/shop
 has 'the removed app shop.* another project' exits 3 regrow deploy -C other/shop </dev/null
 deploy
-soon is 'row row row' xargs -a $shared/shop.db
+soon is 'row late row row' xargs -a $shared/shop.db

@@ -111,7 +111,7 @@ fn an_app_keeps_its_files_through_releases() {
 #[test]
 fn files_of_a_running_app_become_its_data() {
     needs!(SCRIPT, "git");
-    support::script::run("data/late.sh", 1, &[], &[]);
+    support::script::run("data/late.sh", 2, &[], &[]);
 }
 
 #[test]

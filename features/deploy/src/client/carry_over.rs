@@ -5,6 +5,7 @@
 
 use super::DeployFolder;
 use super::folder::{create_shared, stamp};
+use crate::decide::carry_over::{CarryOver, WrittenFiles, decide};
 use regrow_model::Digest;
 use regrow_node::release::Stamp;
 use regrow_sys::file::{if_exists, sync_folder_of};
@@ -12,15 +13,16 @@ use rustix::fs::{CWD, FileType, RenameFlags, renameat_with};
 use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 use std::{fs, io};
 
 /// The files are still in the old release, and the new one must not start.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CarryOverError {
-    /// SQLite would go on writing its journal at the old place. Source: sqlite.org/howtocorrupt.html.
     #[error(
-        "the new release would start without a file that the app has written; on this node, copy it with `cp -p` or \
-         SQLite's `.backup`, and deploy again\nfrom {}\nto {}",
+        "the new release would start without a file that the app has written, or on an older copy; stop its group, so \
+         that no write stays behind, tie it to this node with `placement`, copy the file with `cp -p` or SQLite's \
+         `.backup`, and deploy again\nfrom {}\nto {}",
         from.display(),
         to.display()
     )]
@@ -81,20 +83,25 @@ impl WrittenPath<'_> {
         if !self.has_written_files().map_err(failed)? {
             return Ok(());
         }
-        if self.has_replaced_link() {
-            return Err(CarryOverError::ReplacedLink(self.in_tree.clone()));
-        }
         self.remove_unused_link().map_err(failed)?;
-        let existing = Listing::of(&self.in_shared).map_err(failed)?;
-        if !existing.files.is_empty() {
-            tracing::info!("{} has files, so {} stays where it is", self.in_shared.display(), self.in_tree.display());
-            return Ok(());
-        }
         self.in_shared.parent().map(create_shared).transpose().map_err(failed)?;
-        if !self.in_tree.is_dir() {
-            return Err(CarryOverError::SingleFile { from: self.in_tree.clone(), to: self.in_shared.clone() });
+        let existing = Listing::of(&self.in_shared).map_err(failed)?;
+        let written = self.inspect(&existing).map_err(failed)?;
+        match decide(written) {
+            CarryOver::KeepShared => {
+                tracing::info!(
+                    "{} has files, so {} stays where it is",
+                    self.in_shared.display(),
+                    self.in_tree.display()
+                );
+                Ok(())
+            }
+            CarryOver::MoveFolder => self.move_folder(&existing.folders).map_err(failed),
+            CarryOver::AskForCopy => {
+                Err(CarryOverError::SingleFile { from: self.in_tree.clone(), to: self.in_shared.clone() })
+            }
+            CarryOver::AskForFolder => Err(CarryOverError::ReplacedLink(self.in_tree.clone())),
         }
-        self.move_folder(&existing.folders).map_err(failed)
     }
 
     fn has_written_files(&self) -> io::Result<bool> {
@@ -112,12 +119,16 @@ impl WrittenPath<'_> {
         Ok(Listing::of(&self.in_tree)?.files.iter().any(|file| file.is_file() && !is_as_shipped(file)))
     }
 
-    /// Many programs save by renaming a new file over the old one.
-    fn has_replaced_link(&self) -> bool {
-        let was_link =
-            self.folder.stamps(self.tree).is_some_and(|stamps| stamps.get(self.relative).is_some_and(is_link));
-        let modified = |path: &Path| path.metadata().and_then(|file| file.modified()).ok();
-        was_link && self.in_tree.is_file() && modified(&self.in_tree) > modified(&self.in_shared)
+    fn inspect(&self, shared: &Listing) -> io::Result<WrittenFiles> {
+        if self.in_tree.is_dir() {
+            return Ok(WrittenFiles::Folder { shared_has_files: !shared.files.is_empty() });
+        }
+        let stamps = self.folder.stamps(self.tree).unwrap_or_default();
+        Ok(WrittenFiles::File {
+            was_link: stamps.get(self.relative).is_some_and(is_link),
+            modified: last_write(&self.in_tree)?,
+            copy_modified: if_exists(last_write(&self.in_shared))?,
+        })
     }
 
     /// `empty_folders`: those that the new release has created in `shared`.
@@ -168,6 +179,16 @@ impl Listing {
             listing.folders.push(path);
         }
         Ok(listing)
+    }
+}
+
+/// SQLite's latest transactions can be in its write-ahead log alone.
+fn last_write(file: &Path) -> io::Result<SystemTime> {
+    let modified = file.metadata()?.modified()?;
+    let log = if_exists(fs::metadata(format!("{}-wal", file.display())))?;
+    match log.filter(|log| log.len() > 0) {
+        Some(log) => Ok(modified.max(log.modified()?)),
+        None => Ok(modified),
     }
 }
 

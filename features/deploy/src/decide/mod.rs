@@ -4,6 +4,7 @@
 //! objects write to is moved to a folder that all commits share (`shared`).
 
 pub mod built;
+pub(crate) mod carry_over;
 mod copy;
 pub mod default_spec;
 pub(crate) mod files;

@@ -62,6 +62,12 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
         Phase::Applied { .. } | Phase::RollingBack => deploy.touched(release),
     };
     let names = |kind| touched.iter().filter(move |object| object.kind == kind).map(|object| &object.name);
+    if rollout.phase != Phase::RollingBack
+        && !commands::is_running(view, release)
+        && let Some(why) = names(Kind::Group).find_map(|group| late_checkout_error(deploy, release, group))
+    {
+        return Health::Failed(why);
+    }
     let since = rollout.since.unwrap_or(now);
     // A group may have gone back by itself, from the same version with a secret that fails.
     let is_back = |name: &Name| {
@@ -163,6 +169,19 @@ fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>, waited: Duration) 
     };
     let needs_files = |node: &&Name| !deploy.view.is_worker(node) || deploy.is_needed_on(node);
     worst(active_nodes(deploy.view).filter(needs_files).flat_map(|node| trees.iter().map(|tree| of_tree(node, tree))))
+}
+
+/// A worker without an instance of the app is asked for the new files only when it gets one, after the other nodes.
+fn late_checkout_error(deploy: Deploy<'_>, release: &Release, group: &Name) -> Option<String> {
+    let tree = release.get(&Ref::new(Kind::Group, group))?.files.as_ref()?.tree;
+    if deploy.current().trees().any(|current| current == tree) {
+        return None;
+    }
+    let nodes = deploy.view.assignments_of(group).map(|(_, assignment)| &assignment.node);
+    nodes.filter(|node| deploy.view.is_worker(node)).find_map(|worker| {
+        let error = deploy.checkout(worker)?.errors.get(&tree)?;
+        Some(format!("node/{worker}: {error}"))
+    })
 }
 
 pub(super) fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Health {

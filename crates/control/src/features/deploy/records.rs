@@ -98,6 +98,20 @@ impl<'a> Deploy<'a> {
         self.view.templates.keys().any(|name| owns(Kind::Template, name))
             || self.view.assignments.ids_on(worker).any(is_used_by)
             || self.has_image_missed_by(worker)
+            || self.is_stopped_on(worker)
+    }
+
+    /// Whether a worker has the current files while a group is stopped. It would take the app for a removed one, and delete
+    /// its release with all that the group has written there.
+    fn is_stopped_on(self, worker: &Name) -> bool {
+        let Some(checkout) = self.checkout(worker) else { return false };
+        self.current().objects.iter().any(|(object, released)| {
+            let was_running =
+                matches!(&released.definition, regrow_model::Definition::Group { spec, .. } if spec.size > 0);
+            let is_stopped =
+                was_running && self.view.groups.get(&object.name).is_some_and(|group| group.spec.size == 0);
+            is_stopped && released.files.as_ref().is_some_and(|files| checkout.trees.contains(&files.tree))
+        })
     }
 
     /// Whether a node lacks an image that was built for this deploy. Only the release's files can bring it back.
