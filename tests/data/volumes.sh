@@ -40,11 +40,13 @@ is $'n1 postgres-0 used state.db\nn1 postgres-0 used tables' listed
 
 spec postgres renamed 1000
 has 'in tables on n1 is orphaned' exits 3 regrow apply
+# Only root can write to the new volume below. Without its data, this version would fail and be rolled back.
+spec postgres tables 0
+regrow apply --wait 1m
 stop_group postgres
 lacks tables regrow prune --volumes --dry-run
 
 soon docker volume rm tables
-spec postgres tables 0
 regrow apply
 is_refused 'volume tables is missing'
 docker volume create tables
