@@ -106,3 +106,9 @@ fn a_restart_keeps_locks() {
     needs!(SCRIPT);
     run("registry/restart.sh", 2, &[], &[]);
 }
+
+#[test]
+fn folders_outputs_and_typed_filters() {
+    needs!(SCRIPT, "python3");
+    run("registry/habits.sh", 1, &[], &[]);
+}

@@ -32,13 +32,13 @@ const QUICK_START: Duration = Duration::from_secs(2);
 /// Completes an agent's settings with those of Consul in its folder of service files.
 pub async fn adopt_settings(own: &mut RegistrySettings) {
     // The task `service-files` reports a folder that cannot be read.
-    settings::ConsulSettings::of(&tasks::files::read(own.folder.clone()).await.unwrap_or_default()).apply(own);
+    settings::ConsulSettings::of(&tasks::files::read(own.folders.clone()).await.unwrap_or_default()).apply(own);
 }
 
 /// Starts the registry, Consul's API and DNS.
 pub async fn start(setup: &mut Setup) -> Feature {
     let (agent, settings) = (&setup.agent, &setup.settings.registry);
-    let (registry, events) = (RegistryApi::new(agent.clone(), settings.folder.clone()), api::Events::default());
+    let (registry, events) = (RegistryApi::new(agent.clone(), settings.folders.clone()), api::Events::default());
     // It fails only when the agent ends.
     let _ = agent.set_unsaved(registry.unsaved.lock().await.clone()).await;
     registry.until_listed().await;
@@ -51,7 +51,7 @@ pub async fn start(setup: &mut Setup) -> Feature {
         Task::new("unsaved-registrations", registry.clone(), unsaved::save),
         Task::new("consul-sessions", registry.clone(), reap_sessions).on_leader(),
     ];
-    if settings.folder.is_some() {
+    if !settings.folders.is_empty() {
         tasks.push(Task::new("consul-watches", (registry.clone(), files), tasks::watches::run));
     }
     tasks.extend(agent.gossip.clone().map(|gossip| {
@@ -102,7 +102,7 @@ async fn findings((registry, config, lacks_dns): (Arc<RegistryApi>, DnsConfig, b
         Finding::problem(format!("DNS is off: {DNS_DEFAULT} was taken when the agent started"))
             .with_fix("free the port or set --dns, then: systemctl restart regrow")
     });
-    let (problems, mut warnings) = tasks::files::review(registry.folder.clone(), &config).await;
+    let (problems, mut warnings) = tasks::files::review(registry.folders.clone(), &config).await;
     if tasks::watches::are_unconfirmed(&registry).await {
         warnings.push(NewPermission::Watches.notice());
     }

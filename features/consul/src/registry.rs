@@ -10,7 +10,7 @@ use regrow_api::AgentError;
 use regrow_control::features::registry::{Operation, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::key::LEADER;
-use regrow_model::registry::{Id, Unsaved};
+use regrow_model::registry::{Health, Id, Probe, Unsaved};
 use regrow_model::{CauseId, Revision};
 use regrow_node::clock::now;
 use regrow_store::RangeRequest;
@@ -29,16 +29,18 @@ type SharedHeartbeat = tokio::sync::Mutex<LastHeartbeat>;
 /// See the module.
 pub struct RegistryApi {
     pub(super) agent: Agent,
-    /// The folder of service files.
-    pub(super) folder: Option<PathBuf>,
+    /// The folders of service files.
+    pub(super) folders: Vec<PathBuf>,
+    /// The last result of each check of this node that the agent runs. The store gets a new output only now and then.
+    pub(super) last_results: Mutex<BTreeMap<Id, (Health, String)>>,
     heartbeats: Mutex<BTreeMap<Id, Weak<SharedHeartbeat>>>,
     pub(super) unsaved: tokio::sync::Mutex<Unsaved>,
 }
 
 impl RegistryApi {
-    pub(crate) fn new(agent: Agent, folder: Option<PathBuf>) -> Arc<RegistryApi> {
+    pub(crate) fn new(agent: Agent, folders: Vec<PathBuf>) -> Arc<RegistryApi> {
         let unsaved = unsaved::read(&agent.data).into();
-        Arc::new(RegistryApi { agent, folder, heartbeats: Mutex::default(), unsaved })
+        Arc::new(RegistryApi { agent, folders, last_results: Mutex::default(), heartbeats: Mutex::default(), unsaved })
     }
 
     /// That of a check, for as long as it is held.
@@ -52,8 +54,12 @@ impl RegistryApi {
         })
     }
 
-    /// The note of a check's last heartbeat, if the store still has an earlier one.
-    pub(crate) fn newer_note(&self, check: &str, stored: &str) -> Option<String> {
+    /// The output of a check's last run or heartbeat. `status` and `stored`: its status and output in the store.
+    pub(crate) fn latest_output(&self, check: &str, status: &str, stored: &str) -> Option<String> {
+        if let Some((result, output)) = regrow_sys::lock(&self.last_results).get(check) {
+            // One result may not be enough to change the status.
+            return (result.as_str() == status).then(|| output.clone());
+        }
         let last = regrow_sys::lock(&self.heartbeats).get(check)?.upgrade()?;
         last.try_lock().ok()?.note_after(stored).map(str::to_owned)
     }
@@ -104,6 +110,7 @@ impl RegistryApi {
     /// Commits a change, and returns when this agent's catalog has it.
     pub(crate) async fn change(&self, mut request: Request) -> Result<(), AgentError> {
         let Operation::Heartbeat { check, status, output } = &mut request.operation else {
+            self.restart_ttls(&request).await;
             self.catch_up_for(&request).await?;
             return self.commit(request).await;
         };
@@ -111,6 +118,19 @@ impl RegistryApi {
         let mut last = self.heartbeat(check).lock_owned().await;
         *output = last.renew(*status, output, Instant::now());
         self.commit(request).await
+    }
+
+    /// As in Consul, a TTL begins again when its check is registered again.
+    async fn restart_ttls(&self, request: &Request) {
+        let Operation::Register { definitions, .. } = &request.operation else { return };
+        if request.node != self.node() {
+            return;
+        }
+        for (id, (_, check)) in &definitions.checks {
+            if check.definition.as_ref().is_some_and(|definition| definition.probe == Probe::Ttl) {
+                self.heartbeat(id).lock().await.at = Instant::now();
+            }
+        }
     }
 
     /// Previews a change: returns the messages of the events that it would cause.
@@ -143,7 +163,7 @@ impl RegistryApi {
 
     /// Reads the service files again. The error names those that are wrong.
     pub(crate) async fn reload(&self) -> Result<(), AgentError> {
-        files::register(self, &files::read(self.folder.clone()).await?).await
+        files::register(self, &files::read(self.folders.clone()).await?).await
     }
 
     /// For how long the store has not answered; `None`: it answers.

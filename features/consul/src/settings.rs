@@ -7,8 +7,8 @@ use regrow_agent::config::registry::RegistrySettings;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-/// The JSON of each file by its name, or why it cannot be read.
-pub(crate) type Files = BTreeMap<String, Result<String, String>>;
+/// The JSON of each file with its name, or why it cannot be read. They are in the order in which Consul reads them.
+pub(crate) type Files = Vec<(String, Result<String, String>)>;
 
 /// The settings of all files. As in Consul, the last value counts, and lists add up.
 #[derive(Default)]

@@ -2,7 +2,7 @@
 
 use super::dns::DnsConfig;
 use super::listen::ListenAddress;
-use super::value::{comma_list, span};
+use super::value::{comma_list, paths, span};
 use clap::Args;
 use regrow_client::exit::Failure;
 use regrow_model::Name;
@@ -22,9 +22,10 @@ const TTL_MAX: u32 = 24 * 3600;
 #[derive(Args, Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct RegistryFlags {
-    /// Folder of Consul's service files and settings in JSON or HCL, such as /etc/consul.d. Changes take effect within two seconds. Default: none
+    /// Folder of Consul's service files and settings in JSON or HCL, such as /etc/consul.d; can be repeated. Changes take effect within two seconds. Default: none
     #[arg(long, env = "REGROW_SERVICES", value_name = "FOLDER")]
-    services: Option<PathBuf>,
+    #[serde(deserialize_with = "paths")]
+    services: Vec<PathBuf>,
     /// Name of the datacenter in DNS and in Consul's API. Default: dc1, unless a file of --services has `datacenter`
     #[arg(long, env = "REGROW_DATACENTER", value_name = "NAME")]
     datacenter: Option<Name>,
@@ -47,8 +48,8 @@ pub struct RegistryFlags {
 /// The settings that result from the flags.
 #[derive(Clone, Debug)]
 pub struct RegistrySettings {
-    /// The folder of service files.
-    pub folder: Option<PathBuf>,
+    /// The folders of service files. The settings of a later one count.
+    pub folders: Vec<PathBuf>,
     /// `None`: [`DNS_DEFAULT`] if it is free.
     pub dns_address: Option<ListenAddress>,
     /// The DNS settings.
@@ -68,8 +69,8 @@ impl RegistryFlags {
     /// Resolves these flags, then those of the settings `file`, then the defaults.
     pub fn settle(self, file: RegistryFlags, is_dns_default: bool) -> Result<RegistrySettings, Failure> {
         let either = |flags: Vec<String>, file| if flags.is_empty() { file } else { flags }.into_iter();
-        let folder = self.services.or(file.services);
-        if let Some(folder) = &folder {
+        let folders = if self.services.is_empty() { file.services } else { self.services };
+        for folder in &folders {
             let wrong =
                 |error| Failure::usage(format!("--services: cannot read the folder {}: {error}", folder.display()));
             std::fs::read_dir(folder).map_err(wrong)?;
@@ -98,7 +99,7 @@ impl RegistryFlags {
         if DnsConfig::is_reserved(&dns.datacenter) {
             return Err(Failure::usage(format!("--datacenter: `{}` has another meaning in DNS", dns.datacenter)));
         }
-        let settings = RegistrySettings { folder, dns_address, dns, has_default_datacenter: datacenter.is_none() };
+        let settings = RegistrySettings { folders, dns_address, dns, has_default_datacenter: datacenter.is_none() };
         match settings.dns.forwarders.iter().find(|address| settings.is_own_dns(**address)) {
             Some(address) => Err(Failure::usage(format!("--dns-forward: {address} is this agent's own address"))),
             None => Ok(settings),

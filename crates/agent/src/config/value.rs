@@ -31,6 +31,10 @@ pub(crate) fn one_or_many<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<Stri
     })
 }
 
+pub(crate) fn paths<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<std::path::PathBuf>, D::Error> {
+    Ok(one_or_many(file)?.into_iter().map(Into::into).collect())
+}
+
 /// Values in the settings file: a list, or separated by commas as on the command line.
 pub(crate) fn comma_list<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<String>, D::Error> {
     let all = one_or_many(file)?;

@@ -16,6 +16,7 @@ mod authority;
 pub mod grpc;
 mod http2;
 pub mod limits;
+mod raw_query;
 pub mod response;
 mod rewind;
 mod write_buffer;
@@ -39,6 +40,7 @@ use crate::access::{NEEDS_TLS, Origin, Peer};
 use crate::listener::{Connection, Incoming, Listener, while_valid};
 use authority::RepairAuthority;
 use limits::{CONNECTIONS_MAX, HANDSHAKE_TIMEOUT, HEADERS_BYTES_MAX};
+use raw_query::EncodeQuery;
 use rewind::Rewind;
 
 /// The handler for the requests of one connection.
@@ -146,6 +148,6 @@ async fn serve_connection(mut incoming: Incoming, make_api: MakeApi, plain_paths
     let mut server = hyper::server::conn::http1::Builder::new();
     server.timer(TokioTimer::new()).header_read_timeout(HANDSHAKE_TIMEOUT).max_buf_size(HEADERS_BYTES_MAX);
     // Only the client cares how the connection ended, and it knows.
-    let serving = async { drop(server.serve_connection(TokioIo::new(io), service).await) };
+    let serving = async { drop(server.serve_connection(TokioIo::new(EncodeQuery::new(io)), service).await) };
     while_valid(session, serving).await;
 }

@@ -15,7 +15,7 @@ const REDIRECTS_MAX: usize = 10;
 /// Marks every request, so that a server can tell a check from a client on the agent's node.
 const CHECK_HEADER: HeaderName = HeaderName::from_static("x-regrow-check");
 
-/// Sends the request. Returns the last status code and a short text: the status, and the first line of a failure's body.
+/// Sends the request. Returns the last status code and a short text: the status, and the beginning of a failure's body.
 ///
 /// `timeout` includes all redirects.
 /// Errors: the request is invalid, or there is no HTTP answer. The text names only the origin of the URL.
@@ -23,9 +23,19 @@ pub async fn look(request: &HttpRequest, timeout: Duration) -> Result<(u16, Stri
     let mut hop = Hop::first(request)?;
     let response = tokio::time::timeout(timeout, hop.fetch(request.follow_redirects)).await;
     match response.unwrap_or_else(|_| Err(format!("no answer within {timeout:?}"))) {
-        Ok(response) => Ok((response.code, response.summary())),
+        Ok(response) => Ok((response.code, output(&response))),
         Err(why) => Err(format!("{}: {why}", hop.origin())),
     }
+}
+
+/// The body of a success is left out, because it can have secrets.
+fn output(response: &Response) -> String {
+    let body = String::from_utf8_lossy(&response.body);
+    let words = Vec::from_iter(body.split_whitespace());
+    if response.is_success() || words.is_empty() {
+        return response.status.clone();
+    }
+    regrow_model::limits::truncated_output(&format!("{}: {}", response.status, words.join(" ")))
 }
 
 /// The current request in a chain of redirects.

@@ -123,14 +123,16 @@ pub(super) async fn service(call: Call) -> Result {
 pub(super) async fn checks(call: Call) -> Result {
     let (node, catalog) = (call.consul.registry.node(), call.catalog());
     let checks = health::checks_on(&call, &catalog, node.as_str()).filter(|check| check["CheckID"] != AGENT_CHECK);
-    let with_newest_note = |mut check: Value| {
-        let [id, stored] = ["CheckID", "Output"].map(|key| check[key].as_str().unwrap_or_default());
-        if let Some(note) = call.consul.registry.newer_note(id, stored).filter(|_| call.shows_output) {
-            check["Output"] = note.into();
-        }
-        check
-    };
-    Ok(call.json(wire::by("CheckID", call.filtered(checks.map(with_newest_note))?)))
+    let checks = checks.map(|check| with_latest_output(&call, check));
+    Ok(call.json(wire::by("CheckID", call.filtered(checks)?)))
+}
+
+fn with_latest_output(call: &Call, mut check: Value) -> Value {
+    let [id, status, stored] = ["CheckID", "Status", "Output"].map(|key| check[key].as_str().unwrap_or_default());
+    if let Some(output) = call.consul.registry.latest_output(id, status, stored).filter(|_| call.shows_output) {
+        check["Output"] = output.into();
+    }
+    check
 }
 
 pub(super) async fn health_by_id(call: Call) -> Result {
@@ -153,8 +155,8 @@ fn health_of(call: &Call, endpoints: &[Endpoint], shape: fn(Vec<Value>) -> Value
         Health::Critical => StatusCode::SERVICE_UNAVAILABLE,
     };
     let describe = |it: &Endpoint| {
-        let (service, checks) =
-            (wire::agent_service(it, call.datacenter()), Vec::from_iter(wire::service_checks(call, it)));
+        let service = wire::agent_service(it, call.datacenter());
+        let checks = Vec::from_iter(wire::service_checks(call, it).map(|check| with_latest_output(call, check)));
         json!({"AggregatedStatus": it.health(), "Service": service, "Checks": checks})
     };
     Ok(match call.get("format") {

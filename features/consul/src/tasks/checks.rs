@@ -6,8 +6,10 @@ use regrow_agent::task::TaskSet;
 
 use regrow_control::features::registry::{Catalog, CheckRef, Operation, Request, Streak, target_inputs, targets};
 use regrow_model::Digest;
+use regrow_model::limits::truncated_output;
 use regrow_model::registry::{Definition, Health, Id, Probe};
 use regrow_node::Prober;
+use regrow_sys::lock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +38,12 @@ pub(crate) async fn run(registry: Arc<RegistryApi>, mut ticker: Ticker) {
         if let Some((inputs, wanted)) = changed {
             known = inputs;
             let outdated = running.extract_if(.., |check, (definition, _)| wanted.get(check) != Some(definition));
-            outdated.for_each(|(_, (_, task))| task.abort());
+            for (check, (_, task)) in outdated {
+                task.abort();
+                if check.node == registry.node() {
+                    lock(&registry.last_results).remove(&check.id);
+                }
+            }
             for (check, definition) in wanted {
                 running.entry(check.clone()).or_insert_with(|| {
                     let task = Task {
@@ -85,6 +92,9 @@ impl Task {
                 _ => prober.run(&self.definition).await,
             };
             let Some((result, output)) = result else { return self.expire().await };
+            if self.check.node == self.registry.node() {
+                lock(&self.registry.last_results).insert(self.check.id.clone(), (result, truncated_output(&output)));
+            }
             let streak = *last.insert(Streak::after(last, result));
             while !self.record(streak, &output).await && Instant::now() + RETRY < due {
                 sleep(RETRY).await;

@@ -1,4 +1,4 @@
-//! Registers what the service files in a folder define.
+//! Registers what the service files in some folders define.
 //!
 //! They are applied when they change, when this node's record is written again (after a start, or a lost lease), and on
 //! a reload. A file that is wrong keeps what it had registered.
@@ -20,14 +20,14 @@ use tokio::sync::watch;
 /// A change counts when it has lasted so long: editors remove a file before they write it again.
 const SETTLE: Duration = Duration::from_millis(200);
 
-/// Follows the folder until the agent ends. Without one, it removes what files registered before.
+/// Follows the folders until the agent ends. Without one, it removes what files registered before.
 ///
 /// `to_watches` gets the files after their services are registered, so that the first answer of a watch has them.
 pub(crate) async fn follow(
     (registry, dns, to_watches): (Arc<RegistryApi>, DnsConfig, watch::Sender<Files>),
     mut ticker: Ticker,
 ) {
-    let look = async || read(registry.folder.clone()).await.map_err(|error| error.to_string());
+    let look = async || read(registry.folders.clone()).await.map_err(|error| error.to_string());
     let (mut applied, mut warned) = (None, Vec::new());
     while let Ok(joined) = registry.agent.inspect(|it| it.view().revision_of(&Key::Node(it.node().clone()))).await {
         let seen = (joined, look().await);
@@ -52,7 +52,7 @@ pub(crate) async fn follow(
             };
             match result {
                 Err(AgentError::Unavailable(_)) => {}
-                Ok(()) if registry.folder.is_none() => return,
+                Ok(()) if registry.folders.is_empty() => return,
                 Ok(()) => applied = Some(seen),
                 Err(error) => {
                     error.to_string().lines().for_each(|line| tracing::warn!("--services: {line}"));
@@ -64,12 +64,25 @@ pub(crate) async fn follow(
     }
 }
 
-pub(crate) async fn read(folder: Option<PathBuf>) -> Result<Files, AgentError> {
-    let Some(folder) = folder else { return Ok(Files::new()) };
-    let files = tokio::task::spawn_blocking(move || {
-        read_folder(&folder).map_err(|error| AgentError::Usage(format!("cannot read {}: {error}", folder.display())))
-    });
+pub(crate) async fn read(folders: Vec<PathBuf>) -> Result<Files, AgentError> {
+    let files = tokio::task::spawn_blocking(move || read_folders(&folders));
     files.await.map_err(|error| AgentError::Unavailable(error.to_string()))?
+}
+
+/// The store knows the files of the first folder by their names alone, and the others by their paths.
+fn read_folders(folders: &[PathBuf]) -> Result<Files, AgentError> {
+    let mut all = Files::new();
+    for (index, folder) in folders.iter().enumerate() {
+        if folders[..index].contains(folder) {
+            continue;
+        }
+        let cannot = |error| AgentError::Usage(format!("cannot read {}: {error}", folder.display()));
+        for (name, text) in read_folder(folder).map_err(cannot)? {
+            let name = if index == 0 { name } else { folder.join(name).display().to_string() };
+            all.push((name, text));
+        }
+    }
+    Ok(all)
 }
 
 fn read_folder(folder: &Path) -> std::io::Result<Files> {
@@ -84,8 +97,9 @@ fn read_folder(folder: &Path) -> std::io::Result<Files> {
                 .and_then(|text| as_json(&entry.path(), text)),
             _ => continue,
         };
-        files.insert(name, text);
+        files.push((name, text));
     }
+    files.sort();
     Ok(files)
 }
 
@@ -99,8 +113,8 @@ fn is_hcl(path: &Path) -> bool {
 }
 
 /// A line for each file that is not used, and one for each setting that has no effect.
-pub(crate) async fn review(folder: Option<PathBuf>, dns: &DnsConfig) -> (Vec<String>, Vec<String>) {
-    match read(folder).await {
+pub(crate) async fn review(folders: Vec<PathBuf>, dns: &DnsConfig) -> (Vec<String>, Vec<String>) {
+    match read(folders).await {
         Ok(files) => (parse(&files).1, ConsulSettings::of(&files).warnings(dns)),
         Err(error) => (vec![error.to_string()], Vec::new()),
     }

@@ -39,7 +39,7 @@ pub(crate) async fn run((registry, mut changes): (Arc<RegistryApi>, Receiver<Fil
     loop {
         if changes.has_changed().unwrap_or(false) {
             let files = changes.borrow_and_update().clone();
-            wanted.retain(|file: &String, _: &mut Vec<Watch>| files.contains_key(file));
+            wanted.retain(|file: &String, _: &mut Vec<Watch>| files.iter().any(|(listed, _)| listed == file));
             wanted.extend(ConsulSettings::of(&files).watches);
             let outdated = running.extract_if(.., |(watch, _)| !wanted.values().any(|all| all.contains(watch)));
             outdated.for_each(|(_, task)| task.abort());
@@ -61,7 +61,7 @@ pub(crate) async fn run((registry, mut changes): (Arc<RegistryApi>, Receiver<Fil
 
 /// Whether there are watches that wait for a confirmation.
 pub(crate) async fn are_unconfirmed(registry: &RegistryApi) -> bool {
-    let files = super::files::read(registry.folder.clone()).await.unwrap_or_default();
+    let files = super::files::read(registry.folders.clone()).await.unwrap_or_default();
     has_watches(&files)
         && !registry.agent.is_worker()
         && registry.agent.check_store().is_ok()

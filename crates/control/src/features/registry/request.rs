@@ -10,6 +10,9 @@ use regrow_model::registry::{Check, Checks, Definition, ENTRIES_MAX, Health, Hos
 use regrow_model::{CauseId, Recorded, View};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The store's output of a check is at most about so old. Source: Consul's `check_update_interval`.
+const OUTPUT_INTERVAL: std::time::Duration = std::time::Duration::from_secs(300);
+
 /// A change of what is registered on one node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
@@ -241,11 +244,13 @@ fn maintenance(edit: &mut Edit<'_>, endpoint: Option<&Id>, reason: Option<&str>)
     Ok(())
 }
 
-/// Output alone is recorded ever more rarely, because each write wakes the watchers of the service.
+/// Output alone is recorded rarely, because each write wakes the watchers of the service.
 fn checked(check: &mut Check, definition: &Definition, streak: Streak, output: &str) {
     let status = streak.status(definition, check.status);
     let explains = status == streak.result && (status != Health::Passing || check.output.is_empty());
-    if status != check.status || explains && streak.length.is_power_of_two() {
+    let runs_per_update = OUTPUT_INTERVAL.as_millis().div_ceil(definition.interval.0.as_millis().max(1));
+    let is_update_due = status == streak.result && u128::from(streak.length).is_multiple_of(runs_per_update);
+    if status != check.status || is_update_due || explains && streak.length.is_power_of_two() {
         (check.status, check.output) = (status, truncated_output(output));
     }
 }
