@@ -67,3 +67,13 @@ is 'a b' cat note
 echo '{"builders": [{"type": "file", "content": "json", "target": "note"}]}' >note.json
 regrow packer build note.json
 is json cat note
+echo '{"builders": [{"type": "amazon-chroot", "region": "us-east-1", "source_ami": "ami-0", "ami_name": "web"}]}' >chroot.json
+has 'The pinned Packer takes it' regrow packer validate chroot.json
+sed -i s/source_ami/source_image/ chroot.json
+fails 'unknown configuration key' regrow packer validate chroot.json
+
+echo "--- without a pin, the error has the lines of one"
+rm regrow.yaml
+exits 2 regrow packer build chroot.json 2>error
+sed -n '/^ *cluster:/,$p' error | sed "s|https://.*|http://127.0.0.1:8001/packer|; s/CHECKSUM/$(sha256sum <www/packer | cut -c-64)/" >regrow.yaml
+regrow packer build note.json

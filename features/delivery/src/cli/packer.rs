@@ -10,6 +10,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tokio::runtime::Handle;
 
+/// The lines of a spec that pin Packer. Release 1.9 is the last that has the builders for AWS without a plugin.
+const PINNED_PACKER: &str = "tools:
+  packer:
+    url: https://releases.hashicorp.com/packer/1.9.5/packer_1.9.5_linux_amd64.zip
+    sha256: CHECKSUM    # from packer_1.9.5_SHA256SUMS, beside that file";
+
 /// Build machine images on EC2 from Packer's JSON templates
 ///
 /// It has the builder amazon-ebs and the common provisioners. Any other template, also
@@ -153,7 +159,7 @@ impl Packer {
         };
         if SpecFile::nearest().is_none() {
             return Failure::usage(format!(
-                "{error}\n  to let Packer take it, pin `packer` in the `tools` of a regrow.yaml"
+                "{error}\n  to let Packer take it, pin `packer` in a regrow.yaml here:\n\ncluster: images\n{PINNED_PACKER}"
             ));
         }
         match (SpecFile { file: None }).tool(&self.cache, "packer") {
@@ -161,6 +167,10 @@ impl Packer {
                 say(format!("{error}\nThe pinned Packer takes it."));
                 packer.exec(&root, &arguments).into()
             }
+            Err(failure) if failure.code == regrow_client::exit::Code::NotFound => Failure::usage(format!(
+                "{error}\n  {}\n  to let Packer take it, add:\n\n{PINNED_PACKER}",
+                failure.message
+            )),
             Err(failure) => Failure::usage(format!("{error}\n  Packer cannot take it: {}", failure.message)),
         }
     }

@@ -110,7 +110,7 @@ impl Builder {
         let kind = written["type"].as_str().unwrap_or_default();
         if kind != "amazon-ebs" {
             return Err(Error::Unsupported(format!(
-                "the type `{kind}` is not supported: choose `amazon-ebs` ones with --only"
+                "the type `{kind}` is not supported: Regrow itself builds only `amazon-ebs`"
             )));
         }
         let region = checked_region(&region)?;
