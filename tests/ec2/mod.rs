@@ -40,3 +40,9 @@ fn templates_hooks_and_scaling() {
     needs!(SCRIPT, Installed("moto"), "prometheus");
     run("ec2/settings.sh", 1, &["moto"], &[]);
 }
+
+#[test]
+fn a_job_launches_one_machine() {
+    needs!(SCRIPT, Installed("moto"), "ansible-playbook", "sshd", "sudo");
+    run("ec2/launch.sh", 1, &["moto"], &[]);
+}

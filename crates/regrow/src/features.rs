@@ -56,7 +56,7 @@ impl Command {
             Command::Deploy(command) => command.run(target).await,
             Command::Shell(command) => command.run(target).await,
             Command::Pool(command) => command.run(target).await,
-            Command::Ec2(command) => command.run(),
+            Command::Ec2(command) => command.run(target).await,
             Command::Route(command) => command.run(target).await,
             Command::Proxy(command) => command.run(target).await,
             Command::Service(command) => command.run(target).await,

@@ -35,6 +35,33 @@ impl IamPolicy {
         }
     }
 
+    /// Allows `regrow ec2 launch`, `ls` and `terminate`. Their settings are flags, so any subnet and image are allowed.
+    pub(crate) fn allow_single_machines(&mut self, region: &str, cluster: &str, roles: &[String]) {
+        self.allow_tagged_machines(region, cluster);
+        for kind in
+            ["image", "key-pair", "launch-template", "network-interface", "security-group", "snapshot", "subnet"]
+        {
+            self.allow("ec2:RunInstances", &ec2_arn(region, kind, "*"), Value::Null);
+        }
+        self.allow_in(region, "ec2:DescribeInstances");
+        self.allow_in(region, "ec2:DescribeLaunchTemplateVersions");
+        roles.iter().for_each(|role| self.allow_passing(region, role));
+    }
+
+    /// Allows to launch and to terminate only machines with the cluster's tag.
+    fn allow_tagged_machines(&mut self, region: &str, cluster: &str) {
+        let tagged = |source: &str| json!({"StringEquals": {format!("aws:{source}/{CLUSTER_TAG}"): cluster}});
+        for kind in ["instance", "volume"] {
+            self.allow("ec2:RunInstances", &ec2_arn(region, kind, "*"), tagged("RequestTag"));
+        }
+        self.allow(
+            "ec2:CreateTags",
+            &ec2_arn(region, "*", "*"),
+            json!({"StringEquals": {"ec2:CreateAction": "RunInstances"}}),
+        );
+        self.allow("ec2:TerminateInstances", &ec2_arn(region, "instance", "*"), tagged("ResourceTag"));
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.rights.is_empty()
     }
@@ -87,13 +114,8 @@ pub(crate) fn of_spec(spec: &Spec, roles: &[String]) -> IamPolicy {
 /// Any image and type are allowed, so that a release needs no new policy.
 fn allow_machines(policy: &mut IamPolicy, MachineGroup { ec2, capacity, .. }: &MachineGroup, cluster: &str) {
     let (region, partition) = (&ec2.region, partition(&ec2.region));
-    let arn = |kind: &str, id: &str| format!("arn:{partition}:ec2:{region}:*:{kind}/{id}");
-    let tagged = |source: &str| json!({"StringEquals": {format!("aws:{source}/{CLUSTER_TAG}"): cluster}});
-    for kind in ["instance", "volume"] {
-        policy.allow("ec2:RunInstances", &arn(kind, "*"), tagged("RequestTag"));
-    }
-    policy.allow("ec2:CreateTags", &arn("*", "*"), json!({"StringEquals": {"ec2:CreateAction": "RunInstances"}}));
-    policy.allow("ec2:TerminateInstances", &arn("instance", "*"), tagged("ResourceTag"));
+    let arn = |kind: &str, id: &str| ec2_arn(region, kind, id);
+    policy.allow_tagged_machines(region, cluster);
     let mut used = vec![arn("image", "*"), arn("network-interface", "*")];
     used.extend(ec2.subnets.iter().map(|id| arn("subnet", id)));
     used.extend(ec2.security_groups.iter().map(|id| arn("security-group", id)));
@@ -137,6 +159,10 @@ fn allow_watching(policy: &mut IamPolicy, MachineGroup { ec2, capacity, .. }: &M
         policy.allow("sqs:ReceiveMessage", &arn, Value::Null);
         policy.allow("sqs:DeleteMessage", &arn, Value::Null);
     }
+}
+
+fn ec2_arn(region: &str, kind: &str, id: &str) -> String {
+    format!("arn:{}:ec2:{region}:*:{kind}/{id}", partition(region))
 }
 
 fn partition(region: &str) -> &'static str {

@@ -39,14 +39,14 @@ enum Verb {
 }
 
 #[derive(Args)]
-struct Change {
+pub(super) struct Change {
     /// The pool
-    pool: Name,
+    pub(super) pool: Name,
     /// For elastic IPs the id of an instance; otherwise any name
-    holder: String,
+    pub(super) holder: String,
     /// Wait at most this long until EC2 has made the change
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, default_value = "1m")]
-    wait: Duration,
+    pub(super) wait: Duration,
 }
 
 impl Pool {
@@ -58,15 +58,7 @@ impl Pool {
                 let pools: Vec<PoolStatus> = client.get("/api/pools").await?;
                 if json { print_json(&pools) } else { print(&table(&pools)) }
             }
-            Verb::Claim(change) => {
-                match change.make(&client, "claim", |it| it.phase == Some(ClaimPhase::Held)).await? {
-                    Some(held) => print(&format!("{}\n", held.address)),
-                    None => Err(Failure::failed(format!(
-                        "the claim has ended: `regrow explain pool/{}` says why",
-                        change.pool
-                    ))),
-                }
-            }
+            Verb::Claim(change) => print(&format!("{}\n", change.claim(&client).await?.address)),
             Verb::Release(change) => {
                 let Change { pool, holder, .. } = &change;
                 let before: PoolStatus = client.get(&format!("/api/pools/{pool}")).await?;
@@ -87,7 +79,24 @@ impl Pool {
     }
 }
 
+/// Fails if a claim would find no address now.
+pub(super) async fn check_free(client: &Client, name: &Name) -> Result<(), Failure> {
+    let pool: PoolStatus = client.get(&format!("/api/pools/{name}")).await?;
+    if pool.addresses.iter().any(|address| address.holder.is_none() && address.problem.is_none()) {
+        return Ok(());
+    }
+    Err(Failure::new(Code::Refused, format!("the pool {name} has no free address: `regrow pool ls` shows the holders")))
+}
+
 impl Change {
+    /// Claims an address, and waits until the holder has it.
+    pub(super) async fn claim(&self, client: &Client) -> Result<AddressStatus, Failure> {
+        let held = self.make(client, "claim", |address| address.phase == Some(ClaimPhase::Held)).await?;
+        held.ok_or_else(|| {
+            Failure::failed(format!("the claim has ended: `regrow explain pool/{}` says why", self.pool))
+        })
+    }
+
     /// Makes the change, and waits until the holder has no address, or one that `is_done`.
     async fn make(
         &self,

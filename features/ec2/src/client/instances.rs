@@ -13,7 +13,7 @@ use regrow_text::Secret;
 
 const MACHINE_TAG: &str = "regrow:machine";
 /// The largest page that EC2 gives.
-const PAGE: u32 = 1_000;
+pub(super) const PAGE: u32 = 1_000;
 
 impl Ec2 {
     /// RunInstances for a machine of the state, with its name as the client token. Returns the id of the instance.
@@ -83,6 +83,11 @@ fn launch_parameters(group: &Name, state: &MachineGroupState, name: &Name, join_
     let own = [(CLUSTER_TAG, state.cluster.as_str()), (GROUP_TAG, group.as_str()), (MACHINE_TAG, name.as_str())];
     let title = (!ec2.tags.contains_key("Name")).then_some(("Name", name.as_str()));
     let tags: Vec<_> = ec2.tags.iter().map(|(key, value)| (&**key, &**value)).chain(own).chain(title).collect();
+    with_tags(parameters, &tags)
+}
+
+/// Tags the instance of a launch, and its volumes.
+pub(super) fn with_tags(parameters: Parameters, tags: &[(&str, &str)]) -> Parameters {
     (1..).zip(["instance", "volume"]).fold(parameters, |parameters, (number, resource)| {
         (parameters.with(format!("TagSpecification.{number}.ResourceType"), resource))
             .with_list(&format!("TagSpecification.{number}.Tag.#.Key"), tags.iter().map(|(key, _)| key))

@@ -11,6 +11,7 @@ mod notice;
 mod prices;
 pub(crate) mod prometheus;
 mod queue;
+pub(crate) mod single;
 mod status;
 mod targets;
 

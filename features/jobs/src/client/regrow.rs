@@ -14,6 +14,10 @@ impl Try<'_> {
     pub(super) async fn regrow(&self, task: &ExecTask) -> TaskResult {
         let passed = PASSED.iter().filter_map(|name| Some(((*name).to_owned(), std::env::var(name).ok()?)));
         let mut environment: BTreeMap<String, String> = passed.collect();
+        // Only these commands get the worker's credentials for AWS: a build runs the code of a commit.
+        if task.command.first().is_some_and(|noun| noun == "ec2") {
+            environment.extend(std::env::vars().filter(|(name, _)| name.starts_with("AWS_")));
+        }
         environment.insert("REGROW_DATA".to_owned(), self.runs.data().display().to_string());
         environment.insert("REGROW_CACHE".to_owned(), self.runs.cache().display().to_string());
         environment.extend(task.environment.clone());

@@ -1,0 +1,2 @@
+- name: Say what this machine is for
+  ansible.builtin.copy: {dest: /etc/motd, mode: "644", content: "{{ inventory_hostname }} is a db server in {{ env }}\n"}
