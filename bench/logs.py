@@ -1,4 +1,4 @@
-"""What archiving logs costs, and how long a search takes beside runit and grep."""
+"""What archiving logs costs, and how long a search takes beside runit, grep and jq."""
 
 import json
 import random
@@ -11,6 +11,7 @@ import tempfile
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 import proc
@@ -168,6 +169,27 @@ def search(cluster):
             f"{archived(cluster)['bytes'] / 1e6:,.0f} MB for {(cluster.folder / 'plain').stat().st_size / 1e6:,.0f} MB of lines.")
 
 
+def grouping(cluster: Cluster) -> str:
+    """It reads the file that `search` has written."""
+    def with_regrow(field: str) -> dict[str, int]:
+        rows = map(json.loads, logs(cluster, "web", "_stream=stdout", "--by", field, "--limit", "100000").splitlines())
+        return {row["value"]: row["count"] for row in rows}
+
+    def with_jq(field: str) -> dict[str, int]:
+        text = subprocess.check_output(f"jq -r .{field} plain | LC_ALL=C sort | uniq -c", shell=True, cwd=cluster.folder, text=True)
+        return {value: int(lines) for lines, value in map(str.split, text.splitlines())}
+
+    table = Table("all lines grouped by", "values", "Regrow, s", "jq, sort and uniq, s", "times as fast", "wanted", "met")
+    for field in ["status", "ms", "path"]:
+        found, ours = timed(partial(with_regrow, field), 3)
+        expected, theirs = timed(partial(with_jq, field), 1)
+        if found != expected:
+            raise SystemExit(f"--by {field}: the counts differ from those of jq")
+        ratio = theirs[0] / statistics.median(ours)
+        table.row(f"`{field}`", f"{len(found):,}", spread(ours, "{:.2f}"), f"{theirs[0]:.2f}", f"{ratio:.1f}", "≥ 5", ratio >= 5)
+    return str(table)
+
+
 def section(quick):
     """The section of RESULTS.md."""
     paced, total = (3000, 10_000) if quick else (30_000, 500_000)
@@ -184,7 +206,7 @@ def section(quick):
             (cluster.folder / "regrow.yaml").write_text(spec)
             run(cluster, "apply", "--wait", "1m")
             peers = f"{version('grep', '--version')}. Only Regrow masks {SECRETS} secrets, and indexes the lines."
-            return f"{peers}\n\n{ingest(cluster, paced, total)}\n\n{search(cluster)}\n"
+            return f"{peers}\n\n{ingest(cluster, paced, total)}\n\n{search(cluster)}\n\n{grouping(cluster)}\n"
         finally:
             cluster.close()
 

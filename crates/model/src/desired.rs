@@ -23,6 +23,9 @@ pub struct Cluster {
     /// Addresses that have one holder each.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub pools: BTreeMap<Name, spec::Pool>,
+    /// Pages of charts from the fields of log lines.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub dashboards: BTreeMap<Name, spec::Dashboard>,
     /// Logins with company accounts.
     #[serde(default, skip_serializing_if = "spec::Access::is_default")]
     pub access: spec::Access,
@@ -56,6 +59,7 @@ impl Cluster {
             governor: spec.governor.clone(),
             store: spec.store.clone(),
             logs: spec.logs.clone(),
+            dashboards: spec.dashboards.clone(),
             pools: spec.pools.clone(),
             access: spec.access.clone(),
             scripts: spec.scripts.clone(),
@@ -78,6 +82,7 @@ impl Cluster {
             notify,
             chat,
             logs,
+            dashboards,
             pools,
             proxy,
             network,
@@ -90,7 +95,7 @@ impl Cluster {
             governor,
             store,
             {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs, "pools": pools},
-            {"proxy": proxy, "network": network},
+            {"proxy": proxy, "network": network, "dashboards": dashboards},
         ])
     }
 }

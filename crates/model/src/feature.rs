@@ -78,10 +78,14 @@ pub enum Feature {
     LoginOptions,
     /// `ec2.queue` and `spot.zones` of a group of machines.
     CloudOptions,
+    /// `dashboards`.
+    Dashboards,
+    /// `assets` of a folder of scripts.
+    ScriptAssets,
 }
 
 impl Feature {
-    const ALL: [Feature; 34] = [
+    const ALL: [Feature; 36] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -116,6 +120,8 @@ impl Feature {
         Feature::CommitArchive,
         Feature::LoginOptions,
         Feature::CloudOptions,
+        Feature::Dashboards,
+        Feature::ScriptAssets,
     ];
 
     /// Its name in records and messages.
@@ -143,6 +149,8 @@ impl Feature {
             Feature::PrivateNetwork => "network",
             Feature::LoginOptions => "ldap.fallback_urls, oidc.device",
             Feature::CloudOptions => "ec2.queue, spot.zones",
+            Feature::Dashboards => "dashboards",
+            Feature::ScriptAssets => "scripts.assets",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -192,6 +200,8 @@ impl Feature {
             | Feature::BudgetScope
             | Feature::CommitArchive
             | Feature::CloudOptions
+            | Feature::Dashboards
+            | Feature::ScriptAssets
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -216,6 +226,8 @@ impl Feature {
                     (!cluster.proxy.is_default()).then_some(Feature::Routes),
                     (!cluster.network.is_default()).then_some(Feature::PrivateNetwork),
                     cluster.governor.budget.scope.map(|_| Feature::BudgetScope),
+                    (!cluster.dashboards.is_empty()).then_some(Feature::Dashboards),
+                    cluster.scripts.values().any(|folder| !folder.assets.is_default()).then_some(Feature::ScriptAssets),
                     announces.then_some(Feature::DeployTopic),
                     cluster.access.has_options().then_some(Feature::LoginOptions),
                     cluster.logs.values().any(spec::LogTarget::has_options).then_some(Feature::LogOptions),

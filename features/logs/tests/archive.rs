@@ -81,7 +81,7 @@ fn encoder(protocol: Protocol) -> Encoder {
 
 fn search(query: &str) -> Search {
     let (query, deadline) = (Query::parse(query, None).unwrap(), Instant::now() + Duration::from_secs(600));
-    Search { node: "n1".into(), query, times: 0..u64::MAX, limit: 100, step: None, deadline }
+    Search { node: "n1".into(), query, times: 0..u64::MAX, limit: 100, step: None, grouping: None, deadline }
 }
 
 /// Shows what each term means, and that neither prefilters nor indexes hide a match, however its JSON is written.

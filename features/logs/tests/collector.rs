@@ -53,7 +53,8 @@ impl Node {
     fn collect(&mut self) -> String {
         while self.collector.collect(0).unwrap() {}
         let (query, deadline) = (Query::default(), Instant::now() + Duration::from_secs(600));
-        let search = Search { node: "n1".into(), query, times: 0..u64::MAX, limit: 100, step: None, deadline };
+        let search =
+            Search { node: "n1".into(), query, times: 0..u64::MAX, limit: 100, step: None, grouping: None, deadline };
         let mut hits = search.run(&self.archive.logs(|_| true), &mut Positions::new()).0.hits;
         hits.sort_by_key(|hit| hit.number);
         hits.iter().filter_map(|hit| hit.line.split(' ').next()).collect::<Vec<_>>().join(" ")

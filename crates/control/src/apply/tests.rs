@@ -253,8 +253,20 @@ routes: {routes: {port: 81, service: services}}
     let schema = regrow_spec::schema();
     let sections = schema["properties"].as_object().expect("sections").keys();
     let created = told(&View::default(), all);
-    let settings =
-        ["cluster", "governor", "store", "access", "scripts", "notify", "chat", "logs", "pools", "proxy", "network"];
+    let settings = [
+        "cluster",
+        "governor",
+        "store",
+        "access",
+        "scripts",
+        "notify",
+        "chat",
+        "logs",
+        "dashboards",
+        "pools",
+        "proxy",
+        "network",
+    ];
     // `environment` and `release` move into groups, and the spec of an app and of its copies is deployed.
     let only_in_files = ["builds", "tools", "replica", "app", "copies", "build", "environment", "release"];
     for section in sections.filter(|it| !settings.contains(&it.as_str()) && !only_in_files.contains(&it.as_str())) {

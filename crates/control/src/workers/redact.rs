@@ -56,6 +56,7 @@ fn for_workers(cluster: &mut desired::Cluster) {
         scripts,
         notify,
         chat,
+        dashboards,
         name: _,
         root: _,
         governor: _,
@@ -65,7 +66,7 @@ fn for_workers(cluster: &mut desired::Cluster) {
         cause: _,
         at: _,
     } = cluster;
-    (*store, *pools, *access, *scripts, *notify, *chat) = Default::default();
+    (*store, *pools, *access, *scripts, *notify, *chat, *dashboards) = Default::default();
 }
 
 fn without_jobs(group: &mut observed::Group) {

@@ -12,6 +12,7 @@ mod chat;
 mod check;
 pub mod command;
 mod container;
+mod dashboard;
 mod deploy;
 mod extra_port;
 mod governor;
@@ -50,6 +51,7 @@ pub use canary::{Canary, Share};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
 pub use container::{ByteSize, ContainerSettings, Device, is_host_name};
+pub use dashboard::{Chart, Dashboard, Statistic};
 pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Previews, Signers, is_spec_file};
 pub use extra_port::ExtraPort;
 pub use governor::{Budget, BudgetScope, Freeze, Governor};
@@ -75,7 +77,7 @@ pub use route::{Https, OwnCertificate, Password, RateLimit, Route, RouteMatch, R
 pub use route_text::{HeaderName, Network, PathPrefix, RawLine, RedirectUrl};
 pub use scaling::{LoadQuery, Scaling, ScheduledTarget};
 pub use schedule::{Misfire, Overlap, Schedule};
-pub use scripts::{SCRIPTS_PATH, ScriptFolder};
+pub use scripts::{SCRIPTS_PATH, ScriptAssets, ScriptFolder};
 pub use secret::{Encoding, EnvironmentSecret, EnvironmentValue, Secret, TemplateSecret, TextOrSecret};
 pub use service::Service;
 pub use store::{Backup, Encrypt, Store};
@@ -145,6 +147,9 @@ pub struct Spec {
     /// Servers that the output of instances and jobs is shipped to.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub logs: BTreeMap<Name, LogTarget>,
+    /// Pages of charts from the fields of log lines.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub dashboards: BTreeMap<Name, Dashboard>,
     /// Logins with company accounts.
     #[serde(default, skip_serializing_if = "Access::is_default")]
     pub access: Access,

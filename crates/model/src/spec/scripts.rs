@@ -42,6 +42,31 @@ pub struct ScriptFolder {
     #[serde(default = "default_output_mib")]
     #[schemars(range(min = 1, max = 64))]
     pub output_mib: u32,
+    /// Where its pages may load stylesheets, images and fonts from. Default: from nowhere.
+    #[serde(default, skip_serializing_if = "ScriptAssets::is_default")]
+    pub assets: ScriptAssets,
+}
+
+/// The sources of a page's stylesheets, images and fonts.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct ScriptAssets {
+    /// Serves such files from the folder and its subfolders, to the callers of its scripts.
+    pub folder: bool,
+    /// Other sites, such as `https://cdn.example`.
+    pub sites: Vec<String>,
+}
+
+impl ScriptAssets {
+    /// Whether it allows nothing.
+    pub fn is_default(&self) -> bool {
+        *self == ScriptAssets::default()
+    }
+
+    /// Whether a URL stays one source in a Content-Security-Policy, without a wildcard.
+    pub fn is_plain(url: &str) -> bool {
+        url.bytes().all(|byte| byte.is_ascii_alphanumeric() || b":/.-_~%@+".contains(&byte))
+    }
 }
 
 impl ScriptFolder {

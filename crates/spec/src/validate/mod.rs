@@ -6,6 +6,7 @@ mod build;
 mod chat;
 mod container;
 mod container_settings;
+mod dashboard;
 mod deploy;
 mod field;
 mod group;
@@ -85,6 +86,12 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     access::check(&spec.access, &root.get("access"), wrong);
     build::check(spec, root, &written, wrong);
     scripts::check(spec, &root.get("scripts"), wrong);
+    let dashboards = root.get("dashboards").entries();
+    for (name, object) in &spec.dashboards {
+        if let Some(at) = dashboards.get(name.as_str()) {
+            dashboard::check(object, at, wrong);
+        }
+    }
     for (name, target) in &spec.notify {
         notify::check(target, &root.get("notify").get(name.as_str()), wrong);
     }

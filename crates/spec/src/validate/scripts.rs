@@ -5,7 +5,7 @@ use super::super::tree::At;
 use super::field;
 use super::group::{VARIABLES, is_variable};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{SCRIPTS_PATH, Spec};
+use regrow_model::spec::{SCRIPTS_PATH, ScriptAssets, Spec};
 use std::collections::BTreeMap;
 
 pub(super) fn check(spec: &Spec, at: &At<'_>, wrong: &mut Wrongs) {
@@ -23,6 +23,10 @@ pub(super) fn check(spec: &Spec, at: &At<'_>, wrong: &mut Wrongs) {
         for (name, at) in at.get("environment").entries().into_iter().filter(|(name, _)| !is_variable(name)) {
             wrong.key(&at, format!("{} is not the name of an environment variable", quoted(name)), VARIABLES);
         }
+        for (index, site) in scripts.assets.sites.iter().enumerate().filter(|(_, site)| !is_site(site)) {
+            let at = at.get("assets").get("sites").index(index);
+            wrong.value(&at, format!("{} is not the URL of a site", quoted(site)), "for example `https://cdn.example`");
+        }
         let path = scripts.url_path(name);
         if !path.strip_prefix(SCRIPTS_PATH).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) {
             wrong.value(
@@ -34,4 +38,9 @@ pub(super) fn check(spec: &Spec, at: &At<'_>, wrong: &mut Wrongs) {
             wrong.key(at, format!("`{first}` has the same path"), "give one of them another `path`");
         }
     }
+}
+
+fn is_site(url: &str) -> bool {
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+    ScriptAssets::is_plain(url) && rest.is_some_and(|rest| rest.starts_with(char::is_alphanumeric))
 }

@@ -1,7 +1,7 @@
 //! Requests and responses. Times in numbers are milliseconds since 1970.
 
 use crate::ship::{Counts, Document};
-use crate::{Found, Hit, Positions, Usage};
+use crate::{Found, GroupTable, Grouping, Hit, Positions, Usage};
 use regrow_model::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -24,6 +24,9 @@ pub struct SearchRequest {
     pub limit: Option<usize>,
     /// Counts all matches over time too.
     pub histogram: bool,
+    /// Groups all matches too; with `histogram` also over time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grouping: Option<Grouping>,
     /// Also so many lines before and after each match or its stack trace; at most [`SearchRequest::CONTEXT_MAX`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub context: Option<u64>,
@@ -59,12 +62,22 @@ pub struct SearchResponse {
     /// The other lines of the matches' stack traces, and those that `context` asks for. See [`Found::passages`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub context: Vec<Hit>,
+    /// The result of `grouping`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub table: Option<GroupTable>,
     /// The length of the histogram's steps; 0 without one.
     pub step_ms: u64,
     /// Where the logs of each node that answered end.
     pub positions: BTreeMap<Name, Positions>,
     /// Nodes whose lines are missing, all or some, and why.
     pub missing: BTreeMap<Name, String>,
+}
+
+impl SearchResponse {
+    /// The start of each step of the histogram.
+    pub fn step_starts(&self) -> Vec<u64> {
+        self.found.histogram.keys().copied().collect()
+    }
 }
 
 /// Which nodes are asked for their status.

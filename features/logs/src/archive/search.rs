@@ -1,7 +1,7 @@
 //! Scans logs on several threads, the newest chunks first.
 
 use crate::decide::line::Span;
-use crate::{Found, Hit, Line, Log, Positions, Query, Source};
+use crate::{Found, Grouping, Hit, Line, Log, Positions, Query, Source};
 use regrow_sys::lock;
 
 use std::cmp::Reverse;
@@ -22,10 +22,12 @@ pub struct Search {
     pub query: Query,
     /// When they were written.
     pub times: Range<u64>,
-    /// Most hits. Without a histogram, the search ends as soon as it has the newest.
+    /// Most hits. Without a histogram or a grouping, the search ends as soon as it has the newest.
     pub limit: usize,
     /// Counts all matches in steps of so many milliseconds.
     pub step: Option<NonZeroU64>,
+    /// Groups all matches.
+    pub grouping: Option<Grouping>,
     /// No chunk is begun after this.
     pub deadline: Instant,
 }
@@ -78,7 +80,10 @@ impl Search {
         // Threads that share a regular expression contend for its cache.
         let (query, mut lines) = (self.query.clone(), Vec::new());
         while let Some((task, has_all_hits)) = self.next_task(progress) {
-            if has_all_hits && let Some(found) = self.count(&task, &query) {
+            if has_all_hits
+                && self.grouping.is_none()
+                && let Some(found) = self.count(&task, &query)
+            {
                 lock(progress).found.merge(found, self.limit);
                 continue;
             }
@@ -115,7 +120,7 @@ impl Search {
         let mut progress = lock(progress);
         let newest = progress.tasks.last()?.newest;
         let is_full = self.limit == 0 || progress.found.cutoff().is_some_and(|cutoff| newest < cutoff.time);
-        if is_full && self.step.is_none() {
+        if is_full && self.step.is_none() && self.grouping.is_none() {
             return None;
         }
         if Instant::now() >= self.deadline {
@@ -136,6 +141,9 @@ impl Search {
                 let following = std::iter::from_fn(|| times.next_if(|time| same_step.contains(time))).count();
                 *found.histogram.entry(start).or_default() += 1 + following as u64;
             }
+        }
+        if let Some(grouping) = &self.grouping {
+            found.groups = Some(grouping.apply(matches.iter().map(|(_, line)| *line), self.step));
         }
         if self.limit == 0 {
             return found;

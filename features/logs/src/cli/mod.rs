@@ -1,5 +1,6 @@
 //! `regrow logs`. It has no subcommands, because a group may have any name: `load` is a load only with `--into`.
 
+mod groups;
 mod load;
 mod output;
 mod search;
@@ -15,7 +16,7 @@ use std::collections::BTreeMap;
 /// Show or search the output of instances and jobs, from any node
 ///
 /// With only the name of an instance or a group, it shows their latest output, the oldest first.
-/// With a query, --until, --limit or --histogram, it searches the archives of all nodes, which
+/// With a query, --until, --limit, --by or --histogram, it searches the archives of all nodes, which
 /// have stopped and replaced instances too, and shows the newest first. If the output of a node
 /// is missing, the command shows the rest, names the node, and exits with code 5.
 ///
@@ -31,6 +32,7 @@ use std::collections::BTreeMap;
 ///   regrow logs web --since 10m --grep 'error|timeout'
 ///   regrow logs shop --since 1h 'status>=500 path~"^/api"'
 ///   regrow logs shop level=error --histogram
+///   regrow logs web event=order --by city --stats amount
 ///   regrow logs web timeout --context 5
 ///   regrow logs route/web 'status>=500'
 ///   regrow logs --status
@@ -38,11 +40,12 @@ use std::collections::BTreeMap;
 #[derive(Args, Clone)]
 #[command(verbatim_doc_comment)]
 #[command(override_usage = "regrow logs [OPTIONS] <NAME> [QUERY]...
+       regrow logs [OPTIONS] [NAME] [QUERY]... --by <FIELD>
        regrow logs --status
        regrow logs load --into <TARGET> <FILE>...")]
 pub struct Logs {
     /// An instance, such as web-0, a group, a job, the cluster, or route/NAME for an access log
-    #[arg(required_unless_present = "status")]
+    #[arg(required_unless_present_any = ["status", "by", "stats"])]
     name: Option<String>,
     /// What to search for
     query: Vec<String>,
@@ -52,7 +55,7 @@ pub struct Logs {
     /// Show the last N lines of each instance, at most 100000. Default: 100; with --since all. In a search: as --limit
     #[arg(long, value_name = "N")]
     tail: Option<usize>,
-    /// Search, and show the newest N matches, at most 100000. Default: 100
+    /// Search, and show the newest N matches, at most 100000; with --by, the N most frequent values. Default: 100
     #[arg(long, value_name = "N", conflicts_with_all = ["tail", "histogram"])]
     limit: Option<usize>,
     /// Show lines since this time: a duration before now, such as 10m, or a time, such as 2026-12-01T02:30:00Z or, in local time, '2026-12-01 02:30'
@@ -73,6 +76,12 @@ pub struct Logs {
     /// Count the matches over time. Default for --since: 1h
     #[arg(long)]
     histogram: bool,
+    /// Count the matches for each value of this field, the most frequent first
+    #[arg(long, value_name = "FIELD", conflicts_with_all = ["follow", "context"])]
+    by: Option<String>,
+    /// Show the sum, the mean and percentiles of this numeric field
+    #[arg(long, value_name = "FIELD", conflicts_with_all = ["follow", "context"])]
+    stats: Option<String>,
     /// Show only output on this node. Default: for an instance the node that runs it, otherwise all nodes
     #[arg(long, value_name = "NAME")]
     node: Option<Name>,
@@ -88,12 +97,18 @@ pub struct Logs {
     into: Option<Name>,
 }
 
-const FILTERS: [&str; 8] = ["context", "follow", "tail", "limit", "since", "until", "grep", "histogram"];
+const FILTERS: [&str; 10] =
+    ["context", "follow", "tail", "limit", "since", "until", "grep", "histogram", "by", "stats"];
 
 impl Logs {
     /// Runs the command.
     pub async fn run(mut self, target: &Target) -> Result<(), Failure> {
         self.add_time_zone()?;
+        let has_name = self.name.as_ref().is_some_and(|word| Name::new(word).is_ok() || word.starts_with("route/"));
+        if self.grouping().is_some() && !has_name {
+            self.query.splice(..0, self.name.take());
+            return self.group_all_logs(&target.client()?).await;
+        }
         let Some(name) = &self.name else { return status::show(&target.client()?, self.node, self.json).await };
         let how_to_load = "to load files: regrow logs load --into TARGET FILE...";
         match self.into {
@@ -148,6 +163,7 @@ impl Logs {
             || self.limit.is_some()
             || self.context.is_some()
             || self.histogram
+            || self.grouping().is_some()
         {
             return self.print_search(client, name, self.search(client, name).await?).await;
         }

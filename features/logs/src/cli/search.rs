@@ -1,8 +1,8 @@
 //! Searches the archives, and prints matches or their counts.
 
-use super::{Logs, check_complete};
+use super::{Logs, check_complete, groups};
 use crate::api::{SearchRequest, SearchResponse};
-use crate::{Hit, Passage, Stream, rfc3339};
+use crate::{Grouping, Hit, Passage, Stream, rfc3339};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_client::format;
@@ -19,7 +19,7 @@ const BAR_COLUMNS: u64 = 44;
 
 impl Logs {
     pub(super) async fn search(&self, client: &Client, name: &Name) -> Result<SearchResponse, Failure> {
-        client.post(PATH, &self.request(name)).await
+        client.post(PATH, &self.request(Some(name))).await
     }
 
     /// Prints a response, and with `--follow` all that comes after it.
@@ -35,13 +35,35 @@ impl Logs {
                 _ = tokio::signal::ctrl_c() => Ok(()),
             };
         }
-        if self.histogram {
-            print(&histogram(&first.found.histogram, self.json))?;
+        self.print_result(&first)
+    }
+
+    pub(super) async fn group_all_logs(&self, client: &Client) -> Result<(), Failure> {
+        self.print_result(&client.post(PATH, &self.request(None)).await?)
+    }
+
+    pub(super) fn grouping(&self) -> Option<Grouping> {
+        if self.by.is_none() && self.stats.is_none() {
+            return None;
+        }
+        Some(Grouping {
+            by: self.by.clone(),
+            stats: self.stats.clone(),
+            limit: self.limit.or(self.tail),
+            ..Grouping::default()
+        })
+    }
+
+    fn print_result(&self, response: &SearchResponse) -> Result<(), Failure> {
+        if let Some((table, grouping)) = response.table.as_ref().zip(self.grouping()) {
+            groups::print_table(table, &grouping, self.json)?;
+        } else if self.histogram {
+            print(&histogram(&response.found.histogram, self.json))?;
         } else {
             // Programs get nothing but matches, unless they ask.
-            let context = if self.json && self.context.is_none() { &[] } else { &first.context[..] };
-            self.print_passages(first.found.passages(context).iter())?;
-            if let Some(oldest) = first.found.hits.last().filter(|_| first.found.has_more) {
+            let context = if self.json && self.context.is_none() { &[] } else { &response.context[..] };
+            self.print_passages(response.found.passages(context).iter())?;
+            if let Some(oldest) = response.found.hits.last().filter(|_| response.found.has_more) {
                 // Other lines may have the same millisecond, so the next page includes it.
                 say(format!(
                     "regrow: there are older matches: raise --limit, or use --until {}",
@@ -49,20 +71,34 @@ impl Logs {
                 ));
             }
         }
-        check_complete(&first.missing)
+        check_complete(&response.missing)
     }
 
-    fn request(&self, name: &Name) -> SearchRequest {
+    fn request(&self, name: Option<&Name>) -> SearchRequest {
         let Logs { grep, since, until, histogram, node, context, .. } = self.clone();
-        let limit = if histogram { Some(0) } else { self.limit.or(self.tail) };
-        let (name, query) = (Some(name.clone()), self.query.join(" "));
-        SearchRequest { name, query, grep, since, until, limit, histogram, node, context, ..SearchRequest::default() }
+        let grouping = self.grouping();
+        let limit = if histogram || grouping.is_some() { Some(0) } else { self.limit.or(self.tail) };
+        let name = name.cloned();
+        let query = self.query.join(" ");
+        SearchRequest {
+            name,
+            query,
+            grep,
+            since,
+            until,
+            limit,
+            histogram,
+            grouping,
+            node,
+            context,
+            ..SearchRequest::default()
+        }
     }
 
     /// The positions are kept here, so it resumes after a restart of any agent.
     async fn follow_search(&self, client: &Client, name: &Name, first: SearchResponse) -> Result<(), Failure> {
         let (since, limit) = (Some(rfc3339(first.at)), Some(SearchRequest::LIMIT_MAX));
-        let mut request = SearchRequest { since, limit, ..self.request(name) };
+        let mut request = SearchRequest { since, limit, ..self.request(Some(name)) };
         let (mut next, mut reported) = (Ok::<_, Failure>(first), None);
         loop {
             let problem = match next {

@@ -1,5 +1,6 @@
 //! The result of a search, and how those of chunks and of nodes add up.
 
+use crate::decide::grouping::Groups;
 use crate::decide::line::{Line, Stream};
 use crate::decide::source::Source;
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,9 @@ pub struct Found {
     pub has_more: bool,
     /// The number of matches by the start of each step that has any.
     pub histogram: BTreeMap<u64, u64>,
+    /// The groups of all matches, until they have become a table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub groups: Option<Groups>,
 }
 
 /// A line that a search shows. Hits are ordered by time, and within a millisecond as their source wrote them.
@@ -85,6 +89,9 @@ impl Found {
     pub fn merge(&mut self, other: Found, limit: usize) {
         let cutoff = self.cutoff().max(other.cutoff()).cloned();
         other.histogram.into_iter().for_each(|(start, count)| *self.histogram.entry(start).or_default() += count);
+        if let Some(groups) = other.groups {
+            self.groups.get_or_insert_default().merge(groups);
+        }
         self.hits.extend(other.hits);
         self.hits.sort_by(|one, other| other.cmp(one));
         let mut bytes = 0;

@@ -7,6 +7,7 @@ pub(crate) mod encoder;
 pub(crate) mod entry;
 mod fields;
 pub(crate) mod found;
+pub(crate) mod grouping;
 pub(crate) mod histogram;
 pub(crate) mod index;
 mod json;

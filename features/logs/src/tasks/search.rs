@@ -3,7 +3,7 @@
 use super::{LogArchive, blocking};
 use crate::api::{SearchRequest, SearchResponse};
 use crate::decide::histogram;
-use crate::{Query, Search, Source};
+use crate::{GroupTable, Query, Search, Source};
 use regrow_agent::other_agents;
 use regrow_agent::output::parse_time;
 use regrow_api::AgentError;
@@ -61,6 +61,8 @@ impl LogArchive {
         };
         let missing = self.ask_nodes(request.node.as_ref(), RESPONSE_MAX, ask, take).await?;
         all.missing.extend(missing);
+        let groups = all.found.groups.take().unwrap_or_default();
+        all.table = request.grouping.as_ref().map(|grouping| GroupTable::of(&groups, grouping));
         match name {
             Some(name) if !is_known && all.missing.is_empty() && all.positions.values().all(|it| it.is_empty()) => {
                 let hint = "`regrow logs --status` lists what has logs";
@@ -88,7 +90,15 @@ impl LogArchive {
             problem = problem.or(request.context.and(context.as_ref().err().cloned()));
             let context = context.unwrap_or_default();
             let missing = problem.map(|why| (node.clone(), why)).into_iter().collect();
-            Ok(SearchResponse { at, found, context, step_ms: 0, positions: [(node, positions)].into(), missing })
+            Ok(SearchResponse {
+                at,
+                found,
+                context,
+                table: None,
+                step_ms: 0,
+                positions: [(node, positions)].into(),
+                missing,
+            })
         });
         scan.await.map_err(AgentError::Unavailable)
     }
@@ -117,7 +127,8 @@ fn plan(request: &SearchRequest, node: &Name, at: u64) -> Result<(Search, Vec<u6
     }
     let (step, steps) = request.histogram.then(|| histogram::steps(since..until.min(at))).unzip();
     let (node, deadline) = (node.to_string(), Instant::now() + SCAN_MAX);
-    Ok((Search { node, query, times: since..until, limit, step, deadline }, steps.unwrap_or_default()))
+    let grouping = request.grouping.clone();
+    Ok((Search { node, query, times: since..until, limit, step, grouping, deadline }, steps.unwrap_or_default()))
 }
 
 /// The name to search for, `None` for the whole cluster; and whether the spec has it.
