@@ -1,6 +1,7 @@
 //! Scripts below `/cgi-bin`.
 
 use super::{Site, repository};
+use crate::support::needs::SCRIPT;
 use crate::support::{Cluster, guide, until};
 use regrow_testing::needs;
 
@@ -86,4 +87,10 @@ fn requests_roles_and_limits() {
     until("the log has the reason", || site.cluster.log().contains("MemoryError").then_some(()));
     let left = "for pid in $(cat bin/*.pid); do cat /proc/$pid/cmdline 2>/dev/null || true; done";
     until("nothing is left", || site.sh(left).is_empty().then_some(()));
+}
+
+#[test]
+fn a_page_loads_its_assets_and_runs_nothing() {
+    needs!(SCRIPT, "chromium");
+    crate::support::script::run("page/assets.sh", 1, &[], &[]);
 }

@@ -15,9 +15,6 @@ const NOT_FROM_SCRIPTS: [&str; 6] =
     ["connection", "keep-alive", "transfer-encoding", "upgrade", "content-length", "set-cookie"];
 /// Most headers of a response.
 const HEADERS_MAX: usize = 100;
-/// Markup, inline styles and forms work. Scripts of the shell often print parameters unescaped.
-const POLICY: &str = "sandbox allow-same-origin allow-forms allow-downloads; default-src 'none'; style-src 'unsafe-inline'; \
-                      img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// All but those of the path.
 pub(super) fn variables(request: &Parts, peer: &Peer, caller: &Caller, body_bytes: usize) -> Vec<(String, String)> {
@@ -80,8 +77,6 @@ pub(super) fn response(mut output: Bytes) -> Result<Response, &'static str> {
     }
     let default = if headers.contains_key(header::LOCATION) { StatusCode::FOUND } else { StatusCode::OK };
     headers.entry(header::CONTENT_TYPE).or_insert(HeaderValue::from_static("text/plain"));
-    headers.append(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
-    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     (*response.status_mut(), *response.body_mut()) = (status.unwrap_or(default), output.into());
     Ok(response)
 }

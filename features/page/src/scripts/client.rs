@@ -86,7 +86,7 @@ pub(super) async fn run(
     }
 }
 
-fn is_script(folder: &Path, name: &str) -> bool {
+pub(super) fn is_script(folder: &Path, name: &str) -> bool {
     let is_name = !name.starts_with('.') && !name.contains('/') && !COPIES.iter().any(|end| name.ends_with(end));
     is_name && folder.join(name).metadata().is_ok_and(|file| file.is_file() && file.mode() & 0o111 != 0)
 }

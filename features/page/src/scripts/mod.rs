@@ -4,6 +4,7 @@
 //! caller's credentials. Its response is sent only when it is complete. Browsers run no JavaScript of it, because it shares
 //! its origin with the web page.
 
+mod assets;
 mod cgi;
 mod client;
 pub(crate) mod runner;
@@ -70,8 +71,8 @@ async fn answer(
     }
     // A longer path sorts after one that it begins with.
     let mut folders = scripts.folders().await.map_err(Refusal::from)?.into_iter().rev();
-    let found = folders.find_map(|(at, folder)| Some((path.strip_prefix(&at)?.strip_prefix('/')?, folder)));
-    let (rest, folder) =
+    let found = folders.find_map(|(at, folder)| Some((path.strip_prefix(&at)?.strip_prefix('/')?, at, folder)));
+    let (rest, url_path, folder) =
         found.ok_or_else(|| not_found("no entry of `scripts` in the spec has this path".to_owned()))?;
     let (name, path_info) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let script = &path[..path.len() - path_info.len()];
@@ -79,6 +80,13 @@ async fn answer(
     context
         .may(&asked(&folder), "script", target)
         .map_err(|why| refuse(&request.uri, &request.headers, Some(api::refused), why))?;
+    let confined = |response| assets::confine(response, &request, &url_path, &folder);
+    if let Some(asset) = assets::serve(&folder, rest).await {
+        return Ok(confined(asset?));
+    }
+    if assets::is_loaded_by_page(&request) {
+        return Err((StatusCode::FORBIDDEN, "a page cannot run a script by loading it\n").into());
+    }
     let too_large = |_| (StatusCode::PAYLOAD_TOO_LARGE, "the body has more than 1 MiB, or did not arrive\n");
     let body = axum::body::to_bytes(body, BODY_BYTES_MAX).await.map_err(too_large)?;
     let busy = |_| {
@@ -93,9 +101,11 @@ async fn answer(
     if !folder.public && (!request.method.is_safe() || folder.role > regrow_model::access::Role::Reader) {
         context.record("script", target(), Outcome::Done(None));
     }
-    let output = scripts.run(folder, name.to_owned(), variables, body).await.map_err(failure)?;
+    let output = scripts.run(folder.clone(), name.to_owned(), variables, body).await.map_err(failure)?;
     let hint = "the agent's log has its standard error";
-    Ok(cgi::response(output.into()).map_err(|why| (StatusCode::BAD_GATEWAY, format!("{name} {why}; {hint}\n")))?)
+    let response =
+        cgi::response(output.into()).map_err(|why| (StatusCode::BAD_GATEWAY, format!("{name} {why}; {hint}\n")))?;
+    Ok(confined(response))
 }
 
 fn failure(error: WorldError) -> impl IntoResponse {
