@@ -57,3 +57,9 @@ fn the_page_is_true() {
     support::until("the lines are archived", || cluster.run(&["logs", "shop", "timed"]).stdout.pop());
     guide::run("logs.md", |shell| _ = shell.env("REGROW_DATA", cluster.path("data")));
 }
+
+#[test]
+fn fields_are_grouped_and_drawn() {
+    needs!(SCRIPT);
+    run("logs/groups.sh", 2, &[], &[]);
+}

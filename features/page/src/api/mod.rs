@@ -15,6 +15,7 @@ mod chart;
 mod layout;
 mod live;
 mod login;
+mod plot;
 mod viewer;
 mod views;
 mod widgets;
@@ -90,6 +91,7 @@ const PERMISSIONS: &[Permission] = &[
     ("/ui/job/*", |_| Asked::SomeOverview(Kind::Job)),
     ("/ui/run/*", |_| Asked::SomeOverview(Kind::Job)),
     ("/ui/logs", |_| Asked::Logs),
+    ("/ui/dashboard/*", |_| Asked::Logs),
     // Any reader. They show what the token is for.
     ("/ui/services", |_| Asked::Store),
     ("/ui/service/*", |_| Asked::Store),

@@ -1,5 +1,6 @@
 //! The view for each URL.
 
+mod dashboard;
 mod deploy;
 mod groups;
 mod jobs;
@@ -44,7 +45,8 @@ pub(super) async fn render(pages: &Pages, viewer: &Viewer, snapshot: &Snapshot) 
     let snapshot = visible.as_ref().unwrap_or(snapshot);
     let late = |_| Err(AgentError::Unavailable("the store or the queue does not answer".to_owned()).into());
     // A search has its own time limit, after which it shows what it has.
-    let limit = if viewer.uri.path() == logs::PATH { Duration::MAX } else { RENDER_MAX };
+    let is_search = viewer.uri.path() == logs::PATH || viewer.uri.path().starts_with(dashboard::PATH);
+    let limit = if is_search { Duration::MAX } else { RENDER_MAX };
     let content = tokio::time::timeout(limit, view(Sources { pages, viewer, snapshot })).await.unwrap_or_else(late);
     content.unwrap_or_else(|refusal| Content {
         // It names the viewer, so it is not for others with the same rights.
@@ -62,7 +64,7 @@ async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
             ("services", "") => Asked::SomeObjects(Access::Read, Kind::Service),
             ("service", name) => Asked::Object(Access::Read, Kind::Service, name),
             // These ask for each job or line themselves.
-            ("jobs" | "job" | "run" | "logs" | "search", _) => Asked::Store,
+            ("jobs" | "job" | "run" | "logs" | "dashboard" | "search", _) => Asked::Store,
             _ => Asked::Overview(Kind::Cluster),
         })?;
     }
@@ -73,6 +75,7 @@ async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
         ("nodes", "") => Ok(nodes::view(from)),
         ("events", "") => timeline::view(from),
         ("logs", "") => logs::view(from).await,
+        ("dashboard", name) => dashboard::view(from, regrow_api::mount::name(name)?).await,
         ("search", "") => search::view(from).await,
         ("jobs", "") => jobs::all(from).await,
         ("job", name) => jobs::job(from, regrow_api::mount::name(name)?).await,
