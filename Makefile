@@ -12,7 +12,7 @@ help:
 	@echo "make test    linters, and all tests but the long scenarios, with the real components; ONLY=store:: for some"
 	@echo "make test-all  the same with the long scenarios and the upgrade from the last release; takes ONLY too"
 	@echo "make t       builds and runs the tests with NAME in their name: make t T=NAME [CRATE=control] [FLAGS=--no-capture]"
-	@echo "make install-test  installs the programs that the tests need, as make test does first"
+	@echo "make install-test  installs the programs that the tests need, as make test-all does first"
 	@echo "make bench   measure against peers; the table goes to bench/RESULTS.md"
 	@echo "make lint    formatting, clippy, shellcheck, ruff, mypy, links of the docs"
 	@echo "make soak    the heavy tests at full size, hours of them; ONLY='crash::' for some"
@@ -86,7 +86,7 @@ install-check:
 	@scripts/install.sh check
 
 install-test:
-	@scripts/install.sh test
+	@scripts/install.sh test-all
 
 install-bench:
 	@scripts/install.sh bench

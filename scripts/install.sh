@@ -1,6 +1,6 @@
 #!/bin/bash
 # Installs what a target of the Makefile needs. It first lists all that it will install.
-# Usage: scripts/install.sh run|check|test|soak|bench|package
+# Usage: scripts/install.sh run|check|test|test-all|soak|bench|package
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # Every user must be able to run what root installs.
@@ -56,14 +56,20 @@ for_test() {
     )
 }
 
-target=${1:?run, check, test, soak, bench or package}
+for_long_scenarios() {
+    for_test
+    packages+=(bazel-bootstrap fuse3 gocryptfs icinga2-bin icinga2-ido-mysql)
+}
+
+target=${1:?run, check, test, test-all, soak, bench or package}
 case $target in
 run) packages=(haproxy python3) ;;
 check) nextest=yes ;;
 test) for_test ;;
+test-all) for_long_scenarios ;;
 soak)
-    for_test
-    packages+=(bazel-bootstrap golang-go icinga2-bin icinga2-ido-mysql lintian patroni python3-consul ruby ruby-bundler)
+    for_long_scenarios
+    packages+=(golang-go lintian patroni python3-consul ruby ruby-bundler)
     extras+=("debian debootstrap bookworm npm python3" "manager-wheels wheels tests/delivery/managers.txt")
     extras+=("manager-cache npm_cache yarn@1 @yarnpkg/cli-dist@4 pnpm@9")
     extras+=("opentofu conda opentofu" "traefik conda traefik")
@@ -78,7 +84,7 @@ bench)
     extras=("consul conda consul" "nomad conda nomad" "opensearch conda opensearch=3" "traefik conda traefik")
     ;;
 package) packages=(binutils dpkg-dev rpm) ;;
-*) echo "install.sh: $target is not run, check, test, soak, bench or package" >&2 && exit 2 ;;
+*) echo "install.sh: $target is not run, check, test, test-all, soak, bench or package" >&2 && exit 2 ;;
 esac
 
 as_root() {
@@ -195,7 +201,7 @@ fi
 
 if [ -n "$is_complete" ]; then
     echo "All is installed."
-elif [[ $target =~ ^(test|soak)$ && ${CI:-} != true ]]; then
+elif [[ $target =~ ^(test|test-all|soak)$ && ${CI:-} != true ]]; then
     echo "install.sh: tests that need what is missing will be skipped, and listed at the end" >&2
 else
     exit 1

@@ -25,10 +25,10 @@ trap '[ -z "$lint" ] || kill -- "-$lint" 2>/dev/null || true; [ -z "$install" ] 
 
 # Root installs while the tests compile. For other users, sudo may have to ask for a password.
 if [ "$(id -u)" = 0 ]; then
-    scripts/install.sh "${size%-all}" &
+    scripts/install.sh "$size" &
     install=$!
 else
-    scripts/install.sh "${size%-all}"
+    scripts/install.sh "$size"
 fi
 
 # Huge pages for the compiler's allocator.

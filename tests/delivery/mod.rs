@@ -108,3 +108,9 @@ fn the_example_goes_from_a_push_to_a_new_version() {
     needs!(SCRIPT, DOCKER, "bwrap", "dpkg-deb", "git", "gpg", "haproxy", "node", "npm");
     run("example.sh", &[]);
 }
+
+#[test]
+fn a_pinned_archive_runs_on_zookeeper() {
+    needs!(SCRIPT, Package("zookeeper"), "bazel", "haproxy");
+    crate::support::script::run("delivery/solr.sh", 3, &[], &[]);
+}

@@ -1,0 +1,10 @@
+load(":script.bzl", "script")
+
+script(
+    name = "server",
+    src = "start.sh",
+    data = [
+        "solr.in.sh",
+        "@solr//:files",
+    ],
+)
