@@ -125,3 +125,15 @@ fn volumes_have_an_identity() {
     needs!(SCRIPT, DOCKER);
     support::script::run("data/volumes.sh", 1, &[], &[]);
 }
+
+#[test]
+fn galera_starts_again_from_its_newest_data() {
+    needs!(SCRIPT, Package("galera-4"), Package("icinga2-ido-mysql"), "haproxy", "mariadbd", "rsync");
+    support::script::run("data/galera.sh", 4, &[], &[]);
+}
+
+#[test]
+fn mysql_keeps_its_rotated_keys() {
+    needs!(SCRIPT, Installed("mysql"), "fusermount", "gocryptfs", "mkfs.ext4");
+    support::script::run("data/mysql.sh", 1, &["mysql"], &[]);
+}

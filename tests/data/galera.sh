@@ -1,0 +1,77 @@
+#!/bin/bash
+# examples/galera on hosts 2 to 4 keeps every acknowledged row through a rolling update, the loss of a node, and the loss of all.
+# shellcheck source=tests/network/lib.sh disable=SC2016,SC2119
+. "$REPOSITORY/tests/network/lib.sh"
+trap '[ $? = 0 ] || { regrow status; regrow logs galeradb --tail 40; regrow logs icinga --tail 20; } || true' EXIT
+
+patiently() { soon "$@" >/dev/null || soon "$@" >/dev/null || soon "$@"; }
+on_member() { mariadb --no-defaults -S "/srv/galera/galeradb-$1/socket" -Ne "$2"; }
+sql() { timeout 20 mariadb --no-defaults -h "${database%:*}" -P "${database#*:}" -u icinga -N icinga -e "$1"; }
+has_more_rows() { [ "$(wc -l <acknowledged)" -gt "$1" ]; }
+writes_go_on() { soon has_more_rows $(($(wc -l <acknowledged) + 10)); }
+icinga_writes() { patiently is 1 sql "SELECT UNIX_TIMESTAMP(last_check) > $EPOCHSECONDS FROM icinga_hoststatus"; }
+founders() { regrow logs galeradb '"Starting the cluster"' --json | jq -r .instance | tac | xargs; }
+
+is_whole() {
+    sort acknowledged >expected
+    for slot in 0 1 2; do
+        patiently has Synced on_member $slot "SHOW STATUS LIKE 'wsrep_local_state_comment'"
+        patiently has 3 on_member $slot "SHOW STATUS LIKE 'wsrep_cluster_size'"
+        on_member $slot 'SELECT id FROM icinga.orders' | sort >stored
+        is '' comm -23 expected stored
+    done
+}
+
+mount -t tmpfs -o mode=755 none /srv
+for host in 1 2 3 4; do own_node $host; done
+soon has n4 regrow node ls
+cp "$REPOSITORY"/examples/galera/* shop
+sed -i 's/{spread: node}/{spread: node, nodes: [n2, n3, n4]}/' shop/regrow.yaml
+echo '  client: {command: [sleep, "3600"], watch: [], environment: {DB: "${service.galeradb}"}, placement: {nodes: [n1]}}' >>shop/regrow.yaml
+sed -n '/secret set icinga-db/,/^regrow deploy/p' "$REPOSITORY/docs/guide/databases.md" | env -C shop timeout 240 bash -e
+database=$(regrow shell client -- printenv DB)
+MYSQL_PWD=$(regrow shell client -- printenv DB_PASSWORD)
+export MYSQL_PWD
+
+sql 'CREATE TABLE orders (id int PRIMARY KEY)'
+touch acknowledged
+for ((id = 1; id < 10000; id++)); do
+    if sql "INSERT INTO orders VALUES ($id)" 2>/dev/null; then echo $id >>acknowledged; fi
+    sleep 0.1
+done &
+icinga_writes
+patiently is 2 sql 'SELECT SUM(is_connected) FROM icinga_endpointstatus'
+
+echo '--- a rolling update'
+echo 'max_connections = 99' >>shop/my.cnf
+deploy
+for slot in 0 1 2; do is 99 on_member $slot 'SELECT @@max_connections'; done
+writes_go_on
+
+echo '--- the node of the writing master is lost'
+lost=$(node_of "$(sql 'SELECT endpoint_name FROM icinga_programstatus')")
+power_off "$lost"
+writes_go_on
+icinga_writes
+own_node "$lost"
+is_whole
+soon is galeradb-0 founders
+
+echo '--- all nodes are lost, and the one with old data returns first'
+hosts=("$(node_of galeradb-0)" "$(node_of galeradb-1)" "$(node_of galeradb-2)")
+power_off "${hosts[0]}"
+writes_go_on
+for host in "${hosts[1]}" "${hosts[2]}" 1; do
+    if [ "$host" = 1 ]; then stop KILL n1; else power_off "$host"; fi
+done
+for host in 1 "${hosts[0]}" "${hosts[1]}"; do own_node "$host"; done
+for slot in 0 1; do
+    soon has 'member 2 is absent' regrow logs "galeradb-$slot" --tail 1
+    exits 1 on_member $slot 'SELECT 1'
+done
+own_node "${hosts[2]}"
+is_whole
+soon has '^galeradb-0 galeradb-[12]$' founders
+writes_go_on
+icinga_writes
+echo "$(wc -l <acknowledged) rows were acknowledged"
