@@ -62,7 +62,11 @@ for _ in 1 2; do
 done
 echo late >>"$first/shop.db"
 has 'an older copy' exits 1 deploy
-cp -p "$first/shop.db" $shared
+echo transaction >"$first/shop.db-wal"
+cp "$first/shop.db" $shared
+exits 1 deploy 2>refusal
+grep -om1 'cp -p .*' refusal | sed s/n1-apps/files2/g | bash -e
+is transaction cat $shared/shop.db-wal
 deploy
 soon is 'row late row' xargs -a $shared/shop.db
 

@@ -5,15 +5,16 @@
 
 use super::DeployFolder;
 use super::folder::{create_shared, stamp};
-use crate::decide::carry_over::{CarryOver, WrittenFiles, decide};
+use crate::decide::carry_over::{CarryOver, FileState, WrittenFiles, decide};
 use regrow_model::Digest;
 use regrow_node::release::Stamp;
 use regrow_sys::file::{if_exists, sync_folder_of};
+use regrow_text::shell::quoted;
 use rustix::fs::{CWD, FileType, RenameFlags, renameat_with};
 use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 
 /// The files are still in the old release, and the new one must not start.
@@ -21,10 +22,10 @@ use std::{fs, io};
 pub(crate) enum CarryOverError {
     #[error(
         "the new release would start without a file that the app has written, or on an older copy; stop its group, so \
-         that no write stays behind, tie it to this node with `placement`, copy the file with `cp -p` or SQLite's \
-         `.backup`, and deploy again\nfrom {}\nto {}",
-        from.display(),
-        to.display()
+         that no write stays behind, tie it to this node with `placement`, copy the file with its journals, and deploy \
+         again\ncp -p {}* {}",
+        quoted(&from.to_string_lossy()),
+        quoted(&to.with_file_name("").to_string_lossy())
     )]
     SingleFile { from: PathBuf, to: PathBuf },
     #[error(
@@ -44,6 +45,8 @@ struct WrittenPath<'a> {
     relative: &'a str,
     in_tree: PathBuf,
     in_shared: PathBuf,
+    /// Another tree of the running release links to `in_shared` already.
+    is_shared_in_use: bool,
 }
 
 /// A path and everything below it.
@@ -61,9 +64,11 @@ pub(crate) fn carry_over(
     running: &BTreeSet<Digest>,
 ) -> Result<(), CarryOverError> {
     for relative in &links_to_shared(folder, new) {
+        let in_shared = folder.shared(relative);
+        let is_shared_in_use = running.iter().any(|tree| is_link_to(&folder.tree(*tree).join(relative), &in_shared));
         for &tree in running {
             let in_tree = folder.tree(tree).join(relative);
-            let path = WrittenPath { folder, tree, relative, in_tree, in_shared: folder.shared(relative) };
+            let path = WrittenPath { folder, tree, relative, in_tree, in_shared: in_shared.clone(), is_shared_in_use };
             path.carry_over()?;
         }
     }
@@ -126,8 +131,9 @@ impl WrittenPath<'_> {
         let stamps = self.folder.stamps(self.tree).unwrap_or_default();
         Ok(WrittenFiles::File {
             was_link: stamps.get(self.relative).is_some_and(is_link),
-            modified: last_write(&self.in_tree)?,
-            copy_modified: if_exists(last_write(&self.in_shared))?,
+            is_copy_in_use: self.is_shared_in_use,
+            original: file_state(&self.in_tree)?,
+            copy: if_exists(file_state(&self.in_shared))?,
         })
     }
 
@@ -182,14 +188,19 @@ impl Listing {
     }
 }
 
-/// SQLite's latest transactions can be in its write-ahead log alone.
-fn last_write(file: &Path) -> io::Result<SystemTime> {
-    let modified = file.metadata()?.modified()?;
-    let log = if_exists(fs::metadata(format!("{}-wal", file.display())))?;
-    match log.filter(|log| log.len() > 0) {
-        Some(log) => Ok(modified.max(log.modified()?)),
-        None => Ok(modified),
+fn file_state(file: &Path) -> io::Result<FileState> {
+    let mut state = FileState { modified: modified(&file.metadata()?)?, has_journal: false };
+    for suffix in ["-journal", "-wal"] {
+        let journal = if_exists(fs::metadata(format!("{}{suffix}", file.display())))?;
+        if let Some(journal) = journal.filter(|journal| journal.len() > 0) {
+            state = FileState { modified: state.modified.max(modified(&journal)?), has_journal: true };
+        }
     }
+    Ok(state)
+}
+
+fn modified(file: &fs::Metadata) -> io::Result<Duration> {
+    Ok(file.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 
 fn is_link((_, mode, ..): &Stamp) -> bool {
