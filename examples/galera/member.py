@@ -5,6 +5,7 @@ Only when all members wait at the same moment does one start the cluster: the on
 second cluster, and no absent member can have a newer row.
 """
 
+import hashlib
 import ipaddress
 import json
 import os
@@ -33,11 +34,14 @@ DATA = Path("/srv/galera", os.environ["INSTANCE"])
 TABLES = DATA / "tables"
 # An operator creates this file to start the cluster without the absent members.
 FORCE = DATA / "start-alone"
+# It exists from the start of a join until the member is synced. Galera removes its own marker also when a copy fails.
+JOINING = DATA / "joining"
 SERVER = [
     "/usr/sbin/mariadbd",
     f"--defaults-file={Path('my.cnf').resolve()}",
     f"--datadir={TABLES}",
     f"--socket={DATA}/socket",
+    f"--tmpdir={DATA}",
     f"--bind-address={ADDRESS}",
     f"--port={os.environ['PORT']}",
     f"--wsrep-node-name={os.environ['INSTANCE']}",
@@ -52,7 +56,7 @@ class Status:
     address: str
     # It differs for each start, so two equal readings show that the member has waited all the time between them.
     run: str
-    state: Literal["waiting", "damaged", "running", "primary"] = "waiting"
+    state: Literal["waiting", "incomplete", "damaged", "running", "primary"] = "waiting"
     history: str = NO_HISTORY
     sequence: int = -1
 
@@ -61,19 +65,25 @@ def log(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
+def sync() -> None:
+    subprocess.run(["sync", "-f", DATA], check=True)
+
+
 def create_tables() -> None:
     new = DATA / "tables.new"
     shutil.rmtree(new, ignore_errors=True)
     install = ["mariadb-install-db", "--no-defaults", f"--datadir={new}", "--skip-test-db", "--skip-name-resolve"]
     subprocess.run(install, check=True, stdout=subprocess.DEVNULL)
-    subprocess.run(["sync", "-f", new], check=True)
+    sync()
     new.rename(TABLES)
 
 
 def recover() -> Status:
     status = Status(SLOT, ADDRESS, str(uuid.uuid4()))
     # Half a copy can have the position of the whole. The member that sent it has all its rows.
-    if (TABLES / "sst_in_progress").exists():
+    if JOINING.exists():
+        (TABLES / "grastate.dat").unlink(missing_ok=True)
+        status.state = "incomplete"
         return status
     command = [*SERVER, "--wsrep-recover", "--wsrep-cluster-address=gcomm://", "--skip-networking"]
     output = subprocess.run(command, check=False, capture_output=True, errors="replace").stderr
@@ -107,9 +117,12 @@ def ask_all(own: Status) -> list[Status | None]:
 def reason_to_wait(members: list[Status | None]) -> str | None:
     waiting = []
     for slot, member in enumerate(members):
-        if member is None or member.state != "waiting":
+        if member is None or member.state not in ("waiting", "incomplete"):
             return f"member {slot} is {member.state if member else 'absent'}, and may have newer data"
-        waiting.append(member)
+        if member.state == "waiting":
+            waiting.append(member)
+    if len(waiting) < len(members) and all(member.history == NO_HISTORY for member in waiting):
+        return "no member has complete data"
     if len({member.history for member in waiting} - {NO_HISTORY}) > 1:
         return "the members have the data of different clusters"
     newest = max(waiting, key=lambda member: (member.sequence, -member.slot))
@@ -125,7 +138,8 @@ def find_cluster(own: Status) -> list[str]:
         if any(member.state == "primary" for member in present):
             return [member.address for member in present]
         reason = reason_to_wait(members)
-        if FORCE.exists() or (reason is None and ask_all(own) == members):
+        is_newest = own.state == "waiting" and all(member.sequence <= own.sequence for member in present)
+        if (FORCE.exists() and is_newest) or (reason is None and ask_all(own) == members):
             return []
         if reason and reason != reported:
             log(f"Waiting at position {own.sequence}: {reason}.")
@@ -148,9 +162,29 @@ def query(statements: str) -> str | None:
         return None
 
 
+def server_status(name: str) -> str | None:
+    row = query(f"SHOW STATUS LIKE '{name}'")
+    return row.partition("\t")[2].strip() if row else None
+
+
 def create_account() -> bool:
-    password = os.environ["DB_PASSWORD"].replace("\\", "\\\\").replace("'", "''")
-    return query(f"CREATE DATABASE IF NOT EXISTS icinga; GRANT ALL ON icinga.* TO icinga IDENTIFIED BY '{password}'") is not None
+    # Galera keeps each statement in a file, so this one has only the password's hash.
+    digest = hashlib.sha1(hashlib.sha1(os.environ["DB_PASSWORD"].encode()).digest()).hexdigest().upper()
+    return query(f"CREATE DATABASE IF NOT EXISTS icinga; GRANT ALL ON icinga.* TO icinga IDENTIFIED BY PASSWORD '*{digest}'") is not None
+
+
+def finish_join() -> None:
+    # Galera does not sync a copy that it has received.
+    sync()
+    JOINING.unlink()
+    sync()
+
+
+def lacks_quorum(own: Status, component: str | None) -> bool:
+    # A server does not respond while it receives a copy, and goes on waiting for it when all others are gone.
+    if JOINING.exists():
+        return not any(member and member.state == "primary" for member in ask_all(own))
+    return component not in (None, "Primary")
 
 
 def supervise(server: subprocess.Popen[bytes], own: Status) -> int:
@@ -158,12 +192,14 @@ def supervise(server: subprocess.Popen[bytes], own: Status) -> int:
     has_account = False
     deadline = time.monotonic() + NO_QUORUM_SECONDS
     while server.poll() is None:
-        component = (query("SHOW STATUS LIKE 'wsrep_cluster_status'") or "").split()
-        if "Primary" in component:
-            has_account = has_account or create_account()
-        own.state = "primary" if "Primary" in component else "running"
-        # A server that does not respond may be receiving a copy.
-        if own.state == "primary" or not component:
+        if JOINING.exists() and server_status("wsrep_local_state_comment") == "Synced":
+            finish_join()
+        component = server_status("wsrep_cluster_status")
+        is_primary = component == "Primary" and not JOINING.exists()
+        if is_primary and not has_account:
+            has_account = create_account()
+        own.state = "primary" if is_primary else "running"
+        if not lacks_quorum(own, component):
             deadline = time.monotonic() + NO_QUORUM_SECONDS
         elif time.monotonic() > deadline:
             log(f"Stopping: this member has had no quorum for {NO_QUORUM_SECONDS} s.")
@@ -182,7 +218,10 @@ def main() -> int:
     peers = find_cluster(own)
     own.state = "running"
     FORCE.unlink(missing_ok=True)
-    if not peers:
+    if peers:
+        JOINING.touch()
+        sync()
+    else:
         allow_bootstrap(own)
     cluster = [f"--wsrep-cluster-address=gcomm://{','.join(peers)}", f"--wsrep-start-position={own.history}:{own.sequence}"]
     return supervise(subprocess.Popen([*SERVER, *cluster]), own)

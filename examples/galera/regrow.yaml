@@ -13,7 +13,7 @@ groups:
     data: ["/srv/galera/${INSTANCE}"]
     environment: {MEMBERS: "${members.galeradb}"}
     check:
-      script: [sh, -c, 'mariadb -S "/srv/galera/$INSTANCE/socket" -Ne "SHOW STATUS LIKE ''wsrep_local_state_comment''" | grep -wE "Synced|Donor"']
+      script: [sh, check.sh]
       interval: 2s
       timeout: 2s
       fall: 3

@@ -23,6 +23,14 @@ is_whole() {
 }
 
 mount -t tmpfs -o mode=755 none /srv
+# While /srv/slow exists, a copy stops before the tables. The files with the position have arrived by then.
+cp /usr/bin/rsync /srv/rsync
+install /dev/stdin slow-rsync <<'END'
+#!/bin/bash
+[[ ! -e /srv/slow || $* != */icinga* ]] || { touch /srv/galera/galeradb-1/copying && sleep 600; }
+exec /srv/rsync "$@"
+END
+mount --bind slow-rsync /usr/bin/rsync
 for host in 1 2 3 4; do own_node $host; done
 soon has n4 regrow node ls
 cp "$REPOSITORY"/examples/galera/* shop
@@ -74,4 +82,22 @@ is_whole
 soon has '^galeradb-0 galeradb-[12]$' founders
 writes_go_on
 icinga_writes
+
+echo '--- the only donor is lost while a member has half a copy'
+regrow group scale galeradb 2 --wait 2m
+touch /srv/slow
+on_member 0 SHUTDOWN
+soon has 1 on_member 1 "SHOW STATUS LIKE 'wsrep_cluster_size'"
+power_off "${hosts[0]}"
+writes_go_on
+rm -r /srv/galera/galeradb-0/tables
+own_node "${hosts[0]}"
+soon test -e /srv/galera/galeradb-1/copying
+power_off "${hosts[1]}"
+rm /srv/slow
+patiently has 'member 1 is absent' regrow logs galeradb-0 --tail 1
+own_node "${hosts[1]}"
+regrow group scale galeradb 3
+is_whole
+soon has '^galeradb-0 galeradb-[12] galeradb-1$' founders
 echo "$(wc -l <acknowledged) rows were acknowledged"
