@@ -24,6 +24,11 @@ open_keyring() {
         kill -0 $! 2>/dev/null || { echo "cannot open $sealed: is keyring-password still its password?" >&2 && exit 1; }
         sleep 0.1
     done
+    # MySQL writes this file first. At its start it copies the file over the keyring, even if a power cut has left half of it.
+    local backup=$private/open/keys.backup
+    if [ -e $backup ] && ! jq empty $backup 2>/dev/null && jq empty $private/open/keys; then
+        mv $backup $backup.incomplete
+    fi
 }
 
 # MySQL reads the keyring's settings only from its own folders. This adds a file there for this instance alone.

@@ -5,6 +5,7 @@
 
 sql() { mariadb --no-defaults --socket /srv/mysql/socket -Nse "$1"; }
 plain_files() { grep -rlE -D skip 'card-number|INNODBKey-.*data_type' /srv n1 n1.log; }
+keyring() { echo "/proc/$(pgrep -x mysqld)/root/run/mysql-keyring/open/keys"; }
 has_more_rows() { [ "$(wc -l <acknowledged)" -gt "$1" ]; }
 # By default, ext4 writes a file early if a program replaces its content without a sync.
 mount_disk() { mount -o loop,noauto_da_alloc disk /srv; }
@@ -36,6 +37,8 @@ for round in 1 2 3; do
     while sql "INSERT INTO shop.cards (number) VALUES ('card-number'); SELECT LAST_INSERT_ID()"; do :; done >>acknowledged &
     soon has_more_rows $(($(wc -l <acknowledged) + 20))
     sql 'ALTER INSTANCE ROTATE INNODB MASTER KEY'
+    # As if the next rotation had just begun.
+    [ $round != 3 ] || echo '{"version":' | install -o mysql /dev/stdin "$(keyring).backup"
     cut_power
     mount_disk
     agent 1
@@ -49,7 +52,7 @@ is '' ls -A /run/mysql-keyring
 has 'not allowed|denied' exits 1 mariadb --no-defaults -h 127.0.0.1 -u root -e 'SELECT 1'
 
 echo '--- the search would find a plain keyring, and a plain row'
-cp "/proc/$(pgrep -x mysqld)/root/run/mysql-keyring/open/keys" /srv/copy
+cp "$(keyring)" /srv/copy
 sql "ALTER TABLE shop.cards ENCRYPTION='N'; FLUSH TABLES shop.cards FOR EXPORT"
 has /srv/copy plain_files
 has shop/cards.ibd plain_files
