@@ -75,5 +75,5 @@ fails 'unknown configuration key' regrow packer validate chroot.json
 echo "--- without a pin, the error has the lines of one"
 rm regrow.yaml
 exits 2 regrow packer build chroot.json 2>error
-sed -n '/^ *cluster:/,$p' error | sed "s|https://.*|http://127.0.0.1:8001/packer|; s/CHECKSUM/$(sha256sum <www/packer | cut -c-64)/" >regrow.yaml
+sed -n '/^ *cluster:/,$p' error | sed "s|https://.*|http://127.0.0.1:8001/packer|; s/sha256: .*/sha256: $(sha256sum <www/packer | cut -c-64)/" >regrow.yaml
 regrow packer build note.json

@@ -21,7 +21,9 @@ printf '#!/bin/sh\nexec /usr/bin/bazel "$@"\n' >www/bazel
 start 1 www python3 -m http.server -d www 8001
 
 pin() { # FILE DOWNLOAD
-    sed -Ei "s|https://[^\"]*|http://127.0.0.1:8001/$2|; s/0{64}/$(sha256sum <"www/$2" | cut -c-64)/" "solr/$1"
+    local sum
+    sum=$(sha256sum <"www/$2" | cut -c-64)
+    sed -Ei "s|https://[^\"]*|http://127.0.0.1:8001/$2|; s/sha256: .*/sha256: $sum/; s/integrity = .*/sha256 = '$sum',/" "solr/$1"
 }
 cp -r "$REPOSITORY"/examples/{solr,zookeeper} .
 pin regrow.yaml bazel

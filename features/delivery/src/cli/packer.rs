@@ -14,7 +14,7 @@ use tokio::runtime::Handle;
 const PINNED_PACKER: &str = "tools:
   packer:
     url: https://releases.hashicorp.com/packer/1.9.5/packer_1.9.5_linux_amd64.zip
-    sha256: CHECKSUM    # from packer_1.9.5_SHA256SUMS, beside that file";
+    sha256: 6f8272658a6d606583c2b3deaad272233db6e84a6ee651bf17a0d46d8cea4a9c";
 
 /// Build machine images on EC2 from Packer's JSON templates
 ///
