@@ -58,3 +58,29 @@ lacks web7 regrow job run machines env=prod
 fails 'needs another name' regrow job run launch env=prod role=web machine=web7
 is 1 living
 soon has "$address +free" regrow pool ls
+
+echo "--- from chat, with the guide's settings"
+# The server prints its address, and ends with its standard input.
+sleep 600 | "$SLACK_PYTHON" "$REPOSITORY/tests/chat/slack_server.py" >slack.url &
+soon test -s slack.url
+slack() { curl -fsS "$(<slack.url)/test/$1" "${@:2}"; }
+posted() { slack state | jq -er --arg text "$1" '.messages[].replies[]? | select(.text | contains($text)).ts'; }
+echo xoxb-test >slack.token
+echo xapp-test >slack-app.token
+cat >>regrow.yaml <<END
+$(sed -n '/^chat:/,/terminate:/p' "$REPOSITORY/docs/guide/launch.md")
+  slack: {url: "$(<slack.url)/api", token: {file: slack.token}, app_token: {file: slack-app.token}}
+  users: {U0ALICE: {name: alice, role: operator, environments: [dev]}}
+END
+regrow apply
+soon has 'connected to Slack' cat n1.log
+slack say --json '{"text": "<@U0BOT> launch prod web web9"}'
+soon posted Refused
+slack say --json '{"text": "<@U0BOT> launch dev db db2"}'
+soon posted 'machine: db2'
+is 1 living
+slack click --json "{\"action_id\": \"Approve\", \"ts\": \"$(posted 'machine: db2')\"}"
+soon posted 'of launch by person/alice: succeeded'
+is 'db2 is a db server in dev' cat /etc/motd
+is 2 living
+has 'person/alice.*launch' regrow audit

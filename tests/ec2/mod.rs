@@ -1,7 +1,7 @@
 //! Groups of machines and address pools with real agents and moto, an emulator of AWS. Each test is a script in this folder,
 //! which says at its top what it shows.
 
-use crate::support::needs::SCRIPT;
+use crate::support::needs::{PYTHON, SCRIPT};
 use crate::support::script::run;
 use regrow_testing::needs;
 
@@ -43,6 +43,7 @@ fn templates_hooks_and_scaling() {
 
 #[test]
 fn a_job_launches_one_machine() {
-    needs!(SCRIPT, Installed("moto"), "ansible-playbook", "sshd", "sudo");
-    run("ec2/launch.sh", 1, &["moto"], &[]);
+    needs!(SCRIPT, PYTHON, Installed("moto"), "ansible-playbook", "sshd", "sudo");
+    let python = regrow_testing::installed(crate::support::python::CURRENT).join("bin/python");
+    run("ec2/launch.sh", 1, &["moto"], &[("SLACK_PYTHON", python.as_ref())]);
 }

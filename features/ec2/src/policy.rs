@@ -38,9 +38,18 @@ impl IamPolicy {
     /// Allows `regrow ec2 launch`, `ls` and `terminate`. Their settings are flags, so any subnet and image are allowed.
     pub(crate) fn allow_single_machines(&mut self, region: &str, cluster: &str, roles: &[String]) {
         self.allow_tagged_machines(region, cluster);
-        for kind in
-            ["image", "key-pair", "launch-template", "network-interface", "security-group", "snapshot", "subnet"]
-        {
+        for kind in [
+            "capacity-reservation",
+            "image",
+            "key-pair",
+            "launch-template",
+            "network-interface",
+            "placement-group",
+            "security-group",
+            "snapshot",
+            "spot-instances-request",
+            "subnet",
+        ] {
             self.allow("ec2:RunInstances", &ec2_arn(region, kind, "*"), Value::Null);
         }
         self.allow_in(region, "ec2:DescribeInstances");

@@ -129,7 +129,8 @@ impl Ec2 {
 
 fn launch_error(error: AwsError) -> CloudError {
     if matches!(error.code(), Some("IdempotentParameterMismatch" | "IdempotentInstanceTerminated")) {
-        let why = "EC2 remembers an earlier machine of this name; choose another name".to_owned();
+        let why =
+            "EC2 remembers an earlier request for this name: see `regrow ec2 ls`, or choose another name".to_owned();
         return CloudError { kind: CloudErrorKind::Invalid, why };
     }
     error.explained(Service::Ec2, "RunInstances")
