@@ -18,6 +18,7 @@ is "$(expected '[.[0].city, length]')" grouped '[.value, .count]' event=order --
 is "$(expected 'map(.amount) | sort | [add, (add / length * 1e9 | round), .[0], .[(length * 0.95 | ceil) - 1], .[-1]]')" \
     grouped '[.sum, (.mean * 1e9 | round), .min, .p95, .max]' web event=order --by city --stats amount
 is 2002 jq -s 'map(select(.ts).count) | add' <(regrow logs web event=order --by city --histogram --json)
+has 'has the field .City.*has a number in the field .event' regrow logs web --by City --stats event
 has 'other values have [0-9,]+ lines' regrow logs web --by city --limit 1
 has $'\na�]0;b c +2$' regrow logs web event=order --by city
 

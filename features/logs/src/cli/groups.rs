@@ -31,7 +31,23 @@ pub(super) fn print_table(table: &GroupTable, grouping: &Grouping, json: bool) -
     } else if table.other_lines > 0 {
         say(format!("regrow: other values have {}: raise --limit", counted(table.other_lines as usize, "line")));
     }
+    if table.other_lines == 0 && !table.rows.is_empty() {
+        report_absent_fields(&table.rows, grouping);
+    }
     Ok(())
+}
+
+fn report_absent_fields(rows: &[GroupRow], grouping: &Grouping) {
+    if let Some(field) = &grouping.by
+        && rows.iter().all(|row| row.value.is_none())
+    {
+        say(format!("regrow: no matching line has the field `{field}`; name one field, as in a query: user.id"));
+    }
+    if let Some(field) = &grouping.stats
+        && rows.iter().all(|row| row.total.of_numbers.is_empty())
+    {
+        say(format!("regrow: no matching line has a number in the field `{field}`; a value with a unit is text"));
+    }
 }
 
 fn entries(table: &GroupTable) -> Vec<Entry<'_>> {
