@@ -9,7 +9,8 @@ mkdir -p bin/css www
 install /dev/stdin bin/page <<'END'
 #!/bin/sh
 printf 'Content-Type: text/html\n\n'
-echo '<link rel=stylesheet href=css/own.css> <img src=http://127.0.0.1:9001/allowed/logo.png> <img src=http://127.0.0.1:9001/other.png>'
+echo '<base href=/cgi-bin/styled/> <link rel=stylesheet href=css/own.css>'
+echo '<img src=http://127.0.0.1:9001/allowed/logo.png> <img src=http://127.0.0.1:9001/other.png>'
 echo '<img src=change> <img src=change/x.png> <link rel=stylesheet href=change> <link rel=prefetch href=change> <img src=/ansible/adhoc/>'
 echo '<link rel=preload as=font crossorigin href=change> <script>location = "change"</script>'
 END
@@ -31,7 +32,7 @@ regrow apply
 soon curl -fs 127.0.0.1:9001
 
 HOME=$PWD timeout 60 chromium --headless --no-sandbox --disable-gpu --no-proxy-server --dump-dom \
-    --host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' http://127.0.0.1:8500/cgi-bin/styled/page >chromium.log 2>&1
+    --host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' http://127.0.0.1:8500/cgi-bin/styled/page/below >chromium.log 2>&1
 has allowed/imported.css cat www.log
 has allowed/logo.png cat www.log
 lacks other.png cat www.log

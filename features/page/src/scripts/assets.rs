@@ -39,9 +39,11 @@ pub(super) fn confine(mut response: Response, request: &Parts, url_path: &str, f
     sources.retain(|source| ScriptAssets::is_plain(source));
     let sources: String = sources.iter().flat_map(|source| [" ", source]).collect();
     let fonts = if sources.is_empty() { String::new() } else { format!(" font-src data:{sources};") };
+    // Pages such as gitweb's find their files by a `<base>`.
+    let base = if folder.assets.folder { "'self'" } else { "'none'" };
     let policy = format!(
         "sandbox allow-same-origin allow-forms allow-downloads; default-src 'none'; style-src 'unsafe-inline'{sources}; \
-         img-src data:{sources};{fonts} form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+         img-src data:{sources};{fonts} form-action 'self'; base-uri {base}; frame-ancestors 'none'"
     );
     let headers = response.headers_mut();
     headers.append(header::CONTENT_SECURITY_POLICY, policy.parse().expect("the sources are plain ASCII"));
