@@ -44,7 +44,8 @@ for round in 1 2 3; do
     agent 1
     soon sql 'SELECT 1' || { regrow logs db && false; }
     sql 'SELECT id FROM shop.cards' | sort >stored
-    is '' comm -23 <(sort acknowledged) stored
+    sort acknowledged >expected
+    is '' comm -23 expected stored
 done
 is 4 sql "SELECT COUNT(*) FROM performance_schema.keyring_keys WHERE key_id LIKE 'INNODBKey-%'"
 is '' exits 1 plain_files
