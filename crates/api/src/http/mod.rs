@@ -13,6 +13,7 @@
 //! connection, bytes of headers, and bytes that wait to be read or sent. A ping finds connections whose client is gone.
 
 mod authority;
+mod forward;
 pub mod grpc;
 mod http2;
 pub mod limits;
