@@ -86,3 +86,11 @@ repository other/shop
 has 'the removed app shop.* another project' exits 3 regrow deploy -C other/shop </dev/null
 deploy
 soon is 'row late row row' xargs -a $shared/shop.db
+
+echo "--- a worker also keeps the releases of an app that its spec has stopped"
+echo '    size: 0' >>shop/regrow.yaml
+regrow deploy -C shop --yes
+for _ in 1 2; do
+    touch stopped
+    soon has . find files2/shop/releases -mindepth 1 -maxdepth 1 -newer stopped
+done

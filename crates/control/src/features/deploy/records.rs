@@ -101,11 +101,12 @@ impl<'a> Deploy<'a> {
             || self.is_stopped_on(worker)
     }
 
-    /// Whether a worker has the current files while a group is stopped. It would take the app for a removed one, and delete
+    /// Whether a worker has the files of a group that is stopped. It would take the app for a removed one, and delete
     /// its release with all that the group has written there.
     fn is_stopped_on(self, worker: &Name) -> bool {
         let Some(checkout) = self.checkout(worker) else { return false };
-        self.current().objects.iter().any(|(object, released)| {
+        // The current release can be the one that has set `size: 0`.
+        self.releases().flat_map(|(_, release)| &release.objects).any(|(object, released)| {
             let was_running =
                 matches!(&released.definition, regrow_model::Definition::Group { spec, .. } if spec.size > 0);
             let is_stopped =
