@@ -69,8 +69,10 @@ async fn answer(
     if path.contains(char::is_control) || path.split('/').any(|part| part == "..") {
         return Err((StatusCode::BAD_REQUEST, "the path has `..` or a control character\n").into());
     }
+    let folders = scripts.folders().await.map_err(Refusal::from)?;
+    let pages_load_assets = folders.values().any(|folder| !folder.assets.is_default());
     // A longer path sorts after one that it begins with.
-    let mut folders = scripts.folders().await.map_err(Refusal::from)?.into_iter().rev();
+    let mut folders = folders.into_iter().rev();
     let found = folders.find_map(|(at, folder)| Some((path.strip_prefix(&at)?.strip_prefix('/')?, at, folder)));
     let (rest, url_path, folder) =
         found.ok_or_else(|| not_found("no entry of `scripts` in the spec has this path".to_owned()))?;
@@ -84,7 +86,7 @@ async fn answer(
     if let Some(asset) = assets::serve(&folder, rest).await {
         return Ok(confined(asset?));
     }
-    if assets::is_loaded_by_page(&request) {
+    if pages_load_assets && assets::is_loaded_by_page(&request) {
         return Err((StatusCode::FORBIDDEN, "a page cannot run a script by loading it\n").into());
     }
     let too_large = |_| (StatusCode::PAYLOAD_TOO_LARGE, "the body has more than 1 MiB, or did not arrive\n");
