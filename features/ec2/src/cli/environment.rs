@@ -1,17 +1,17 @@
 //! The single machines of one environment, for the commands that launch, list and terminate them.
 
 use crate::client::Ec2;
-use crate::client::single::{Scope, SingleMachine};
+use crate::client::single::{EnvironmentTags, SingleMachine};
 use clap::Args;
+use regrow_backoff::Backoff;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, say};
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
 use regrow_control::status::Status;
 use regrow_model::Name;
-use std::time::Duration;
 
-/// The seconds before each repetition of a call.
-const RETRY_SECONDS: [u64; 5] = [1, 2, 4, 8, 10];
+const RETRY: Backoff = Backoff::secs(1, 10);
+const RETRIES_MAX: u32 = 5;
 
 #[derive(Args)]
 pub(super) struct EnvironmentFlags {
@@ -25,7 +25,7 @@ pub(super) struct EnvironmentFlags {
 
 pub(super) struct Environment {
     pub(super) ec2: Ec2,
-    pub(super) scope: Scope,
+    pub(super) tags: EnvironmentTags,
 }
 
 impl EnvironmentFlags {
@@ -33,14 +33,15 @@ impl EnvironmentFlags {
     pub(super) async fn open(&self, agent: &Client) -> Result<Environment, Failure> {
         let status: Status = agent.get("/api/status").await?;
         let unnamed = || Failure::usage("machines are tagged with the cluster's name, and it has none: apply a spec");
-        let scope = Scope { cluster: status.cluster.ok_or_else(unnamed)?, environment: self.environment.clone() };
-        Ok(Environment { ec2: Ec2::new(self.region.as_str()), scope })
+        let tags =
+            EnvironmentTags { cluster: status.cluster.ok_or_else(unnamed)?, environment: self.environment.clone() };
+        Ok(Environment { ec2: Ec2::new(self.region.as_str()), tags })
     }
 }
 
 impl Environment {
     pub(super) async fn machines(&self) -> Result<Vec<SingleMachine>, Failure> {
-        retried("list the machines", || self.ec2.single_machines(&self.scope)).await
+        retried("list the machines", || self.ec2.single_machines(&self.tags)).await
     }
 
     /// The machine of a name; a terminated one only if there is no other.
@@ -66,7 +67,7 @@ pub(super) async fn retried<T, F>(purpose: &str, call: impl Fn() -> F) -> Result
 where
     F: Future<Output = Result<T, CloudError>>,
 {
-    let mut pauses = RETRY_SECONDS.into_iter();
+    let mut pauses = (1..=RETRIES_MAX).map(|failures| RETRY.after(failures));
     loop {
         let error = match call().await {
             Ok(result) => return Ok(result),
@@ -75,8 +76,8 @@ where
         let message = format!("cannot {purpose}: {}", error.why);
         let may_pass =
             matches!(error.kind, CloudErrorKind::Transient | CloudErrorKind::Internal | CloudErrorKind::Lagging);
-        let Some(seconds) = pauses.next().filter(|_| may_pass) else { return Err(Failure::failed(message)) };
-        say(format!("Trying again in {seconds} s: {message}"));
-        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        let Some(pause) = pauses.next().filter(|_| may_pass) else { return Err(Failure::failed(message)) };
+        say(format!("Trying again in {} s: {message}", pause.as_secs()));
+        tokio::time::sleep(pause).await;
     }
 }

@@ -39,7 +39,7 @@ pub(super) struct Launch {
 impl Launch {
     pub(super) async fn run(self, agent: &Client) -> Result<(), Failure> {
         let environment = self.flags.open(agent).await?;
-        let pool_name = format!("{}-{}", self.settings.role, environment.scope.environment);
+        let pool_name = format!("{}-{}", self.settings.role, environment.tags.environment);
         let pool = self.elastic_ip.then(|| Name::new(&pool_name)).transpose().map_err(Failure::usage)?;
         let name = &self.settings.name;
         if let Some(known) = environment.find(name).await? {
@@ -48,7 +48,7 @@ impl Launch {
             if let Some(pool) = &pool {
                 pool::check_free(agent, pool).await?;
             }
-            let launch = || environment.ec2.launch_single(&environment.scope, &self.settings);
+            let launch = || environment.ec2.launch_single(&environment.tags, &self.settings);
             let id = retried(&format!("launch {name}"), launch).await?;
             say(format!("Launched {name} as {id}. Waiting until it runs."));
         }
@@ -66,19 +66,27 @@ impl Launch {
         let name = &self.settings.name;
         let start = Instant::now();
         while start.elapsed() < self.wait {
-            let Some(machine) = environment.find(name).await?.filter(|machine| machine.state != "pending") else {
-                tokio::time::sleep(POLL).await;
-                continue;
-            };
-            if machine.role != self.settings.role.as_str() {
-                return Err(Failure::usage(format!("{name} has the role {}; choose another name", machine.role)));
+            if let Some(machine) = environment.find(name).await?
+                && has_started(&machine, &self.settings.role)?
+            {
+                return Ok(machine);
             }
-            if machine.state != "running" {
-                return Err(Failure::failed(format!("{name} is {}; a new machine needs another name", machine.state)));
-            }
-            return Ok(machine);
+            tokio::time::sleep(POLL).await;
         }
         Err(Failure::new(Code::TimedOut, format!("{name} does not run yet; repeat the command to wait longer")))
+    }
+}
+
+/// Errors: the name belongs to a machine that will never be the requested one.
+fn has_started(machine: &SingleMachine, role: &Name) -> Result<bool, Failure> {
+    let name = &machine.name;
+    if machine.role != role.as_str() {
+        return Err(Failure::usage(format!("{name} has the role {}; choose another name", machine.role)));
+    }
+    match machine.state.as_str() {
+        "pending" => Ok(false),
+        "running" => Ok(true),
+        state => Err(Failure::failed(format!("{name} is {state}; a new machine needs another name"))),
     }
 }
 

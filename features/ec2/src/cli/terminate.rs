@@ -21,8 +21,7 @@ impl Terminate {
         let environment = self.flags.open(agent).await?;
         let name = &self.name;
         let Some(machine) = environment.find(name).await? else {
-            let message =
-                format!("{} has no machine {name}: `regrow ec2 ls` lists them", environment.scope.environment);
+            let message = format!("{} has no machine {name}: `regrow ec2 ls` lists them", environment.tags.environment);
             return Err(Failure::new(Code::NotFound, message));
         };
         let id = &machine.id;

@@ -25,8 +25,8 @@ pub(crate) struct SingleMachine {
     pub(crate) public_address: Option<String>,
 }
 
-/// A name means one machine within this.
-pub(crate) struct Scope {
+/// The tags that all machines of an environment have. A name is unique among those machines.
+pub(crate) struct EnvironmentTags {
     pub(crate) cluster: Name,
     pub(crate) environment: Name,
 }
@@ -80,9 +80,16 @@ impl SingleMachine {
 
 impl Ec2 {
     /// RunInstances. The client token comes from the name, so EC2 launches no second machine while its listing lags.
-    pub(crate) async fn launch_single(&self, scope: &Scope, settings: &LaunchSettings) -> Result<String, CloudError> {
+    pub(crate) async fn launch_single(
+        &self,
+        environment_tags: &EnvironmentTags,
+        settings: &LaunchSettings,
+    ) -> Result<String, CloudError> {
         let mut parameters = Parameters::default()
-            .with("ClientToken", Digest::of_json(&(&scope.cluster, &scope.environment, &settings.name)))
+            .with(
+                "ClientToken",
+                Digest::of_json(&(&environment_tags.cluster, &environment_tags.environment, &settings.name)),
+            )
             .with("MinCount", 1)
             .with("MaxCount", 1)
             .with_some("InstanceType", settings.instance_type.as_ref())
@@ -94,8 +101,8 @@ impl Ec2 {
             interfaces = self.interfaces(template).await?;
         }
         let tags = [
-            (CLUSTER_TAG, scope.cluster.as_str()),
-            (ENVIRONMENT_TAG, scope.environment.as_str()),
+            (CLUSTER_TAG, environment_tags.cluster.as_str()),
+            (ENVIRONMENT_TAG, environment_tags.environment.as_str()),
             (NAME_TAG, settings.name.as_str()),
             (ROLE_TAG, settings.role.as_str()),
             ("Name", settings.name.as_str()),
@@ -107,15 +114,18 @@ impl Ec2 {
     }
 
     /// All pages of DescribeInstances. EC2 lists a terminated machine for about an hour.
-    pub(crate) async fn single_machines(&self, scope: &Scope) -> Result<Vec<SingleMachine>, CloudError> {
+    pub(crate) async fn single_machines(
+        &self,
+        environment_tags: &EnvironmentTags,
+    ) -> Result<Vec<SingleMachine>, CloudError> {
         let mut machines = Vec::new();
         let mut page = None;
         loop {
             let parameters = Parameters::default()
                 .with("MaxResults", PAGE)
                 .with_some("NextToken", page)
-                .with_filter(1, &format!("tag:{CLUSTER_TAG}"), [&scope.cluster])
-                .with_filter(2, &format!("tag:{ENVIRONMENT_TAG}"), [&scope.environment]);
+                .with_filter(1, &format!("tag:{CLUSTER_TAG}"), [&environment_tags.cluster])
+                .with_filter(2, &format!("tag:{ENVIRONMENT_TAG}"), [&environment_tags.environment]);
             let response = self.call(Service::Ec2, "DescribeInstances", parameters).await?;
             let items = response.items("reservationSet").flat_map(|reservation| reservation.items("instancesSet"));
             machines.extend(items.filter_map(SingleMachine::read));
