@@ -24,7 +24,7 @@ pub use archive::search::Search;
 pub use archive::tail::Collector;
 pub use archive::{Archive, Positions, Retention, Usage};
 pub use decide::found::{Found, Hit, Passage};
-pub use decide::grouping::{Figures, GroupRow, GroupTable, Grouping, Groups, rounded};
+pub use decide::grouping::{AggregateRow, AggregateTable, Aggregates, Figures, Grouping, rounded};
 pub use decide::line::{Line, Lines, Stream, rfc3339};
 pub use decide::query::{Query, QueryError};
 pub use decide::source::Source;

@@ -1,7 +1,7 @@
 //! Requests and responses. Times in numbers are milliseconds since 1970.
 
 use crate::ship::{Counts, Document};
-use crate::{Found, GroupTable, Grouping, Hit, Positions, Usage};
+use crate::{AggregateTable, Found, Grouping, Hit, Positions, Usage};
 use regrow_model::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -64,7 +64,7 @@ pub struct SearchResponse {
     pub context: Vec<Hit>,
     /// The result of `grouping`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub table: Option<GroupTable>,
+    pub table: Option<AggregateTable>,
     /// The length of the histogram's steps; 0 without one.
     pub step_ms: u64,
     /// Where the logs of each node that answered end.

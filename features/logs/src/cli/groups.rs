@@ -1,6 +1,6 @@
 //! Prints the figures of `--by` and `--stats`.
 
-use crate::{Figures, GroupRow, GroupTable, Grouping, rfc3339, rounded};
+use crate::{AggregateRow, AggregateTable, Figures, Grouping, rfc3339, rounded};
 use regrow_client::exit::{Failure, plain, print, say};
 use regrow_client::format;
 use regrow_model::Time;
@@ -15,11 +15,11 @@ const LABEL_BYTES_MAX: usize = 100;
 struct Entry<'a> {
     /// The start of its step, with `--histogram`.
     start: Option<u64>,
-    row: &'a GroupRow,
+    row: &'a AggregateRow,
     figures: &'a Figures,
 }
 
-pub(super) fn print_table(table: &GroupTable, grouping: &Grouping, json: bool) -> Result<(), Failure> {
+pub(super) fn print_table(table: &AggregateTable, grouping: &Grouping, json: bool) -> Result<(), Failure> {
     let entries = entries(table);
     if json {
         print(&entries.iter().map(|entry| as_json(entry, table)).collect::<String>())?;
@@ -37,7 +37,7 @@ pub(super) fn print_table(table: &GroupTable, grouping: &Grouping, json: bool) -
     Ok(())
 }
 
-fn report_absent_fields(rows: &[GroupRow], grouping: &Grouping) {
+fn report_absent_fields(rows: &[AggregateRow], grouping: &Grouping) {
     if let Some(field) = &grouping.by
         && rows.iter().all(|row| row.value.is_none())
     {
@@ -50,7 +50,7 @@ fn report_absent_fields(rows: &[GroupRow], grouping: &Grouping) {
     }
 }
 
-fn entries(table: &GroupTable) -> Vec<Entry<'_>> {
+fn entries(table: &AggregateTable) -> Vec<Entry<'_>> {
     let mut entries = Vec::new();
     for row in &table.rows {
         if row.steps.is_empty() {
@@ -62,7 +62,7 @@ fn entries(table: &GroupTable) -> Vec<Entry<'_>> {
     entries
 }
 
-fn as_json(entry: &Entry<'_>, table: &GroupTable) -> String {
+fn as_json(entry: &Entry<'_>, table: &AggregateTable) -> String {
     let mut line = json!(entry.figures);
     line["value"] = json!(entry.row.value);
     if let Some(start) = entry.start {

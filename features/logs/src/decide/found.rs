@@ -1,6 +1,6 @@
 //! The result of a search, and how those of chunks and of nodes add up.
 
-use crate::decide::grouping::Groups;
+use crate::decide::grouping::Aggregates;
 use crate::decide::line::{Line, Stream};
 use crate::decide::source::Source;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub struct Found {
     pub histogram: BTreeMap<u64, u64>,
     /// The groups of all matches, until they have become a table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub groups: Option<Groups>,
+    pub groups: Option<Aggregates>,
 }
 
 /// A line that a search shows. Hits are ordered by time, and within a millisecond as their source wrote them.

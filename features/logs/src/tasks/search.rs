@@ -3,7 +3,7 @@
 use super::{LogArchive, blocking};
 use crate::api::{SearchRequest, SearchResponse};
 use crate::decide::histogram;
-use crate::{GroupTable, Query, Search, Source};
+use crate::{AggregateTable, Query, Search, Source};
 use regrow_agent::other_agents;
 use regrow_agent::output::parse_time;
 use regrow_api::AgentError;
@@ -62,7 +62,7 @@ impl LogArchive {
         let missing = self.ask_nodes(request.node.as_ref(), RESPONSE_MAX, ask, take).await?;
         all.missing.extend(missing);
         let groups = all.found.groups.take().unwrap_or_default();
-        all.table = request.grouping.as_ref().map(|grouping| GroupTable::of(&groups, grouping));
+        all.table = request.grouping.as_ref().map(|grouping| AggregateTable::of(&groups, grouping));
         match name {
             Some(name) if !is_known && all.missing.is_empty() && all.positions.values().all(|it| it.is_empty()) => {
                 let hint = "`regrow logs --status` lists what has logs";

@@ -4,7 +4,7 @@
 
 use super::widgets::{clock, empty, sentence};
 use maud::{Markup, html};
-use regrow_logs::{GroupRow, GroupTable, Grouping, rfc3339, rounded};
+use regrow_logs::{AggregateRow, AggregateTable, Grouping, rfc3339, rounded};
 use regrow_model::Time;
 use regrow_model::spec::Statistic;
 use regrow_text::{counted, truncated};
@@ -19,7 +19,7 @@ const PARTS: u32 = 4;
 
 /// The figure `grouping.sort` of a table.
 pub(super) struct Plot<'a> {
-    pub(super) table: &'a GroupTable,
+    pub(super) table: &'a AggregateTable,
     pub(super) grouping: &'a Grouping,
 }
 
@@ -108,7 +108,7 @@ impl Plot<'_> {
         self.frame(&rows, drawing)
     }
 
-    fn line(&self, row: &GroupRow, starts: &[u64], axis: &Axis) -> Markup {
+    fn line(&self, row: &AggregateRow, starts: &[u64], axis: &Axis) -> Markup {
         let last_index = starts.len().saturating_sub(1).max(1);
         let points = Vec::from_iter(starts.iter().enumerate().map(|(index, &start)| {
             let figure = self.figure_at(row, start)?;
@@ -130,20 +130,20 @@ impl Plot<'_> {
     }
 
     /// A step without lines has the count and the sum 0, but no mean.
-    fn figure_at(&self, row: &GroupRow, start: u64) -> Option<f64> {
+    fn figure_at(&self, row: &AggregateRow, start: u64) -> Option<f64> {
         let default = matches!(self.grouping.sort, Statistic::Count | Statistic::Sum).then_some(0.0);
         row.steps.get(&start).and_then(|figures| figures.get(self.grouping.sort)).or(default)
     }
 
-    fn rows(&self, limit: usize) -> Vec<(&GroupRow, f64)> {
+    fn rows(&self, limit: usize) -> Vec<(&AggregateRow, f64)> {
         self.table.rows.iter().filter_map(|row| Some((row, row.total.get(self.grouping.sort)?))).take(limit).collect()
     }
 
-    fn label(&self, row: &GroupRow) -> String {
+    fn label(&self, row: &AggregateRow) -> String {
         truncated(row.label(self.grouping), LABEL_BYTES_MAX)
     }
 
-    fn frame(&self, shown: &[(&GroupRow, f64)], drawing: Markup) -> Markup {
+    fn frame(&self, shown: &[(&AggregateRow, f64)], drawing: Markup) -> Markup {
         if self.table.rows.is_empty() {
             return empty("No line matches in this time.");
         }

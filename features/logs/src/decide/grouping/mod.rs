@@ -1,7 +1,7 @@
 //! Counts and sums of lines, grouped by the value of a field.
 //!
-//! **Flow.** Each chunk gives its [`Groups`]. They are merged on each node, and then on the agent that was asked, which
-//! makes the [`GroupTable`].
+//! **Flow.** Each chunk gives its [`Aggregates`]. They are merged on each node, and then on the agent that was asked, which
+//! makes the [`AggregateTable`].
 //!
 //! **Guarantees.** Counts are exact until the groups outgrow their memory. Then the rarest values are dropped, and the
 //! result says by how much a count can be too low.
@@ -11,7 +11,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use table::{Figures, GroupRow, GroupTable, rounded};
+pub use table::{AggregateRow, AggregateTable, Figures, rounded};
 
 use super::line::Line;
 use super::{fields, json};
@@ -40,13 +40,13 @@ pub struct Grouping {
     pub limit: Option<usize>,
 }
 
-/// The groups of some lines, as nodes send them to each other.
+/// The figures of some lines, as nodes send them to each other.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Groups {
+pub struct Aggregates {
     lines: u64,
     by_value: BTreeMap<String, Series>,
     without_value: Series,
-    /// See [`GroupTable::undercount_max`].
+    /// See [`AggregateTable::undercount_max`].
     undercount_max: u64,
 }
 
@@ -60,8 +60,8 @@ struct Series {
 
 impl Grouping {
     /// Groups the lines of one chunk. `step`: also over time, in steps of so many milliseconds.
-    pub(crate) fn apply<'a>(&self, lines: impl Iterator<Item = Line<'a>>, step: Option<NonZeroU64>) -> Groups {
-        let mut groups = Groups::default();
+    pub(crate) fn apply<'a>(&self, lines: impl Iterator<Item = Line<'a>>, step: Option<NonZeroU64>) -> Aggregates {
+        let mut groups = Aggregates::default();
         for line in lines {
             let text = regrow_text::without_colours(line.text);
             let [value, number] = fields::at(&text, [self.by.as_deref(), self.stats.as_deref()]);
@@ -79,8 +79,8 @@ impl Grouping {
     }
 }
 
-impl Groups {
-    pub(crate) fn merge(&mut self, other: Groups) {
+impl Aggregates {
+    pub(crate) fn merge(&mut self, other: Aggregates) {
         self.lines += other.lines;
         self.undercount_max += other.undercount_max;
         self.without_value.merge(other.without_value);

@@ -1,7 +1,7 @@
 //! The finished result of a grouping.
 
 use super::summary::Summary;
-use super::{Grouping, Groups};
+use super::{Aggregates, Grouping};
 use regrow_model::spec::Statistic;
 use regrow_text::counted;
 use serde::{Deserialize, Serialize};
@@ -11,9 +11,9 @@ const DEFAULT_LIMIT: usize = 100;
 
 /// The groups of all nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct GroupTable {
+pub struct AggregateTable {
     /// The greatest first.
-    pub rows: Vec<GroupRow>,
+    pub rows: Vec<AggregateRow>,
     /// The matching lines that are in no row.
     pub other_lines: u64,
     /// Above 0, the result was cut: rare values were dropped, and each row can lack up to so many of its lines.
@@ -22,7 +22,7 @@ pub struct GroupTable {
 
 /// The lines with one value.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct GroupRow {
+pub struct AggregateRow {
     /// `None`: the lines lack the field.
     pub value: Option<String>,
     /// The figures of the whole time.
@@ -41,8 +41,8 @@ pub struct Figures {
     pub of_numbers: BTreeMap<Statistic, f64>,
 }
 
-impl GroupTable {
-    pub(crate) fn of(groups: &Groups, grouping: &Grouping) -> GroupTable {
+impl AggregateTable {
+    pub(crate) fn of(groups: &Aggregates, grouping: &Grouping) -> AggregateTable {
         let with_value = groups.by_value.iter().map(|(value, series)| (Some(value), series));
         let all = with_value.chain([(None, &groups.without_value)]).filter(|(_, series)| series.total.lines > 0);
         let mut ranked = Vec::new();
@@ -52,14 +52,14 @@ impl GroupTable {
         ranked.sort_by(|(one, ..), (other, ..)| other.total_cmp(one));
         ranked.truncate(grouping.limit.unwrap_or(DEFAULT_LIMIT));
 
-        let rows = Vec::from_iter(ranked.into_iter().map(|(_, value, series)| GroupRow {
+        let rows = Vec::from_iter(ranked.into_iter().map(|(_, value, series)| AggregateRow {
             value: value.cloned(),
             total: Figures::of(&series.total),
             steps: series.steps.iter().map(|(start, summary)| (*start, Figures::of(summary))).collect(),
         }));
         let lines_in_rows: u64 = rows.iter().map(|row| row.total.count).sum();
         let other_lines = groups.lines.saturating_sub(lines_in_rows);
-        GroupTable { rows, other_lines, undercount_max: groups.undercount_max }
+        AggregateTable { rows, other_lines, undercount_max: groups.undercount_max }
     }
 
     /// The warning for a result that was cut.
@@ -71,7 +71,7 @@ impl GroupTable {
     }
 }
 
-impl GroupRow {
+impl AggregateRow {
     /// Its name for people.
     pub fn label(&self, grouping: &Grouping) -> &str {
         match self.value.as_deref() {

@@ -4,14 +4,14 @@ fn by_city() -> Grouping {
     Grouping { by: Some("city".to_owned()), stats: Some("n".to_owned()), ..Grouping::default() }
 }
 
-fn groups(texts: &[impl AsRef<str>]) -> Groups {
+fn groups(texts: &[impl AsRef<str>]) -> Aggregates {
     by_city().apply(texts.iter().map(|text| Line { text: text.as_ref(), ..Line::default() }), None)
 }
 
 #[test]
 fn all_spellings_of_a_value_are_one_group() {
     let lines = [r#"{"city":"Z\u00fcrich","n":1}"#, "\x1b[1mcity\x1b[0m=Zürich n=\"2\"", "city=Zürich n=NaN", "text"];
-    let table = GroupTable::of(&groups(&lines), &by_city());
+    let table = AggregateTable::of(&groups(&lines), &by_city());
     let rows = table.rows.iter().map(|row| (row.label(&by_city()), row.total.count, row.total.get(Statistic::Mean)));
     assert_eq!(Vec::from_iter(rows), [("Zürich", 3, Some(1.5)), ("(none)", 1, None)]);
 }
@@ -21,7 +21,7 @@ fn percentiles_of_merged_chunks_are_within_one_percent() {
     for scale in [1e-6, 1.0, 1e9] {
         let numbers = Vec::from_iter((-700..300).map(|index: i32| f64::from(index.pow(3)) * scale));
         let lines = Vec::from_iter(numbers.iter().map(|number| format!("n={number}")));
-        let mut all = Groups::default();
+        let mut all = Aggregates::default();
         lines.chunks(77).for_each(|chunk| all.merge(groups(chunk)));
         for (statistic, rank) in [(Statistic::Min, 1), (Statistic::P50, 500), (Statistic::P99, 990)] {
             let found = all.without_value.total.get(statistic).unwrap();
@@ -32,16 +32,16 @@ fn percentiles_of_merged_chunks_are_within_one_percent() {
 
 #[test]
 fn a_million_values_are_cut_and_a_late_frequent_one_is_found() {
-    let mut all = Groups::default();
+    let mut all = Aggregates::default();
     for chunk in 0..50 {
-        let mut next = Groups::default();
+        let mut next = Aggregates::default();
         (0..20_000).for_each(|line| next.add(Some(&format!("{chunk}-{line}")), None, None));
         let of_oslo = if chunk < 40 { 1 } else { 100 };
         (0..of_oslo).for_each(|_| next.add(Some("Oslo"), None, None));
         all.merge(next);
         assert!(all.bytes() <= BYTES_MAX);
     }
-    let table = GroupTable::of(&all, &Grouping { limit: Some(1), ..by_city() });
+    let table = AggregateTable::of(&all, &Grouping { limit: Some(1), ..by_city() });
     let count = table.rows[0].total.count;
     assert!(table.cut_notice().is_some());
     assert!((count..=count + table.undercount_max).contains(&1_040), "{table:?}");
