@@ -38,7 +38,8 @@ pub async fn adopt_settings(own: &mut RegistrySettings) {
 /// Starts the registry, Consul's API and DNS.
 pub async fn start(setup: &mut Setup) -> Feature {
     let (agent, settings) = (&setup.agent, &setup.settings.registry);
-    let (registry, events) = (RegistryApi::new(agent.clone(), settings.folders.clone()), api::Events::default());
+    let registry = RegistryApi::new(agent.clone(), settings.folders.clone());
+    let events = api::Events::default();
     // It fails only when the agent ends.
     let _ = agent.set_unsaved(registry.unsaved.lock().await.clone()).await;
     registry.until_listed().await;
