@@ -152,12 +152,7 @@ async fn work(size: Size, seed: u64, client: usize, record: Arc<Record>, store: 
             35..60 => {
                 let value = fresh();
                 let id = if lease.0 == group && random.below(2) == 0 { lease.1 } else { 0 };
-                let put =
-                    PutRequest { lease: LeaseId(id), prev_kv: true, ..PutRequest::new(name(group, key), bytes(value)) };
-                let told = async {
-                    let done = store.put(put).await?;
-                    Ok(Answer::Done { revision: done.revision.0, before: done.prev_kv.as_ref().map(cell) })
-                };
+                let told = put(&*store, group, key, value, id);
                 record.note(client, group, Call::Put { key, value, lease: id }, told).await;
             }
             60..68 => {
@@ -198,6 +193,10 @@ async fn work(size: Size, seed: u64, client: usize, record: Arc<Record>, store: 
             _ => {
                 let (group, id) = std::mem::take(&mut lease);
                 if id != 0 && !lock(&record.short).contains_key(&id) {
+                    // Other clients soon overwrite a lease's keys. Without a fresh key, most revocations would delete nothing.
+                    let value = fresh();
+                    let told = put(&*store, group, key, value, id);
+                    record.note(client, group, Call::Put { key, value, lease: id }, told).await;
                     let told = async {
                         let revoked = store.lease_revoke(LeaseId(id)).await?;
                         Ok(Answer::Succeeded { revision: revoked.revision.0 })
@@ -207,6 +206,13 @@ async fn work(size: Size, seed: u64, client: usize, record: Arc<Record>, store: 
             }
         }
     }
+}
+
+async fn put(store: &dyn Store, group: usize, key: usize, value: u64, lease: i64) -> Result<Answer, Error> {
+    let request =
+        PutRequest { lease: LeaseId(lease), prev_kv: true, ..PutRequest::new(name(group, key), bytes(value)) };
+    let done = store.put(request).await?;
+    Ok(Answer::Done { revision: done.revision.0, before: done.prev_kv.as_ref().map(cell) })
 }
 
 async fn read(store: &dyn Store, request: RangeRequest, seen: &mut Memory, group: usize) -> Result<Answer, Error> {
