@@ -9,7 +9,7 @@ const CORE: [&[&str]; 8] = [
     &["model", "sys"],
     &["gossip", "http", "redis-client", "render", "spec", "store"],
     &["control", "encryption"],
-    &["api", "node", "queue"],
+    &["api", "aws", "node", "queue"],
     &["client"],
     &["agent"],
     // They stand above the features: the binary lists them, and the simulator also runs the decisions of `notify`.
@@ -17,8 +17,7 @@ const CORE: [&[&str]; 8] = [
 ];
 
 /// The features that a feature may depend on. A new edge is a design decision.
-const FEATURE_EDGES: [(&str, &[&str]); 7] = [
-    ("delivery", &["ec2"]),
+const FEATURE_EDGES: [(&str, &[&str]); 6] = [
     ("deploy", &["compose", "delivery"]),
     ("ec2", &["cluster", "jobs"]),
     ("jobs", &["hosts", "logs"]),

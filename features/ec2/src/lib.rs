@@ -4,7 +4,7 @@
 
 pub mod cli;
 pub mod client;
-pub mod policy;
+mod policy;
 mod tasks;
 
 use regrow_agent::task::TaskSet;

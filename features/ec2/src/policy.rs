@@ -1,106 +1,12 @@
 //! IAM policies that allow the calls of a spec, and no others. Source: AWS, "Service Authorization Reference".
 
+use regrow_aws::{IamPolicy, partition};
 use regrow_model::spec::{MachineGroup, Spec};
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 /// The tags by which a group finds its machines.
 pub(crate) const CLUSTER_TAG: &str = "regrow:cluster";
 pub(crate) const GROUP_TAG: &str = "regrow:group";
-
-/// The statements of a policy. It is displayed as JSON.
-#[derive(Default)]
-pub struct IamPolicy {
-    /// Each condition with the resources of each action.
-    rights: Vec<(Value, BTreeMap<String, BTreeSet<String>>)>,
-}
-
-impl IamPolicy {
-    /// Allows an action on all resources of a region.
-    pub fn allow_in(&mut self, region: &str, action: &str) {
-        self.allow(action, "*", json!({"StringEquals": {"aws:RequestedRegion": region}}));
-    }
-
-    /// Allows to launch machines that have this role.
-    pub fn allow_passing(&mut self, region: &str, role: &str) {
-        // A role can have a path, such as `service-role/`.
-        for path in ["", "*/"] {
-            let arn = if role.starts_with("arn:") {
-                role.to_owned()
-            } else {
-                format!("arn:{}:iam::*:role/{path}{role}", partition(region))
-            };
-            self.allow("iam:PassRole", &arn, json!({"StringLike": {"iam:PassedToService": "ec2.amazonaws.com*"}}));
-        }
-    }
-
-    /// Allows `regrow ec2 launch`, `ls` and `terminate`. Their settings are flags, so any subnet and image are allowed.
-    pub(crate) fn allow_single_machines(&mut self, region: &str, cluster: &str, roles: &[String]) {
-        self.allow_tagged_machines(region, cluster);
-        for kind in [
-            "capacity-reservation",
-            "image",
-            "key-pair",
-            "launch-template",
-            "network-interface",
-            "placement-group",
-            "security-group",
-            "snapshot",
-            "spot-instances-request",
-            "subnet",
-        ] {
-            self.allow("ec2:RunInstances", &ec2_arn(region, kind, "*"), Value::Null);
-        }
-        self.allow_in(region, "ec2:DescribeInstances");
-        self.allow_in(region, "ec2:DescribeLaunchTemplateVersions");
-        roles.iter().for_each(|role| self.allow_passing(region, role));
-    }
-
-    /// Allows to launch and to terminate only machines with the cluster's tag.
-    fn allow_tagged_machines(&mut self, region: &str, cluster: &str) {
-        let tagged = |source: &str| json!({"StringEquals": {format!("aws:{source}/{CLUSTER_TAG}"): cluster}});
-        for kind in ["instance", "volume"] {
-            self.allow("ec2:RunInstances", &ec2_arn(region, kind, "*"), tagged("RequestTag"));
-        }
-        self.allow(
-            "ec2:CreateTags",
-            &ec2_arn(region, "*", "*"),
-            json!({"StringEquals": {"ec2:CreateAction": "RunInstances"}}),
-        );
-        self.allow("ec2:TerminateInstances", &ec2_arn(region, "instance", "*"), tagged("ResourceTag"));
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.rights.is_empty()
-    }
-
-    fn allow(&mut self, action: &str, resource: &str, condition: Value) {
-        let at = self.rights.iter().position(|(known, _)| *known == condition).unwrap_or_else(|| {
-            self.rights.push((condition, BTreeMap::new()));
-            self.rights.len() - 1
-        });
-        self.rights[at].1.entry(action.to_owned()).or_default().insert(resource.to_owned());
-    }
-}
-
-impl fmt::Display for IamPolicy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut statements = Vec::new();
-        for (condition, rights) in &self.rights {
-            let mut by_resources = BTreeMap::<_, Vec<_>>::new();
-            rights.iter().for_each(|(action, resources)| by_resources.entry(resources).or_default().push(action));
-            for (resources, actions) in by_resources {
-                let mut statement = json!({"Effect": "Allow", "Action": actions, "Resource": resources});
-                if !condition.is_null() {
-                    statement["Condition"] = condition.clone();
-                }
-                statements.push(statement);
-            }
-        }
-        write!(f, "{:#}", json!({"Version": "2012-10-17", "Statement": statements}))
-    }
-}
 
 /// `roles`: those of the instance profiles, if their names differ.
 pub(crate) fn of_spec(spec: &Spec, roles: &[String]) -> IamPolicy {
@@ -120,11 +26,47 @@ pub(crate) fn of_spec(spec: &Spec, roles: &[String]) -> IamPolicy {
     policy
 }
 
+/// Allows `regrow ec2 launch`, `ls` and `terminate`. Their settings are flags, so any subnet and image are allowed.
+pub(crate) fn allow_single_machines(policy: &mut IamPolicy, region: &str, cluster: &str, roles: &[String]) {
+    allow_tagged_machines(policy, region, cluster);
+    for kind in [
+        "capacity-reservation",
+        "image",
+        "key-pair",
+        "launch-template",
+        "network-interface",
+        "placement-group",
+        "security-group",
+        "snapshot",
+        "spot-instances-request",
+        "subnet",
+    ] {
+        policy.allow("ec2:RunInstances", &ec2_arn(region, kind, "*"), Value::Null);
+    }
+    policy.allow_in(region, "ec2:DescribeInstances");
+    policy.allow_in(region, "ec2:DescribeLaunchTemplateVersions");
+    roles.iter().for_each(|role| policy.allow_passing(region, role));
+}
+
+/// Allows to launch and to terminate only machines with the cluster's tag.
+fn allow_tagged_machines(policy: &mut IamPolicy, region: &str, cluster: &str) {
+    let tagged = |source: &str| json!({"StringEquals": {format!("aws:{source}/{CLUSTER_TAG}"): cluster}});
+    for kind in ["instance", "volume"] {
+        policy.allow("ec2:RunInstances", &ec2_arn(region, kind, "*"), tagged("RequestTag"));
+    }
+    policy.allow(
+        "ec2:CreateTags",
+        &ec2_arn(region, "*", "*"),
+        json!({"StringEquals": {"ec2:CreateAction": "RunInstances"}}),
+    );
+    policy.allow("ec2:TerminateInstances", &ec2_arn(region, "instance", "*"), tagged("ResourceTag"));
+}
+
 /// Any image and type are allowed, so that a release needs no new policy.
 fn allow_machines(policy: &mut IamPolicy, MachineGroup { ec2, capacity, .. }: &MachineGroup, cluster: &str) {
     let (region, partition) = (&ec2.region, partition(&ec2.region));
     let arn = |kind: &str, id: &str| ec2_arn(region, kind, id);
-    policy.allow_tagged_machines(region, cluster);
+    allow_tagged_machines(policy, region, cluster);
     let mut used = vec![arn("image", "*"), arn("network-interface", "*")];
     used.extend(ec2.subnets.iter().map(|id| arn("subnet", id)));
     used.extend(ec2.security_groups.iter().map(|id| arn("security-group", id)));
@@ -172,12 +114,4 @@ fn allow_watching(policy: &mut IamPolicy, MachineGroup { ec2, capacity, .. }: &M
 
 fn ec2_arn(region: &str, kind: &str, id: &str) -> String {
     format!("arn:{}:ec2:{region}:*:{kind}/{id}", partition(region))
-}
-
-fn partition(region: &str) -> &'static str {
-    match region {
-        _ if region.starts_with("cn-") => "aws-cn",
-        _ if region.starts_with("us-gov-") => "aws-us-gov",
-        _ => "aws",
-    }
 }

@@ -1,9 +1,9 @@
 //! Blocking calls of EC2, repeated as `AwsError::kind` says, and their parameters.
 
 use crate::error::{Error, Result};
+use regrow_aws::{AwsError, Client, Element, Service};
 use regrow_backoff::Backoff;
 use regrow_control::features::machines::CloudErrorKind;
-use regrow_ec2::client::aws::{AwsError, Client, Element, Service};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

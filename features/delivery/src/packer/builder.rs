@@ -5,7 +5,7 @@ use super::expand::Context;
 use super::fields::Fields;
 use super::provisioner::Provisioner;
 use crate::error::{Error, Result};
-use regrow_ec2::client::aws::{Identity, Keys, Role};
+use regrow_aws::{Identity, Keys, Role};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

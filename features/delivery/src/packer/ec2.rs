@@ -7,8 +7,8 @@ use super::{Log, ssh::Machine};
 use crate::error::{Cannot, Error, Result};
 use crate::{Scratch, program};
 use base64::Engine;
+use regrow_aws::{AwsError, Element};
 use regrow_control::features::machines::CloudErrorKind;
-use regrow_ec2::client::aws::{AwsError, Element};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

@@ -6,7 +6,7 @@ use super::cleanup::BUILD_TAG;
 use super::ec2::ImageBuild;
 use crate::error::{Error, Result};
 use crate::scratch::Leftover;
-use regrow_ec2::client::aws::{AwsError, Element};
+use regrow_aws::{AwsError, Element};
 use std::collections::BTreeMap;
 
 impl ImageBuild<'_> {

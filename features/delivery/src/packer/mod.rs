@@ -29,7 +29,7 @@ pub use template::{Plan, Selection, Summary, Template};
 
 use crate::error::{Error, Result};
 use crate::{Scratch, say};
-use regrow_ec2::client::aws::Client;
+use regrow_aws::Client;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use tokio::runtime::Handle;

@@ -1,7 +1,7 @@
 //! The rights that the builders of a template need.
 
 use super::Plan;
-use regrow_ec2::policy::IamPolicy;
+use regrow_aws::IamPolicy;
 
 impl Plan {
     /// The least policy for its builds and their clean-up.

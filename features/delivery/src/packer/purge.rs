@@ -2,10 +2,8 @@
 
 use super::api::{Api, pairs, snapshots, state, text};
 use crate::error::{Error, Result};
+use regrow_aws::{Client, Element, IamPolicy, LaunchTemplate};
 use regrow_control::features::machines::MachineGroupStatus;
-use regrow_ec2::client::aws::{Client, Element};
-use regrow_ec2::client::launch_template::LaunchTemplate;
-use regrow_ec2::policy::IamPolicy;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -24,7 +24,7 @@ impl Policy {
         let spec = bundle.resolve().map_err(|errors| Failure::usage(errors.render(&bundle.files, false)))?.spec;
         let mut policy = crate::policy::of_spec(&spec, &pass_role);
         for region in &launch_in {
-            policy.allow_single_machines(region, spec.cluster.as_str(), &pass_role);
+            crate::policy::allow_single_machines(&mut policy, region, spec.cluster.as_str(), &pass_role);
         }
         if policy.is_empty() {
             return Err(Failure::usage(format!("{} has neither machines nor elastic IPs", path.display())));

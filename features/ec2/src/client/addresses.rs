@@ -1,7 +1,7 @@
 //! Elastic IPs.
 
-use super::aws::{Element, Service};
 use super::{Ec2, Parameters};
+use regrow_aws::{Element, Service};
 use regrow_control::features::machines::CloudError;
 use regrow_control::features::pool::{ElasticIp, Step, Survey};
 use std::net::IpAddr;

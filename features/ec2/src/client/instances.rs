@@ -1,11 +1,11 @@
 //! Launching, listing and terminating instances.
 
-use super::aws::{Element, Service};
-use super::launch_template::{LaunchTemplate, with_network};
+use super::launch_template::{with_network, with_template};
 use super::{Ec2, Parameters, incomplete};
 use crate::policy::{CLUSTER_TAG, GROUP_TAG};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use regrow_aws::{Element, LaunchTemplate, Service};
 use regrow_control::features::machines::{CloudError, Instance, InstanceState, user_data};
 use regrow_model::Name;
 use regrow_model::machines::{MachineGroupState, Market};
@@ -28,7 +28,7 @@ impl Ec2 {
         let ec2 = &state.spec_of(machine).ec2;
         let (mut parameters, mut interfaces) = (launch_parameters(group, state, name, join_token), Vec::new());
         if let Some(template) = ec2.launch_template.as_deref().map(LaunchTemplate::of) {
-            (parameters, interfaces) = (template.add_to(parameters), self.interfaces(template).await?);
+            (parameters, interfaces) = (with_template(parameters, template), self.interfaces(template).await?);
         }
         let parameters = with_network(parameters, &interfaces, &machine.pool.subnet, &ec2.security_groups);
         let answer = self.call(Service::Ec2, "RunInstances", parameters).await?;

@@ -1,7 +1,7 @@
 //! Launch templates.
 
-use super::aws::{Element, Service};
 use super::{Ec2, Parameters};
+use regrow_aws::{Element, LaunchTemplate, Service};
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
 
 /// The settings of a network interface that hold in any subnet.
@@ -20,37 +20,10 @@ const INTERFACE_SETTINGS: [&str; 12] = [
     "secondaryPrivateIpAddressCount",
 ];
 
-/// `ec2.launch_template` of a spec.
-#[derive(Clone, Copy)]
-pub struct LaunchTemplate<'a> {
-    name_or_id: &'a str,
-    version: Option<&'a str>,
-}
-
-impl<'a> LaunchTemplate<'a> {
-    /// Reads `NAME`, `lt-…` or either with `:VERSION`.
-    pub fn of(text: &'a str) -> LaunchTemplate<'a> {
-        let (name_or_id, version) = text.split_once(':').map_or((text, None), |(it, version)| (it, Some(version)));
-        LaunchTemplate { name_or_id, version }
-    }
-
-    /// The parameters for DescribeLaunchTemplateVersions.
-    pub fn query(self) -> Vec<(String, String)> {
-        Parameters::default()
-            .with(self.key(), self.name_or_id)
-            .with("LaunchTemplateVersion.1", self.version.unwrap_or("$Default"))
-            .0
-    }
-
-    pub(super) fn add_to(self, launch: Parameters) -> Parameters {
-        launch
-            .with(format!("LaunchTemplate.{}", self.key()), self.name_or_id)
-            .with_some("LaunchTemplate.Version", self.version)
-    }
-
-    fn key(self) -> &'static str {
-        if self.name_or_id.starts_with("lt-") { "LaunchTemplateId" } else { "LaunchTemplateName" }
-    }
+pub(super) fn with_template(launch: Parameters, template: LaunchTemplate<'_>) -> Parameters {
+    launch
+        .with(format!("LaunchTemplate.{}", template.key()), template.name_or_id)
+        .with_some("LaunchTemplate.Version", template.version)
 }
 
 impl Ec2 {

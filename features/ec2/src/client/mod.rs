@@ -4,9 +4,8 @@
 //! Source: the API references of EC2, version 2016-11-15, and of Elastic Load Balancing, version 2015-12-01.
 
 mod addresses;
-pub mod aws;
 mod instances;
-pub mod launch_template;
+mod launch_template;
 mod notice;
 mod prices;
 pub(crate) mod prometheus;
@@ -17,7 +16,7 @@ mod targets;
 
 pub use notice::notice;
 
-use aws::{Client, Element, Service};
+use regrow_aws::{Client, Element, Service};
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
 
 /// EC2 in one region.
@@ -83,7 +82,7 @@ mod tests {
             (403, "UnauthorizedOperation", Denied),
             (400, "AuthFailure.ServiceLinkedRoleCreationNotPermitted", NoCapacity),
         ] {
-            let error = aws::AwsError::Refused { status, code: code.to_owned(), message: String::new() };
+            let error = regrow_aws::AwsError::Refused { status, code: code.to_owned(), message: String::new() };
             assert_eq!(error.explained(Service::Ec2, "RunInstances").kind, kind, "{code}");
         }
     }

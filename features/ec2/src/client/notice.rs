@@ -1,6 +1,6 @@
 //! EC2's notices to the spot instance that this process runs on.
 
-use super::aws::Metadata;
+use regrow_aws::Metadata;
 use regrow_model::Time;
 use regrow_model::machines::Notice;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Spot prices, and the zones that they are for.
 
-use super::aws::{Element, Service};
 use super::{Ec2, Parameters};
+use regrow_aws::{Element, Service};
 use regrow_control::features::machines::CloudError;
 use regrow_model::Time;
 use regrow_model::price::Price;

@@ -1,8 +1,8 @@
 //! EC2's notices from an SQS queue, to which EventBridge sends them directly or through SNS.
 
-use super::aws::{Element, Service};
 use super::notice::{WARNING, time_of};
 use super::{Ec2, Parameters};
+use regrow_aws::{Element, Service};
 use regrow_control::features::machines::{CloudError, QueueMessage};
 use regrow_model::Time;
 use regrow_model::machines::Notice;

@@ -1,10 +1,10 @@
 //! The calls for single machines. They belong to no group, and EC2's tags are their only record.
 
-use super::aws::{AwsError, Element, Service};
 use super::instances::{PAGE, with_tags};
-use super::launch_template::{LaunchTemplate, with_network};
+use super::launch_template::{with_network, with_template};
 use super::{Ec2, Parameters, incomplete};
 use crate::policy::CLUSTER_TAG;
+use regrow_aws::{AwsError, Element, LaunchTemplate, Service};
 use regrow_control::features::machines::{CloudError, CloudErrorKind};
 use regrow_model::{Digest, Name};
 use serde::Serialize;
@@ -97,7 +97,7 @@ impl Ec2 {
             .with_some("KeyName", settings.key_pair.as_ref());
         let mut interfaces = Vec::new();
         if let Some(template) = settings.launch_template.as_deref().map(LaunchTemplate::of) {
-            parameters = template.add_to(parameters);
+            parameters = with_template(parameters, template);
             interfaces = self.interfaces(template).await?;
         }
         let tags = [

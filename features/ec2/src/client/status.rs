@@ -1,7 +1,7 @@
 //! Status checks and scheduled events.
 
-use super::aws::{Element, Service};
 use super::{Ec2, Parameters};
+use regrow_aws::{Element, Service};
 use regrow_control::features::machines::{CloudError, InstanceStatus};
 use std::collections::BTreeMap;
 

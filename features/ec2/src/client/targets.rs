@@ -1,7 +1,7 @@
 //! Target groups of load balancers.
 
-use super::aws::{Element, Service};
 use super::{Ec2, Parameters};
+use regrow_aws::{Element, Service};
 use regrow_control::features::machines::{CloudError, TargetHealth};
 use std::collections::BTreeMap;
 

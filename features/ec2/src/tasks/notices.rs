@@ -1,7 +1,7 @@
 //! On a spot instance, reads EC2's notices and records them for the leader.
 
-use crate::client::aws::Metadata;
 use regrow_agent::{Agent, Ticker};
+use regrow_aws::Metadata;
 use regrow_control::features::machines::{Request, watches_notices};
 use regrow_control::reconcile::Command;
 use regrow_model::machines::Notice;

@@ -6,14 +6,18 @@
 
 mod credentials;
 mod error;
+mod launch_template;
 mod metadata;
+mod policy;
 mod profile;
 mod role;
 mod xml;
 
 pub use credentials::{Identity, Keys};
 pub use error::AwsError;
+pub use launch_template::LaunchTemplate;
 pub use metadata::Metadata;
+pub use policy::{IamPolicy, partition};
 pub use role::Role;
 pub use xml::Element;
 
