@@ -11,14 +11,14 @@ const CORE: [&[&str]; 8] = [
     &["control", "encryption"],
     &["api", "aws", "node", "queue"],
     &["client"],
-    &["agent"],
+    &["agent", "build"],
     // They stand above the features: the binary lists them, and the simulator also runs the decisions of `notify`.
     &["regrow", "sim"],
 ];
 
 /// The features that a feature may depend on. A new edge is a design decision.
 const FEATURE_EDGES: [(&str, &[&str]); 6] = [
-    ("deploy", &["compose", "delivery"]),
+    ("deploy", &["compose"]),
     ("ec2", &["cluster", "jobs"]),
     ("jobs", &["hosts", "logs"]),
     ("notify", &["jobs"]),

@@ -5,7 +5,6 @@
 //! | `GET`, `HEAD`, `PUT /cache/ac/KEY` | the result of an action; 404 also if one of its blobs is gone |
 //! | `GET`, `HEAD`, `PUT /cache/cas/SHA256` | a blob; 400 for one that does not have this hash |
 
-use crate::cache::{ActionResult, Cache, CacheError, Sha256};
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
@@ -14,6 +13,7 @@ use axum::routing::get;
 use futures_util::{StreamExt, stream};
 use regrow_api::mount::{Api, Permission, not_found, usage};
 use regrow_api::wire::{Refusal, RefusalKind};
+use regrow_build::cache::{ActionResult, Cache, CacheError, Sha256};
 use regrow_control::access::Asked;
 use regrow_model::Kind;
 use std::fs::File;
@@ -59,7 +59,7 @@ async fn get_result(State(backend): Shared, Path(key): Path<String>) -> Result<V
 async fn put_result(State(backend): Shared, Path(key): Path<String>, body: Bytes) -> Result<(), Refusal> {
     let key = hash(&key)?;
     blocking(move || {
-        backend.cache.set_result(&key, &body)?;
+        backend.cache.set_result(&key, &body).map_err(not_stored)?;
         backend.count(body.len() as u64);
         Ok(())
     })
@@ -92,7 +92,7 @@ async fn get_blob(State(backend): Shared, Path(name): Path<String>) -> Result<Re
 
 async fn put_blob(State(backend): Shared, Path(name): Path<String>, body: Body) -> Result<(), Refusal> {
     let (hash, cache) = (hash(&name)?, backend.cache.clone());
-    let (mut blob, limit) = blocking(move || Ok((cache.new_blob()?, cache.limit()))).await?;
+    let (mut blob, limit) = blocking(move || Ok((cache.new_blob().map_err(not_stored)?, cache.limit()))).await?;
     let (mut chunks, mut bytes) = (body.into_data_stream(), 0);
     let broken = |why: String| usage(format!("the upload of blob {name} broke off: {why}"));
     while let Some(chunk) =
@@ -103,10 +103,10 @@ async fn put_blob(State(backend): Shared, Path(name): Path<String>, body: Body) 
         if bytes > limit {
             return Err(usage(format!("the blob is larger than the cache's {limit} bytes: see `regrow cache limit`")));
         }
-        blob = blocking(move || Ok(blob.append(&chunk).map(|()| blob)?)).await?;
+        blob = blocking(move || blob.append(&chunk).map(|()| blob).map_err(not_stored)).await?;
     }
     blocking(move || {
-        blob.finish(&hash)?;
+        blob.finish(&hash).map_err(not_stored)?;
         backend.count(bytes);
         Ok(())
     })
@@ -123,14 +123,12 @@ impl Backend {
     }
 }
 
-impl From<CacheError> for Refusal {
-    fn from(error: CacheError) -> Refusal {
-        let kind = match error {
-            CacheError::Disk { .. } | CacheError::NotPrivate(_) => RefusalKind::Unavailable,
-            CacheError::Mismatch { .. } | CacheError::NoResult => RefusalKind::Usage,
-        };
-        Refusal { kind, error: format!("the upload was not stored: {error}") }
-    }
+fn not_stored(error: CacheError) -> Refusal {
+    let kind = match error {
+        CacheError::Disk { .. } | CacheError::NotPrivate(_) => RefusalKind::Unavailable,
+        CacheError::Mismatch { .. } | CacheError::NoResult => RefusalKind::Usage,
+    };
+    Refusal { kind, error: format!("the upload was not stored: {error}") }
 }
 
 fn hash(text: &str) -> Result<Sha256, Refusal> {

@@ -3,11 +3,11 @@
 //! Bazel starts with an empty output base each time, and takes what it can from the cache. So nothing grows outside the cache's
 //! limit, and no server stays.
 
-use crate::error::{Cannot, Error, Result};
-use crate::{Scratch, program, tree};
 use axum::extract::Request;
 use axum::http::StatusCode;
 use regrow_api::access::{Audit, Guard, Origin, Peer};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::{Scratch, program, tree};
 use regrow_text::shell::quoted;
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,6 +1,6 @@
 //! The folders and variables that a spec lets a tool see.
 
-use crate::error::{Error, Result};
+use regrow_build::error::{Error, Result};
 use regrow_model::spec::Tool;
 use std::path::{Path, PathBuf};
 use std::process::Command;

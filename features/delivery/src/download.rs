@@ -1,8 +1,8 @@
 //! Downloads of pinned files, through the cache.
 
-use crate::cache::{CacheError, Sha256};
-use crate::error::{Error, Result};
-use crate::{Scratch, say};
+use regrow_build::cache::{CacheError, Sha256};
+use regrow_build::error::{Error, Result};
+use regrow_build::{Scratch, say};
 use regrow_http::transfer::{Credentials, Transfer};
 use regrow_text::url::without_password;
 use std::path::PathBuf;

@@ -3,12 +3,14 @@
 //! A tool from an image runs in `bwrap`, with the image's files as its root. So it needs no container and no daemon, and its
 //! files belong to the user who runs it.
 
-use crate::bwrap::{NETWORK_SETTINGS, SYSTEM_PATH, mount, mount_host, mount_settings};
-use crate::cache::{Cache, Sha256};
 use crate::confinement::{Confinement, own_home};
-use crate::error::{Cannot, Error, Result};
-use crate::image::Archive;
-use crate::{Scratch, docker, download::download, program, tree};
+use crate::download::download;
+use regrow_build::bwrap::in_front_of_path;
+use regrow_build::bwrap::{NETWORK_SETTINGS, SYSTEM_PATH, mount, mount_host, mount_settings};
+use regrow_build::cache::{Cache, Sha256};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::image::Archive;
+use regrow_build::{Scratch, docker, program, tree};
 use regrow_model::Name;
 use regrow_model::spec::{Tool, ToolSource};
 use std::ffi::OsString;
@@ -120,8 +122,8 @@ impl Installed {
         }
         let here = std::env::current_dir().cannot("find", Path::new("."))?;
         let (shown, below) = here.strip_prefix(root).map_or((&*here, Path::new("")), |below| (root, below));
-        let bwrap =
-            crate::bwrap::locate().ok_or_else(|| Error::Failed("this tool needs the package bubblewrap".to_owned()))?;
+        let bwrap = regrow_build::bwrap::locate()
+            .ok_or_else(|| Error::Failed("this tool needs the package bubblewrap".to_owned()))?;
         let (mut bwrap, home, work, prefix) = match &self.layout {
             Layout::Archive(bin) => {
                 (self.on_host(&bwrap, bin)?, own_home()?, shown, &["env", "--default-signal=INT"][..])
@@ -208,14 +210,6 @@ impl Installed {
 }
 
 const RESOLVER: [&str; 2] = ["/etc/resolv.conf", "/etc/hosts"];
-
-/// This process's `PATH` with one more folder.
-pub(crate) fn in_front_of_path(folder: &Path) -> OsString {
-    let mut path = folder.as_os_str().to_owned();
-    path.push(":");
-    path.push(std::env::var_os("PATH").unwrap_or_else(|| SYSTEM_PATH.into()));
-    path
-}
 
 /// Unpacks an archive, without a single folder at its top. Any other file is the program itself.
 fn unpack(scratch: &Scratch, file: &Path, program: &str, target: &Path) -> Result<()> {

@@ -1,12 +1,12 @@
 //! All that a build's result depends on, and its key.
 
 use super::Builder;
-use crate::bwrap::SYSTEM_PATH;
-use crate::cache::{ActionResult, Cache, Hasher, Sha256};
-use crate::docker;
-use crate::error::{Cannot, Error, Result};
 use crate::tool::pin;
-use crate::tree::{self, Entry, Listing};
+use regrow_build::bwrap::SYSTEM_PATH;
+use regrow_build::cache::{ActionResult, Cache, Hasher, Sha256};
+use regrow_build::docker;
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::tree::{self, Entry, Listing};
 use regrow_model::spec::{Build, Sandbox, ToolSource, inner_path};
 use std::collections::BTreeMap;
 use std::ffi::OsString;

@@ -14,10 +14,11 @@ mod sandbox;
 
 pub use remote::RemoteCache;
 
-use crate::cache::{ActionResult, Sha256};
-use crate::error::{Cannot, Error, Result};
-use crate::{Scratch, docker, download, say, tree};
+use crate::download;
 use inputs::Inputs;
+use regrow_build::cache::{ActionResult, Sha256};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::{Scratch, docker, say, tree};
 use regrow_model::Name;
 use regrow_model::spec::{Build, Sandbox, Spec, build_order, inner_path};
 use serde::Serialize;

@@ -2,11 +2,11 @@
 
 use super::Builder;
 use super::inputs::content_hash;
-use crate::cache::{ActionResult, Sha256};
-use crate::error::{Cannot, Error, Result};
-use crate::say;
 use crate::tool::WORK;
-use crate::tree::{self, Entry, Listing};
+use regrow_build::cache::{ActionResult, Sha256};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::say;
+use regrow_build::tree::{self, Entry, Listing};
 use regrow_model::spec::{Build, inner_path};
 use std::path::{Path, PathBuf};
 

@@ -1,12 +1,12 @@
 //! A cache on another machine: an agent, or any server of Bazel's HTTP cache. If it fails, builds go on without it.
 
 use super::OUTPUTS;
-use crate::cache::{ActionResult, CacheError, Sha256};
+use regrow_build::cache::{ActionResult, CacheError, Sha256};
 use regrow_http::transfer::{Credentials, Transfer};
 use regrow_text::url::without_password;
 
-use crate::error::{Cannot, Error, Result};
-use crate::{Scratch, say};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::{Scratch, say};
 use std::cell::Cell;
 use std::fs;
 

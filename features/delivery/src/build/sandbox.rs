@@ -5,11 +5,11 @@
 
 use super::Builder;
 use super::inputs::{Inputs, locate};
-use crate::bwrap::{NETWORK_SETTINGS, SYSTEM_PATH, mount, mount_host, mount_settings};
-use crate::error::{Cannot, Error, Result};
-use crate::scratch::MARK;
 use crate::tool::{self, Installed, Layout, WORK};
-use crate::{program, tree};
+use regrow_build::bwrap::{NETWORK_SETTINGS, SYSTEM_PATH, in_front_of_path, mount, mount_host, mount_settings};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::scratch::MARK;
+use regrow_build::{program, tree};
 use regrow_model::Name;
 use regrow_model::spec::{Build, Sandbox};
 use std::collections::BTreeMap;
@@ -60,7 +60,7 @@ fn open(builder: &Builder<'_>, inputs: &Inputs<'_>, tools: &[(&Name, Installed)]
     folders.push(links(builder, &inputs.programs)?);
     let folders = std::env::join_paths(folders).map_err(|error| Error::Failed(format!("cannot set PATH: {error}")))?;
     let mut shell = builder.scratch.command("/bin/sh");
-    shell.current_dir(directory).env("PATH", tool::in_front_of_path(folders.as_ref()));
+    shell.current_dir(directory).env("PATH", in_front_of_path(folders.as_ref()));
     Ok(shell)
 }
 
@@ -72,7 +72,7 @@ fn closed(
     tools: &[(&Name, Installed)],
     folder: &Path,
 ) -> Result<Command> {
-    let mut bwrap = Command::new(crate::bwrap::locate().unwrap_or_else(|| "bwrap".into()));
+    let mut bwrap = Command::new(regrow_build::bwrap::locate().unwrap_or_else(|| "bwrap".into()));
     bwrap.env_clear().env(MARK, builder.scratch.root());
     bwrap.envs([("HOME", "/tmp"), ("LANG", "C.UTF-8"), ("TZ", "UTC"), ("SOURCE_DATE_EPOCH", &tree::EPOCH.to_string())]);
     bwrap.args(["--unshare-all", "--unshare-user", "--uid", "1000", "--gid", "1000", "--hostname", "build"]);

@@ -67,10 +67,12 @@ impl Cache {
                 say(format!("The limit is {}. Removed {}.", size(bytes), size(cache.trim(bytes).bytes)));
                 Ok(())
             }
-            Verb::Clean { after: Some(folder), .. } => Ok(crate::clean_after(&folder)?),
+            Verb::Clean { after: Some(folder), .. } => {
+                Ok(regrow_build::clean_after(&folder, crate::leftovers::remove)?)
+            }
             Verb::Clean { all, after: None } => {
                 let cache = self.cache.open()?;
-                let count = crate::clean(&cache)?;
+                let count = regrow_build::clean(&cache, crate::leftovers::remove)?;
                 say(format!("Cleaned up after {}.", counted(count, "command")));
                 if all {
                     crate::tool::remove_all(&self.cache.scratch()?)?;

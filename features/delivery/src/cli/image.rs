@@ -1,7 +1,7 @@
 use super::{AppFlags, CacheFolder, described};
-use crate::app::procfile;
-use crate::image::{self, Destination, PlainFolder};
 use clap::Args;
+use regrow_build::app::procfile;
+use regrow_build::image::{self, Destination, PlainFolder};
 use regrow_client::exit::{Failure, print, print_json, say};
 use std::path::PathBuf;
 

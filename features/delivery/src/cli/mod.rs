@@ -16,14 +16,14 @@ pub use cache::Cache;
 pub use image::BuildImage;
 pub use package::Package;
 pub use packer::{Packer, with_two_dashes};
+pub use regrow_build::cache::CacheFolder;
 pub use run::Run;
 pub use trial::Trial;
 
-use crate::Scratch;
-use crate::app::{self, App};
 use crate::build::RemoteCache;
 use crate::tool::Installed;
 use clap::Args;
+use regrow_build::app::{self, App};
 use regrow_client::bundle;
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure};
@@ -31,35 +31,6 @@ use regrow_client::target::Target;
 use regrow_http::transfer::Credentials;
 use regrow_model::spec::Spec;
 use std::path::{Path, PathBuf};
-
-#[expect(missing_docs, reason = "a comment here would replace the help of the commands that have this flag")]
-#[derive(Args)]
-pub struct CacheFolder {
-    /// The folder of the cache. Default: ~/.cache/regrow
-    #[arg(long, env = "REGROW_CACHE", value_name = "DIR", global = true)]
-    cache: Option<PathBuf>,
-}
-
-impl CacheFolder {
-    /// For a command that does not have the flag.
-    pub fn of_environment() -> CacheFolder {
-        CacheFolder { cache: std::env::var_os("REGROW_CACHE").map(PathBuf::from) }
-    }
-
-    fn open(&self) -> Result<crate::cache::Cache, Failure> {
-        let variable = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-        let default = || variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
-        let folder = self.cache.clone().or_else(|| Some(default()?.join("regrow")));
-        let folder = folder.and_then(|folder| std::path::absolute(folder).ok());
-        let missing = || Failure::usage("there is no folder for the cache: set HOME, or name one with --cache");
-        folder.map(crate::cache::Cache::new).ok_or_else(missing)
-    }
-
-    /// A temporary folder in the cache.
-    pub fn scratch(&self) -> Result<Scratch, Failure> {
-        Ok(Scratch::new(&self.open()?)?)
-    }
-}
 
 #[derive(Args)]
 struct SpecFile {

@@ -1,7 +1,7 @@
 use super::{AppFlags, CacheFolder, described};
-use crate::Scratch;
-use crate::package::{self, Format, Repository};
 use clap::Args;
+use regrow_build::Scratch;
+use regrow_build::package::{self, Format, Repository};
 use regrow_client::exit::{Failure, print, print_json};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,8 @@
 use super::purge::PurgeImages;
 use super::{CacheFolder, SpecFile};
-use crate::Error;
 use crate::packer::{self, Plan, Removal, Selection, Template};
 use clap::{Args, Subcommand};
+use regrow_build::Error;
 use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_client::target::Target;
 use std::ffi::OsString;

@@ -1,5 +1,5 @@
-use crate::app::probe::probe;
 use clap::Args;
+use regrow_build::app::probe::probe;
 use regrow_client::exit::{Failure, print_json};
 use std::ffi::OsString;
 use std::process::Command;

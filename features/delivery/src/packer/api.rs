@@ -1,8 +1,8 @@
 //! Blocking calls of EC2, repeated as `AwsError::kind` says, and their parameters.
 
-use crate::error::{Error, Result};
 use regrow_aws::{AwsError, Client, Element, Service};
 use regrow_backoff::Backoff;
+use regrow_build::error::{Error, Result};
 use regrow_control::features::machines::CloudErrorKind;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -52,7 +52,7 @@ impl Api {
             }
             failures += 1;
             if PAUSES.after(failures) > POLL {
-                crate::say(format!("{action} is repeated: {}", error.code().unwrap_or(&error.to_string())));
+                regrow_build::say(format!("{action} is repeated: {}", error.code().unwrap_or(&error.to_string())));
             }
             std::thread::sleep(PAUSES.after(failures));
         }

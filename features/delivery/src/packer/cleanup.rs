@@ -5,9 +5,9 @@
 
 use super::api::{Api, LAG_MAX, POLL, filter, numbered, pairs, snapshots, state};
 use super::builder::Builder;
-use crate::error::{Cannot, Error, Result};
-use crate::{program, say, tree};
 use regrow_aws::{AwsError, Client, Identity};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::{program, say, tree};
 use regrow_control::features::machines::CloudErrorKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

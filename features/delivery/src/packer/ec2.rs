@@ -4,10 +4,10 @@ use super::api::{Api, Parameters, failed, numbered, pairs, prefixed, tags_at_cre
 use super::builder::{Builder, SOURCE_FIELDS, Ssh};
 use super::cleanup::{Resources, TAG};
 use super::{Log, ssh::Machine};
-use crate::error::{Cannot, Error, Result};
-use crate::{Scratch, program};
 use base64::Engine;
 use regrow_aws::{AwsError, Element};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::{Scratch, program};
 use regrow_control::features::machines::CloudErrorKind;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! `{{…}}` in the texts of a template: the functions of Packer, and pipes between them.
 
-use crate::error::{Error, Result};
+use regrow_build::error::{Error, Result};
 use regrow_model::Time;
 use regrow_render::format_time;
 use serde_json::Value;
@@ -91,7 +91,7 @@ impl Context {
             }
             [Name(name)] if self.constants.contains_key(name) => self.constants[name].clone(),
             [Name("user"), Text(name)] if self.has_all_variables && !self.variables.contains_key(name) => {
-                crate::say(format!("warning: the variable `{name}` is not set, and counts as empty"));
+                regrow_build::say(format!("warning: the variable `{name}` is not set, and counts as empty"));
                 String::new()
             }
             [Name("user"), Text(name)] => self.variables.get(name).cloned().ok_or_else(|| {

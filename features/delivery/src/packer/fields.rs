@@ -1,6 +1,6 @@
 //! The keys of an object in a template. As in Packer, `"true"` is true, `"22"` is a number, and one text is a list of one.
 
-use crate::error::{Error, Result};
+use regrow_build::error::{Error, Result};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -4,9 +4,9 @@ use super::Artifact;
 use super::api::{Api, numbered, pairs, snapshots, tags, tags_at_creation, text, until_listed};
 use super::cleanup::BUILD_TAG;
 use super::ec2::ImageBuild;
-use crate::error::{Error, Result};
-use crate::scratch::Leftover;
 use regrow_aws::{AwsError, Element};
+use regrow_build::error::{Error, Result};
+use regrow_build::scratch::Leftover;
 use std::collections::BTreeMap;
 
 impl ImageBuild<'_> {
@@ -17,7 +17,7 @@ impl ImageBuild<'_> {
         let older_copies =
             image.regions.iter().map(|region| self.older(&api.in_region(region))).collect::<Result<Vec<_>>>()?;
         // Only now: with wrong credentials there is nothing to remove, and no way to.
-        self.scratch.remove_later(&Leftover::Ec2(Box::new(self.resources.clone())))?;
+        self.scratch.remove_later_with(&Leftover::Ec2(serde_json::json!(self.resources)), crate::leftovers::remove)?;
         let instance = self.prepare_machine()?;
         // Only now, so that a failed build leaves the older image.
         self.remove_older(api, older)?;

@@ -27,9 +27,9 @@ pub(crate) use cleanup::Resources;
 pub use purge::{Purge, StoredImage};
 pub use template::{Plan, Selection, Summary, Template};
 
-use crate::error::{Error, Result};
-use crate::{Scratch, say};
 use regrow_aws::Client;
+use regrow_build::error::{Error, Result};
+use regrow_build::{Scratch, say};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use tokio::runtime::Handle;

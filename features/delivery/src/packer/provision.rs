@@ -3,8 +3,8 @@
 use super::expand::{PATH, VARS};
 use super::provisioner::{Ansible, Kind, Provisioner, Shell};
 use super::ssh::Machine;
-use crate::error::{Cannot, Error, Result};
-use crate::{program, tree};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::{program, tree};
 use regrow_text::shell::quoted;
 use serde_json::{Map, Value, json};
 use std::os::unix::fs::MetadataExt;

@@ -2,7 +2,7 @@
 
 use super::expand::{PATH, VARS};
 use super::fields::Fields;
-use crate::error::{Error, Result};
+use regrow_build::error::{Error, Result};
 use regrow_text::shell::quoted;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! Removes old images. Whatever cannot be looked up ends it before anything is removed.
 
 use super::api::{Api, pairs, snapshots, state, text};
-use crate::error::{Error, Result};
 use regrow_aws::{Client, Element, IamPolicy, LaunchTemplate};
+use regrow_build::error::{Error, Result};
 use regrow_control::features::machines::MachineGroupStatus;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};

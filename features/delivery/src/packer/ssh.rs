@@ -5,8 +5,8 @@
 
 use super::Log;
 use super::builder::Ssh;
-use crate::error::{Cannot, Error, Result};
-use crate::{Scratch, program};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::{Scratch, program};
 use std::cell::Cell;
 use std::fs::File;
 use std::io::{BufRead, BufReader};

@@ -1,7 +1,7 @@
 //! The replica's own Docker. Its containers, networks and volumes are in the replica's namespaces, and end with them.
 
-use crate::error::{Cannot, Error, Result};
-use crate::{program, tree};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::{program, tree};
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Stdio};

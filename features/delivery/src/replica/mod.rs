@@ -16,9 +16,9 @@ mod root;
 pub use adapt::adapt;
 pub(crate) use engine::remove_cgroups;
 
-use crate::error::{Cannot, Error, Result};
-use crate::scratch::{Leftover, MARK};
-use crate::{Scratch, docker, program, say, tool, tree};
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::scratch::{Leftover, MARK};
+use regrow_build::{Scratch, bwrap, docker, program, say, tree};
 use regrow_model::spec::Spec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -46,7 +46,7 @@ pub fn run(scratch: &Scratch, spec: &Spec, arguments: &[OsString]) -> Result<Exi
                 "a replica with containers starts a Docker of its own: run it as root".to_owned(),
             ));
         }
-        scratch.remove_later(&Leftover::Cgroup(engine::cgroup(scratch.root())))?;
+        scratch.remove_later_with(&Leftover::Cgroup(engine::cgroup(scratch.root())), crate::leftovers::remove)?;
         // The commands of `setup` may load the others.
         let mut ids: Ids =
             images.iter().filter_map(|it| Some((it.to_string(), docker::id(scratch, it).ok()?))).collect();
@@ -69,8 +69,8 @@ pub fn run(scratch: &Scratch, spec: &Spec, arguments: &[OsString]) -> Result<Exi
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_connection)) {
         unshare.env_remove(name);
     }
-    let mut path = tool::in_front_of_path(own.parent().unwrap_or(&own));
-    path.push(format!(":{}", crate::bwrap::SYSTEM_PATH));
+    let mut path = bwrap::in_front_of_path(own.parent().unwrap_or(&own));
+    path.push(format!(":{}", regrow_build::bwrap::SYSTEM_PATH));
     unshare.env_remove("NOTIFY_SOCKET").env_remove("TMPDIR").env("PATH", path);
     unshare.env("REGROW_DATA", DATA).env("DOCKER_HOST", engine::URL);
     unshare.env("REGROW_LOG", std::env::var_os("REGROW_LOG").unwrap_or_else(|| "error".into()));

@@ -2,8 +2,8 @@
 //!
 //! Sockets of the machine cannot be connected to through such a layer, and `/run` is new.
 
-use crate::error::{Cannot, Error, Result};
-use crate::program;
+use regrow_build::error::{Cannot, Error, Result};
+use regrow_build::program;
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};

@@ -6,9 +6,9 @@ use super::ship::Shipment;
 use crate::client::blobs::Blobs;
 use crate::decide::default_spec::Settings;
 use clap::Args;
+use regrow_build::app::Slug;
+use regrow_build::cache::CacheFolder;
 use regrow_client::exit::{Failure, print};
-use regrow_delivery::app::Slug;
-use regrow_delivery::cli::CacheFolder;
 use regrow_model::Name;
 use std::path::PathBuf;
 

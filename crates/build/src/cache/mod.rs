@@ -7,11 +7,13 @@
 //! own hash. A result whose blobs are gone counts as missing. Several processes can use one folder at a time.
 
 mod action_result;
+mod flag;
 mod folder;
 mod sha256;
 mod trim;
 
 pub use action_result::ActionResult;
+pub use flag::CacheFolder;
 pub use folder::{Cache, CacheError, NewBlob};
 pub use sha256::{Hasher, Sha256};
 pub use trim::Usage;

@@ -17,16 +17,17 @@ const WARM_UP: Duration = Duration::from_secs(2);
 
 /// The behaviour of a process.
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub(crate) enum Behaviour {
+pub enum Behaviour {
     /// With this status.
     Answered(u16),
     /// With its exit code.
     Ended(Option<i32>),
+    /// It still runs, and has not responded.
     Silent,
 }
 
 /// The process is left running: it ends with the sandbox.
-pub(crate) fn probe(command: &mut Command, path: &str, within: Duration) -> Result<Behaviour> {
+pub fn probe(command: &mut Command, path: &str, within: Duration) -> Result<Behaviour> {
     let mut child = program::spawn(command.stdin(Stdio::null()).stdout(std::io::stderr()))?;
     let (mut end, mut last) = (Instant::now() + within, Behaviour::Silent);
     while Instant::now() < end {

@@ -79,7 +79,7 @@ impl ActionResult {
     }
 
     /// All blobs that it needs. `read` gives the blobs that list folders. `None`: one of these is missing or not valid.
-    pub(crate) fn blobs(&self, read: impl Fn(&Sha256) -> Option<Vec<u8>>) -> Option<Vec<Sha256>> {
+    pub fn blobs(&self, read: impl Fn(&Sha256) -> Option<Vec<u8>>) -> Option<Vec<Sha256>> {
         let mut digests: Vec<Digest> = self.output_files.iter().filter_map(|file| file.digest.clone()).collect();
         digests.extend(self.stdout_digest.iter().chain(&self.stderr_digest).cloned());
         for digest in self.output_directories.iter().filter_map(|folder| folder.tree_digest.as_ref()) {

@@ -4,7 +4,7 @@
 mod archive;
 mod flatten;
 
-pub(crate) use archive::Archive;
+pub use archive::Archive;
 
 use crate::app::probe::PORT;
 use crate::app::trial::{Surroundings, USER};

@@ -120,7 +120,8 @@ impl Cache {
         let _ = fs::remove_dir_all(self.root.join("uploads"));
     }
 
-    pub(crate) fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), CacheError> {
+    /// Writes a file in the cache, whole or not at all.
+    pub fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), CacheError> {
         let mut file = self.temporary()?;
         file.write_all(bytes).and_then(|()| persist(file, path)).map_err(|source| self.disk(source))
     }

@@ -9,20 +9,28 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 /// The time of all packed files: 2000-01-01. Zip files and some build tools refuse earlier ones.
-pub(crate) const EPOCH: u64 = 946_684_800;
+pub const EPOCH: u64 = 946_684_800;
 
 /// Entries by their paths from a root. A folder comes before what is in it.
-pub(crate) type Listing = BTreeMap<PathBuf, Entry>;
+pub type Listing = BTreeMap<PathBuf, Entry>;
 
+/// The kind of a listed path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Entry {
+pub enum Entry {
+    /// A folder.
     Folder,
-    File { is_executable: bool },
+    /// A regular file.
+    File {
+        /// Whether its mode is 755.
+        is_executable: bool,
+    },
+    /// A symbolic link, with its target.
     Link(PathBuf),
 }
 
 impl Entry {
-    pub(crate) fn mode(&self) -> u32 {
+    /// The permissions that it is packed with.
+    pub fn mode(&self) -> u32 {
         match self {
             Entry::File { is_executable: false } => 0o644,
             Entry::Folder | Entry::File { is_executable: true } => 0o755,
@@ -32,7 +40,7 @@ impl Entry {
 }
 
 /// Lists `start` and all below it, except for what `skip` names. Links are not followed; sockets and devices are left out.
-pub(crate) fn list(root: &Path, start: &Path, skip: &dyn Fn(&Path) -> bool) -> Result<Listing> {
+pub fn list(root: &Path, start: &Path, skip: &dyn Fn(&Path) -> bool) -> Result<Listing> {
     let (mut listing, mut open) = (Listing::new(), vec![start.to_owned()]);
     while let Some(path) = open.pop() {
         let whole = root.join(&path);
@@ -55,11 +63,13 @@ pub(crate) fn list(root: &Path, start: &Path, skip: &dyn Fn(&Path) -> bool) -> R
     Ok(listing)
 }
 
-pub(crate) fn list_all(root: &Path) -> Result<Listing> {
+/// Lists all that is below `root`.
+pub fn list_all(root: &Path) -> Result<Listing> {
     list(root, Path::new(""), &|_| false)
 }
 
-pub(crate) fn copy(from: &Path, listing: &Listing, to: &Path) -> Result<()> {
+/// Copies the listed entries into another folder.
+pub fn copy(from: &Path, listing: &Listing, to: &Path) -> Result<()> {
     for (path, entry) in listing {
         let (source, target) = (from.join(path), place(to, path)?);
         match entry {
@@ -74,7 +84,7 @@ pub(crate) fn copy(from: &Path, listing: &Listing, to: &Path) -> Result<()> {
 }
 
 /// Moves a file, a link or a folder, also to another file system.
-pub(crate) fn rename(from: &Path, to: &Path) -> Result<()> {
+pub fn rename(from: &Path, to: &Path) -> Result<()> {
     match fs::rename(from, to) {
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
             crate::program::output(std::process::Command::new("mv").arg("-T").args([from, to]), "").map(drop)
@@ -83,7 +93,8 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<()> {
     }
 }
 
-pub(crate) fn set_mode(path: &Path, entry: &Entry) -> Result<()> {
+/// Gives a path the permissions of its entry.
+pub fn set_mode(path: &Path, entry: &Entry) -> Result<()> {
     match entry {
         Entry::Link(_) => Ok(()),
         _ => fs::set_permissions(path, PermissionsExt::from_mode(entry.mode())).cannot("change the mode of", path),
@@ -91,7 +102,7 @@ pub(crate) fn set_mode(path: &Path, entry: &Entry) -> Result<()> {
 }
 
 /// `path` below `root`, with the folders that lead to it. None of them may be a link, which could lead elsewhere.
-pub(crate) fn place(root: &Path, path: &Path) -> Result<PathBuf> {
+pub fn place(root: &Path, path: &Path) -> Result<PathBuf> {
     let mut folder = root.to_owned();
     for part in path.parent().into_iter().flatten() {
         folder.push(part);
@@ -104,14 +115,15 @@ pub(crate) fn place(root: &Path, path: &Path) -> Result<PathBuf> {
     Ok(root.join(path))
 }
 
-pub(crate) fn write(root: &Path, path: &str, text: &str, is_executable: bool) -> Result<()> {
+/// Writes a text file below `root`.
+pub fn write(root: &Path, path: &str, text: &str, is_executable: bool) -> Result<()> {
     let path = place(root, Path::new(path))?;
     fs::write(&path, text).cannot("write", &path)?;
     set_mode(&path, &Entry::File { is_executable })
 }
 
 /// Writes a tar archive. The same content gives the same bytes.
-pub(crate) fn pack(root: &Path, listing: &Listing, time: u64, archive: &Path) -> Result<()> {
+pub fn pack(root: &Path, listing: &Listing, time: u64, archive: &Path) -> Result<()> {
     pack_with_open_folders(root, listing, &[], time, archive)
 }
 
@@ -152,14 +164,14 @@ pub(crate) fn pack_with_open_folders(
 }
 
 /// Unpacks a tar archive. Nothing is written outside `folder`.
-pub(crate) fn unpack(archive: &Path, folder: &Path) -> Result<()> {
+pub fn unpack(archive: &Path, folder: &Path) -> Result<()> {
     let mut tar = tar::Archive::new(File::open(archive).cannot("read", archive)?);
     tar.set_preserve_mtime(false);
     tar.unpack(folder).cannot("unpack", archive)
 }
 
 /// Removes a file, a link or a folder, if it is there.
-pub(crate) fn remove(path: &Path) -> Result<()> {
+pub fn remove(path: &Path) -> Result<()> {
     let Ok(metadata) = path.symlink_metadata() else { return Ok(()) };
     if !metadata.is_dir() {
         return fs::remove_file(path).cannot("remove", path);
@@ -174,7 +186,7 @@ pub(crate) fn remove(path: &Path) -> Result<()> {
 }
 
 /// Whether a pattern covers a path, as in `.gitignore`. One without a slash inside is for names at any depth.
-pub(crate) fn matches(pattern: &str, path: &Path) -> bool {
+pub fn matches(pattern: &str, path: &Path) -> bool {
     let pattern = pattern.trim_end_matches('/');
     let names: Vec<_> = path.iter().map(|name| name.to_string_lossy()).collect();
     if !pattern.contains('/') {

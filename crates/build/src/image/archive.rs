@@ -14,14 +14,15 @@ const MEDIA: &str = "application/vnd.oci.image";
 const INDEXES_MAX: usize = 4;
 
 /// One image.
-pub(crate) struct Archive {
+pub struct Archive {
     pub(super) config: Value,
     /// The lowest first.
     pub(super) layers: Vec<PathBuf>,
 }
 
 impl Archive {
-    pub(crate) fn of_docker(scratch: &Scratch, id: &str) -> Result<Archive> {
+    /// Reads an image that Docker has.
+    pub fn of_docker(scratch: &Scratch, id: &str) -> Result<Archive> {
         let file = scratch.root().join("base.tar");
         docker::save(scratch, &[id], &file)?;
         Archive::read(scratch, &file)
@@ -63,7 +64,7 @@ impl Archive {
     }
 
     /// The variables that it sets.
-    pub(crate) fn environment(&self) -> Vec<(String, String)> {
+    pub fn environment(&self) -> Vec<(String, String)> {
         let all = self.config["config"]["Env"].as_array().into_iter().flatten();
         all.filter_map(|it| it.as_str()?.split_once('=')).map(|(name, value)| (name.into(), value.into())).collect()
     }

@@ -5,7 +5,7 @@ mod interpreter;
 mod language;
 mod missing;
 pub(crate) mod node;
-pub(crate) mod probe;
+pub mod probe;
 pub mod procfile;
 mod programs;
 mod python;

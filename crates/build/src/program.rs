@@ -5,12 +5,12 @@ use std::io::{self, Write};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
 /// Runs a program to its end. All its output goes to standard error, because standard output is for results.
-pub(crate) fn status(command: &mut Command) -> Result<ExitStatus> {
+pub fn status(command: &mut Command) -> Result<ExitStatus> {
     command.stdin(Stdio::null()).stdout(io::stderr()).status().map_err(|source| not_started(command, &source))
 }
 
 /// The same for a program that must succeed.
-pub(crate) fn run(command: &mut Command) -> Result<()> {
+pub fn run(command: &mut Command) -> Result<()> {
     match status(command)? {
         ended if ended.success() => Ok(()),
         ended => Err(Error::Failed(format!("`{}` failed with {}", shown(command), ending(ended)))),
@@ -18,7 +18,7 @@ pub(crate) fn run(command: &mut Command) -> Result<()> {
 }
 
 /// Returns a program's output for `input`, which must fit into a pipe. Its standard error is shown only if it fails.
-pub(crate) fn output(command: &mut Command, input: &str) -> Result<String> {
+pub fn output(command: &mut Command, input: &str) -> Result<String> {
     let mut child = spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()))?;
     // A program that does not read its input reports the reason when it exits.
     let _ = child.stdin.take().map(|mut stdin| stdin.write_all(input.as_bytes()));
@@ -30,16 +30,18 @@ pub(crate) fn output(command: &mut Command, input: &str) -> Result<String> {
     Err(Error::Failed(format!("{program} failed with {}: {}", ending(output.status), said.trim())))
 }
 
-pub(crate) fn spawn(command: &mut Command) -> Result<Child> {
+/// Starts a program.
+pub fn spawn(command: &mut Command) -> Result<Child> {
     command.spawn().map_err(|source| not_started(command, &source))
 }
 
 /// As `exit code 2`.
-pub(crate) fn ending(status: ExitStatus) -> String {
+pub fn ending(status: ExitStatus) -> String {
     status.code().map_or_else(|| status.to_string(), |code| format!("exit code {code}"))
 }
 
-pub(crate) fn not_started(command: &Command, source: &io::Error) -> Error {
+/// The error for a program that cannot start, with the package that has it.
+pub fn not_started(command: &Command, source: &io::Error) -> Error {
     let program = command.get_program().to_string_lossy();
     let package = match &*program {
         "bwrap" => "the package bubblewrap",

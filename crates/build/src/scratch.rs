@@ -13,9 +13,10 @@ use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::OnceLock;
 
 /// The variable that marks the processes of a command, with its folder.
-pub(crate) const MARK: &str = "REGROW_SCRATCH";
+pub const MARK: &str = "REGROW_SCRATCH";
 const WORK: &str = "work";
 const LEFTOVERS: &str = "leftovers";
 
@@ -24,6 +25,7 @@ pub struct Scratch {
     cache: Cache,
     path: PathBuf,
     cleaner: Child,
+    remover: OnceLock<Remover>,
     is_closed: bool,
     _lock: File,
 }
@@ -31,14 +33,17 @@ pub struct Scratch {
 /// Something outside the folder that must not outlive the command.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Leftover {
+pub enum Leftover {
     /// A file or folder.
     Path(PathBuf),
     /// The control groups with this name.
     Cgroup(String),
     /// The EC2 resources that the builder of a machine image creates.
-    Ec2(Box<crate::packer::Resources>),
+    Ec2(serde_json::Value),
 }
+
+/// Removes a leftover that is no path. It also gets the file that records the leftover.
+pub type Remover = fn(Leftover, &Path) -> Result<()>;
 
 impl Scratch {
     /// Creates the folder and starts its cleaner, which is this program: `regrow cache clean --after FOLDER`.
@@ -54,7 +59,8 @@ impl Scratch {
         cleaner.arg0("regrow").args(["cache", "clean", "--after"]).arg(&path).env_remove(MARK);
         // In a group of its own, it survives Ctrl-C.
         let cleaner = program::spawn(cleaner.stdin(Stdio::null()).stdout(Stdio::null()).process_group(0))?;
-        let scratch = Scratch { cache: cache.clone(), path, cleaner, is_closed: false, _lock: lock };
+        let scratch =
+            Scratch { cache: cache.clone(), path, cleaner, remover: OnceLock::new(), is_closed: false, _lock: lock };
         scratch.folder("tmp")?;
         Ok(scratch)
     }
@@ -62,14 +68,17 @@ impl Scratch {
     /// Removes everything now. Unlike a drop, it fails if something stays.
     pub fn close(mut self) -> Result<()> {
         self.is_closed = true;
-        remove(&self.path).map_err(|error| Error::Failed(format!("{error}; `regrow cache clean` tries again")))
+        remove(&self.path, self.remover.get().copied())
+            .map_err(|error| Error::Failed(format!("{error}; `regrow cache clean` tries again")))
     }
 
-    pub(crate) fn cache(&self) -> &Cache {
+    /// The cache that the folder is in.
+    pub fn cache(&self) -> &Cache {
         &self.cache
     }
 
-    pub(crate) fn root(&self) -> &Path {
+    /// The folder's path.
+    pub fn root(&self) -> &Path {
         &self.path
     }
 
@@ -94,7 +103,7 @@ impl Scratch {
     }
 
     /// Call it before the thing is created.
-    pub(crate) fn remove_later(&self, leftover: &Leftover) -> Result<()> {
+    fn remove_later(&self, leftover: &Leftover) -> Result<()> {
         let folder = self.path.join(LEFTOVERS);
         let write = || {
             fs::create_dir_all(&folder)?;
@@ -106,6 +115,12 @@ impl Scratch {
             Ok(())
         };
         write().cannot("write to", &folder)
+    }
+
+    /// The same for a leftover that is no path.
+    pub fn remove_later_with(&self, leftover: &Leftover, remover: Remover) -> Result<()> {
+        self.remover.get_or_init(|| remover);
+        self.remove_later(leftover)
     }
 
     /// Lets `make` create a file or folder under a temporary name beside `target`, and then puts it in that place.
@@ -128,7 +143,7 @@ impl Scratch {
     }
 
     /// The same for a file that the user has named, which never replaces a folder or a device.
-    pub(crate) fn replace_file(&self, target: &Path, make: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+    pub fn replace_file(&self, target: &Path, make: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
         if target.symlink_metadata().is_ok_and(|found| !found.is_file()) {
             return Err(Error::Input(format!("{} exists and is not a file: choose another name", target.display())));
         }
@@ -139,7 +154,7 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if !self.is_closed
-            && let Err(error) = remove(&self.path)
+            && let Err(error) = remove(&self.path, self.remover.get().copied())
         {
             say(format!("warning: {error}; `regrow cache clean` tries again"));
         }
@@ -149,7 +164,7 @@ impl Drop for Scratch {
 }
 
 /// Removes what ended commands have left in a cache, and returns how many there were.
-pub fn clean(cache: &Cache) -> Result<usize> {
+pub fn clean(cache: &Cache, remover: Remover) -> Result<usize> {
     if !cache.root().join(WORK).exists() {
         return Ok(0);
     }
@@ -160,16 +175,16 @@ pub fn clean(cache: &Cache) -> Result<usize> {
         let take = |path: PathBuf| Some((File::open(&path).ok().filter(|file| file.try_lock().is_ok())?, path));
         fs::read_dir(&work).cannot("read", &work)?.flatten().filter_map(|entry| take(entry.path())).collect()
     };
-    let results: Vec<Result<()>> = ended.iter().map(|(_, path)| remove(path)).collect();
+    let results: Vec<Result<()>> = ended.iter().map(|(_, path)| remove(path, Some(remover))).collect();
     results.into_iter().collect::<Result<()>>().map(|()| ended.len())
 }
 
 /// The cleaner: waits for the end of the command that has this folder, and cleans its cache.
-pub fn clean_after(folder: &Path) -> Result<()> {
+pub fn clean_after(folder: &Path, remover: Remover) -> Result<()> {
     let cache = folder.parent().filter(|work| work.ends_with(WORK)).and_then(Path::parent);
     let cache = cache.ok_or_else(|| Error::Input(format!("{} is not a folder of a command", folder.display())))?;
     drop(locked(folder));
-    clean(&Cache::new(cache.to_owned())).map(drop)
+    clean(&Cache::new(cache.to_owned()), remover).map(drop)
 }
 
 fn locked(folder: &Path) -> std::io::Result<File> {
@@ -179,15 +194,15 @@ fn locked(folder: &Path) -> std::io::Result<File> {
 }
 
 /// The folder stays if one of its leftovers does.
-fn remove(folder: &Path) -> Result<()> {
+fn remove(folder: &Path, remover: Option<Remover>) -> Result<()> {
     regrow_node::end_marked(&format!("{MARK}={}", folder.display()));
     let undo = |record: fs::DirEntry| {
         let path = record.path();
         let leftover = fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)).cannot("read", &path)?;
-        match leftover {
-            Leftover::Path(path) => tree::remove(&path),
-            Leftover::Cgroup(name) => crate::replica::remove_cgroups(&name),
-            Leftover::Ec2(resources) => resources.remove(&path),
+        match (leftover, remover) {
+            (Leftover::Path(path), _) => tree::remove(&path),
+            (other, Some(remover)) => remover(other, &path),
+            (_, None) => Err(Error::Failed(format!("this command cannot remove the leftover in {}", path.display()))),
         }?;
         tree::remove(&path)
     };

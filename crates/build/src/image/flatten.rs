@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 impl Archive {
     /// Unpacks all layers into a new folder. Owners, devices and set-user-id bits are left out.
-    pub(crate) fn flatten(&self, scratch: &Scratch, root: &Path) -> Result<()> {
+    pub fn flatten(&self, scratch: &Scratch, root: &Path) -> Result<()> {
         fs::create_dir(root).cannot("create", root)?;
         for layer in &self.layers {
             let layer = decompressed(scratch, layer)?;

@@ -80,11 +80,21 @@ pub fn read(folder: &Path) -> Result<Vec<Process>> {
 }
 
 /// A Procfile under a wrong name.
-pub(crate) fn lookalike(folder: &Path) -> Option<&'static str> {
+pub fn lookalike(folder: &Path) -> Option<&'static str> {
     ["procfile", "Procfile.txt", "ProcFile"].into_iter().find(|name| folder.join(name).exists())
 }
 
-fn parse(text: &str) -> std::result::Result<Vec<Process>, String> {
+#[derive(Debug, thiserror::Error)]
+enum ParseError {
+    #[error("line {line} is not `TYPE: COMMAND`; a type has letters, digits, - and _")]
+    Malformed { line: usize },
+    #[error("line {line} has the type `{name}` again: rename or remove it")]
+    Repeated { line: usize, name: String },
+    #[error("it has no process: add one, as `web: ./server`")]
+    Empty,
+}
+
+fn parse(text: &str) -> std::result::Result<Vec<Process>, ParseError> {
     let mut processes: Vec<Process> = Vec::new();
     for (number, line) in (1..).zip(text.lines().map(str::trim)) {
         if line.is_empty() || line.starts_with('#') {
@@ -93,14 +103,14 @@ fn parse(text: &str) -> std::result::Result<Vec<Process>, String> {
         let (name, command) = line.split_once(':').map(|(name, rest)| (name.trim(), rest.trim())).unwrap_or_default();
         let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
         if !is_name || !name.starts_with(char::is_alphanumeric) || command.is_empty() || command.contains('\0') {
-            return Err(format!("line {number} is not `TYPE: COMMAND`; a type has letters, digits, - and _"));
+            return Err(ParseError::Malformed { line: number });
         }
         if processes.iter().any(|known| known.name == name) {
-            return Err(format!("line {number} has the type `{name}` again: rename or remove it"));
+            return Err(ParseError::Repeated { line: number, name: name.to_owned() });
         }
         processes.push(Process { name: name.to_owned(), command: command.to_owned() });
     }
-    if processes.is_empty() { Err("it has no process: add one, as `web: ./server`".to_owned()) } else { Ok(processes) }
+    if processes.is_empty() { Err(ParseError::Empty) } else { Ok(processes) }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The commands that run in the copy of an app.
 
+use crate::bwrap::in_front_of_path;
 use crate::error::{Cannot, Result};
-use crate::tool::in_front_of_path;
 use crate::{Scratch, tree};
 use regrow_model::deploy::LAUNCHER;
 use std::ffi::OsStr;

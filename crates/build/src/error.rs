@@ -18,7 +18,8 @@ pub enum Error {
     Failed(String),
 }
 
-pub(crate) type Result<T> = std::result::Result<T, Error>;
+/// The result of a step of a build.
+pub type Result<T> = std::result::Result<T, Error>;
 
 impl Error {
     /// The same error with its object in front.
@@ -26,7 +27,8 @@ impl Error {
         self.map(|text| format!("{object}: {text}"))
     }
 
-    pub(crate) fn map(self, reword: impl FnOnce(&str) -> String) -> Error {
+    /// The same kind of error with another text.
+    pub fn map(self, reword: impl FnOnce(&str) -> String) -> Error {
         match self {
             Error::Input(text) => Error::Input(reword(&text)),
             Error::Unsupported(text) => Error::Unsupported(reword(&text)),
@@ -48,7 +50,7 @@ impl From<regrow_text::FileError> for Error {
 }
 
 /// Names the file of a failed operation.
-pub(crate) trait Cannot<T> {
+pub trait Cannot<T> {
     /// The error reads `cannot VERB PATH: REASON`.
     fn cannot(self, verb: &str, path: &Path) -> Result<T>;
 }

@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 /// The id of an image that Docker has.
-pub(crate) fn id(scratch: &Scratch, image: &str) -> Result<String> {
+pub fn id(scratch: &Scratch, image: &str) -> Result<String> {
     program::output(scratch.command("docker").args(["image", "inspect", "--format", "{{.Id}}", "--", image]), "")
 }
 
 /// The same, after a pull if Docker does not have it.
-pub(crate) fn pulled(scratch: &Scratch, image: &str) -> Result<String> {
+pub fn pulled(scratch: &Scratch, image: &str) -> Result<String> {
     let pull = |_| {
         program::output(scratch.command("docker").args(["pull", "--quiet", "--", image]), "")?;
         id(scratch, image)
@@ -20,13 +20,13 @@ pub(crate) fn pulled(scratch: &Scratch, image: &str) -> Result<String> {
 }
 
 /// The settings of an image that Docker has, with those of its base.
-pub(crate) fn config(scratch: &Scratch, image: &str) -> Result<Value> {
+pub fn config(scratch: &Scratch, image: &str) -> Result<Value> {
     Ok(inspect(scratch, image)?["Config"].clone())
 }
 
 /// All that a container gets from an image. Two builds can agree in this and differ in their ids: with containerd's image
 /// store, the id also covers a record of the build with its time.
-pub(crate) fn content(scratch: &Scratch, image: &str) -> Result<Value> {
+pub fn content(scratch: &Scratch, image: &str) -> Result<Value> {
     let found = inspect(scratch, image)?;
     let mut config = found["Config"].as_object().cloned().unwrap_or_default();
     // The id of the build's previous step.
@@ -43,7 +43,8 @@ fn inspect(scratch: &Scratch, image: &str) -> Result<Value> {
         .map_err(|error| Error::Failed(format!("cannot read Docker's description of {image}: {error}")))
 }
 
-pub(crate) fn save(scratch: &Scratch, images: &[&str], archive: &Path) -> Result<()> {
+/// Writes images into one tar archive.
+pub fn save(scratch: &Scratch, images: &[&str], archive: &Path) -> Result<()> {
     let mut docker = scratch.command("docker");
     program::output(docker.args(["save", "--output"]).arg(archive).arg("--").args(images), "").map(drop)
 }
