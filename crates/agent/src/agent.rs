@@ -15,7 +15,7 @@ use regrow_api::AgentError;
 use regrow_api::access::Caller;
 use regrow_control::access::Identity;
 use regrow_control::doctor::clock::Offset;
-use regrow_control::features::deploy::DeployError;
+use regrow_control::features::app::DeployError;
 use regrow_control::features::pool::PoolError;
 use regrow_control::features::registry::RegistryError;
 use regrow_control::features::secret::SecretError;

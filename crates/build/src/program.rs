@@ -61,7 +61,7 @@ pub fn not_started(command: &Command, source: &io::Error) -> Error {
 
 fn shown(command: &Command) -> String {
     let words = Vec::from_iter([command.get_program()].into_iter().chain(command.get_args()));
-    let launcher = words.iter().position(|word| std::path::Path::new(word).ends_with(regrow_model::deploy::LAUNCHER));
+    let launcher = words.iter().position(|word| std::path::Path::new(word).ends_with(regrow_model::app::LAUNCHER));
     words[launcher.map_or(0, |at| at + 1)..]
         .iter()
         .take(3)

@@ -3,7 +3,7 @@
 
 use crate::features::data::verdict::{Content, FoundData, Marking, identify};
 use crate::features::service::{Checked, Health, targets};
-use crate::features::{deploy, group, image, instance};
+use crate::features::{app, group, image, instance};
 use crate::governor::admit;
 use regrow_model::data::DataCheck;
 use regrow_model::event::{Draft, EventKind};
@@ -281,7 +281,7 @@ impl World {
     /// What both planners want now, after the governor.
     pub fn plan(&self) -> Plan {
         let mut plan = group::plan(&self.view, self.now);
-        plan.merge(deploy::plan(&self.view, self.now));
+        plan.merge(app::plan(&self.view, self.now));
         plan.merge(crate::features::network::plan(&self.view, self.now));
         let nodes: BTreeSet<Name> = self.view.nodes.keys().cloned().chain([name("n1")]).collect();
         for node in nodes.iter().filter(|node| !self.view.is_lost(node)) {

@@ -1,7 +1,7 @@
 //! The half of the store that users, git and the cluster planners write.
 
 use crate::secret::Pins;
-use crate::{CauseId, Digest, Name, Time, Workload, deploy, spec};
+use crate::{CauseId, Digest, Name, Time, Workload, app, spec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -231,8 +231,8 @@ pub struct Deploy {
     /// What the spec says.
     pub spec: spec::Deploy,
     /// Where its releases come from.
-    #[serde(default, skip_serializing_if = "deploy::Source::is_git")]
-    pub source: deploy::Source,
+    #[serde(default, skip_serializing_if = "app::Source::is_git")]
+    pub source: app::Source,
     /// The deploy whose `previews` has created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview_of: Option<Name>,
@@ -255,7 +255,7 @@ impl Deploy {
         });
         let spec = serde_json::from_value(settings).expect("all other keys have defaults");
         let (root, folder) = (folder.to_owned(), folder.to_owned());
-        Deploy { spec, source: deploy::Source::Folder, preview_of: None, env_file: None, root, folder, cause }
+        Deploy { spec, source: app::Source::Upload, preview_of: None, env_file: None, root, folder, cause }
     }
 
     /// For a copy of an app, its entry in `copies`, with which the names of its secrets begin.

@@ -2,7 +2,7 @@
 //!
 //! The releases called 0.1.0 listed none. A new key of the spec, or a new kind of order, gets a variant.
 
-use crate::deploy::BuiltImage;
+use crate::app::BuiltImage;
 use crate::key::Record;
 use crate::{Definition, desired, observed, spec};
 use std::collections::BTreeSet;

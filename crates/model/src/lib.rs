@@ -11,6 +11,7 @@ mod as_text;
 
 pub mod access;
 pub mod action;
+pub mod app;
 pub mod canary;
 pub mod cause;
 pub mod condition;
@@ -18,7 +19,6 @@ pub mod container;
 pub mod cron;
 pub mod data;
 pub mod definition;
-pub mod deploy;
 pub mod desired;
 pub mod digest;
 mod domain;

@@ -177,7 +177,7 @@ pub struct Data {
     pub moved_after: Option<crate::Revision>,
     /// The removed app that has left this data, until the slot starts again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub removed_app: Option<Box<crate::deploy::RemovedApp>>,
+    pub removed_app: Option<Box<crate::app::RemovedApp>>,
 }
 
 impl Data {

@@ -5,7 +5,7 @@
 //! two seconds more still does. A record that comes from a clock ahead of ours, be it another node's or our own before it
 //! was corrected, counts as written just now ([`View::arrived`]): nothing has happened in the future.
 
-use crate::deploy::{DeployState, Phase};
+use crate::app::{DeployState, Phase};
 use crate::key::Key;
 use crate::view::Entry;
 use crate::{Time, View, desired, observed};

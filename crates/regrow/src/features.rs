@@ -10,7 +10,7 @@ use regrow_client::target::Target;
 pub(crate) enum Command {
     Logs(regrow_logs::cli::Logs),
     Notify(regrow_notify::cli::Notify),
-    Deploy(regrow_deploy::cli::Deploy),
+    Deploy(regrow_app::cli::Deploy),
     Shell(regrow_shell::cli::Shell),
     Pool(regrow_ec2::cli::Pool),
     Ec2(regrow_ec2::cli::Ec2Command),
@@ -125,10 +125,13 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
             regrow_page::start(agent, logins, archive, proxy),
         ]);
     }
+    let apps = regrow_app::context::Context::new(agent);
+    let repositories = regrow_git::Repositories::new(apps.clone());
     features.extend([
         regrow_consul::start(setup).await,
         regrow_cluster::start(setup),
-        regrow_deploy::start(agent),
+        regrow_git::start(&repositories),
+        regrow_app::start(apps, repositories),
         regrow_shell::start(agent),
     ]);
     Ok(features)

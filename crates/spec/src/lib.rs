@@ -8,6 +8,7 @@ mod copies;
 mod diagnostic;
 mod load;
 mod lookalike;
+pub mod names;
 mod near;
 mod schema;
 mod shape;

@@ -17,9 +17,10 @@ const CORE: [&[&str]; 8] = [
 ];
 
 /// The features that a feature may depend on. A new edge is a design decision.
-const FEATURE_EDGES: [(&str, &[&str]); 6] = [
-    ("deploy", &["compose"]),
+const FEATURE_EDGES: [(&str, &[&str]); 7] = [
+    ("app", &["compose"]),
     ("ec2", &["cluster", "jobs"]),
+    ("git", &["app"]),
     ("jobs", &["hosts", "logs"]),
     ("notify", &["jobs"]),
     ("page", &["access", "jobs", "logs", "proxy"]),
@@ -63,8 +64,8 @@ const READS_OWN_FILES: [&str; 16] = [
     "crates/node/src/provider/process/record.rs",
     "crates/regrow/src/cli/redis/launch.rs",
     "crates/store/src/disk/real.rs",
-    "features/deploy/src/client/edit_watcher.rs",
-    "features/deploy/src/client/folder_list.rs",
+    "features/app/src/client/edit_watcher.rs",
+    "features/app/src/client/folder_list.rs",
     "features/etcd-api/src/cli/store/relocate.rs",
     "features/etcd-api/src/cli/store/restore.rs",
 ];

@@ -4,7 +4,7 @@ use crate::dotenv::is_password;
 use crate::node::Node;
 use crate::project::Project;
 use crate::{Error, Severity, Variables};
-use regrow_model::deploy::join;
+use regrow_model::app::join;
 use regrow_model::duration::Span;
 use regrow_model::spec::{ExtraPort, TimeLimit, Volume};
 use regrow_model::{Domain, Name};

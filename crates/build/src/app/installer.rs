@@ -3,7 +3,7 @@
 use crate::bwrap::in_front_of_path;
 use crate::error::{Cannot, Result};
 use crate::{Scratch, tree};
-use regrow_model::deploy::LAUNCHER;
+use regrow_model::app::LAUNCHER;
 use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Command;

@@ -7,7 +7,7 @@ use crate::error::{Cannot, Error, Result};
 use crate::tree::{self, Entry, Listing};
 use crate::{Scratch, docker, program, say};
 use regrow_model::Name;
-use regrow_model::deploy::{BuiltImage, LAUNCHER};
+use regrow_model::app::{BuiltImage, LAUNCHER};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

@@ -14,7 +14,7 @@ pub enum OrderError {
     Data(#[from] crate::features::data::DataError),
     /// A deploy refuses it.
     #[error(transparent)]
-    Deploy(#[from] crate::features::deploy::error::DeployError),
+    Deploy(#[from] crate::features::app::error::DeployError),
     /// It does not fit the secrets.
     #[error(transparent)]
     Secret(#[from] crate::features::secret::SecretError),

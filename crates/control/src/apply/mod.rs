@@ -32,7 +32,8 @@ pub use resolve::{ResolveErrors, SizeLimit, resolve, resolve_within, with_source
 pub use store::{Replication, change_members, end_replication, members, replicate};
 pub(crate) use unknown::understood;
 
-use crate::features::{data, deploy, network, route, secret};
+use crate::features::{app, data, network, route, secret};
+use regrow_model::app::{owner, stays};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::{CauseId, Kind, Ref, Time, View};
 
@@ -40,7 +41,7 @@ use regrow_model::{CauseId, Kind, Ref, Time, View};
 /// other spec does not name would be removed, and that is everything. The same goes for the spec of an app.
 pub fn same_cluster(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
     if let Some(app) = &resolved.spec.app {
-        return Err(deploy::DeployError::AppApplied(app.clone()).into());
+        return Err(app::DeployError::AppApplied(app.clone()).into());
     }
     let wanted = &resolved.spec.cluster;
     match &view.cluster {
@@ -53,7 +54,7 @@ pub fn same_cluster(view: &View, resolved: &Resolved) -> Result<(), OrderError> 
 
 /// Refuses a spec that does not fit the deploys, routes, network and secrets of the cluster.
 pub fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
-    deploy::settings::check(view, resolved)?;
+    app::settings::check(view, resolved)?;
     route::check_spec(view, resolved)?;
     network::check_spec(view, resolved)?;
     Ok(secret::check(view, resolved)?)
@@ -78,12 +79,11 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
         define::keep_folder(view, &object.name, definition);
         applied.define(view, object, definition, cause, now);
     }
-    let is_deployed =
-        |object: &Ref| deploy::owner(view, object).is_some_and(|it| deploy::settings::stays(view, resolved, it));
+    let is_deployed = |object: &Ref| owner(view, object).is_some_and(|it| stays(view, &resolved.spec, it));
     for object in view.defined().filter(|object| !definitions.contains_key(object) && !is_deployed(object)) {
         applied.undefine(view, &object, cause);
     }
-    deploy::settings::apply(view, resolved, cause, now, &mut applied);
+    app::settings::apply(view, resolved, cause, now, &mut applied);
     let is_in_spec = |object: &Ref| match object.kind {
         Kind::Cluster => true,
         Kind::Deploy => resolved.spec.deploy.contains_key(&object.name),

@@ -2,11 +2,11 @@
 
 use super::cloud;
 use super::text::ago;
-use crate::features::deploy::{Deploy, owner};
+use crate::features::app::Deploy;
 use crate::features::member::{OTHER_STORE, on_other_store};
 use crate::features::{Member, Roster, backup, condition, ending, image};
 use crate::status::RegisteredStatus;
-use regrow_model::deploy::Source;
+use regrow_model::app::{Source, owner};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::registry::Health;
@@ -56,7 +56,7 @@ fn deploy(deploy: Deploy<'_>, now: Time) -> State {
             format!("fetches and builds {} every {}", wanted.spec.git, wanted.spec.interval)
         }
         Source::Git => format!("fetches {} every {}", wanted.spec.git, wanted.spec.interval),
-        Source::Folder => "comes from a folder".to_owned(),
+        Source::Upload => "comes from a folder".to_owned(),
     };
     lines.push(format!("{source}; its files are in {}", wanted.folder));
     let newest = deploy.history().rev().take(5);

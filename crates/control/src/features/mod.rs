@@ -4,11 +4,11 @@
 //! remembered is a record. The reconciler caches plans, so a planner that reads another kind of record needs a line in
 //! `reconcile::scope`, and one that compares a time with now asks for a recheck.
 
+pub mod app;
 pub mod backup;
 pub mod canary;
 pub mod condition;
 pub mod data;
-pub mod deploy;
 pub mod group;
 pub mod image;
 pub mod instance;
@@ -18,6 +18,7 @@ pub mod member;
 pub mod network;
 pub mod pool;
 pub mod registry;
+pub(crate) mod release_files;
 mod roster;
 pub mod route;
 pub mod secret;

@@ -16,7 +16,7 @@ pub use healthy::HealthyCount;
 pub use page::{CONTENT_TYPE, Metric, MetricKind, Page};
 pub use tally::Tally;
 
-use crate::features::deploy::{Deploy, Progress};
+use crate::features::app::{Deploy, Progress};
 use crate::features::{backup, condition, store};
 use crate::status::{instance_state, leaving, template_state};
 use MetricKind::{Counter, Gauge};

@@ -1,7 +1,7 @@
 //! What can be asked of a reconciler.
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
-use crate::features::{data, deploy, machines, network, pool, registry, route, secret};
+use crate::features::{app, data, machines, network, pool, registry, route, secret};
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::feature::Feature;
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
@@ -59,9 +59,9 @@ pub enum Command {
     /// Change the service registry.
     Registry(Box<registry::Request>),
     /// Change the state of a deploy.
-    Deploy(Name, Box<deploy::Request>),
+    Deploy(Name, Box<app::Request>),
     /// Queue a folder that was uploaded for this deploy.
-    Upload(Name, Box<deploy::Upload>),
+    Upload(Name, Box<app::Upload>),
     /// Change the canary of this group.
     Canary(Name, crate::features::canary::Request),
     /// Another command, whose events name this caller.

@@ -2,8 +2,8 @@
 
 use super::interests::{Interests, Lookup};
 use super::topic::Topic;
-use crate::features::deploy::Deploy;
 use crate::features::{image, route, template};
+use regrow_model::app::App;
 use regrow_model::key::{FILES, ROOT};
 use regrow_model::registry::Id;
 use regrow_model::{InstanceId, Key, Kind, Name, View, desired, spec};
@@ -77,7 +77,7 @@ pub(super) fn reshaped_by(view: &View, key: &Key) -> Vec<Topic> {
         Key::DesiredService(name) if !is_in_dns(view, &name.into()) => vec![Topic::Cluster],
         Key::RegisteredNode(node) => vec![Topic::Host(Id::derived(node.as_str().to_ascii_lowercase()))],
         Key::DesiredDeploy(name) | Key::Deploy(name) | Key::Release(name, _) => {
-            let objects = Deploy::of(view, name).into_iter().flat_map(Deploy::objects);
+            let objects = App::of(view, name).into_iter().flat_map(App::objects);
             let users = objects.filter_map(|object| match object.kind {
                 Kind::Group => Some(Topic::Group(object.name.clone())),
                 Kind::Service => Some(Topic::Checks(object.name.clone())),
@@ -140,8 +140,8 @@ fn instances<'a>(view: &'a View, worker: &Name) -> BTreeSet<&'a InstanceId> {
     view.assignments.ids_on(worker).chain(view.instances.ids_on(worker)).collect()
 }
 
-fn deploys<'a>(view: &'a View, worker: &'a Name) -> impl Iterator<Item = Deploy<'a>> {
-    Deploy::all(view).filter(|deploy| deploy.is_needed_on(worker))
+fn deploys<'a>(view: &'a View, worker: &'a Name) -> impl Iterator<Item = App<'a>> {
+    App::all(view).filter(|deploy| deploy.is_needed_on(worker))
 }
 
 /// The newest version of a group, and its last good one.

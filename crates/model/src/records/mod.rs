@@ -18,8 +18,8 @@ pub use events::Events;
 pub use indexes::{Endpoints, HasNode, InstanceTable};
 pub use unknown::Unknown;
 
+use crate::app::{ArchivedCommit, Checkout, DeployState, Owners, Release};
 use crate::condition::Condition;
-use crate::deploy::{ArchivedCommit, Checkout, DeployState, Release};
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::machines::{MachineGroupState, Notice};
 use crate::pool::PoolState;

@@ -59,6 +59,8 @@ macro_rules! records {
             pub keys: Arc<BTreeMap<String, UserKey>>,
             /// The records that this agent does not understand.
             pub unknown: BTreeMap<Key, Unknown>,
+            /// The app of each object.
+            pub owners: Arc<Owners>,
             /// What this node alone knows.
             pub local: Local,
             /// For readers that would otherwise compare a whole table at each change of the view.
@@ -142,12 +144,16 @@ macro_rules! records {
             /// Takes in a record.
             pub fn put(&mut self, record: Record, revision: Revision) {
                 self.revision = self.revision.max(revision);
+                let app = Owners::concerned_by_put(&record);
                 match record {
                     $(Record::$kind($($($part,)+)? record) => {
                         Keep::put(&mut self.$field, ($($($part,)+)?), Entry { revision, value: record.into() });
                         self.versions.$field.advance(self.revision);
                     })*
                     Record::Listing(..) => {}
+                }
+                if let Some(app) = app {
+                    Owners::update(self, &app);
                 }
             }
 
@@ -159,6 +165,9 @@ macro_rules! records {
                         self.versions.$field.advance(self.revision);
                     })*
                     Key::Listing(_) => {}
+                }
+                if let Some(app) = Owners::concerned_by_delete(key) {
+                    Owners::update(self, app);
                 }
             }
 

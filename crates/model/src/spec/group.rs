@@ -249,7 +249,7 @@ impl Group {
 
     /// The folder of the app whose Dockerfile its image is built from; empty for the top one.
     pub fn image_folder(&self) -> Option<String> {
-        crate::deploy::join("", self.image.as_deref().filter(|image| *image == "." || image.starts_with("./"))?)
+        crate::app::join("", self.image.as_deref().filter(|image| *image == "." || image.starts_with("./"))?)
     }
 
     /// Whether its image is built from a Dockerfile of the app.

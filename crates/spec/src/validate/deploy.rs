@@ -3,7 +3,7 @@
 use super::super::diagnostic::Wrongs;
 use super::super::tree::At;
 use super::{access, field};
-use regrow_model::deploy::{GitUrl, is_ref_name};
+use regrow_model::app::{GitUrl, is_ref_name};
 use regrow_model::spec::quoted::quoted;
 use regrow_model::spec::{Deploy, Spec, is_loopback_url};
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use super::runs::FailedRuns;
 use super::signal::Signal;
 use super::{ClusterState, Incident, outage};
 use regrow_control::doctor::resources::Capacity;
-use regrow_control::features::deploy::{Deploy, is_of_preview};
+use regrow_control::features::app::{Deploy, is_of_preview};
 use regrow_control::features::{pool, route};
 use regrow_model::observed::WorldErrorKind;
 use regrow_model::plan::{Held, Rule};

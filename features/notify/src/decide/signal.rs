@@ -1,6 +1,6 @@
 //! Maps events to signals for notifications.
 
-use regrow_model::deploy::Verdict;
+use regrow_model::app::Verdict;
 use regrow_model::event::EventKind;
 use regrow_model::spec::Topic;
 use regrow_model::{CauseId, Event, InstanceId, Kind, Ref, Time};

@@ -12,8 +12,8 @@ use regrow_api::access::{Outcome, Target};
 use regrow_api::mount::{name, not_found, usage};
 use regrow_api::wire::{Applied, Refusal};
 use regrow_control::access::{Access, Asked};
+use regrow_control::features::app::{self, Deploy};
 use regrow_control::features::canary;
-use regrow_control::features::deploy::{self, Deploy};
 use regrow_control::features::job::order::RunRequest;
 use regrow_control::reconcile::{Command, Restart};
 use regrow_control::status::Effect;
@@ -110,7 +110,7 @@ struct Change {
 
 enum Order {
     Command(Command),
-    Deploy(Name, deploy::Request),
+    Deploy(Name, app::Request),
     Run(Name, RunRequest),
     Cancel(RunId),
     Retry(RunId),
@@ -199,12 +199,12 @@ impl Change {
             }
             Verb::Cancel => Order::Cancel(parsed(object)?),
             Verb::Retry => Order::Retry(parsed(object)?),
-            Verb::GoBack => deploy(deploy::Request::Back(None))?,
-            Verb::RetryRelease => deploy(deploy::Request::Retry)?,
-            Verb::PromoteRelease => deploy(deploy::Request::Canaries(canary::Request::Promote))?,
-            Verb::AbortRelease => deploy(deploy::Request::Canaries(canary::Request::Abort))?,
-            Verb::PauseDeploy => deploy(deploy::Request::Pause("on the web page".to_owned()))?,
-            Verb::ResumeDeploy => deploy(deploy::Request::Resume)?,
+            Verb::GoBack => deploy(app::Request::Back(None))?,
+            Verb::RetryRelease => deploy(app::Request::Retry)?,
+            Verb::PromoteRelease => deploy(app::Request::Canaries(canary::Request::Promote))?,
+            Verb::AbortRelease => deploy(app::Request::Canaries(canary::Request::Abort))?,
+            Verb::PauseDeploy => deploy(app::Request::Pause("on the web page".to_owned()))?,
+            Verb::ResumeDeploy => deploy(app::Request::Resume)?,
         };
         Ok(Change { button, words, order })
     }
@@ -302,15 +302,15 @@ impl Change {
 }
 
 /// Refuses what the deploy would refuse. The way back names its release and its changes.
-async fn of_deploy(pages: &Pages, name: &Name, request: &deploy::Request) -> Result<Vec<Markup>, Refusal> {
+async fn of_deploy(pages: &Pages, name: &Name, request: &app::Request) -> Result<Vec<Markup>, Refusal> {
     pages.dashboard.preview(Command::Deploy(name.clone(), request.clone().into())).await?;
-    let (name, is_back) = (name.clone(), matches!(request, deploy::Request::Back(_)));
+    let (name, is_back) = (name.clone(), matches!(request, app::Request::Back(_)));
     let steps = pages.agent.dry_run(move |it| {
         let deploy = Deploy::of(&it.view, &name).ok().filter(|_| is_back)?;
         let target = deploy.back_to(None).ok()?;
         let info = &deploy.find(target.commit.as_str()).ok()?.info;
         let changes = deploy.preview(deploy.release(target.release)?, regrow_node::clock::now());
-        let changes = changes.map_or_else(|why| why, |all| all.iter().map(ToString::to_string).collect());
+        let changes = changes.map_or_else(|why| why.to_string(), |all| all.iter().map(ToString::to_string).collect());
         Some(html! { "back to " b { (info.id) } ": " (info.subject) @if !changes.is_empty() { pre { (changes) } } })
     });
     Ok(Vec::from_iter(steps.await?))

@@ -16,7 +16,7 @@ mod status;
 pub use request::{CanaryError, Request};
 pub use status::CanaryStatus;
 
-use super::deploy::Deploy;
+use regrow_model::app::App;
 use regrow_model::canary::{Canary, Verdict};
 use regrow_model::{Kind, Name, Ref, Time, View, desired};
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ pub(crate) fn is_pending(view: &View, name: &Name) -> bool {
 /// For each group of a release that is being rolled out, another one whose canary has not passed.
 pub(crate) fn awaited(view: &View) -> BTreeMap<Name, Name> {
     let mut all = BTreeMap::new();
-    for groups in Deploy::all(view).map(Deploy::changing_groups) {
+    for groups in App::all(view).map(App::changing_groups) {
         let open: Vec<&Name> = groups.iter().filter(|name| stage(view, name) != Stage::Over).collect();
         let other = |name: &Name| open.iter().find(|other| **other != name).map(|other| (*other).clone());
         all.extend(groups.iter().filter_map(|name| Some((name.clone(), other(name)?))));
@@ -134,7 +134,7 @@ fn why_skipped(view: &View, name: &Name, wanted: &desired::Group, is_new: bool) 
     }
     let good = view.group_status.get(name)?.good.as_ref().filter(|_| is_new)?;
     let object = Ref::new(Kind::Group, name);
-    if Deploy::all(view).any(|deploy| deploy.is_going_back() && deploy.owns(&object)) {
+    if App::owning(view, &object).is_some_and(App::is_going_back) {
         return Some("the deploy goes back");
     }
     let serves = view.assignments_of(name).any(|(id, it)| it.version == good.version && view.is_healthy(id));

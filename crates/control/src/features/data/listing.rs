@@ -1,7 +1,7 @@
 //! All data of the cluster, for `regrow data ls`.
 
-use crate::features::deploy;
 use crate::features::group::{Target, data_locations, reaches};
+use regrow_model::app::owner;
 use regrow_model::data::{DataState, Dataset};
 use regrow_model::observed::Data;
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, Revision, View};
@@ -82,7 +82,7 @@ pub fn list(view: &View) -> Vec<DataStatus> {
 }
 
 fn of_slot(view: &View, id: &InstanceId, data: &Data) -> Vec<DataStatus> {
-    let app = deploy::owner(view, &Ref::new(Kind::Group, &id.group));
+    let app = owner(view, &Ref::new(Kind::Group, &id.group));
     let status = |node: &Name, location: Option<&str>, dataset: Option<&Dataset>| DataStatus {
         node: node.clone(),
         location: location.map(str::to_owned),

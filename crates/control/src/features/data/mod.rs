@@ -33,8 +33,8 @@ pub(crate) use prepare::{Readiness, readiness};
 pub use request::{DataError, Request};
 pub use risk::{DataRisk, Unconfirmed};
 
+use regrow_model::app::RemovedApp;
 use regrow_model::data::DataState;
-use regrow_model::deploy::RemovedApp;
 use regrow_model::{Entry, InstanceId, Name, View, observed};
 
 /// The removed app of this name, if it has left data.

@@ -3,10 +3,10 @@
 use super::placement::Placement;
 use super::target::Target;
 use super::workload::workload;
-use crate::features::deploy::records::awaited;
+use crate::features::release_files::awaited;
 use crate::features::{data, image};
+use regrow_model::app::LAUNCHER;
 use regrow_model::container::Container;
-use regrow_model::deploy::LAUNCHER;
 use regrow_model::desired::{self, Goal};
 use regrow_model::process::Process;
 use regrow_model::spec::{Limits, Provider};

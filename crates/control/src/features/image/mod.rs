@@ -20,7 +20,7 @@ pub(crate) use outcome::start_failed;
 pub use outcome::{outcome, pushed};
 
 use super::group::target::Target;
-use super::{deploy, record};
+use super::{record, release_files};
 use regrow_backoff::Backoff;
 use regrow_model::image::ImageName;
 use regrow_model::key::{Change, Record};
@@ -203,7 +203,7 @@ fn needed<'a>(view: &'a View, node: &Name, known: &Images) -> BTreeMap<String, N
             continue;
         }
         let target = Target::of(wanted, view.group_status.get(name).map(|status| &*status.value));
-        let awaits_release = deploy::records::awaited(view, &Ref::new(Kind::Group, name), node).is_some();
+        let awaits_release = release_files::awaited(view, &Ref::new(Kind::Group, name), node).is_some();
         let mut need = |group: &desired::Group, is_needed: &dyn Fn(&str) -> bool| {
             if let Some(image) = group.image().filter(|image| is_needed(image) || has_failed(image)) {
                 let name = group.spec.image.clone().unwrap_or_default();

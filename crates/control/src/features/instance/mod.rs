@@ -30,7 +30,7 @@ use super::data::{self, Readiness};
 use super::service::checks::has_checks;
 use super::service::endpoint;
 use super::{Member, Roster, image, record};
-use crate::features::deploy::records::awaited_by_instance;
+use crate::features::release_files::awaited_by_instance;
 use regrow_model::desired::Goal;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Phase};

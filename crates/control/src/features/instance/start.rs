@@ -1,7 +1,7 @@
 //! Starting a life.
 
-use crate::features::deploy::records::awaited_by_instance;
 use crate::features::group::{at_most_one, once, uses_port};
+use crate::features::release_files::awaited_by_instance;
 use crate::features::service::endpoint;
 use crate::features::{Member, Roster, data};
 use regrow_model::key::{Change, Record};

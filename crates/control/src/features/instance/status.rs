@@ -1,7 +1,7 @@
 //! An instance as the commands, the API and the web page show it.
 
-use crate::features::deploy::records::awaited_by_instance;
 use crate::features::group::slow_loop;
+use crate::features::release_files::awaited_by_instance;
 use crate::features::{image, unasked};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::{Entry, Handle, InstanceId, Name, Standing, Time, View, desired, observed};

@@ -150,7 +150,7 @@ impl Maker<'_> {
 
     fn checkout(&self, checkout: &Checkout) -> Result<Task, OrderError> {
         let commit = self.texts.text(&checkout.commit)?;
-        if !regrow_model::deploy::is_ref_name(&commit) {
+        if !regrow_model::app::is_ref_name(&commit) {
             return Err(place("the commit", &commit, "a commit id, a branch or a tag"));
         }
         Ok(Task::Checkout(Checkout { git: self.path("the repository", &checkout.git)?, commit }))

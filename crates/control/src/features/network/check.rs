@@ -2,9 +2,9 @@
 
 use super::links::Addresses;
 use crate::apply::resolved::Resolved;
-use crate::features::deploy::records::owner;
-use crate::features::deploy::settings::stays;
-use regrow_model::deploy::Release;
+use regrow_model::app::Release;
+use regrow_model::app::owner;
+use regrow_model::app::stays;
 use regrow_model::limits::NAMED_INSTANCES_MAX;
 use regrow_model::spec::{AddressRange, Group, LinkVariable, NodeNetwork};
 use regrow_model::{Definition, InstanceId, Kind, Name, Ref, View};
@@ -42,7 +42,7 @@ struct Objects<'a> {
 
 pub(crate) fn check_spec(view: &View, resolved: &Resolved) -> Result<(), NetworkError> {
     let spec = &resolved.spec;
-    let mut objects = Objects::kept(view, |owner| owner.is_some_and(|it| stays(view, resolved, it)));
+    let mut objects = Objects::kept(view, |owner| owner.is_some_and(|it| stays(view, &resolved.spec, it)));
     objects.services.extend(spec.services.keys());
     spec.groups.iter().for_each(|(name, group)| objects.add_group(name, group));
     objects.callers.extend(spec.jobs.iter().map(|(name, job)| (Ref::new(Kind::Job, name), job.link_variables())));

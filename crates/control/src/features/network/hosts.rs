@@ -4,7 +4,7 @@
 //! variables name. A name that is left out here is Docker's to answer.
 
 use super::links::{Addresses, add};
-use crate::features::deploy::Deploy;
+use regrow_model::app::App;
 use regrow_model::limits::NAMED_GROUPS_MAX;
 use regrow_model::link::{Connectivity, ServiceLink, instance_address};
 use regrow_model::spec::{Group, LinkVariable, is_host_name};
@@ -91,7 +91,7 @@ pub(crate) fn footprint(group: &Group) -> Digest {
 
 /// Those of its own app come first. The group itself is among them.
 fn neighbours<'a>(view: &'a View, name: &Name, group: &Group) -> Vec<Neighbour<'a>> {
-    let app = Deploy::all(view).find(|deploy| deploy.owns(&Ref::new(Kind::Group, name)));
+    let app = App::owning(view, &Ref::new(Kind::Group, name));
     let variables = group.link_variables();
     if app.is_none() && group.networks.is_empty() && variables.is_empty() {
         return Vec::new();

@@ -2,16 +2,16 @@
 
 use super::RouteError;
 use crate::apply::resolved::Resolved;
-use crate::features::deploy::records::owner;
-use crate::features::deploy::settings::stays;
-use regrow_model::deploy::Release;
+use regrow_model::app::Release;
+use regrow_model::app::owner;
+use regrow_model::app::stays;
 use regrow_model::spec::{Proxy, Route, RouteMatch};
 use regrow_model::{Definition, Kind, Name, Ref, View};
 use std::collections::BTreeMap;
 
 pub(crate) fn check_spec(view: &View, resolved: &Resolved) -> Result<(), RouteError> {
     let spec = &resolved.spec;
-    let mut routes = kept(view, |owner| owner.is_some_and(|it| stays(view, resolved, it)));
+    let mut routes = kept(view, |owner| owner.is_some_and(|it| stays(view, &resolved.spec, it)));
     routes.extend(&spec.routes);
     check(&spec.proxy, &routes)
 }

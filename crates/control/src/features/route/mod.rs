@@ -83,7 +83,7 @@ pub fn issuers(view: &View) -> BTreeMap<&Domain, Issuer> {
 
 /// A warning for each route of a spec whose service is unknown. It is no error, because the service can be registered later.
 pub fn unknown_services(view: &View, spec: &Spec) -> Vec<String> {
-    let is_deployed = |name| super::deploy::records::owner(view, &Ref::new(Kind::Service, name)).is_some();
+    let is_deployed = |name| regrow_model::app::owner(view, &Ref::new(Kind::Service, name)).is_some();
     let unknown = spec.routes.iter().filter_map(|(name, route)| {
         let service = route.service.as_ref()?;
         let is_known = spec.services.contains_key(service)

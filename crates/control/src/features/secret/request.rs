@@ -2,7 +2,7 @@
 
 use super::uses::users;
 use crate::apply::cluster::cluster_ref;
-use crate::features::deploy::records::owner;
+use regrow_model::app::owner;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::{OBJECTS_MAX, SECRET_VERSIONS_KEPT};

@@ -1,6 +1,6 @@
 //! Which checks a node must run.
 
-use crate::features::deploy::records::folder_of;
+use crate::features::release_files::folder_of;
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
 use regrow_model::{InstanceId, Key, Kind, Name, Ref, View, Workload, desired, observed};

@@ -3,9 +3,9 @@
 use super::plans::Plans;
 use super::scope::Scope;
 use crate::features::group::{self, Topic};
-use crate::features::{deploy, image, instance, machines, member, network, pool, template, unknown};
+use crate::features::{app, image, instance, machines, member, network, pool, template, unknown};
 use crate::governor;
-use regrow_model::deploy::DeployState;
+use regrow_model::app::DeployState;
 use regrow_model::{Name, Plan, Standing, Time, View};
 
 /// The plans that are still valid. An empty cache gives the same plans, more slowly.
@@ -57,7 +57,7 @@ impl PlanCache {
             if view.deploy_states.values().any(|state| is_active(state)) {
                 self.deploys.clear();
             }
-            cluster.merge(unknown::spare(view, self.deploys.or_plan(now, || deploy::plan(view, now))));
+            cluster.merge(unknown::spare(view, self.deploys.or_plan(now, || app::plan(view, now))));
             cluster.merge(machines::plan(view, now));
             cluster.merge(unknown::spare(view, self.pools.or_plan(now, || pool::plan(view, now))));
             // A network that is turned off waits for instances.

@@ -15,7 +15,7 @@ use bollard::query_parameters::{
 use regrow_control::doctor::DockerFacts;
 use regrow_control::features::image::unused::{Resource, ResourceKind};
 use regrow_model::Name;
-use regrow_model::deploy::BuiltImage;
+use regrow_model::app::BuiltImage;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};

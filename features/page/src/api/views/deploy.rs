@@ -5,10 +5,10 @@ use crate::api::change::{self, Verb};
 use crate::api::widgets::{Tone, badge, clock, link, sentence, table};
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
+use regrow_control::features::app::{Deploy, DeployDetails};
 use regrow_control::features::canary::CanaryStatus;
-use regrow_control::features::deploy::{Deploy, DeployDetails};
+use regrow_model::app::{Commit, Verdict};
 use regrow_model::canary::{self, Sample};
-use regrow_model::deploy::{Commit, Verdict};
 use regrow_model::{Kind, Name};
 use regrow_node::clock::now;
 

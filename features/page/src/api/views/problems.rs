@@ -8,7 +8,7 @@ use regrow_text::counted;
 use crate::api::{Snapshot, chart};
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
-use regrow_control::features::deploy::Progress;
+use regrow_control::features::app::Progress;
 use regrow_control::status::{GroupStatus, Status};
 use regrow_model::{Kind, Ref};
 use std::collections::BTreeSet;

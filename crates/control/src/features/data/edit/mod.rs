@@ -5,10 +5,10 @@ mod checks;
 
 use super::risk::DataRisk;
 use crate::apply::applied::Applied;
-use crate::features::deploy::Deploy;
 use crate::features::group::{data_locations, reaches};
+use regrow_model::app::App;
+use regrow_model::app::RemovedApp;
 use regrow_model::data::DataState;
-use regrow_model::deploy::RemovedApp;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Data;
@@ -204,7 +204,7 @@ impl<'a> DataEdit<'a> {
     fn note_removed_apps(&mut self) {
         for change in self.changes {
             let Change::Delete(Key::DesiredDeploy(name)) = change else { continue };
-            let Ok(deploy) = Deploy::of(self.view, name) else { continue };
+            let Some(deploy) = App::of(self.view, name) else { continue };
             let Some(project) = deploy.state.project.clone() else { continue };
             let app = RemovedApp { name: name.clone(), project };
             for (_, data) in self.records.iter_mut().filter(|(id, _)| deploy.owns(&Ref::new(Kind::Group, &id.group))) {

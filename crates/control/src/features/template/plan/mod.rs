@@ -10,7 +10,7 @@ mod wave;
 
 use super::inputs::{self, Change, Folders};
 use super::set::RenderedSet;
-use crate::features::deploy::records::awaited;
+use crate::features::release_files::awaited;
 use regrow_model::key::{Change as Write, Record};
 use regrow_model::observed::{self, Inputs, Rendered, Stage};
 use regrow_model::plan::Rule;

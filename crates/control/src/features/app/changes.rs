@@ -1,0 +1,119 @@
+//! What a release changes, compared with the current one. Objects that are the same in both are left as they are, with
+//! whatever was changed by hand.
+
+use super::deploy::Deploy;
+use super::error::ReleaseError;
+use crate::apply::applied::Applied;
+use crate::apply::difference::{Difference, Verb};
+use crate::features::{data, network, route, secret};
+use regrow_model::app::owner;
+use regrow_model::app::{Release, Source, UsedFiles};
+use regrow_model::key::{Change, Record};
+use regrow_model::{CauseId, Name, Ref, Time, View, desired, observed};
+use std::collections::BTreeSet;
+
+impl Deploy<'_> {
+    /// What applying a release would change.
+    ///
+    /// Errors: why it would be refused.
+    pub fn preview(self, release: &Release, now: Time) -> Result<Vec<Difference>, ReleaseError> {
+        self.check(release)?;
+        Ok(self.write(&self.touched(release), release, &CauseId::new(now, 0), now).differences)
+    }
+
+    /// The same for a new release, whose commands come first.
+    pub fn preview_new(self, release: &Release, now: Time) -> Result<Vec<Difference>, ReleaseError> {
+        let commands = release.commands.keys().filter(|_| release != self.current());
+        let run = |object: &Ref| Difference::new(object.clone(), Verb::Create, vec!["runs once, first".to_owned()]);
+        Ok(commands.map(run).chain(self.preview(release, now)?).collect())
+    }
+
+    /// Refuses a release that would start an instance without its data.
+    pub(super) fn keeps_data(self, release: &Release, now: Time) -> Result<(), data::Unconfirmed> {
+        data::Unconfirmed::check(&self.write(&self.touched(release), release, &CauseId::new(now, 0), now).differences)
+    }
+
+    /// Refuses a release that would overwrite the objects or take the traffic of others, or that lacks a secret.
+    pub fn check(self, release: &Release) -> Result<(), ReleaseError> {
+        for (object, released) in release.all() {
+            secret::check_object(self.view, object, &released.definition).map_err(|error| self.with_remedy(error))?;
+        }
+        for command in release.commands.keys() {
+            let is_foreign = self.view.definition(command).is_some() && !self.owns(command);
+            if is_foreign || self.current().objects.contains_key(command) {
+                return Err(ReleaseError::CommandExists(command.clone()));
+            }
+        }
+        route::check_release(self.view, self.name, release)?;
+        network::check_release(self.view, self.name, release)?;
+        self.check_callers(release)?;
+        self.check_secrets_of_copy(release)?;
+        release.all().try_for_each(|(object, _)| self.check_name_is_free(object))
+    }
+
+    fn with_remedy(self, error: secret::SecretError) -> ReleaseError {
+        match (&error, self.wanted.source) {
+            (secret::SecretError::Missing { .. }, Source::Git) => {
+                ReleaseError::SecretOfCommit { error, deploy: self.name.clone() }
+            }
+            _ => ReleaseError::Secret(error),
+        }
+    }
+
+    fn check_name_is_free(self, object: &Ref) -> Result<(), ReleaseError> {
+        match (owner(self.view, object), self.wanted.source) {
+            (Some(owner), _) if owner == self.name => Ok(()),
+            (Some(other), _) => Err(ReleaseError::OfOtherApp { object: object.clone(), other: other.clone() }),
+            (None, _) if self.view.definition(object).is_none() => Ok(()),
+            (None, Source::Upload) => Err(ReleaseError::OfCluster(object.clone())),
+            (None, Source::Git) if self.wanted.spec.adopt => Ok(()),
+            (None, Source::Git) => Err(ReleaseError::NotAdopted(object.clone())),
+        }
+    }
+
+    /// Writes `objects` as a release has them, and removes those that it does not have.
+    pub fn write(self, objects: &BTreeSet<Ref>, release: &Release, cause: &CauseId, now: Time) -> Applied {
+        let mut applied = Applied::default();
+        for object in objects {
+            let Some(new) = release.objects.get(object) else {
+                applied.undefine(self.view, object, cause);
+                continue;
+            };
+            applied.define(self.view, object, &new.definition, cause, now);
+            let old = self.current().objects.get(object).and_then(|old| old.files.as_ref());
+            if let Some((old, new)) = old.zip(new.files.as_ref()).filter(|(old, new)| old.tree != new.tree) {
+                name_files(&mut applied.differences, object, old, new);
+            }
+        }
+        let retried: Vec<Change> =
+            applied.recorded.changes.iter().filter_map(|change| retry(self.view, change)).collect();
+        applied.recorded.changes.extend(retried);
+        data::follow(self.view, &mut applied, cause);
+        self.warn_of_shared_data(&mut applied);
+        applied
+    }
+}
+
+/// Says which files have changed, in place of the two folders of the commits.
+fn name_files(differences: &mut Vec<Difference>, object: &Ref, old: &UsedFiles, new: &UsedFiles) {
+    let known = differences.pop_if(|last| last.object == *object);
+    let mut fields = known.map(|known| known.fields).unwrap_or_default();
+    fields.retain(|field| !field.starts_with("folder: "));
+    let changed = new.watched.iter().filter(|(path, digest)| old.watched.get(*path).is_some_and(|old| old != *digest));
+    fields.extend(changed.map(|(path, _)| format!("files changed: ./{path}")));
+    differences.push(Difference::new(object.clone(), Verb::Update, fields));
+}
+
+/// A group does not try a version again that has failed. Here the deploy decides that, because the fix may be in another
+/// object of the commit.
+fn retry(view: &View, change: &Change) -> Option<Change> {
+    let Change::Put(Record::DesiredGroup(name, group)) = change else { return None };
+    retry_group(view, name, group)
+}
+
+/// Lets a group try this version again, if it has failed.
+pub(super) fn retry_group(view: &View, name: &Name, group: &desired::Group) -> Option<Change> {
+    let (mut status, version) = (observed::Group::clone(view.group_status.get(name)?), group.version());
+    status.bad.remove(status.bad.iter().position(|bad| bad.version == version)?);
+    Some(Change::Put(Record::Group(name.clone(), Box::new(status))))
+}

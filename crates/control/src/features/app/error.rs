@@ -1,0 +1,105 @@
+//! Why a request about a deploy is refused.
+
+use crate::features::network::NetworkError;
+use crate::features::route::RouteError;
+use crate::features::secret::SecretError;
+use regrow_model::app::{CommitId, Verdict};
+use regrow_model::limits::{RELEASE_BYTES_MAX, RELEASES_KEPT};
+use regrow_model::{Name, Ref};
+
+/// Why a request is refused. It is the caller's fault, and nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum DeployError {
+    #[error("there is no deploy `{0}`: `regrow deploy ls` lists them")]
+    NotFound(Name),
+    #[error("`{digits}` does not name one commit of deploy {deploy}: `regrow deploy ls {deploy}` lists them")]
+    NoCommit { deploy: Name, digits: String },
+    #[error("deploy {0} has no earlier healthy commit to go back to")]
+    NoEarlierCommit(Name),
+    #[error("the rollback would orphan data; if that is intended, run `regrow deploy back` with --orphan-data{0}")]
+    OrphansData(crate::features::data::Unconfirmed),
+    #[error(
+        "cannot go back to commit {commit} ({}): it is not one of the last {RELEASES_KEPT} healthy releases; revert the change and deploy again",
+        .verdict.as_str()
+    )]
+    NotKept { commit: CommitId, verdict: Verdict },
+    #[error(
+        "deploy {0} comes from git, by the section `deploy` of the cluster's spec; push a commit, or change that spec"
+    )]
+    FromGit(Name),
+    #[error("deploy {0} comes from a folder; run `regrow deploy` there, or remove it with `regrow deploy rm {0}`")]
+    FromFolder(Name),
+    #[error("deploy {0} is another app, or a copy of another one; choose another name, or run `regrow deploy rm {0}`")]
+    OtherApp(Name),
+    #[error(
+        "deploy {deploy} is a preview; it goes when its branch is deleted, or no longer matches `previews` of {parent}"
+    )]
+    Preview { deploy: Name, parent: Name },
+    #[error("this is the spec of the app {0}; nothing was changed\n  run `regrow deploy` in its folder")]
+    AppApplied(Name),
+    #[error("deploy {deploy} is paused: {why}\n  `regrow deploy resume {deploy}` ends the pause")]
+    Paused { deploy: Name, why: String },
+    #[error(transparent)]
+    Canary(#[from] crate::features::canary::CanaryError),
+    #[error("{caller} calls {callee}, which would be removed; change {caller} first")]
+    Called { caller: Ref, callee: Ref },
+    #[error("{0}\n  nothing was changed; `--force` removes the app anyway")]
+    StillNeeded(Box<DeployError>),
+    #[error("the secret `{secret}` belongs to deploy/{deploy}; choose another name for this app or copy")]
+    ForeignSecret { secret: Name, deploy: Name },
+    #[error("deploy {0} is not paused")]
+    NotPaused(Name),
+    #[error("the newest commit of deploy {0} has not failed, so there is nothing to retry")]
+    NotFailed(Name),
+    #[error(
+        "{object} belongs to deploy {deploy}; nothing was changed\n  \
+         remove it from this spec; to change it by hand for a while, run `regrow deploy pause {deploy}` first"
+    )]
+    Owned { object: Ref, deploy: Name },
+    #[error(
+        "deploy {deploy} cannot move from {folder}, where the data of its services is; nothing was changed\n  \
+         remove the deploy from the spec, which stops them, move the folder on each node, and add the deploy again"
+    )]
+    Moved { deploy: Name, folder: String },
+}
+
+/// Why a release does not fit into the cluster. Nothing was changed.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum ReleaseError {
+    #[error(transparent)]
+    Secret(SecretError),
+    #[error("{error}, then `regrow deploy retry {deploy}`")]
+    SecretOfCommit { error: SecretError, deploy: Name },
+    #[error("{0} exists already; give the group that runs once another name")]
+    CommandExists(Ref),
+    #[error("{object} belongs to deploy/{other}; rename one of the two")]
+    OfOtherApp { object: Ref, other: Name },
+    #[error("{0} is in the cluster's own spec; rename one of the two")]
+    OfCluster(Ref),
+    #[error("{0} was applied by hand; rename it, or set `adopt: true` in the deploy to take it over")]
+    NotAdopted(Ref),
+    #[error(
+        "the spec and its templates take {0} bytes, and the limit is {RELEASE_BYTES_MAX}; split them into several deploys"
+    )]
+    TooLarge(usize),
+    #[error("its release is not in the store")]
+    Gone,
+    #[error(transparent)]
+    Route(#[from] RouteError),
+    #[error(transparent)]
+    Network(#[from] NetworkError),
+    #[error(transparent)]
+    Deploy(#[from] DeployError),
+}
+
+/// An error of a task as the history keeps it. The first line stands alone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reason(pub String);
+
+impl<E: std::error::Error> From<E> for Reason {
+    fn from(error: E) -> Reason {
+        Reason(error.to_string())
+    }
+}

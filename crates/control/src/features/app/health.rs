@@ -1,0 +1,304 @@
+//! Whether a rollout can go on. Only what the commit changed counts: a failure elsewhere is not its fault.
+
+use super::deploy::Deploy;
+use super::{commands, history};
+use crate::features::canary::{self, CanaryStatus};
+use crate::features::instance::status::instance;
+use crate::features::machines::MachineGroupStatus;
+use crate::features::service::checks::has_checks;
+use crate::features::{Roster, group, route};
+use regrow_model::app::App;
+use regrow_model::app::{Phase, Release, Rollout, Verdict};
+use regrow_model::desired::Goal;
+use regrow_model::observed::{EndpointState, Stage};
+use regrow_model::plan::Rule;
+use regrow_model::{Definition, Digest, Kind, Name, Ref, Revision, Time, View, observed};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// Crashes in a row after which a commit has failed, even if the instance was healthy in between.
+pub(super) const CRASHES_MAX: u32 = 3;
+
+/// How long a template may fail while groups still change: it may only lack their endpoints.
+const TEMPLATE_GRACE: Duration = Duration::from_secs(30);
+
+/// How long an instance may wait for a node or a port that the same commit sets free.
+const PLACEMENT_GRACE: Duration = Duration::from_secs(20);
+
+/// How long a group without checks is watched, in a deploy from a folder. A worker can take seconds to load and then fail.
+pub(super) const UNCHECKED_WATCH: Duration = Duration::from_secs(10);
+
+/// So much of a failed instance's output fits into a verdict.
+const LAST_LINES_BYTES: usize = 1_100;
+
+/// How long a node may report the files of the current release as lost after an upload has brought them again.
+const REFETCH_GRACE: Duration = Duration::from_secs(45);
+
+/// The state of a release's objects. The worst is the greatest.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Health {
+    /// All of them work.
+    #[default]
+    Healthy,
+    /// One is not ready yet, for this reason.
+    Waiting(String),
+    /// One has failed, for this reason.
+    Failed(String),
+}
+
+pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Release, now: Time) -> Health {
+    let view = deploy.view;
+    let touched = match &rollout.phase {
+        Phase::CheckingOut => {
+            let earlier = commands::left_over(view, release).filter(|_| !rollout.is_return);
+            let earlier = earlier.map(|command| Health::Waiting(format!("the last run of {command} is still ending")));
+            let waited = now.since(rollout.since.unwrap_or(now));
+            return worst(earlier.into_iter().chain([of_checkouts(deploy, &release.trees().collect(), waited)]));
+        }
+        // Nothing else may cut a migration short.
+        Phase::Releasing { .. } if commands::is_running(view, release) => release.commands.keys().cloned().collect(),
+        Phase::Releasing { created } => created.clone(),
+        Phase::Applied { .. } | Phase::RollingBack => deploy.touched(release),
+    };
+    let names = |kind| touched.iter().filter(move |object| object.kind == kind).map(|object| &object.name);
+    if rollout.phase != Phase::RollingBack
+        && !commands::is_running(view, release)
+        && let Some(why) = names(Kind::Group).find_map(|group| late_checkout_error(deploy, release, group))
+    {
+        return Health::Failed(why);
+    }
+    let since = rollout.since.unwrap_or(now);
+    // A group may have gone back by itself, from the same version with a secret that fails.
+    let is_back = |name: &Name| {
+        rollout.phase == Phase::RollingBack && group::standing(view, &Roster::of_group(view, name), name, now).settled
+    };
+    let groups = worst(names(Kind::Group).filter(|name| !is_back(name)).map(|name| of_group(view, name, since, now)));
+    // The other groups wait for it.
+    let mut canaries = names(Kind::Group).filter_map(|name| CanaryStatus::of(view, name, now));
+    let open = canaries.find(|it| it.verdict.is_none() && it.until.is_some());
+    let groups = match groups {
+        Health::Waiting(_) if let Some(it) = open => Health::Waiting(format!("group/{}: {}", it.group, it.summary)),
+        Health::Waiting(_) if now.since(since) >= PLACEMENT_GRACE => {
+            of_placement(deploy, &touched, now).unwrap_or(groups)
+        }
+        _ => groups,
+    };
+    let grace = if groups == Health::Healthy { Duration::ZERO } else { TEMPLATE_GRACE };
+    let templates = names(Kind::Template).map(|name| of_template(view, name, grace, now));
+    let services = names(Kind::Service).map(|name| of_service(view, name, since));
+    match (groups, worst(templates.chain(services).chain([of_routes(view, &names(Kind::Route).collect())]))) {
+        // The others mostly wait for the groups.
+        (groups @ Health::Waiting(_), Health::Waiting(_)) => groups,
+        (groups, others) => groups.max(others),
+    }
+}
+
+/// How long a release must stay healthy. A changed check of running instances needs the time to fail.
+pub(super) fn watch_time(deploy: Deploy<'_>, release: &Release) -> Duration {
+    let touched = deploy.touched(release);
+    let changed = touched.iter().filter(|object| deploy.current().objects.contains_key(object));
+    let checks = changed.flat_map(|object| match release.objects.get(object).map(|new| &new.definition) {
+        Some(Definition::Service(service)) => service.checks.as_slice(),
+        _ => &[],
+    });
+    let times = checks.map(|check| (check.interval.0 + check.timeout.0).saturating_mul(check.fall + 1));
+    let is_unchecked = |object| match release.objects.get(object).map(|new| &new.definition) {
+        Some(Definition::Group { spec, .. }) => {
+            spec.size > 0 && spec.service.as_ref().is_none_or(|it| !has_checks(deploy.view, it))
+        }
+        _ => false,
+    };
+    let unchecked = (!deploy.wanted.source.is_git() && touched.iter().any(is_unchecked)).then_some(UNCHECKED_WATCH);
+    times.chain(unchecked).fold(deploy.wanted.spec.healthy_for.0, Duration::max).min(deploy.wanted.spec.timeout.0)
+}
+
+/// Why a group has gone back by itself from the version that the newest release gave it. The other groups must follow.
+pub(super) fn late_failure(deploy: Deploy<'_>) -> Option<String> {
+    let App { view, state, .. } = *deploy;
+    let head =
+        state.commit(state.head.as_ref()?).filter(|it| it.verdict == Verdict::Deployed && state.paused.is_none())?;
+    deploy.current().objects.keys().filter(|object| object.kind == Kind::Group).find_map(|object| {
+        let status = view.group_status.get(&object.name).filter(|status| !status.bad.is_empty())?;
+        let version = view.groups.get(&object.name).filter(|group| group.cause == head.cause)?.version();
+        let bad = status.bad.iter().find(|bad| bad.version == version)?;
+        let is_current = state.current.as_ref()?.commit == head.info.id;
+        is_current.then(|| format!("{object}: {}", bad.reason))
+    })
+}
+
+/// The end of the standard error of a failed instance, with a line break before each line.
+pub(super) fn last_lines(view: &View, group: &Name, version: Digest) -> String {
+    let instances = view.assignments_of(group).filter_map(|(id, _)| view.instances.get(id));
+    let exit = instances.filter(|it| it.version == version).find_map(|it| it.exit.as_ref());
+    let tail = exit.map_or("", |exit| &exit.tail);
+    let start = tail.ceil_char_boundary(tail.len().saturating_sub(LAST_LINES_BYTES));
+    tail[start..].lines().skip((start > 0).into()).flat_map(|line| ["\n", line]).collect()
+}
+
+pub(super) fn worst(all: impl Iterator<Item = Health>) -> Health {
+    all.max().unwrap_or(Health::Healthy)
+}
+
+/// The nodes that a rollout waits for. The others catch up when they return.
+fn active_nodes(view: &View) -> impl Iterator<Item = &Name> {
+    let present = view.nodes.iter().filter(|(_, node)| !node.away).map(|(name, _)| name);
+    present.filter(|node| !view.is_unreachable(node) && !view.node_goals.contains_key(*node))
+}
+
+/// Whether the nodes have tried to get a tree and none has it, as after a restore of the store on new machines.
+pub(super) fn is_lost(deploy: Deploy<'_>, tree: Digest) -> bool {
+    let checkouts = || active_nodes(deploy.view).filter_map(|node| deploy.checkout(node));
+    checkouts().any(|checkout| checkout.errors.contains_key(&tree))
+        && !checkouts().any(|checkout| checkout.trees.contains(&tree))
+}
+
+fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>, waited: Duration) -> Health {
+    let may_return = |tree: Digest| {
+        waited < REFETCH_GRACE && deploy.is_shipped(tree) && deploy.current().trees().any(|current| current == tree)
+    };
+    let of_tree = |node: &Name, tree: &Digest| match deploy.checkout(node) {
+        Some(checkout) if checkout.trees.contains(tree) => Health::Healthy,
+        checkout => match checkout.and_then(|checkout| checkout.errors.get(tree)) {
+            Some(error) if may_return(*tree) => Health::Waiting(format!("node/{node}: {error}")),
+            Some(error) => Health::Failed(format!(
+                "node/{node}: {error}\nto deploy without this node, run `regrow node drain {node}`"
+            )),
+            None => Health::Waiting(format!("node/{node} does not have the files yet")),
+        },
+    };
+    let needs_files = |node: &&Name| !deploy.view.is_worker(node) || deploy.is_needed_on(node);
+    worst(active_nodes(deploy.view).filter(needs_files).flat_map(|node| trees.iter().map(|tree| of_tree(node, tree))))
+}
+
+/// A worker without an instance of the app is asked for the new files only when it gets one, after the other nodes.
+fn late_checkout_error(deploy: Deploy<'_>, release: &Release, group: &Name) -> Option<String> {
+    let tree = release.get(&Ref::new(Kind::Group, group))?.files.as_ref()?.tree;
+    if deploy.current().trees().any(|current| current == tree) {
+        return None;
+    }
+    let nodes = deploy.view.assignments_of(group).map(|(_, assignment)| &assignment.node);
+    nodes.filter(|node| deploy.view.is_worker(node)).find_map(|worker| {
+        let error = deploy.checkout(worker)?.errors.get(&tree)?;
+        Some(format!("node/{worker}: {error}"))
+    })
+}
+
+pub(super) fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Health {
+    if let Some(status) = MachineGroupStatus::of(view, name, now).filter(|_| view.machine_groups.contains_key(name)) {
+        return match (status.refused.is_some(), status.settled) {
+            (true, _) => Health::Failed(format!("group/{name}: {}", status.summary())),
+            (false, true) => Health::Healthy,
+            (false, false) => Health::Waiting(format!("group/{name}: {}", status.summary())),
+        };
+    }
+    // A removed group cannot fail. Its instances stop when their load balancers allow it.
+    let Some(wanted) = view.groups.get(name) else { return Health::Healthy };
+    let (object, version) = (Ref::new(Kind::Group, name), wanted.version());
+    if let Some(bad) = view.group_status.get(name).and_then(|status| status.bad.iter().find(|it| it.version == version))
+    {
+        let (secret, lines) = (new_secret(view, name).unwrap_or_default(), last_lines(view, name, version));
+        return Health::Failed(format!("{object}: {}{secret}{lines}", bad.reason));
+    }
+    let mut restarted =
+        view.assignments_of(name).filter(|(_, assigned)| assigned.version == version && assigned.at >= since);
+    if let Some((id, looping)) = restarted.find(|(_, assigned)| group::slow_loop::is_looping(view, name, assigned)) {
+        let lines = last_lines(view, name, version);
+        return Health::Failed(format!("{object}: {id} exited {} times in a row{lines}", looping.crashes));
+    }
+    let is_settled = group::standing(view, &Roster::of_group(view, name), name, now).settled;
+    if is_settled || group::awaited_replica(view, name).is_some() {
+        return Health::Healthy;
+    }
+    if wanted.spec.once {
+        return Health::Waiting(format!("{object} has not finished; see `regrow logs {name}`"));
+    }
+    let new = || view.assignments_of(name).filter(|(_, it)| it.version == version && it.goal == Goal::Run);
+    let Some((id, assignment)) = new().filter(|(id, _)| !view.is_healthy(id)).max_by_key(|(_, it)| it.crashes) else {
+        if canary::is_pending(view, name) {
+            return Health::Waiting(format!("{object}: the canary has not started; see `regrow explain {object}`"));
+        }
+        return Health::Waiting(format!(
+            "{object}: {} of {} instances are up to date",
+            new().filter(|(_, it)| it.canary.is_none()).count(),
+            wanted.spec.size
+        ));
+    };
+    let status = instance(view, id, assignment, now);
+    let reason = status.reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+    match assignment.crashes >= CRASHES_MAX && assignment.at >= since {
+        true => Health::Failed(format!(
+            "{object}: {id} exited {} times in a row{reason}{}{}",
+            assignment.crashes,
+            new_secret(view, name).unwrap_or_default(),
+            last_lines(view, name, version)
+        )),
+        false => Health::Waiting(format!("{object}: {id} is {}{reason}", status.state)),
+    }
+}
+
+/// A commit may fail only because it comes with a value that has never worked.
+pub(super) fn new_secret(view: &View, group: &Name) -> Option<String> {
+    let (wanted, good) =
+        (&view.groups.get(group)?.secrets, &view.group_status.get(group)?.good.as_ref()?.group.secrets);
+    let (name, _) = wanted.iter().find(|(name, version)| good.get(*name).is_some_and(|good| good != *version))?;
+    Some(format!("; the new value of the secret `{name}` may be the cause"))
+}
+
+/// An instance that fits on no node waits for one, unless another commit is queued: that may be the fix.
+fn of_placement(deploy: Deploy<'_>, touched: &BTreeSet<Ref>, now: Time) -> Option<Health> {
+    let group_of = |object: &Ref| object.instance_id().map_or(object.clone(), |id| Ref::new(Kind::Group, &id.group));
+    let mut held = group::plan(deploy.view, now).held.into_iter();
+    let held = held.find(|held| held.rule == Rule::Placement && touched.contains(&group_of(&held.object)))?;
+    let why = format!("{}: {}", held.object, held.why);
+    let makes_room = deploy.view.assignments.values().any(|it| it.goal != Goal::Run);
+    let gives_way = !makes_room && history::queued(deploy.state).next().is_some();
+    Some(if gives_way { Health::Failed(why) } else { Health::Waiting(why) })
+}
+
+/// A wrong check takes all endpoints out of rotation at once, so the first one that fails it ends the rollout.
+fn of_service(view: &View, name: &Name, since: Time) -> Health {
+    let endpoints = view.endpoints.get(name).into_iter().flatten();
+    let failing = endpoints.filter(|(_, endpoint)| endpoint.state == EndpointState::Failing && endpoint.since >= since);
+    worst(failing.filter_map(|(id, endpoint)| {
+        let (label, check) = endpoint.checks.iter().find(|(_, check)| !check.passing)?;
+        Some(Health::Failed(format!("service/{name}: {id} fails its check {label}: {}", check.output)))
+    }))
+}
+
+/// Certificates do not count: they depend on DNS and on an authority, not on the commit.
+fn of_routes(view: &View, names: &BTreeSet<&Name>) -> Health {
+    if names.is_empty() {
+        return Health::Healthy;
+    }
+    let version = Some(route::version(view));
+    worst(active_nodes(view).filter(|node| route::runs_proxy(view, node)).map(|node| {
+        let Some(proxy) = view.proxies.get(node).filter(|proxy| proxy.version == version) else {
+            return Health::Waiting(format!("the proxy on {node} has not loaded the routes yet"));
+        };
+        let refused = proxy.refused.iter().find(|(name, _)| names.contains(name));
+        refused.map_or(Health::Healthy, |(name, why)| Health::Failed(format!("route/{name} on {node}: {why}")))
+    }))
+}
+
+pub(super) fn of_template(view: &View, name: &Name, grace: Duration, now: Time) -> Health {
+    let Some(template) = view.templates.get(name) else { return Health::Healthy };
+    worst(active_nodes(view).map(|node| {
+        let status = view.template_status.get(&(name.clone(), node.clone()));
+        let problem =
+            status.and_then(|status| status.problem.as_ref()).filter(|it| it.inputs.template == template.revision);
+        let text = |reason: &str| format!("template/{name} on {node}: {reason}");
+        match problem {
+            Some(it) if it.stage != Stage::Guard && it.since.after(grace) <= now => Health::Failed(text(&it.reason)),
+            Some(problem) => Health::Waiting(text(&problem.reason)),
+            None if status.is_some_and(|status| has_loaded(status, template.revision)) => Health::Healthy,
+            None => Health::Waiting(text("it is not loaded yet")),
+        }
+    }))
+}
+
+/// Endpoints that have changed since do not count: in a large cluster some always have.
+fn has_loaded(status: &observed::Template, template: Revision) -> bool {
+    status.loaded.as_ref().is_some_and(|loaded| loaded.inputs.template == template)
+}

@@ -1,0 +1,113 @@
+//! Protects the other apps of a cluster from a deploy: their calls to it, their secrets and their data.
+
+use super::deploy::Deploy;
+use super::error::DeployError;
+use crate::apply::applied::Applied;
+use crate::features::data::DataRisk;
+use crate::features::group::data_locations;
+use regrow_model::app::Release;
+use regrow_model::key::{Change, Record};
+use regrow_model::spec::LinkVariable;
+use regrow_model::{InstanceId, Kind, Name, Ref, desired};
+use std::collections::BTreeSet;
+
+impl Deploy<'_> {
+    /// Refuses to set a secret whose name another app has derived too: the variable `KEY` of the app `shop-api`, and that
+    /// of the service `api` of the app `shop`, both become `shop-api-key`.
+    ///
+    /// Errors: `ForeignSecret`.
+    pub fn check_new_secrets(self, secrets: &[Name]) -> Result<(), DeployError> {
+        self.check_secrets(secrets.iter().cloned().collect(), |_| true)
+    }
+
+    /// Refuses a copy whose prefix leads to the secrets of another stage, as `--as shop` does beside the app `shop`.
+    pub(super) fn check_secrets_of_copy(self, release: &Release) -> Result<(), DeployError> {
+        let Some(stage) = self.wanted.stage() else { return Ok(()) };
+        let named_in_full = self.wanted.spec.environment_secrets().collect();
+        self.check_secrets(&secrets_of(release) - &named_in_full, |other| other.wanted.stage() != Some(stage))
+    }
+
+    /// Refuses the removal of an object that others call. `next`: the objects that stay.
+    pub(super) fn check_callers(self, next: &Release) -> Result<(), DeployError> {
+        let removed: BTreeSet<&Ref> =
+            self.current().objects.keys().filter(|object| next.get(object).is_none()).collect();
+        if removed.is_empty() {
+            return Ok(());
+        }
+        let view = self.view;
+        let groups = view.groups.iter().map(|(name, group)| (Ref::new(Kind::Group, name), group.spec.link_variables()));
+        let jobs = view.jobs.iter().map(|(name, job)| (Ref::new(Kind::Job, name), job.spec.link_variables()));
+        let routes = view.routes.iter().map(|(name, route)| {
+            (Ref::new(Kind::Route, name), route.spec.service.iter().cloned().map(LinkVariable::Service).collect())
+        });
+        for (caller, links) in groups.chain(jobs).chain(routes).filter(|(caller, _)| !self.owns(caller)) {
+            if let Some(callee) = links.iter().map(callee).find(|callee| removed.contains(callee)) {
+                return Err(DeployError::Called { caller, callee });
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a warning for each location of a written group that a group outside this app has too.
+    pub(super) fn warn_of_shared_data(self, applied: &mut Applied) {
+        for change in &applied.recorded.changes {
+            let Change::Put(Record::DesiredGroup(name, group)) = change else { continue };
+            if !group.spec.has_data() {
+                continue;
+            }
+            let object = Ref::new(Kind::Group, name);
+            if let Some(difference) = applied.differences.iter_mut().find(|difference| difference.object == object) {
+                difference.data_risks.extend(self.shared_data(name, group));
+            }
+        }
+    }
+
+    fn shared_data(self, name: &Name, group: &desired::Group) -> Vec<DataRisk> {
+        let locations = |name: &Name, group: &desired::Group| {
+            data_locations(self.view, group, &InstanceId { group: name.clone(), slot: 0 })
+        };
+        let own = locations(name, group);
+        let is_foreign = |other: &Name| other != name && !self.owns(&Ref::new(Kind::Group, other));
+        let mut risks = Vec::new();
+        for (other, group) in
+            self.view.groups.iter().filter(|(other, group)| group.spec.has_data() && is_foreign(other))
+        {
+            let shared = locations(other, group).into_iter().filter(|location| own.contains(location));
+            risks.extend(
+                shared.map(|location| DataRisk::SharedWithOther { location: location.name, other: other.clone() }),
+            );
+        }
+        risks
+    }
+
+    /// A secret that the current release uses already is shared on purpose.
+    fn check_secrets(
+        self,
+        secrets: BTreeSet<Name>,
+        is_foreign: impl Fn(Deploy<'_>) -> bool,
+    ) -> Result<(), DeployError> {
+        for secret in &secrets - &secrets_of(self.current()) {
+            let has_derived = |other: &Deploy<'_>| {
+                secret.as_str().starts_with(&format!("{}-", other.name))
+                    && secrets_of(other.applied()).contains(&secret)
+            };
+            let mut others = Deploy::all(self.view).filter(|other| other.name != self.name && is_foreign(*other));
+            if let Some(other) = others.find(has_derived) {
+                return Err(DeployError::ForeignSecret { secret, deploy: other.name.clone() });
+            }
+        }
+        Ok(())
+    }
+}
+
+fn secrets_of(release: &Release) -> BTreeSet<Name> {
+    release.all().flat_map(|(_, object)| object.definition.secrets()).collect()
+}
+
+fn callee(link: &LinkVariable) -> Ref {
+    match link {
+        LinkVariable::Service(service) => Ref::new(Kind::Service, service),
+        LinkVariable::Instance(instance) => Ref::new(Kind::Group, &instance.group),
+        LinkVariable::Members(group) => Ref::new(Kind::Group, group),
+    }
+}

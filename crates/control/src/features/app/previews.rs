@@ -1,0 +1,120 @@
+//! Previews: a deploy for each branch that matches, which runs a copy of the app until the branch is deleted.
+//!
+//! A preview is a deploy like any other. It gets its parent's way to the repository, and none of its secrets.
+
+use super::deploy::Deploy;
+use super::edit::Edit;
+use super::settings;
+use regrow_model::app::App;
+use regrow_model::app::CommitId;
+use regrow_model::app::owner;
+use regrow_model::event::EventKind;
+use regrow_model::key::{Change, Record};
+use regrow_model::spec::Previews;
+use regrow_model::{Digest, Kind, Name, Ref, View, desired, spec};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Longest name of a preview. The names of its objects follow it.
+const NAME_LENGTH_MAX: usize = 24;
+/// Digits that tell two branches apart whose names are cut, or differ only in punctuation.
+const DIGITS: usize = 4;
+
+/// Whether an object is a preview or belongs to one, also after a rollback has removed it.
+pub fn is_of_preview(view: &View, object: &Ref) -> bool {
+    let has_prefix =
+        |copy: &Name| object.name.as_str().strip_prefix(copy.as_str()).is_some_and(|it| it.starts_with('-'));
+    let mut previews = Deploy::all(view).filter(|deploy| deploy.wanted.preview_of.is_some());
+    previews.any(|preview| match object.kind {
+        Kind::Deploy => *preview.name == object.name,
+        Kind::Group | Kind::Service | Kind::Route | Kind::Template | Kind::Job | Kind::Schedule => {
+            let is_removed = || view.definition(object).is_none() && owner(view, object).is_none();
+            preview.wanted.spec.copy.as_ref().is_some_and(has_prefix) && (preview.owns(object) || is_removed())
+        }
+        _ => false,
+    })
+}
+
+/// Creates, updates and removes the previews of a deploy. `heads`: all branches that match.
+pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, CommitId>) {
+    let parent = edit.deploy;
+    let Some(rules) = parent.wanted.spec.previews.as_ref() else { return };
+    if parent.state.paused.is_some() || parent.is_held(edit.now) {
+        return;
+    }
+    let (mut new, mut count) = (heads.clone(), 0);
+    if parent.wanted.spec.tag.is_none() {
+        new.remove(&parent.wanted.spec.branch);
+    }
+    for preview in Deploy::all(parent.view).filter(|it| it.wanted.preview_of.as_ref() == Some(parent.name)) {
+        match new.remove(&preview.wanted.spec.branch) {
+            Some(head) => {
+                update(edit, rules, preview, &head);
+                count += 1;
+            }
+            None => edit.add(settings::remove_with_objects(preview, &edit.cause)),
+        }
+    }
+    let (mut taken, mut left_out) = (BTreeSet::from_iter(parent.view.deploys.keys().cloned()), 0);
+    for branch in new.keys() {
+        let free = names(branch).into_iter().find_map(|copy| {
+            let name = Name::new(&format!("{copy}-{}", parent.name)).ok().filter(|name| !taken.contains(name))?;
+            Some((name, Name::new(&copy).ok()?))
+        });
+        let Some((name, copy)) = free.filter(|_| count < rules.max) else {
+            left_out += 1;
+            continue;
+        };
+        let wanted = record(edit, rules, branch, &copy);
+        edit.event(EventKind::DeployAsked, &format!("the branch {branch} gets the preview deploy/{name}"));
+        edit.recorded.changes.push(Change::Put(Record::DesiredDeploy(name.clone(), Box::new(wanted))));
+        edit.recorded.changes.push(Change::Put(Record::Deploy(name.clone(), Box::default())));
+        taken.insert(name);
+        count += 1;
+    }
+    edit.state.without_preview = Some(left_out).filter(|count| *count > 0);
+}
+
+/// Passes on the parent's new settings, and the news of a push.
+fn update(edit: &mut Edit<'_>, rules: &Previews, preview: Deploy<'_>, head: &CommitId) {
+    let App { name, wanted: old, state, .. } = *preview;
+    let Some(copy) = &old.spec.copy else { return };
+    let new = desired::Deploy { folder: old.folder.clone(), ..record(edit, rules, &old.spec.branch, copy) };
+    let mut own = Edit::new(preview, edit.cause.clone(), edit.now);
+    if (&new.spec, &new.root) != (&old.spec, &old.root) {
+        edit.add(settings::changed(own, &new.spec));
+        edit.recorded.changes.push(Change::Put(Record::DesiredDeploy(name.clone(), Box::new(new))));
+    } else if state.head.as_ref() != Some(head) && state.fetches_done >= state.fetches_asked {
+        own.state.fetches_asked += 1;
+        edit.add(own.finish());
+    }
+}
+
+fn record(edit: &Edit<'_>, rules: &Previews, branch: &str, copy: &Name) -> desired::Deploy {
+    let parent = edit.deploy.wanted;
+    let spec = spec::Deploy {
+        branch: branch.to_owned(),
+        tag: None,
+        previews: None,
+        copy: Some(copy.clone()),
+        domain: rules.domain.iter().filter_map(|zone| format!("{copy}.{zone}").parse().ok()).collect(),
+        environment: BTreeMap::new(),
+        folder: None,
+        adopt: false,
+        secrets: vec![Previews::secrets()],
+        age_key: None,
+        webhook: None,
+        ..parent.spec.clone()
+    };
+    let (preview_of, folder) = (Some(edit.deploy.name.clone()), format!("{}/{copy}", parent.previews_folder()));
+    desired::Deploy { spec, preview_of, folder, cause: edit.cause.clone(), ..parent.clone() }
+}
+
+/// The names that the preview of a branch can have, the best first. Each is a label of a domain.
+fn names(branch: &str) -> Vec<String> {
+    let words = branch.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let whole = words.collect::<Vec<_>>().join("-").to_ascii_lowercase();
+    let start = whole[..whole.len().min(NAME_LENGTH_MAX - DIGITS - 1)].trim_end_matches('-');
+    let marked = format!("{start}-{:.DIGITS$}", Digest::of([branch.as_bytes()]).to_string());
+    let plain = (1..=NAME_LENGTH_MAX).contains(&whole.len()).then(|| whole.clone());
+    plain.into_iter().chain([marked.trim_start_matches('-').to_owned()]).collect()
+}

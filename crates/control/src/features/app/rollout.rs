@@ -1,0 +1,259 @@
+//! The way of one commit: check out, run its commands, apply, watch, and keep or roll back.
+
+use super::edit::Edit;
+use super::health::{self, Health};
+use super::{changes, commands};
+use crate::apply::difference::Difference;
+use crate::features::canary::CanaryStatus;
+use regrow_model::app::{Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, Source, Verdict};
+use regrow_model::duration::Span;
+use regrow_model::event::EventKind;
+use regrow_model::key::{Change, Record};
+use regrow_model::{Definition, Digest, Kind, Ref, Time};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// Objects that the first line of a verdict names.
+const NAMED_MAX: usize = 4;
+
+/// How long a rollback that does not become healthy holds up the next commit, which may be the fix.
+const ROLLBACK_WAIT_MAX: Duration = Duration::from_secs(120);
+
+/// Takes the release of the next commit.
+pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
+    let Edit { deploy, .. } = *edit;
+    if deploy.touched(release).is_empty() && release.commands == deploy.current().commands {
+        let id = edit.store(release);
+        let before = deploy.history().take_while(|known| known.info.id != *commit);
+        if before.filter(|known| known.verdict != Verdict::Skipped).last().is_some_and(|known| known.verdict.is_bad()) {
+            edit.event(EventKind::Deployed, &format!("{} matches what runs", deploy.title(commit)));
+        }
+        // The same upload again asks for another try, also of a secret that has failed.
+        if !deploy.wanted.source.is_git() {
+            let retries =
+                deploy.running_groups().filter_map(|(name, group)| changes::retry_group(deploy.view, name, group));
+            edit.recorded.changes.extend(retries);
+        }
+        edit.set_verdict(commit, Verdict::Unchanged, "");
+        return make_current(edit, commit, id);
+    }
+    if let Some((failed, _)) = deploy.state.failed.as_ref().filter(|(_, effect)| *effect == release.effect()) {
+        let name = deploy.name;
+        let reason = format!(
+            "it has the same effect as {failed}, which was rolled back; `regrow deploy retry {name}` tries again"
+        );
+        return edit.set_verdict(commit, Verdict::Refused, &reason);
+    }
+    let is_confirmed = deploy.state.confirmed.as_ref() == Some(commit);
+    if !is_confirmed && let Err(risks) = deploy.keeps_data(release, edit.now) {
+        edit.state.unconfirmed = Some(commit.clone());
+        let name = deploy.name;
+        let reason = format!("it would orphan data; if that is intended, run `regrow deploy retry {name}`{risks}");
+        return edit.set_verdict(commit, Verdict::Refused, &reason);
+    }
+    // More often a file in the wrong folder than the end of an app.
+    let has_groups = |release: &Release| release.objects.keys().any(|object| object.kind == Kind::Group);
+    let goes_on = match deploy.wanted.source {
+        Source::Git => has_groups(release),
+        // Another app can be in a folder of the same name.
+        Source::Upload => release.objects.keys().any(|it| it.kind == Kind::Group && deploy.owns(it)),
+    };
+    if has_groups(deploy.current()) && !goes_on && deploy.state.confirmed.as_ref() != Some(commit) {
+        edit.state.unconfirmed = Some(commit.clone());
+        let name = deploy.name;
+        let reason = format!("it would remove all groups; if that is intended, run `regrow deploy retry {name}`");
+        return edit.set_verdict(commit, Verdict::Refused, &reason);
+    }
+    let id = edit.store(release);
+    start(edit, commit, id);
+}
+
+pub(super) fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
+    let (since, cause, is_return) = (Some(edit.now), edit.cause.clone(), edit.state.back.take().is_some());
+    edit.state.rollout =
+        Some(Rollout { commit: commit.clone(), release, is_return, phase: Phase::CheckingOut, since, cause });
+    edit.set_verdict(commit, Verdict::Deploying, "");
+    // The cause of an earlier error may be mended, so those nodes must try again.
+    for (node, checkout) in edit.deploy.checkouts().filter(|(_, checkout)| !checkout.errors.is_empty()) {
+        let checkout = Checkout { errors: Default::default(), ..checkout.clone() };
+        edit.recorded.changes.push(Change::Put(Record::Checkout(edit.deploy.name.clone(), node.clone(), checkout)));
+    }
+}
+
+pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
+    let Edit { deploy, now, .. } = *edit;
+    let Some(release) = deploy.release(rollout.release) else {
+        return abort(edit, rollout, Verdict::Refused, "its release was removed from the store");
+    };
+    let since = (!edit.is_held()).then(|| rollout.since.unwrap_or(now));
+    edit.state.rollout = Some(Rollout { since, ..rollout.clone() });
+    let Some(since) = since else { return };
+    let timeout = Span(deploy.wanted.spec.timeout.0.saturating_add(canary_time(rollout, release)));
+    // A deploy from a folder has no setting for it, and a migration can take hours.
+    let is_unlimited = !deploy.wanted.source.is_git()
+        && matches!(rollout.phase, Phase::Releasing { .. })
+        && commands::have_begun(deploy.view, release);
+    let health = match health::of_rollout(deploy, rollout, release, now) {
+        Health::Waiting(why) if !is_unlimited && edit.is_due(since.after(timeout.0)) => {
+            Health::Failed(format!("after {timeout}, {why}"))
+        }
+        health => health,
+    };
+    // Some failures count only after a while.
+    edit.is_due(now.after(Duration::from_secs(1)));
+    match (&rollout.phase, health) {
+        (Phase::CheckingOut | Phase::Releasing { .. }, Health::Healthy) if let Err(why) = deploy.check(release) => {
+            abort(edit, rollout, Verdict::Refused, &why.to_string());
+        }
+        (Phase::CheckingOut, Health::Healthy) if rollout.is_return || release.commands.is_empty() => {
+            apply(edit, rollout, release, &BTreeSet::new());
+        }
+        (Phase::CheckingOut, Health::Healthy) => {
+            let created = commands::start(edit, release);
+            set_phase(edit, rollout, Phase::Releasing { created }, now);
+        }
+        (Phase::Releasing { created }, Health::Healthy) => {
+            commands::undo(edit, &release.commands.keys().cloned().collect());
+            apply(edit, rollout, release, created);
+        }
+        (Phase::CheckingOut, Health::Waiting(_)) => {}
+        (Phase::Releasing { created }, Health::Waiting(_)) => {
+            let created = created | &commands::replace_lost(edit, release, created);
+            set_phase(edit, rollout, Phase::Releasing { created }, since);
+        }
+        (Phase::CheckingOut | Phase::Releasing { .. }, Health::Failed(why)) => {
+            abort(edit, rollout, Verdict::Refused, &why)
+        }
+        (Phase::Applied { undo, healthy_since }, Health::Healthy) => {
+            let healthy_since = healthy_since.unwrap_or(now);
+            set_phase(edit, rollout, Phase::Applied { undo: *undo, healthy_since: Some(healthy_since) }, since);
+            if edit.is_due(healthy_since.after(health::watch_time(deploy, release))) {
+                succeed(edit, rollout);
+            }
+        }
+        (Phase::Applied { undo, .. }, Health::Waiting(_)) => {
+            set_phase(edit, rollout, Phase::Applied { undo: *undo, healthy_since: None }, since);
+        }
+        (Phase::Applied { .. }, Health::Failed(why)) => {
+            edit.state.failed = Some((rollout.commit.clone(), release.effect()));
+            abort(edit, rollout, Verdict::RolledBack, &why);
+        }
+        (Phase::RollingBack, Health::Healthy) => edit.state.rollout = None,
+        (Phase::RollingBack, Health::Waiting(_) | Health::Failed(_)) => {
+            if deploy.state.back.is_some() || edit.is_due(since.after(ROLLBACK_WAIT_MAX.min(timeout.0))) {
+                edit.state.rollout = None;
+            }
+        }
+    }
+}
+
+/// The time of the longest canary, which does not count against the deploy's `timeout`.
+fn canary_time(rollout: &Rollout, release: &Release) -> Duration {
+    let canaries = release.objects.values().filter_map(|object| {
+        let Definition::Group { spec, .. } = &object.definition else { return None };
+        spec.update.canary.filter(|_| matches!(rollout.phase, Phase::Applied { .. }))
+    });
+    canaries.map(|canary| canary.length.0).max().unwrap_or_default()
+}
+
+/// Ends a rollout, and restores what it has changed.
+pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, reason: &str) {
+    let Edit { deploy, now, .. } = *edit;
+    edit.state.rollout = None;
+    match rollout.phase {
+        Phase::CheckingOut => {
+            edit.set_verdict(&rollout.commit, verdict, reason);
+            // The earlier release was not tried, so it is as good as it was.
+            if let Some(commit) = edit.commit(&rollout.commit).filter(|_| rollout.is_return) {
+                commit.release = Some(rollout.release);
+            }
+        }
+        Phase::Releasing { ref created } => {
+            edit.set_verdict(&rollout.commit, verdict, reason);
+            commands::undo(edit, created);
+        }
+        Phase::Applied { undo, .. } => {
+            edit.set_verdict(&rollout.commit, verdict, reason);
+            let Some((release, undo)) = deploy.release(rollout.release).zip(deploy.release(undo)) else { return };
+            edit.add(deploy.write(&deploy.touched(release), undo, &edit.cause, now).recorded);
+            set_phase(edit, rollout, Phase::RollingBack, now);
+        }
+        Phase::RollingBack => {}
+    }
+}
+
+/// Takes back a release that has counted as deployed.
+pub(super) fn withdraw(edit: &mut Edit<'_>, why: &str, earlier: Current) {
+    let Some(Current { commit, .. }) = &edit.deploy.state.current else { return };
+    edit.set_verdict(commit, Verdict::RolledBack, why);
+    edit.state.back = Some(earlier);
+}
+
+/// `created`: the objects that were written ahead, for the release commands.
+fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release, created: &BTreeSet<Ref>) {
+    let (deploy, now, commit) = (edit.deploy, edit.now, &rollout.commit);
+    let touched = deploy.touched(release);
+    let before = |object: &Ref| {
+        let definition = if created.contains(object) {
+            deploy.current().objects.get(object)?.definition.clone()
+        } else {
+            deploy.view.definition(object)?
+        };
+        Some((object.clone(), ReleaseObject { definition, files: None }))
+    };
+    let undo = edit.store(&Release { objects: touched.iter().filter_map(before).collect(), ..Release::default() });
+    let applied = deploy.write(&touched, release, &edit.cause, now);
+    let changes = summary(&applied.differences);
+    edit.set_verdict(commit, Verdict::Deploying, &changes);
+    edit.event(EventKind::DeployStarted, &format!("deploying {}: {changes}", deploy.title(commit)));
+    edit.add(applied.recorded);
+    // An unchanged group that is down may have failed only because its files were lost.
+    if deploy.wanted.is_built() {
+        let down = deploy.groups_down(now).into_iter().filter(|name| !touched.contains(&Ref::new(Kind::Group, name)));
+        let retries = down.filter_map(|name| changes::retry_group(deploy.view, &name, &deploy.view.groups[&name]));
+        edit.recorded.changes.extend(retries);
+    }
+    set_phase(edit, rollout, Phase::Applied { undo, healthy_since: None }, now);
+}
+
+fn succeed(edit: &mut Edit<'_>, Rollout { commit, release, .. }: &Rollout) {
+    if let Some(known) = edit.deploy.state.commit(commit) {
+        let Edit { deploy, now, .. } = *edit;
+        let canaries = deploy.changing_groups().into_iter().filter_map(|it| CanaryStatus::of(deploy.view, &it, now));
+        let canaries: String = canaries.map(|it| format!("\ngroup/{}: {}", it.group, it.summary)).collect();
+        let (names, plan) = known.reason.split_once('\n').unwrap_or((&known.reason, ""));
+        edit.set_verdict(commit, Verdict::Deployed, &format!("{names}{canaries}\n{plan}"));
+        let (subject, author) = (&known.info.subject, &known.info.author);
+        edit.event(EventKind::Deployed, &format!("{} is deployed: {subject} ({author})", edit.deploy.title(commit)));
+    }
+    edit.state.rollout = None;
+    make_current(edit, commit, *release);
+}
+
+fn make_current(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
+    edit.state.current = Some(Current { commit: commit.clone(), release });
+    edit.state.failed = None;
+    if let Some((_, project)) = edit.state.next_project.take_if(|(upload, _)| upload == commit) {
+        edit.state.project = Some(project);
+    }
+    let mut from_here = edit.state.commits.iter_mut().skip_while(|known| known.info.id != *commit);
+    if let Some(commit) = from_here.next() {
+        (commit.release, commit.abandoned) = (Some(release), false);
+    }
+    from_here.for_each(|later| later.abandoned = later.release.is_some());
+}
+
+fn set_phase(edit: &mut Edit<'_>, rollout: &Rollout, phase: Phase, since: Time) {
+    edit.state.rollout = Some(Rollout { phase, since: Some(since), ..rollout.clone() });
+}
+
+/// The names of the changed objects on one line, then the plan.
+pub(super) fn summary(differences: &[Difference]) -> String {
+    let mut names: Vec<String> = differences.iter().take(NAMED_MAX).map(|it| it.object.to_string()).collect();
+    match differences.len() {
+        0 => names.push("no changes".to_owned()),
+        1..=NAMED_MAX => {}
+        count => names.push(format!("and {} more", count - NAMED_MAX)),
+    }
+    format!("{}\n{}", names.join(", "), differences.iter().map(Difference::to_string).collect::<String>())
+}

@@ -1,0 +1,242 @@
+//! A deploy as the commands, the API and the web page show it.
+
+use super::deploy::Deploy;
+use super::health::{self, Health};
+use super::history;
+use crate::apply::difference::Difference;
+use crate::features::canary::CanaryStatus;
+use regrow_model::app::App;
+use regrow_model::app::{Commit, CommitId, Phase, Rollout, Source, Verdict};
+use regrow_model::{Kind, Name, Ref, Revision, Time};
+use serde::{Deserialize, Serialize};
+
+/// A deploy at a glance.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeployStatus {
+    /// Its name.
+    pub name: Name,
+    /// Where its releases come from.
+    #[serde(default)]
+    pub source: Source,
+    /// Its branch, or the pattern of its tags; empty for a folder.
+    pub branch: String,
+    /// The deploy whose preview it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preview_of: Option<Name>,
+    /// The last commit that became healthy.
+    pub commit: Option<CommitId>,
+    /// One word for the whole.
+    pub state: Progress,
+    /// What it does or what is wrong, a line each, the most important first.
+    pub notes: Vec<String>,
+}
+
+/// The state of a deploy. If several apply, it is the first of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Progress {
+    /// A commit is being rolled out or back, or is about to be.
+    Deploying,
+    /// An operator has paused it.
+    Paused,
+    /// The last fetch failed.
+    Unreachable,
+    /// The head of the branch was refused or rolled back, or a group of the current release fails.
+    Failed,
+    /// Something was changed by hand.
+    Drifted,
+    /// The head of the branch runs.
+    Current,
+}
+
+/// All that is known of a deploy.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeployDetails {
+    /// The summary.
+    #[serde(flatten)]
+    pub status: DeployStatus,
+    /// The store's revision that this is of.
+    pub revision: Revision,
+    /// Its repository.
+    pub git: String,
+    /// Its commits are built.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub build: bool,
+    /// The newest commit of its branch.
+    pub head: Option<CommitId>,
+    /// The commit that is being rolled out or back.
+    #[serde(default)]
+    pub rollout: Option<CommitId>,
+    /// A fetch was asked for and has not ended.
+    pub fetching: bool,
+    /// What belongs to it.
+    pub objects: Vec<Ref>,
+    /// What reverting the changes by hand would do.
+    pub drift: Vec<Difference>,
+    /// The canaries of its groups' newest versions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub canaries: Vec<CanaryStatus>,
+    /// The newest first.
+    pub commits: Vec<Commit>,
+}
+
+impl Progress {
+    /// Every state.
+    pub const ALL: [Progress; 6] =
+        [Self::Deploying, Self::Paused, Self::Unreachable, Self::Failed, Self::Drifted, Self::Current];
+
+    /// The word for people.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Progress::Deploying => "deploying",
+            Progress::Paused => "paused",
+            Progress::Unreachable => "unreachable",
+            Progress::Failed => "failed",
+            Progress::Drifted => "drifted",
+            Progress::Current => "current",
+        }
+    }
+}
+
+impl DeployStatus {
+    /// As `main at 3f9a1c07`.
+    pub fn position(&self) -> String {
+        match (self.source, &self.commit) {
+            (Source::Git, Some(commit)) => format!("{} at {commit}", self.branch),
+            (Source::Git, None) => format!("{}, no commit yet", self.branch),
+            (Source::Upload, Some(commit)) => format!("on release {commit}"),
+            (Source::Upload, None) => "without a release".to_owned(),
+        }
+    }
+}
+
+impl<'a> Deploy<'a> {
+    /// The summary.
+    pub fn status(self, now: Time) -> DeployStatus {
+        let commit = self.state.current.as_ref().map(|current| current.commit.clone());
+        let (name, branch) =
+            (self.name.clone(), self.wanted.spec.tag.as_ref().unwrap_or(&self.wanted.spec.branch).clone());
+        DeployStatus {
+            name,
+            source: self.wanted.source,
+            branch,
+            preview_of: self.wanted.preview_of.clone(),
+            commit,
+            state: self.progress(),
+            notes: self.notes(now),
+        }
+    }
+
+    /// The summary, the history and the drift.
+    pub fn details(self, now: Time) -> DeployDetails {
+        DeployDetails {
+            status: self.status(now),
+            revision: self.view.revision,
+            git: self.wanted.spec.git.clone(),
+            build: self.wanted.spec.build,
+            head: self.state.head.clone(),
+            rollout: self.state.rollout.as_ref().map(|rollout| rollout.commit.clone()),
+            fetching: self.state.fetches_asked > self.state.fetches_done,
+            objects: self.applied().objects.keys().cloned().collect(),
+            drift: self.drift(now),
+            canaries: (self.applied().objects.keys())
+                .filter(|object| object.kind == Kind::Group)
+                .filter_map(|object| CanaryStatus::of(self.view, &object.name, now))
+                .collect(),
+            commits: self.history().rev().cloned().collect(),
+        }
+    }
+
+    /// How far its latest commit is.
+    pub fn progress(self) -> Progress {
+        let state = self.state;
+        let awaits_fetch = state.head.is_none() && state.fetch_error.is_none();
+        let applies = |progress: &Progress| match progress {
+            Progress::Deploying => {
+                state.rollout.is_some()
+                    || state.back.is_some()
+                    || history::next_to_build(state).is_some()
+                    || awaits_fetch
+            }
+            Progress::Paused => state.paused.is_some(),
+            Progress::Unreachable => state.fetch_error.is_some(),
+            Progress::Failed => self.failed_head().is_some() || self.failing_groups().next().is_some(),
+            Progress::Drifted => !state.drift.is_empty(),
+            Progress::Current => true,
+        };
+        Progress::ALL.into_iter().find(applies).unwrap_or(Progress::Current)
+    }
+
+    /// Whether it has no commit to run, or could never fetch the source that its settings name. Otherwise a deploy that
+    /// fails goes on running a healthy commit of that source.
+    pub fn has_never_worked(self) -> bool {
+        match self.progress() {
+            // A broken branch is no fault of the cluster.
+            _ if self.wanted.preview_of.is_some() => false,
+            // No spec asks for an app from a folder, and its user has seen the failure.
+            Progress::Failed => self.state.current.is_none() && self.wanted.source.is_git(),
+            Progress::Unreachable => self.state.current.is_none() || self.state.head.is_none(),
+            Progress::Deploying | Progress::Paused | Progress::Drifted | Progress::Current => false,
+        }
+    }
+
+    /// Whether the last fetch failed, or the last commit with a verdict. A commit that is being tried has mended nothing yet.
+    pub fn is_failing(self) -> bool {
+        let mut verdicts = self.history().map(|commit| commit.verdict);
+        let last = verdicts.rfind(|verdict| !verdict.is_pending() && *verdict != Verdict::Skipped);
+        self.state.fetch_error.is_some() || last.is_some_and(|verdict| verdict.is_bad())
+    }
+
+    /// The newest commit, if it was refused or rolled back.
+    pub fn failed_head(self) -> Option<&'a Commit> {
+        self.state.commit(self.state.head.as_ref()?).filter(|head| head.verdict.is_bad())
+    }
+
+    fn notes(self, now: Time) -> Vec<String> {
+        let App { name, state, .. } = *self;
+        let mut notes = Vec::from_iter(state.rollout.as_ref().map(|rollout| self.activity(rollout, now)));
+        notes.extend(
+            history::next_to_build(state).filter(|_| self.wanted.spec.build).map(|id| format!("building {id}")),
+        );
+        notes.extend(state.paused.iter().map(|why| format!("paused until `regrow deploy resume {name}`: {why}")));
+        notes.extend(state.fetch_error.clone());
+        notes.extend(self.failed_head().map(|head| format!("{} was {}", self.title(&head.info.id), head.summary())));
+        notes.extend(self.failing_groups());
+        notes.extend(self.postponed_updates());
+        match history::queued(state).count() {
+            0 => {}
+            1 => notes.push(format!("1 {} is queued", self.wanted.source.noun())),
+            count => notes.push(format!("{count} {}s are queued", self.wanted.source.noun())),
+        }
+        notes.extend(state.drift.keys().map(|object| match *object == self.object() {
+            true => format!("files were edited by hand; see `regrow deploy diff {name}`"),
+            false => format!("{object} was changed by hand; see `regrow deploy diff {name}`"),
+        }));
+        notes.extend(
+            self.stopped().map(|group| format!("{group} was stopped by hand, and stays so until a commit changes it")),
+        );
+        notes.extend(
+            self.checkouts().find_map(|(node, it)| Some(format!("node/{node}: {}", it.errors.values().next()?))),
+        );
+        notes.extend(state.status_error.clone());
+        notes.extend(
+            state
+                .without_preview
+                .map(|count| format!("matching branches without a preview: {count}; see `previews.max`")),
+        );
+        let domain = self.wanted.spec.domain.first().map(|domain| format!(" at {domain}")).unwrap_or_default();
+        notes.extend(self.wanted.preview_of.iter().map(|parent| format!("a preview of deploy/{parent}{domain}")));
+        notes.iter().filter_map(|note| note.lines().next()).map(str::to_owned).collect()
+    }
+
+    fn activity(self, rollout: &Rollout, now: Time) -> String {
+        let verb = if rollout.phase == Phase::RollingBack { "rolling back" } else { "deploying" };
+        let health = self.release(rollout.release).map(|release| health::of_rollout(self, rollout, release, now));
+        let why = match &health {
+            _ if self.is_held(now) => "waits while the cluster is paused",
+            Some(Health::Waiting(why) | Health::Failed(why)) => why,
+            Some(Health::Healthy) | None => "healthy so far",
+        };
+        format!("{verb} {}: {why}", rollout.commit)
+    }
+}

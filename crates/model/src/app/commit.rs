@@ -1,0 +1,171 @@
+//! Commits and their verdicts.
+
+use crate::{CauseId, Digest, Time};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The full id of a commit: 40 or 64 hexadecimal digits. It is displayed as its first 8.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String")]
+pub struct CommitId(String);
+
+/// A text that is no [`CommitId`].
+#[derive(Debug, thiserror::Error)]
+#[error("{0:?} is not the id of a commit")]
+pub struct BadCommitId(String);
+
+/// Where the releases of an app come from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Source {
+    /// The commits of a branch.
+    #[default]
+    Git,
+    /// The uploads of `regrow deploy`. Each is recorded as a commit.
+    #[serde(rename = "folder")]
+    Upload,
+}
+
+/// The description of a commit, by git or by the one who uploaded it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommitInfo {
+    /// Its id.
+    pub id: CommitId,
+    /// Its author's name.
+    pub author: String,
+    /// The first line of its message, without control characters.
+    pub subject: String,
+    /// The tree of an upload.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload: Option<Digest>,
+}
+
+/// A commit of a deploy's branch.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Commit {
+    /// Its id, author and subject.
+    #[serde(flatten)]
+    pub info: CommitInfo,
+    /// What came of it.
+    pub verdict: Verdict,
+    /// Why, or what it changed. The first line stands alone.
+    pub reason: String,
+    /// When it got this verdict.
+    pub at: Time,
+    /// The chain of its events.
+    pub cause: CauseId,
+    /// Its release, if it was healthy and the store still has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<Digest>,
+    /// The deploy has gone back to an earlier commit. It returns to this one only if that is named.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub abandoned: bool,
+    /// The forge does not have this verdict yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unreported: bool,
+}
+
+/// A commit that has left its deploy's state: `/regrow/observed/commit/<deploy>/<digest of its id>`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ArchivedCommit {
+    /// Later commits of the history have higher numbers.
+    pub number: u64,
+    /// The commit with its verdict.
+    pub commit: Commit,
+}
+
+/// What came of a commit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    /// It waits for the commits before it.
+    Queued,
+    /// It is being rolled out.
+    Deploying,
+    /// It was applied and became healthy.
+    Deployed,
+    /// It changes nothing that runs.
+    Unchanged,
+    /// It cannot be applied, and nothing was changed.
+    Refused,
+    /// It was applied and did not become healthy.
+    RolledBack,
+    /// It was passed over, for example after a forced push.
+    Skipped,
+}
+
+impl Source {
+    /// Whether it is the default.
+    pub fn is_git(&self) -> bool {
+        *self == Source::Git
+    }
+
+    /// The word for people for one entry of the history.
+    pub fn noun(self) -> &'static str {
+        match self {
+            Source::Git => "commit",
+            Source::Upload => "release",
+        }
+    }
+}
+
+impl CommitId {
+    /// An id for an upload. The same tree gets another one each time.
+    pub fn of_upload(tree: Digest, cause: &CauseId) -> CommitId {
+        CommitId(format!("{}{tree}", Digest::of_json(&(tree, cause))))
+    }
+
+    /// All its digits.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl TryFrom<String> for CommitId {
+    type Error = BadCommitId;
+    fn try_from(text: String) -> Result<CommitId, BadCommitId> {
+        let is_id = matches!(text.len(), 40 | 64) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if is_id { Ok(CommitId(text)) } else { Err(BadCommitId(text)) }
+    }
+}
+
+impl fmt::Display for CommitId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0[..8])
+    }
+}
+
+impl Commit {
+    /// The verdict and the first line of its reason.
+    pub fn summary(&self) -> String {
+        match self.reason.lines().next() {
+            Some(reason) => format!("{}: {reason}", self.verdict.as_str()),
+            None => self.verdict.as_str().to_owned(),
+        }
+    }
+}
+
+impl Verdict {
+    /// The word for people.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Verdict::Queued => "queued",
+            Verdict::Deploying => "deploying",
+            Verdict::Deployed => "deployed",
+            Verdict::Unchanged => "unchanged",
+            Verdict::Refused => "refused",
+            Verdict::RolledBack => "rolled back",
+            Verdict::Skipped => "skipped",
+        }
+    }
+
+    /// Whether the commit is tried again only on request.
+    pub fn is_bad(self) -> bool {
+        matches!(self, Verdict::Refused | Verdict::RolledBack)
+    }
+
+    /// Whether another verdict will follow.
+    pub fn is_pending(self) -> bool {
+        matches!(self, Verdict::Queued | Verdict::Deploying)
+    }
+}

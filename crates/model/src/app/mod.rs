@@ -1,0 +1,22 @@
+//! Apps. [`App`] reads the records of one together.
+//!
+//! A [`Commit`] becomes a [`Release`]: the objects of its spec, each with the [`Tree`] of files that it runs in.
+//! [`DeployState`] says which release runs and which one is rolled out. A node's [`Checkout`] lists the trees that it has.
+
+mod commit;
+mod git_url;
+mod owners;
+mod project;
+mod records;
+mod release;
+mod state;
+mod tree;
+
+pub use commit::{ArchivedCommit, BadCommitId, Commit, CommitId, CommitInfo, Source, Verdict};
+pub use git_url::{GitUrl, is_ref_name};
+pub use owners::Owners;
+pub use project::{Project, RemovedApp, Repository};
+pub use records::{App, owner, stays};
+pub use release::{Release, ReleaseObject, UsedFiles};
+pub use state::{Checkout, Current, DeployState, Phase, Rollout};
+pub use tree::{BuiltImage, CommitFile, CommitFiles, Encryption, LAUNCHER, Tree, TreeEntry, join};

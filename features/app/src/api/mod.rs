@@ -1,0 +1,142 @@
+//! Deploys over HTTP.
+//!
+//! | request | response |
+//! |---|---|
+//! | `GET /api/deploys`, `GET /api/deploys/{name}` | [`DeployDetails`] |
+//! | `POST /api/deploys/{name}/diff` with [`Revision`] | [`Diff`] |
+//! | `POST /api/deploys/{name}/back/plan` with [`Revision`] | [`Diff`] |
+//! | `POST /api/deploys/{name}/back` with [`Revision`], `/pause` with [`Pause`], `/resume`, `/sync`, `/retry`, `/promote`, `/abort` | as for `/api/apply` |
+//! | `GET /api/apps/{name}` | [`AppDetails`] |
+//! | `POST /api/apps/{name}/missing` with the id of a tree | the digests to send next |
+//! | `PUT /api/apps/{name}/files` with a tar archive | 200 |
+//! | `POST /api/apps/{name}/files` with digests | a tar archive |
+//! | `POST /api/apps/{name}/plan`, `/releases` with [`NewRelease`] | [`Diff`], [`Queued`] |
+//! | `POST /api/apps/{name}/remove`, with `?force=true` even if others call it | as for `/api/apply` |
+
+pub mod apps;
+pub mod http;
+
+use crate::decide::default_spec::Settings;
+use regrow_control::apply::Difference;
+use regrow_control::features::app::{Health, UploadSettings};
+use regrow_control::features::route::RouteStatus;
+use regrow_model::app::{CommitId, Project};
+use regrow_model::{Digest, Name};
+use serde::{Deserialize, Serialize};
+
+/// Which commit is meant.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Revision {
+    /// The first digits of a commit of the history. For a diff also a branch, a tag or a full id.
+    pub revision: Option<String>,
+}
+
+/// The body of a rollback.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Rollback {
+    /// See [`Revision::revision`].
+    pub revision: Option<String>,
+    /// Instances may start without the data that they have now.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub orphan_data: bool,
+}
+
+/// The body of a pause.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Pause {
+    /// The reason, for others.
+    pub why: String,
+}
+
+/// The changes that a commit would make.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Diff {
+    /// The commit.
+    pub commit: CommitId,
+    /// Object by object.
+    pub differences: Vec<Difference>,
+    /// Why it would be refused.
+    pub refused: Option<String>,
+}
+
+/// An app as it runs; empty before its first release.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct AppDetails {
+    /// Its sizes and domains.
+    pub settings: Settings,
+    /// Its routes.
+    pub routes: Vec<RouteStatus>,
+    /// `None`: the agent is older than 0.3.0, and refuses [`NewRelease::project`].
+    #[serde(default)]
+    pub origin: Option<Origin>,
+    /// Whether its current release works, with its newest secrets.
+    #[serde(default)]
+    pub health: Health,
+    /// Its groups that have no healthy instance.
+    #[serde(default)]
+    pub groups_down: Vec<Name>,
+    /// A line for each database that keeps its earlier version until an absent replica is back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub postponed: Vec<String>,
+}
+
+/// The source of an app from a folder; empty for a new app.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Origin {
+    /// Its project, if a client has reported one.
+    pub project: Option<Project>,
+    /// The subjects of its last healthy releases, which begin with their commits by default.
+    pub subjects: Vec<String>,
+    /// Its name as a copy.
+    #[serde(rename = "as")]
+    pub copy: Option<Name>,
+    /// Only its data is left.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_removed: bool,
+}
+
+/// An upload that is to be deployed.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewRelease {
+    /// Its files.
+    pub tree: Digest,
+    /// As the client says. The audit log has the caller.
+    pub author: String,
+    /// One line about it.
+    pub subject: String,
+    /// The flags that the deploy keeps.
+    #[serde(default, skip_serializing_if = "UploadSettings::is_empty")]
+    pub settings: UploadSettings,
+    /// For a plan, secrets that count as present, because the client sets them before the release.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub new_secrets: Vec<Name>,
+    /// The project that it comes from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<Project>,
+}
+
+/// An upload that waits for its rollout.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Queued {
+    /// Its id in the history.
+    pub commit: CommitId,
+    /// Its changes to the release that runs now.
+    pub differences: Vec<Difference>,
+    /// The store's revision that has it.
+    pub revision: Option<regrow_model::Revision>,
+}
+
+impl Diff {
+    /// From the differences, or the reason of a refusal.
+    pub fn new(commit: CommitId, result: Result<Vec<Difference>, impl std::error::Error>) -> Diff {
+        Diff {
+            commit,
+            refused: result.as_ref().err().map(ToString::to_string),
+            differences: result.unwrap_or_default(),
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! `regrow deploy` in the folder of an app.
+
+use super::app_folder::{AppFlags, AppFolder};
+use super::compose::Values;
+use super::secrets::{self, EnvFile, SecretValues};
+use super::ship::Shipment;
+use super::{diff, follow, git, local_state, project};
+use crate::api::{AppDetails, Diff, NewRelease, Queued};
+use crate::decide::default_spec::Settings;
+use crate::decide::project::{Domains, Mismatch};
+use crate::decide::state_warnings::{AppState, LocalState, SpecSource};
+use clap::Args;
+use regrow_build::app::Slug;
+use regrow_build::cache::CacheFolder;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, plain, print, say};
+use regrow_client::plan::differences;
+use regrow_control::apply::Verb;
+use regrow_control::features::app::UploadSettings;
+use regrow_model::app::Project;
+use regrow_model::spec::{Group, Spec};
+use regrow_model::{Kind, Name};
+use std::path::PathBuf;
+
+#[derive(Args, Default, PartialEq)]
+pub(super) struct Folder {
+    #[command(flatten)]
+    app: AppFlags,
+    /// Give the app the variables of this file, as secrets. Later releases keep them. For a Compose file, it replaces .env
+    #[arg(long, value_name = "FILE")]
+    env_file: Option<PathBuf>,
+    /// The release's description in `regrow deploy ls`. Default: the subject of the last commit
+    #[arg(long, short, value_name = "TEXT")]
+    message: Option<String>,
+    /// Replace the app of this name even if it seems to be another project. This one gets its variables and data
+    #[arg(long)]
+    take_over: bool,
+    /// Print the app's spec, and deploy nothing
+    #[arg(long, conflicts_with_all = ["dry_run", "json"])]
+    print: bool,
+    /// Build and send the files, and print what would change, without changing it
+    #[arg(long)]
+    dry_run: bool,
+    /// Print JSON instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+impl Folder {
+    /// Whether any flag was given. `--dry-run` before a command must not pass for that command's own.
+    pub(super) fn has_flags(&self) -> bool {
+        *self != Folder::default()
+    }
+
+    pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
+        let folder = AppFolder::open(&self.app, self.print)?;
+        let app = &folder.deploy;
+        // Before the build, so that a wrong cluster or a missing right shows at once.
+        let current = match client.get::<AppDetails>(&format!("/api/apps/{app}")).await {
+            Err(failure) if self.print && failure.code == Code::Unreachable => Settings::default(),
+            running => running?.settings,
+        };
+        let scratch = CacheFolder::of_environment().scratch()?;
+        let mut slug = Slug::new(&scratch, &folder.path);
+        let sources = if self.print { Vec::new() } else { slug.source_paths()? };
+        let env_file = self.read_env_file(&folder, &sources, &current)?;
+        let values = if self.print && self.env_file.is_none() {
+            Values::Stored
+        } else {
+            Values::Local(self.env_file.as_deref())
+        };
+        let (text, mut secrets) = folder.spec(&mut slug, &current, values)?;
+        if self.print {
+            return print(&text);
+        }
+        let environment = env_file.map(|file| {
+            secrets.extend(file.secrets);
+            file.variables
+        });
+        let resolved = folder.build(&mut slug, &text)?;
+        // The agent reports the errors of a derived spec.
+        let spec = resolved
+            .clone()
+            .or_else(|| folder.resolve(&text).ok())
+            .map_or_else(|| Spec::empty(app), |resolved| resolved.spec);
+        report_state(&folder, &slug, &spec, &secrets);
+        let tree = Shipment::of(slug.files, resolved.as_ref())?.send(client, app).await?;
+        drop(scratch);
+
+        let env_file = self.env_file.as_ref().filter(|_| folder.is_compose()).map(|path| path.display().to_string());
+        let domain = self.app.copy.as_ref().map(|_| self.app.domain.clone()).unwrap_or_default();
+        let author = git::output(&folder.path, &["config", "user.name"]).or(std::env::var("USER").ok());
+        let subject = self.message.clone().or_else(|| git::output(&folder.path, &["log", "-1", "--format=%h %s"]));
+        let mut release = NewRelease {
+            tree,
+            author: author.unwrap_or_else(|| "unknown".to_owned()),
+            subject: subject.unwrap_or_else(|| "from a folder".to_owned()),
+            settings: UploadSettings { copy: self.app.copy.clone(), domain, environment, env_file },
+            new_secrets: secrets.keys().cloned().collect(),
+            project: None,
+        };
+        release.project = self.identify(client, &folder, &sources, &spec, &release).await?;
+        self.release(client, app, &release, &secrets).await
+    }
+
+    /// The folder's project, if the agent records projects.
+    ///
+    /// Errors: the app belongs to another project, and the user has not confirmed the takeover.
+    async fn identify(
+        &self,
+        client: &Client,
+        folder: &AppFolder<'_>,
+        sources: &[PathBuf],
+        spec: &Spec,
+        release: &NewRelease,
+    ) -> Result<Option<Project>, Failure> {
+        let app = &folder.deploy;
+        // Another project may have taken the name during the build.
+        let running: AppDetails = client.get(&format!("/api/apps/{app}")).await?;
+        let Some(origin) = &running.origin else { return Ok(None) };
+        let project = project::describe(folder, sources, self.env_file.as_deref());
+        let is_new = origin.project.is_none() && origin.subjects.is_empty();
+        // The agent refuses to turn an app into a copy, or a copy into an app.
+        let is_refused = origin.copy != self.app.copy && !origin.is_removed;
+        if self.take_over || is_new || is_refused {
+            return Ok(Some(project));
+        }
+        let named = match (folder.spec_source(), &self.app.copy) {
+            (SpecSource::Written, None) => spec.routes.values().flat_map(|route| &route.domain).collect(),
+            _ => self.app.domain.iter().collect(),
+        };
+        let domains = Domains::compare(&running.settings.domains.values().flatten().collect(), &named);
+        match project::check(folder, sources, &project, origin, domains) {
+            Ok(()) => {}
+            Err(Mismatch::Domain(_))
+                if origin.project.is_none() && changes_only_routes(client, app, release).await? => {}
+            Err(mismatch) => project::confirm_takeover(app, origin, &mismatch, self.dry_run)?,
+        }
+        Ok(Some(project))
+    }
+
+    /// A Compose file reads its variables itself.
+    fn read_env_file(
+        &self,
+        folder: &AppFolder<'_>,
+        sources: &[PathBuf],
+        current: &Settings,
+    ) -> Result<Option<EnvFile>, Failure> {
+        match &self.env_file {
+            _ if self.print => Ok(None),
+            None => {
+                if self.app.copy.is_some() {
+                    secrets::report_shipped(sources);
+                }
+                self.check_without_env_file(folder, current).map(|()| None)
+            }
+            Some(path) => {
+                secrets::check_not_shipped(path, &folder.path, sources)?;
+                (!folder.is_compose()).then(|| EnvFile::read(path, &folder.deploy)).transpose()
+            }
+        }
+    }
+
+    /// A Compose file then reads `.env`, which must not replace the secrets of another file, or give a copy those of the app.
+    fn check_without_env_file(&self, folder: &AppFolder<'_>, current: &Settings) -> Result<(), Failure> {
+        let has_default = folder.path.join(".env").is_file();
+        if !folder.is_compose() {
+            if has_default && current.sizes.is_empty() {
+                say(".env stays on this machine. To give the app such variables, add `--env-file FILE`.");
+            }
+            Ok(())
+        } else if let Some(file) = &current.env_file {
+            let deploy = &folder.deploy;
+            Err(Failure::usage(format!(
+                "{deploy} has its variables from a file: add `--env-file {}` again",
+                plain(file)
+            )))
+        } else if has_default && self.app.copy.is_some() {
+            Err(Failure::usage("the copy would get the app's passwords from .env: add `--env-file FILE` with its own"))
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn release(
+        &self,
+        client: &Client,
+        app: &Name,
+        release: &NewRelease,
+        secrets: &SecretValues,
+    ) -> Result<(), Failure> {
+        let mut has_changed_secrets = false;
+        // A new value reaches the groups that use it at once, so none is set for a release that is refused.
+        if self.dry_run || !secrets.is_empty() {
+            let plan: Diff = client.post(&format!("/api/apps/{app}/plan"), release).await?;
+            if plan.refused.is_none() {
+                has_changed_secrets = secrets::set(client, secrets, self.dry_run).await?;
+            }
+            if self.dry_run || plan.refused.is_some() {
+                return diff::show(&plan, "this release", self.json && self.dry_run);
+            }
+        }
+        let queued: Queued = client.post(&format!("/api/apps/{app}/releases"), release).await?;
+        say(format!("Release {} of {app}\n{}", queued.commit, differences(&queued.differences)).trim_end());
+        follow::run(client, app, &queued, self.json).await.map_err(|mut failure| {
+            if has_changed_secrets {
+                failure.message += "\n  the secrets keep their new values; to undo that, deploy with the earlier ones";
+            }
+            failure
+        })
+    }
+}
+
+/// Whether a release is the running one with other domains.
+async fn changes_only_routes(client: &Client, app: &Name, release: &NewRelease) -> Result<bool, Failure> {
+    let plan: Diff = client.post(&format!("/api/apps/{app}/plan"), release).await?;
+    // A release command counts as created.
+    let mut changed = plan.differences.iter().filter(|difference| difference.verb != Verb::Create);
+    Ok(changed.all(|difference| difference.object.kind == Kind::Route))
+}
+
+/// Warns of state that the app's instances would not share, and of data that one machine holds.
+fn report_state(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets: &SecretValues) {
+    let volumes = |group: &Group| match (group.image_folder(), &group.image) {
+        (Some(source), _) => slug.volumes_of_built(&source),
+        (None, Some(image)) => slug.volumes_of(image),
+        (None, None) => Vec::new(),
+    };
+    let image_volumes = spec.groups.iter().map(|(name, group)| (name, volumes(group))).collect();
+    let mut local = local_state::find(&folder.path);
+    let urls = secrets.iter().filter(|(_, value)| value.starts_with("sqlite") && value.contains(":/"));
+    local.extend(urls.map(|(name, _)| LocalState::SqliteUrl(name.clone())));
+    let state = AppState { spec, source: folder.spec_source(), image_volumes, local };
+    for [finding, remedy] in state.warnings() {
+        say(format!("warning: {}\n  {}", plain(&finding), plain(&remedy)));
+    }
+    if state.has_data() {
+        let app = &folder.deploy;
+        say(format!("{app} has data. Data with one copy does not survive the loss of its machine, so back it up."));
+    }
+}

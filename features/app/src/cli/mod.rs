@@ -1,0 +1,269 @@
+mod app_folder;
+mod compose;
+mod diff;
+mod folder;
+mod follow;
+mod git;
+mod local_state;
+mod ls;
+mod pack;
+mod project;
+mod secrets;
+mod ship;
+mod wait;
+
+use crate::api::{Diff, Pause, Revision, Rollback};
+use clap::{Args, Subcommand};
+use regrow_api::wire::Applied;
+use regrow_client::confirm::{can_ask, confirm};
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, say};
+use regrow_client::plan::differences;
+use regrow_client::target::Target;
+use regrow_control::features::app::{DeployDetails, DeployError};
+use regrow_model::Name;
+use regrow_model::app::Source;
+use wait::Wait;
+
+/// Deploy the app in this folder, or list and roll back releases
+///
+/// Without a command, it builds the app by its regrow.yaml, Procfile, Dockerfile or
+/// compose.yaml, sends the files that the cluster lacks, and follows the rollout.
+/// The exit code is 3 if the plan is not accepted, and 1 if the release or a new variable fails.
+/// Ctrl-C does not stop a rollout; `regrow deploy back` does.
+///
+/// The commands are also for the repositories in the section `deploy` of the spec.
+/// The name can be left out in the app's folder, or if there is only one deploy.
+///
+/// Examples:
+///   regrow deploy --domain shop.example.com
+///   regrow deploy --as staging --domain staging.example.com --env-file .env.staging
+///   regrow deploy ls
+///   git push && regrow deploy sync shop --wait 5m
+///   regrow deploy diff shop my-branch
+///   regrow deploy back shop 3f9a1c07
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub struct Deploy {
+    #[command(subcommand)]
+    command: Option<AnyCommand>,
+    #[command(flatten)]
+    folder: folder::Folder,
+}
+
+#[derive(Subcommand)]
+enum AnyCommand {
+    #[command(flatten)]
+    ForDeploy(Command),
+    #[command(hide = true)]
+    Pack(pack::Pack),
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// List deploys, and their commits with the verdict on each
+    Ls {
+        /// Only this deploy, with its whole history. Default: all, with their last 10 commits
+        name: Option<Name>,
+        /// Print JSON instead of text
+        #[arg(long)]
+        json: bool,
+    },
+    /// Show what was changed by hand, and what a commit would change
+    ///
+    /// REVISION can also be a branch or a tag. Default: the head of the deploy's branch. Nothing is changed. The exit
+    /// code is 3 if the commit would be refused.
+    Diff {
+        #[command(flatten)]
+        commit: WhichCommit,
+        /// Print JSON instead of text
+        #[arg(long)]
+        json: bool,
+    },
+    /// Fetch the branch now
+    Sync(Change),
+    /// Return to an earlier healthy release, and pause a deploy from git
+    ///
+    /// Without REVISION, it returns to the commit before the one that runs, or cancels the rollout that is under way.
+    /// It works without the git server. To stay there, run `git revert` and then `regrow deploy resume`.
+    Back {
+        #[command(flatten)]
+        commit: WhichCommit,
+        /// Print what would change, without changing it
+        #[arg(long, conflicts_with = "wait")]
+        dry_run: bool,
+        /// Confirm that the earlier release lacks some of today's data
+        #[arg(long)]
+        orphan_data: bool,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Deploy nothing new, and keep changes that are made by hand
+    Pause {
+        /// The deploy
+        name: Option<Name>,
+        /// The reason, for others who look at the cluster meanwhile
+        #[arg(long, value_name = "TEXT", default_value = "no reason was given")]
+        why: String,
+    },
+    /// End a pause
+    Resume(Change),
+    /// Try the newest release again after it was refused or rolled back
+    Retry(Change),
+    /// End the canaries of the new release early, and roll it out
+    Promote(Change),
+    /// Stop the canaries of the new release, and roll it back
+    Abort {
+        /// The deploy
+        name: Option<Name>,
+    },
+    /// Stop and remove an app that was deployed from a folder. Its data stays on the nodes
+    Rm {
+        /// The app, or a copy such as staging-shop
+        name: Name,
+        /// Do not ask
+        #[arg(long, short)]
+        yes: bool,
+        /// Remove it even if another app, a job or a route calls it
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+#[derive(Args)]
+struct Change {
+    /// The deploy
+    name: Option<Name>,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+#[derive(Args)]
+struct WhichCommit {
+    /// The deploy
+    name: Option<String>,
+    /// A commit's id, or its first digits
+    revision: Option<String>,
+}
+
+impl Deploy {
+    /// Runs the command.
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+        let command = match self.command {
+            None => return self.folder.run(&target.client()?).await,
+            Some(AnyCommand::Pack(pack)) => return pack.run(),
+            Some(AnyCommand::ForDeploy(command)) => command,
+        };
+        let client = &target.client()?;
+        if self.folder.has_flags() {
+            return Err(Failure::usage("flags before the command are for deploying a folder: write them after it"));
+        }
+        let all: Vec<DeployDetails> = client.get("/api/deploys").await?;
+        match command {
+            Command::Ls { name: None, json } => ls::all(&all, json),
+            Command::Ls { name, json } => ls::one(choose(&all, name)?, json),
+            Command::Diff { commit, json } => {
+                let (deploy, revision) = commit.choose(&all)?;
+                diff::run(client, deploy, &revision, json).await
+            }
+            Command::Back { commit, dry_run, orphan_data, wait } => {
+                let (deploy, revision) = commit.choose(&all)?;
+                let plan: Diff = client.post(&route(deploy, "back/plan"), &revision).await?;
+                if dry_run {
+                    return diff::show(&plan, &format!("{} {}", deploy.status.source.noun(), plan.commit), wait.json);
+                }
+                let rollback = Rollback { revision: Some(plan.commit.as_str().to_owned()), orphan_data };
+                let applied = client.post(&route(deploy, "back"), &rollback).await?;
+                let (commit, name) = (&plan.commit, &deploy.status.name);
+                say(match deploy.status.source {
+                    Source::Git => {
+                        format!("Going back to {commit}. New commits wait until `regrow deploy resume {name}`.")
+                    }
+                    Source::Upload => {
+                        format!("Going back to {commit}.\n{}", differences(&plan.differences)).trim_end().to_owned()
+                    }
+                });
+                wait.run(client, deploy, &applied, Some(commit)).await
+            }
+            Command::Pause { name, why } => {
+                let deploy = choose(&all, name)?;
+                let _: Applied = client.post(&route(deploy, "pause"), &Pause { why }).await?;
+                say(format!("Nothing is deployed until `regrow deploy resume {}`.", deploy.status.name));
+                Ok(())
+            }
+            Command::Promote(change) => change.run(client, &all, "promote", "rolls its new release out").await,
+            Command::Abort { name } => {
+                let deploy = choose(&all, name)?;
+                let _: Applied = client.post(&route(deploy, "abort"), &()).await?;
+                say(format!("Deploy {} rolls its new release back.", deploy.status.name));
+                Ok(())
+            }
+            Command::Rm { name, yes, force } => remove(client, choose(&all, Some(name))?, yes, force).await,
+            Command::Sync(change) => change.run(client, &all, "sync", "fetches its branch").await,
+            Command::Resume(change) => change.run(client, &all, "resume", "is resumed").await,
+            Command::Retry(change) => change.run(client, &all, "retry", "tries its newest release again").await,
+        }
+    }
+}
+
+impl Change {
+    async fn run(self, client: &Client, all: &[DeployDetails], verb: &str, effect: &str) -> Result<(), Failure> {
+        let deploy = choose(all, self.name)?;
+        let applied = client.post(&route(deploy, verb), &()).await?;
+        say(format!("Deploy {} {effect}.", deploy.status.name));
+        self.wait.run(client, deploy, &applied, None).await
+    }
+}
+
+impl WhichCommit {
+    /// A single word that names no deploy is the revision, if the deploy's name can be left out.
+    fn choose(self, all: &[DeployDetails]) -> Result<(&DeployDetails, Revision), Failure> {
+        match (choose(all, None), self.name, self.revision) {
+            (Ok(default), Some(word), None) if all.iter().all(|it| word != it.status.name.as_str()) => {
+                Ok((default, Revision { revision: Some(word) }))
+            }
+            (_, name, revision) => {
+                let name = name.as_deref().map(Name::new).transpose().map_err(Failure::usage)?;
+                Ok((choose(all, name)?, Revision { revision }))
+            }
+        }
+    }
+}
+
+async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool, force: bool) -> Result<(), Failure> {
+    let (name, objects) =
+        (&deploy.status.name, Vec::from_iter(deploy.objects.iter().map(ToString::to_string)).join(", "));
+    match (is_confirmed || objects.is_empty(), can_ask()) {
+        (true, _) => {}
+        (false, true) => confirm(&format!("Remove {objects}?"))?,
+        (false, false) => return Err(Failure::usage(format!("this would remove {objects}: add --yes"))),
+    }
+    let query = if force { "?force=true" } else { "" };
+    let _: Applied = client.post(&format!("/api/apps/{name}/remove{query}"), &()).await?;
+    say(format!("Deploy {name} is removed. Its data stays on the nodes."));
+    Ok(())
+}
+
+fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, Failure> {
+    let has_apps = all.iter().any(|deploy| !deploy.status.source.is_git());
+    let own: Vec<&DeployDetails> = all.iter().filter(|deploy| deploy.status.preview_of.is_none()).collect();
+    match (name.or_else(|| app_folder::app_here().filter(|_| has_apps)), &own[..]) {
+        (Some(name), _) => {
+            let found = all.iter().find(|deploy| deploy.status.name == name);
+            found.ok_or_else(|| Failure::new(Code::NotFound, DeployError::NotFound(name)))
+        }
+        (None, [only]) => Ok(only),
+        (None, []) => Err(Failure::new(
+            Code::NotFound,
+            "nothing is deployed, from a folder or by the section `deploy` of the spec",
+        )),
+        (None, _) => {
+            let names: Vec<&str> = all.iter().map(|deploy| deploy.status.name.as_str()).collect();
+            Err(Failure::usage(format!("name one of the deploys: {}", names.join(", "))))
+        }
+    }
+}
+
+fn route(deploy: &DeployDetails, verb: &str) -> String {
+    format!("/api/deploys/{}/{verb}", deploy.status.name)
+}

@@ -1,0 +1,82 @@
+//! `--wait` of the commands that change a deploy.
+
+use clap::Args;
+use regrow_api::wire::Applied;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure, print_json, say};
+use regrow_control::features::app::{DeployDetails, Progress};
+use regrow_model::app::CommitId;
+use std::time::{Duration, Instant};
+
+const POLL: Duration = Duration::from_millis(200);
+
+#[derive(Args)]
+pub(super) struct Wait {
+    /// Wait for the verdicts, at most this long. The exit code is 1 if the last commit fails
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    wait: Option<Duration>,
+    /// Print JSON instead of text
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+impl Wait {
+    /// Prints new verdicts until the deploy is idle. `goal`: the commit that must run then; default: the branch's head.
+    pub(super) async fn run(
+        &self,
+        client: &Client,
+        before: &DeployDetails,
+        applied: &Applied,
+        goal: Option<&CommitId>,
+    ) -> Result<(), Failure> {
+        let Some(wait) = self.wait else { return if self.json { print_json(applied) } else { Ok(()) } };
+        let (start, name, mut known) = (Instant::now(), &before.status.name, before.commits.clone());
+        loop {
+            let now: DeployDetails = client.get(&format!("/api/deploys/{name}")).await?;
+            for commit in now.commits.iter().rev().filter(|commit| !commit.verdict.is_pending()) {
+                if !known
+                    .iter()
+                    .any(|old| (&old.info.id, old.verdict, old.at) == (&commit.info.id, commit.verdict, commit.at))
+                {
+                    say(format!("{} {}", commit.info.id, commit.summary()));
+                }
+            }
+            let is_fetching = now.fetching && goal.is_none();
+            if Some(now.revision) >= applied.revision && !is_fetching && now.status.state != Progress::Deploying {
+                return self.json.then(|| print_json(&now)).transpose().and_then(|_| result(&now, goal));
+            }
+            if start.elapsed() >= wait {
+                let (wait, why) =
+                    (humantime::format_duration(wait), now.status.notes.first().map_or("it fetches", String::as_str));
+                return Err(Failure::new(
+                    Code::TimedOut,
+                    format!("deploy {name} has not finished after {wait}: {why}"),
+                ));
+            }
+            known = now.commits;
+            tokio::time::sleep(POLL).await;
+        }
+    }
+}
+
+fn result(DeployDetails { status, head, commits, .. }: &DeployDetails, goal: Option<&CommitId>) -> Result<(), Failure> {
+    let on = if status.source.is_git() { "on " } else { "" };
+    let failure = |code, why: &str| {
+        Failure::new(code, format!("deploy {} stays {on}{}\n  {why}", status.name, status.position()))
+    };
+    match (status.state, goal) {
+        (Progress::Unreachable, None) => Err(failure(Code::Failed, &status.notes.join("\n  "))),
+        (Progress::Paused, None) => Err(failure(Code::Refused, &status.notes.join("\n  "))),
+        _ => match commits.iter().find(|it| Some(&it.info.id) == goal.or(head.as_ref())) {
+            Some(commit) if status.commit.as_ref() != Some(&commit.info.id) => {
+                let (id, verdict, reason) =
+                    (&commit.info.id, commit.verdict.as_str(), commit.reason.replace('\n', "\n  "));
+                Err(failure(Code::Failed, &format!("{} {id} was {verdict}: {reason}", status.source.noun())))
+            }
+            _ => {
+                say(format!("Deploy {} runs {}.", status.name, status.position()));
+                Ok(())
+            }
+        },
+    }
+}

@@ -1,0 +1,15 @@
+//! The files of apps on a node: uploaded [`blobs`], and the trees in a [`DeployFolder`].
+
+pub mod blobs;
+pub(crate) mod carry_over;
+mod decrypt;
+pub(crate) mod edit_watcher;
+mod error;
+pub mod folder;
+pub(crate) mod folder_list;
+pub mod pipe;
+pub(crate) mod scan;
+
+pub use decrypt::decrypt;
+pub use error::{FileError, cannot};
+pub use folder::DeployFolder;

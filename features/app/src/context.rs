@@ -1,0 +1,171 @@
+//! The shared context of the deploy tasks.
+
+use super::file_store::FileStore;
+use crate::client::blobs::Blobs;
+use crate::client::edit_watcher::EditWatcher;
+use crate::client::folder_list::FolderList;
+use regrow_agent::Agent;
+use regrow_api::AgentError;
+use regrow_control::features::app::Request;
+use regrow_control::reconcile::{Command, Reconciler};
+use regrow_model::{Name, View, desired, spec};
+use regrow_text::Secret;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// The wait after the store has failed.
+const STORE_RETRY: Duration = Duration::from_secs(2);
+
+/// Shared by all apps of an agent.
+pub struct Context {
+    /// The agent that runs the tasks.
+    pub agent: Agent,
+    /// The folder with a mirror for each app from git.
+    pub mirrors: PathBuf,
+    /// The folder with the [`Blobs`] of each app.
+    pub(super) uploads: PathBuf,
+    pub(super) edit_watcher: EditWatcher,
+}
+
+/// A secret of an app's settings cannot be read. The message names its key.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct UnreadableSecret(String);
+
+/// The records of deploys at one revision.
+pub struct Snapshot {
+    /// Of the checkouts it has only this node's.
+    pub view: View,
+    /// This node.
+    pub node: Name,
+    pub(super) leads: bool,
+}
+
+/// One task of one deploy.
+#[derive(Clone)]
+pub struct Task {
+    /// The context of all apps.
+    pub context: Arc<Context>,
+    /// The app.
+    pub name: Name,
+    snapshots: watch::Receiver<Arc<Snapshot>>,
+}
+
+impl Context {
+    /// The context of an agent.
+    pub fn new(agent: &Agent) -> Arc<Context> {
+        Arc::new(Context {
+            agent: agent.clone(),
+            mirrors: agent.data.join("git"),
+            uploads: agent.data.join("uploads"),
+            edit_watcher: EditWatcher::default(),
+        })
+    }
+
+    /// The records of all apps now.
+    pub async fn snapshot(&self) -> Result<Arc<Snapshot>, AgentError> {
+        self.agent.inspect(Snapshot::of).await.map(Arc::new)
+    }
+
+    pub(super) fn folder_list(&self) -> FolderList {
+        FolderList(self.agent.data.join("deploy-folders"))
+    }
+
+    /// The uploaded files of an app.
+    pub fn blobs(&self, app: &Name) -> Blobs {
+        Blobs { folder: self.uploads.join(app.as_str()) }
+    }
+
+    /// Also those of apps that were removed, or never deployed. Blocks.
+    pub(super) fn all_blobs(&self) -> impl Iterator<Item = Blobs> {
+        std::fs::read_dir(&self.uploads).into_iter().flatten().flatten().map(|entry| Blobs { folder: entry.path() })
+    }
+
+    /// The folder of a new app is beside the data folder, which other users cannot enter.
+    pub(super) fn folder_of_new(&self, app: &Name) -> String {
+        format!("{}/{app}", self.apps_folder())
+    }
+
+    pub(super) fn apps_folder(&self) -> String {
+        let data = std::path::absolute(&self.agent.data).unwrap_or_else(|_| self.agent.data.clone());
+        format!("{}-apps", data.components().as_path().display())
+    }
+
+    /// The files of an app's commits in the store.
+    pub fn files<'a>(&'a self, deploy: &'a Name) -> FileStore<'a> {
+        FileStore { store: &*self.agent.store, deploy }
+    }
+
+    /// Reads a secret of the settings. That happens at each use, so that a new token needs no restart.
+    pub async fn secret(
+        &self,
+        deploy: &desired::Deploy,
+        key: &str,
+        secret: Option<&spec::Secret>,
+    ) -> Result<Option<Secret>, UnreadableSecret> {
+        let Some(secret) = secret else { return Ok(None) };
+        self.agent.secrets.one(key, secret, &deploy.root).await.map(Some).map_err(UnreadableSecret)
+    }
+}
+
+impl Snapshot {
+    fn of(reconciler: &Reconciler) -> Snapshot {
+        let (all, node) = (reconciler.view(), reconciler.node());
+        let own = all
+            .checkouts
+            .iter()
+            .filter_map(|(name, nodes)| Some((name.clone(), [(node.clone(), nodes.get(node)?.clone())].into())));
+        let view = View {
+            revision: all.revision,
+            cluster: all.cluster.clone(),
+            deploys: all.deploys.clone(),
+            deploy_states: all.deploy_states.clone(),
+            archived_commits: all.archived_commits.clone(),
+            releases: all.releases.clone(),
+            owners: all.owners.clone(),
+            checkouts: own.collect(),
+            ..View::default()
+        };
+        Snapshot { view, node: node.clone(), leads: reconciler.leads() }
+    }
+}
+
+impl Task {
+    pub(crate) fn new(context: Arc<Context>, name: Name, mut snapshots: watch::Receiver<Arc<Snapshot>>) -> Task {
+        snapshots.mark_changed();
+        Task { context, name, snapshots }
+    }
+
+    /// Waits for the next snapshot. `None`: the agent is ending.
+    pub async fn next(&mut self) -> Option<Arc<Snapshot>> {
+        self.snapshots.changed().await.ok()?;
+        Some(self.snapshots.borrow_and_update().clone())
+    }
+
+    /// Records a result, and waits until the next snapshot has it. Returns whether the store took it.
+    pub async fn submit(&mut self, request: Request) -> bool {
+        let answer = self.context.agent.command(Command::Deploy(self.name.clone(), Box::new(request))).await;
+        match answer.map(|answer| answer.revision) {
+            Ok(None) => {}
+            Ok(Some(revision)) => {
+                // A store that was restored from a backup may not reach this revision for long.
+                let _ =
+                    tokio::time::timeout(STORE_RETRY, self.snapshots.wait_for(|it| it.view.revision >= revision)).await;
+                self.snapshots.mark_changed();
+            }
+            Err(error) => {
+                self.wait_after(&error.to_string()).await;
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Waits after a failure that others report, such as an outage of the store.
+    pub(super) async fn wait_after(&self, error: &str) {
+        tracing::debug!("deploy/{} waits: {error}", self.name);
+        tokio::time::sleep(STORE_RETRY).await;
+    }
+}

@@ -1,0 +1,28 @@
+//! Turns the spec of an app into that of a copy, which runs beside the app with its own names, domains and secrets.
+//!
+//! Relative data is separate already, because each deploy has its own folder. What cannot be separated is refused.
+
+mod domains;
+mod overlap;
+#[cfg(test)]
+mod tests;
+
+use crate::decide::error::SourceError;
+use regrow_model::desired;
+use regrow_model::spec::{EnvironmentValue, Spec};
+use regrow_spec::names;
+use std::collections::BTreeMap;
+
+/// `original`: the spec without the keys of `copies`; `spec`: with them.
+pub(super) fn make(wanted: &desired::Deploy, original: &Spec, spec: &mut Spec) -> Result<(), SourceError> {
+    let Some((name, stage)) = wanted.spec.copy.as_ref().zip(wanted.stage()) else { return Ok(()) };
+    overlap::check(original, spec).map_err(|why| SourceError::Overlap { overlap: why, stage: stage.to_owned() })?;
+    domains::replace(original, spec, &wanted.spec.domain)?;
+    names::add_prefixes(spec, name, stage)?;
+    let domain = wanted.spec.domain.first().map(|domain| ("REGROW_DOMAIN", domain.to_string()));
+    let variables = domain.into_iter().chain([("REGROW_COPY", name.to_string())]);
+    let variables: BTreeMap<_, _> = variables.map(|(name, it)| (name.to_owned(), EnvironmentValue::Text(it))).collect();
+    spec.groups.values_mut().for_each(|group| group.environment.extend(variables.clone()));
+    spec.jobs.values_mut().for_each(|job| job.add_variables(&variables));
+    Ok(())
+}

@@ -1,0 +1,96 @@
+//! The spec of an app that has only a Procfile or a Dockerfile.
+
+use regrow_model::{Domain, Name};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+/// One of them survives the loss of a node.
+const WEB_SIZE: u32 = 2;
+/// The port of an image that exposes none. It is also in the variable `PORT`.
+const PORT: u16 = 8080;
+
+/// The settings of a running app that its next release keeps, because no file has them.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Settings {
+    /// By group.
+    pub sizes: BTreeMap<String, u32>,
+    /// By route.
+    pub domains: BTreeMap<String, Vec<Domain>>,
+    /// The node for containers that reach each other by name: where the app has its data, else where it runs.
+    #[serde(default)]
+    pub node: Option<Name>,
+    /// Whether it has Docker networks, as an app from a Compose file does.
+    #[serde(default)]
+    pub has_networks: bool,
+    /// The cluster has a private network, through which containers reach each other on any node.
+    #[serde(default)]
+    pub is_private: bool,
+    /// It runs, and all its groups are tied to nodes.
+    #[serde(default)]
+    pub is_pinned: bool,
+    /// The `--env-file` with which its Compose file was last deployed.
+    #[serde(default)]
+    pub env_file: Option<String>,
+}
+
+/// Why a Procfile gives no spec.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants are")]
+pub enum ProcfileError {
+    #[error("the Procfile has no process that keeps running")]
+    NoService,
+    #[error("--domain needs a line `web: COMMAND` in the Procfile")]
+    NoWeb,
+}
+
+/// Writes the spec of one app.
+pub struct DefaultSpec<'a> {
+    /// Its name, with which the names of its groups begin.
+    pub app: &'a Name,
+    /// Empty: the ones that it has.
+    pub domains: &'a [Domain],
+    /// Of its current release.
+    pub current: &'a Settings,
+}
+
+impl DefaultSpec<'_> {
+    /// `processes`: each type with its line for the shell.
+    pub fn of_procfile(&self, processes: &[(String, String)]) -> Result<String, ProcfileError> {
+        let command = |line: &str| format!("[sh, -c, {}]", json!(line.replace('$', "$$")));
+        let find = |wanted: &str| processes.iter().find(|(kind, _)| kind == wanted);
+        let services = processes.iter().filter(|(kind, _)| !matches!(kind.as_str(), "release" | "console"));
+        let (main, _) = find("web").or(services.clone().next()).ok_or(ProcfileError::NoService)?;
+        if main != "web" && !self.domains.is_empty() {
+            return Err(ProcfileError::NoWeb);
+        }
+        let release = find("release")
+            .map(|(_, line)| format!("release: {{in: {}, command: {}}}\n", self.name(main), command(line)));
+        let groups: String =
+            services.map(|(kind, line)| self.group(kind, vec![format!("command: {}", command(line))])).collect();
+        Ok(format!("app: {}\n{}groups:\n{groups}", self.app, release.unwrap_or_default()))
+    }
+
+    /// `exposed`: the TCP ports of its image.
+    pub fn of_dockerfile(&self, exposed: &[u16]) -> String {
+        let port = exposed.iter().copied().filter(|port| ![22, 443].contains(port)).min().unwrap_or(PORT);
+        let keys = ["provider: docker", "image: .", "init: true", &format!("port: {port}")].map(str::to_owned);
+        format!("app: {}\ngroups:\n{}", self.app, self.group("web", keys.into()))
+    }
+
+    fn group(&self, kind: &str, mut keys: Vec<String>) -> String {
+        let (name, is_web) = (self.name(kind), kind == "web");
+        keys.extend(self.current.sizes.get(&name).or(is_web.then_some(&WEB_SIZE)).map(|size| format!("size: {size}")));
+        if is_web {
+            keys.push("check: {tcp: true}".to_owned());
+            let given = Some(self.domains).filter(|given| !given.is_empty());
+            let domains = given.or(self.current.domains.get(&name).map(Vec::as_slice));
+            keys.extend(domains.map(|domains| format!("domain: {}", json!(domains))));
+        }
+        format!("  {name}:\n    {}\n", keys.join("\n    "))
+    }
+
+    fn name(&self, kind: &str) -> String {
+        format!("{}-{}", self.app, kind.to_ascii_lowercase())
+    }
+}

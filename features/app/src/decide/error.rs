@@ -1,0 +1,110 @@
+//! Everything that can be wrong with the files of an app.
+
+use regrow_model::{Name, Ref};
+use std::io;
+
+/// Why a commit or an upload is refused. The first line stands alone, and no line of a file is quoted: the reason goes to
+/// the forge and to chat.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum SourceError {
+    #[error("{}", .0.join("\n"))]
+    Spec(Vec<String>),
+    #[error("package.json is no spec: to build the app, add `build: true`; or name the spec in `path`")]
+    PackageJson,
+    #[error("the commit has no *.yaml, *.yml or *.json file in ./{0}; check `path`")]
+    NoSpec(String),
+    #[error("the spec is for cluster `{named}`, but this is cluster `{cluster}`")]
+    OtherCluster { named: Name, cluster: Name },
+    #[error("`{key}` cannot come from {origin}; move it to the spec that you apply with `regrow apply`")]
+    ClusterSection { key: String, origin: &'static str },
+    #[error("{0:?} is not the name of a variable, or is set by Regrow")]
+    BadVariable(String),
+    #[error("commits are not built: for `build` or `image: .`, add `build: true` to the deploy")]
+    NotBuilt,
+    #[error("{object}: {error}")]
+    OfObject { object: Ref, error: Box<SourceError> },
+
+    #[error("the commit has no file {0}")]
+    NoFile(String),
+    #[error("{file}: {error}")]
+    Unreadable { file: String, error: io::Error },
+    #[error("{0} is outside the spec's folder, which is all that is deployed")]
+    Outside(String),
+    #[error("the link {path} leads to {target}, outside the spec's folder, which is not deployed")]
+    LinkOutside { path: String, target: String },
+    #[error("the path {0:?} is not safe to check out")]
+    UnsafePath(String),
+    #[error("{0} is in Git LFS, which is not fetched; commit the file itself, or use an image")]
+    GitLfs(String),
+    #[error("`{key}` names {path}, which is not in the spec's folder of this commit")]
+    NoPath { key: &'static str, path: String },
+    #[error("template/{template} writes to {path}, {why}")]
+    Destination { template: Name, path: String, why: PathError },
+    #[error("group/{group} has its data in {path}, {why}")]
+    Data { group: Name, path: String, why: PathError },
+    #[error("group/{group} mounts {path} without `:ro`, {why}")]
+    WritableMount { group: Name, path: String, why: PathError },
+    #[error("group/{group} mounts {path}, {why}")]
+    Mount { group: Name, path: String, why: PathError },
+
+    #[error("{0} is encrypted, but specs and templates are stored as plain text")]
+    EncryptedSpec(String),
+    #[error("{0} was committed beside {0}.age; remove it, and change the secret that is in it")]
+    BesideEncrypted(String),
+    #[error(
+        "`decrypt` names {0}, which is no encrypted file; write paths from the spec's folder, without .age, as in staging/*"
+    )]
+    NothingToDecrypt(String),
+    #[error("{0} is encrypted, and the deploy has no `age_key`")]
+    NoAgeKey(String),
+    #[error("{object} uses the secret `{secret}`; allow that with `secrets: [{secret}]` in the deploy")]
+    SecretNotAllowed { object: Ref, secret: Name },
+    #[error("the secret {0} is not encrypted; change it, and encrypt it with age or sops")]
+    PlainSecret(String),
+    #[error("the secret {0} is missing; commit {0}.age, or use an absolute path")]
+    MissingSecret(String),
+
+    #[error("{overlap}; change that in `copies.{stage}` of the spec")]
+    Overlap { overlap: Overlap, stage: String },
+    #[error("the copy has a domain, but the app has none to replace; give its web group a `domain`")]
+    NoDomainToReplace,
+    #[error("the copy would get `{0}`, which is no domain; name one in `copies` of the spec")]
+    BadDomain(String),
+    #[error(transparent)]
+    Name(#[from] regrow_spec::names::NamingError),
+}
+
+/// Why a path cannot be written to or mounted. The message follows the path.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants are")]
+pub enum PathError {
+    #[error("which is outside the spec's folder; use an absolute path")]
+    Outside,
+    #[error("which is in the repository: the next commit would replace what is written there")]
+    Committed,
+    #[error("which needs a fixed folder outside the repository before the variable, as in data/${{SLOT}}")]
+    NoFixedFolder,
+    #[error("which has both committed and written files; give the written ones a folder of their own")]
+    Mixed,
+    #[error("which is not in the commit")]
+    Missing,
+}
+
+/// Something that a copy would share with its app.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum Overlap {
+    #[error("group/{0} has cloud machines, which a copy cannot have")]
+    Machines(Name),
+    #[error("{object} would share {resource} with the app itself")]
+    Resource { object: Ref, resource: String },
+    #[error("`{variable}` of group/{group} would lead to group/{server} of the app itself")]
+    Address { variable: String, group: Name, server: Name },
+}
+
+impl SourceError {
+    pub(super) fn of(self, object: &Ref) -> SourceError {
+        SourceError::OfObject { object: object.clone(), error: Box::new(self) }
+    }
+}

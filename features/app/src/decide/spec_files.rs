@@ -1,0 +1,130 @@
+//! The spec of a commit.
+
+use super::error::SourceError;
+use super::files::follow;
+use super::{ReadText, copy};
+use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
+use regrow_model::app::{Source, Tree, TreeEntry};
+use regrow_model::spec::{self, Spec};
+use regrow_model::{Kind, Name, Ref, desired};
+use regrow_spec::{Diagnostic, SourceFile};
+use std::collections::BTreeMap;
+
+/// Reads the spec, and takes its files out of the tree: a change of the spec alone needs no new folder.
+pub(super) fn take(
+    cluster: Option<&Name>,
+    deploy: &desired::Deploy,
+    tree: &mut Tree,
+    read: ReadText<'_>,
+) -> Result<Resolved, SourceError> {
+    let read = |name: &str| text(tree, name, read);
+    let source = |name: String| Ok(SourceFile { text: read(&name)?.replace("\r\n", "\n").replace('\r', "\n"), name });
+    let specs: Vec<SourceFile> =
+        names(&deploy.spec, tree)?.into_iter().map(source).collect::<Result<_, SourceError>>()?;
+    let load = |stage| regrow_spec::load_as(&specs, stage).map_err(|errors| described(errors.into(), specs.len()));
+    let mut spec = load(deploy.stage()).map_err(|why| match specs.iter().any(|file| file.name == "package.json") {
+        true => SourceError::PackageJson,
+        false => why,
+    })?;
+    check_sections(cluster, deploy.source, &spec)?;
+    if deploy.stage().is_some() {
+        copy::make(deploy, &load(None)?, &mut spec)?;
+    }
+    add_variables(&deploy.spec, &mut spec)?;
+    deploy.spec.copy.iter().for_each(|name| regrow_spec::names::use_own_addresses(&mut spec, name));
+    let mut sources = BTreeMap::new();
+    for (name, template) in &spec.templates {
+        for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {
+            sources.insert(source.clone(), read(source).map_err(|why| why.of(&Ref::new(Kind::Template, name)))?);
+        }
+    }
+    specs.iter().for_each(|file| _ = tree.entries.remove(&file.name));
+    apply::with_sources("/", spec, &sources, SizeLimit::FULL).map_err(|errors| described(errors, 1))
+}
+
+pub(super) fn text(tree: &Tree, name: &str, read: ReadText<'_>) -> Result<String, SourceError> {
+    let path = follow(tree, name).ok_or_else(|| SourceError::Outside(name.to_owned()))?;
+    match tree.entries.get(&path) {
+        Some(TreeEntry::Encrypted { .. }) => Err(SourceError::EncryptedSpec(name.to_owned())),
+        Some(TreeEntry::File { content, .. }) => {
+            read(&path, *content).map_err(|why| SourceError::Unreadable { file: name.to_owned(), error: why })
+        }
+        Some(TreeEntry::Link(_)) | None => Err(SourceError::NoFile(name.to_owned())),
+    }
+}
+
+fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, SourceError> {
+    let (folder, file) = deploy.spec_location();
+    let plain =
+        tree.entries.iter().filter(|(_, entry)| !matches!(entry, TreeEntry::Encrypted { .. })).map(|(path, _)| path);
+    let found: Vec<String> =
+        plain.filter(|path| !path.contains('/') && regrow_model::spec::is_spec_file(path)).cloned().collect();
+    match file {
+        // The build has saved the spec under this name.
+        _ if deploy.build => Ok(vec!["regrow.yaml".to_owned()]),
+        Some(file) => Ok(vec![file.to_owned()]),
+        None if found.is_empty() => Err(SourceError::NoSpec(folder)),
+        None => Ok(found),
+    }
+}
+
+/// Those of the spec come first.
+fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) -> Result<(), SourceError> {
+    for (name, value) in &deploy.environment {
+        if !regrow_spec::is_free_variable(name) {
+            return Err(SourceError::BadVariable(name.clone()));
+        }
+        for group in spec.groups.values_mut() {
+            group.environment.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+    }
+    spec.jobs.values_mut().for_each(|job| job.add_variables(&deploy.environment));
+    Ok(())
+}
+
+/// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
+fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result<(), SourceError> {
+    const DEPLOYED: [&str; 12] = [
+        "app",
+        "build",
+        "services",
+        "groups",
+        "machine_groups",
+        "routes",
+        "templates",
+        "jobs",
+        "schedules",
+        "builds",
+        "tools",
+        "replica",
+    ];
+    let named = &spec.cluster;
+    // An app that names no cluster has its own name there.
+    if let Some(cluster) = cluster.filter(|cluster| named != *cluster && Some(named) != spec.app.as_ref()) {
+        return Err(SourceError::OtherCluster { named: named.clone(), cluster: cluster.clone() });
+    }
+    let (sections, empty) = (serde_json::json!(spec), serde_json::json!(Spec::empty(named)));
+    let mut sections = sections.as_object().into_iter().flatten();
+    match sections.find(|(key, value)| !DEPLOYED.contains(&key.as_str()) && empty.get(key) != Some(value)) {
+        Some((key, _)) => {
+            let origin = if source.is_git() { "git" } else { "an app" };
+            Err(SourceError::ClusterSection { key: key.clone(), origin })
+        }
+        None => Ok(()),
+    }
+}
+
+/// Without the lines of the spec: the reason goes to the forge and to chat.
+fn described(errors: ResolveErrors, files: usize) -> SourceError {
+    let line = |Diagnostic { file, line, column, message, help, .. }: Diagnostic| {
+        format!("{file}:{line}:{column}: {message}{}", help.map(|help| format!("; {help}")).unwrap_or_default())
+    };
+    let mut lines: Vec<String> = errors.spec.into_iter().map(line).chain(errors.sources).collect();
+    if files > 1 {
+        lines.insert(
+            lines.len().min(1),
+            format!("({files} files were read as one spec; `path` can name a single file)"),
+        );
+    }
+    SourceError::Spec(lines)
+}

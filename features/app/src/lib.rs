@@ -1,0 +1,99 @@
+//! Apps: their commands, `/api/apps`, and the work of releases that needs files or the network. `control::features::app` decides.
+//!
+//! For each app the leader runs `builder`. Every node runs `checkout` and `cleanup`. They do not wait for each other. Each
+//! reads the records and submits what it found, so it can be stopped at any time.
+
+pub mod api;
+/// `regrow deploy`.
+pub mod cli;
+pub mod client;
+pub mod context;
+pub mod decide;
+pub mod file_store;
+mod peers;
+mod requests;
+pub mod tasks;
+
+use context::{Context, Snapshot, Task};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use regrow_agent::task::TaskSet;
+use regrow_agent::{Feature, Ticker};
+use regrow_api::AgentError;
+use regrow_model::app::Source;
+use regrow_model::{CauseId, Name};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// Least time between two snapshots, and the longest in a cluster with deploys.
+const TICK: Duration = Duration::from_millis(200);
+const IDLE_TICK: Duration = Duration::from_secs(60);
+
+/// The tasks of one deploy. They start again when its settings or the leadership change.
+struct Running {
+    settings: CauseId,
+    leads: bool,
+    tasks: TaskSet<Option<()>>,
+}
+
+/// The part of apps from git that another feature provides.
+pub trait GitSource: Send + Sync {
+    /// Starts the leader's tasks for such an app. One of them runs [`tasks::builder::run`].
+    fn spawn(self: Arc<Self>, task: &Task, tasks: &mut TaskSet<Option<()>>);
+
+    /// Previews the deploy of a revision. Default: the head of the branch. `Unavailable`: it cannot be fetched.
+    fn diff(&self, app: Name, revision: api::Revision) -> BoxFuture<'_, Result<api::Diff, AgentError>>;
+
+    /// The app was removed.
+    fn forget(&self, app: &Name);
+}
+
+/// Starts the apps.
+pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
+    let backend = api::http::Backend { deploys: context.clone(), git: git.clone(), agent: context.agent.clone() };
+    context.all_blobs().for_each(|blobs| blobs.remove_incoming());
+    let apis = [api::apps::api, api::apps::api_for_workers, api::http::api];
+    let apis = apis.iter().filter(|_| !context.agent.is_worker()).map(|api| api(backend.clone())).collect();
+    Feature {
+        tasks: vec![
+            regrow_agent::Task::new("uploads", context.clone(), tasks::uploads::run).every(tasks::uploads::PERIOD),
+            regrow_agent::Task::new("release-clean-up", context.clone(), tasks::cleanup::run)
+                .every(tasks::cleanup::PERIOD),
+            regrow_agent::Task::new("deploys", (context, git), supervise).on_change(TICK),
+        ],
+        apis,
+        ..Feature::default()
+    }
+}
+
+async fn supervise((context, git): (Arc<Context>, Arc<dyn GitSource>), mut ticker: Ticker) {
+    let Ok(first) = context.snapshot().await else { return };
+    let (snapshots, mut running) = (watch::Sender::new(first), BTreeMap::<Name, Running>::new());
+    while let Ok(snapshot) = context.snapshot().await {
+        snapshots.send_replace(snapshot.clone());
+        let Snapshot { view, leads, .. } = &*snapshot;
+        for (removed, _) in running.extract_if(.., |name, _| !view.deploys.contains_key(name)) {
+            git.forget(&removed);
+        }
+        for (name, wanted) in &view.deploys {
+            if running.get(name).is_some_and(|known| known.settings == wanted.cause && known.leads == *leads) {
+                continue;
+            }
+            let task = Task::new(context.clone(), name.clone(), snapshots.subscribe());
+            let mut tasks = TaskSet::new();
+            if *leads {
+                match wanted.source {
+                    Source::Git => git.clone().spawn(&task, &mut tasks),
+                    Source::Upload => _ = tasks.spawn(tasks::builder::run(task.clone(), context.clone())),
+                }
+            }
+            tasks.spawn(tasks::checkout::run(task));
+            running.insert(name.clone(), Running { settings: wanted.cause.clone(), leads: *leads, tasks });
+        }
+        running.values_mut().for_each(|it| _ = it.tasks.propagate_panics().now_or_never());
+        ticker.ignore_instances(running.is_empty());
+        ticker.tick_within(if running.is_empty() { IDLE_TICK } else { TICK }).await;
+    }
+}

@@ -1,0 +1,183 @@
+//! Turns the next queued commit into a release, and keeps the files in the store that releases need.
+
+use super::checkout;
+use crate::client::FileError;
+use crate::client::blobs::Blobs;
+use crate::client::pipe::blocking;
+use crate::context::{Context, Task};
+use crate::decide::manifest::Manifest;
+use crate::decide::{Build, SourceError, decode};
+use regrow_api::AgentError;
+use regrow_control::features::app::{Deploy, Reason, ReleaseError, Request, next_to_build};
+use regrow_model::app::{CommitInfo, Release, Tree};
+use regrow_model::limits::SPEC_BYTES_MAX;
+use regrow_model::{Digest, Key, Name, View, desired};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Why a commit has no release.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum BuildError {
+    #[error(transparent)]
+    Source(#[from] SourceError),
+    #[error(transparent)]
+    Release(#[from] ReleaseError),
+    #[error(transparent)]
+    Files(#[from] FileError),
+    #[error("node/{node}: {error}")]
+    OnNode { node: Name, error: Box<BuildError> },
+    #[error("{error}\n`regrow deploy retry {app}` tries again when the image is there")]
+    NoImage { app: Name, error: AgentError },
+    #[error(transparent)]
+    Agent(#[from] AgentError),
+    #[error(transparent)]
+    Ended(#[from] tokio::task::JoinError),
+    #[error("{error}")]
+    Git { error: Box<dyn std::error::Error + Send + Sync>, is_retryable: bool },
+}
+
+/// Reads the commits of one kind of source.
+pub trait CommitReader: Send + Sync {
+    /// Reads and checks a commit, and puts its files where the nodes find them.
+    fn publish(
+        &self,
+        deploy: Deploy<'_>,
+        commit: &CommitInfo,
+    ) -> impl Future<Output = Result<Build, BuildError>> + Send;
+}
+
+impl BuildError {
+    /// Whether the mirror or the store has failed. Any other error becomes the commit's verdict.
+    pub fn is_retryable(&self) -> bool {
+        match self {
+            BuildError::Files(error) => error.is_retryable(),
+            BuildError::Git { is_retryable, .. } => *is_retryable,
+            BuildError::Agent(_) => true,
+            BuildError::Source(_)
+            | BuildError::Release(_)
+            | BuildError::OnNode { .. }
+            | BuildError::NoImage { .. }
+            | BuildError::Ended(_) => false,
+        }
+    }
+
+    fn on_node(self, context: &Context) -> BuildError {
+        BuildError::OnNode { node: context.agent.node.clone(), error: Box::new(self) }
+    }
+}
+
+/// Uploads.
+impl CommitReader for Context {
+    async fn publish(&self, deploy: Deploy<'_>, commit: &CommitInfo) -> Result<Build, BuildError> {
+        let upload = commit.upload.ok_or(FileError::Lost)?;
+        let build = read_upload(self, deploy.view, deploy.name, deploy.wanted.clone(), upload).await;
+        keep(self, deploy, build.map_err(|error| error.on_node(self))?).await
+    }
+}
+
+/// The leader's task for one app.
+pub async fn run(mut task: Task, reader: Arc<impl CommitReader>) -> Option<()> {
+    let mut kept = None;
+    loop {
+        let snapshot = task.next().await?;
+        let view = &snapshot.view;
+        let Ok(deploy) = Deploy::of(view, &task.name) else { continue };
+        let trees: BTreeSet<_> = deploy.releases().flat_map(|(_, release)| release.trees()).collect();
+        if deploy.wanted.source.is_git() && kept.as_ref() != Some(&trees) {
+            let revision = view.revision_of(&Key::Deploy(task.name.clone()));
+            let stored = trees.iter().copied().filter(|tree| !deploy.is_shipped(*tree)).collect();
+            match task.context.files(&task.name).keep_only(&stored, revision).await {
+                Ok(is_done) => kept = is_done.then_some(trees),
+                Err(error) => task.wait_after(&error.to_string()).await,
+            }
+        }
+        let Some(commit) = next_to_build(deploy.state).and_then(|id| deploy.state.commit(id)) else { continue };
+        tracing::debug!("deploy/{}: making the release of {}", deploy.name, commit.info.id);
+        let result = match publish(&task.context, &*reader, deploy, &commit.info).await {
+            Err(error) if error.is_retryable() => {
+                task.wait_after(&error.to_string()).await;
+                continue;
+            }
+            result => result.map_err(Reason::from),
+        };
+        let base = deploy.state.current.as_ref().map(|current| current.release);
+        task.submit(Request::Built {
+            settings: deploy.wanted.cause.clone(),
+            base,
+            commit: commit.info.id.clone(),
+            result,
+        })
+        .await;
+    }
+}
+
+/// Fetches, reads and checks an upload.
+pub(crate) async fn read_upload(
+    context: &Context,
+    view: &View,
+    app: &Name,
+    wanted: desired::Deploy,
+    id: Digest,
+) -> Result<Build, BuildError> {
+    read_tree(context.fetch_tree(app, id).await?, context.blobs(app), view, wanted).await
+}
+
+/// Reads and checks a tree whose files are in `blobs`.
+pub async fn read_tree(tree: Tree, blobs: Blobs, view: &View, wanted: desired::Deploy) -> Result<Build, BuildError> {
+    let cluster = view.cluster.as_ref().map(|cluster| cluster.name.clone());
+    let read = move |_: &str, content| decode(&blobs.read(content, SPEC_BYTES_MAX)?);
+    let reading = tokio::task::spawn_blocking(move || Build::of_tree(cluster.as_ref(), &wanted, tree, &read));
+    Ok(reading.await??)
+}
+
+/// Builds the release of a commit, and puts its files where the nodes find them.
+async fn publish(
+    context: &Context,
+    reader: &impl CommitReader,
+    deploy: Deploy<'_>,
+    commit: &CommitInfo,
+) -> Result<Release, BuildError> {
+    let mut build = reader.publish(deploy, commit).await?;
+    build.lost_trees = lost_trees(context, deploy).await;
+    // The password for a registry may be among the files.
+    if build.resolved.spec.groups.values().any(|group| group.registry.is_some()) && uses_own_tree(&build, deploy)? {
+        checkout::install(context, deploy, build.tree_id()).await?;
+    }
+    let name = deploy.name.clone();
+    let no_image = |error| BuildError::NoImage { app: name.clone(), error };
+    context.agent.docker().pin(&mut build.resolved).await.map_err(no_image)?;
+    let release = context.agent.report(move |snapshot| build.release(Deploy::of(&snapshot.view, &name)?));
+    Ok(release.await??)
+}
+
+/// The shipped trees of the current release that this node neither has nor gets from another one.
+async fn lost_trees(context: &Context, deploy: Deploy<'_>) -> BTreeSet<Digest> {
+    let shipped: BTreeSet<Digest> = deploy.current().trees().filter(|tree| deploy.is_shipped(*tree)).collect();
+    let searches = shipped.into_iter().map(|tree| async move {
+        let folder = deploy.wanted.tree_folder(tree);
+        if blocking(move || std::fs::exists(folder)).await.unwrap_or(true) {
+            return None;
+        }
+        let why = context.fetch_tree(deploy.name, tree).await.err()?;
+        tracing::debug!("deploy/{}: the objects in tree {tree} move to the new release: {why}", deploy.name);
+        Some(tree)
+    });
+    futures_util::future::join_all(searches).await.into_iter().flatten().collect()
+}
+
+/// The tree that runs has a manifest of its own: it has links to the shared folder, and no spec.
+pub async fn keep(context: &Context, deploy: Deploy<'_>, build: Build) -> Result<Build, BuildError> {
+    let blobs = context.blobs(deploy.name);
+    let stored = blocking(move || {
+        blobs.keep(build.tree_id())?;
+        Manifest::of(&build.tree).blobs.iter().try_for_each(|(blob, json)| blobs.add(*blob, json)).map(|()| build)
+    });
+    let stored = stored.await.map_err(|error| FileError::Keep { folder: context.uploads.clone(), error });
+    stored.map_err(|error| BuildError::from(error).on_node(context))
+}
+
+/// Whether any object of the next release would run in the tree of this build.
+pub fn uses_own_tree(build: &Build, deploy: Deploy<'_>) -> Result<bool, ReleaseError> {
+    Ok(build.release(deploy)?.trees().any(|tree| tree == build.tree_id()))
+}

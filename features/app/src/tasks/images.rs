@@ -1,0 +1,47 @@
+//! Gives Docker the images that releases bring along. A rollback loads them again if they were removed.
+
+use crate::client::FileError;
+use crate::client::pipe;
+use crate::context::Context;
+use regrow_model::app::BuiltImage;
+use regrow_model::{Digest, desired};
+use std::path::PathBuf;
+
+/// Loads the images of a tree that Docker does not have. A node without Docker runs no containers.
+///
+/// `listed`: the result of [`of_tree`], which the caller keeps for the next time.
+pub(super) async fn load(
+    context: &Context,
+    deploy: &desired::Deploy,
+    tree: Digest,
+    listed: &mut Option<Vec<(BuiltImage, PathBuf)>>,
+) -> Result<(), FileError> {
+    if listed.is_none() {
+        *listed = Some(of_tree(deploy.tree_folder(tree)).await?);
+    }
+    let docker = context.agent.world.containers();
+    for (image, folder) in listed.clone().unwrap_or_default() {
+        if matches!(docker.local_image(&image.name).await, Ok(None)) {
+            let archive = pipe::stream(move |to| {
+                let mut archive = tar::Builder::new(to);
+                archive.follow_symlinks(false);
+                archive.sparse(false);
+                archive.append_dir_all("", folder).and_then(|()| archive.finish())
+            });
+            docker.load(&image.name, &[&image.id], archive).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Each image in the folder of a tree, with the folder of its archive.
+pub(super) async fn of_tree(folder: String) -> Result<Vec<(BuiltImage, PathBuf)>, FileError> {
+    let all = pipe::blocking(move || {
+        let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
+        let files = files.filter(|file| BuiltImage::is_file(&file.file_name().to_string_lossy()));
+        files
+            .map(|it| Ok((serde_json::from_slice(&std::fs::read(it.path())?)?, it.path().with_extension(""))))
+            .collect()
+    });
+    all.await.map_err(FileError::Images)
+}

@@ -1,0 +1,7 @@
+//! The tasks of one deploy.
+
+pub mod builder;
+pub(crate) mod checkout;
+pub(crate) mod cleanup;
+mod images;
+pub(crate) mod uploads;

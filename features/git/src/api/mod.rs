@@ -1,0 +1,4 @@
+//! The requests of forges.
+
+mod signature;
+pub(crate) mod webhook;

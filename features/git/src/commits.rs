@@ -1,0 +1,72 @@
+//! Reads or builds a commit that was fetched.
+
+use crate::Repositories;
+use crate::client::{GitError, Mirror};
+use regrow_app::api::apps::running;
+use regrow_app::decide::Build;
+use regrow_app::tasks::builder::{self, BuildError, CommitReader};
+use regrow_control::features::app::Deploy;
+use regrow_model::app::{CommitFile, CommitFiles, CommitId, CommitInfo};
+use std::path::Path;
+use std::sync::Arc;
+
+impl CommitReader for Repositories {
+    async fn publish(&self, deploy: Deploy<'_>, commit: &CommitInfo) -> Result<Build, BuildError> {
+        if deploy.wanted.spec.build {
+            return self.build(deploy, &commit.id).await;
+        }
+        let (build, files) = self.read(deploy, &commit.id).await?;
+        let contents = files.into_values().filter_map(|file| match file {
+            CommitFile::File { content, .. } => Some(content),
+            CommitFile::Link(_) => None,
+        });
+        if builder::uses_own_tree(&build, deploy)? {
+            self.apps.files(deploy.name).put(&build.tree, contents.collect()).await?;
+        }
+        Ok(build)
+    }
+}
+
+impl Repositories {
+    /// Reads and checks a commit, and runs none of its programs.
+    pub(crate) async fn read(&self, deploy: Deploy<'_>, commit: &CommitId) -> Result<(Build, CommitFiles), BuildError> {
+        let cluster = deploy.view.cluster.as_ref().ok_or(GitError::NoCluster)?.name.clone();
+        let mirror = self.verified(deploy, commit).await?;
+        let wanted = deploy.wanted.clone();
+        let (folder, _) = deploy.wanted.spec.spec_location();
+        let files = mirror.files(commit, &folder).await.inspect_err(|error| repair(&mirror, deploy, error))?;
+        tokio::task::spawn_blocking(move || Ok((Build::read(&cluster, &wanted, &files)?, files))).await?
+    }
+
+    async fn build(&self, deploy: Deploy<'_>, commit: &CommitId) -> Result<Build, BuildError> {
+        let mirror = self.verified(deploy, commit).await?;
+        let blobs = self.apps.blobs(deploy.name);
+        let name = deploy.name.clone();
+        let this_node = self.apps.agent.node.clone();
+        let app = self.apps.agent.report(move |snapshot| running(&snapshot.view, &name, this_node)).await?;
+        let folder = if deploy.wanted.preview_of.is_some() { &self.preview_builds } else { &self.builds };
+        let tree = folder.build((&mirror, commit), deploy, app.settings.node.as_ref(), blobs.clone()).await;
+        let tree = tree.inspect_err(|error| repair(&mirror, deploy, error))?;
+        let build = builder::read_tree(tree, blobs, deploy.view, deploy.wanted.clone()).await?;
+        builder::keep(&self.apps, deploy, build).await
+    }
+
+    /// The mirror, if it has the commit and the commit has the signature that the app asks for.
+    async fn verified(&self, deploy: Deploy<'_>, commit: &CommitId) -> Result<Arc<Mirror>, GitError> {
+        let mirror = self.mirror(deploy.name);
+        if !mirror.has(commit).await {
+            return Err(GitError::NotFetched(commit.clone()));
+        }
+        if let Some(signers) = &deploy.wanted.spec.verify {
+            mirror.verify(commit, signers, Path::new(&deploy.wanted.root)).await?;
+        }
+        Ok(mirror)
+    }
+}
+
+fn repair(mirror: &Mirror, deploy: Deploy<'_>, error: &GitError) {
+    if let GitError::Damaged(why) = error {
+        tracing::warn!("the mirror of deploy/{} is damaged, and will be fetched again: {why}", deploy.name);
+        mirror.clear();
+    }
+}

@@ -1,0 +1,5 @@
+//! The tasks for apps from git.
+
+pub(crate) mod fetcher;
+pub(crate) mod previews;
+pub(crate) mod reporter;
