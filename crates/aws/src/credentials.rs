@@ -65,7 +65,8 @@ impl CredentialChain {
 
     /// Errors: for people, without any secret.
     pub(super) async fn get(&self, region: &str) -> Result<Credentials, AwsError> {
-        let (mut cached, now) = (self.cached.lock().await, SystemTime::now());
+        let mut cached = self.cached.lock().await;
+        let now = SystemTime::now();
         if let Some((known, _)) = cached.as_ref().filter(|(_, renew_at)| now < *renew_at) {
             return Ok(known.clone());
         }

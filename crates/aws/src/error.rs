@@ -121,7 +121,8 @@ impl AwsError {
 
     /// With its consequence, and the permission that is missing.
     pub fn explained(&self, service: Service, action: &str) -> CloudError {
-        let (kind, mut why) = (self.kind(action), self.to_string());
+        let kind = self.kind(action);
+        let mut why = self.to_string();
         // Where AWS names the permission, it may be another one, such as iam:PassRole.
         if kind == CloudErrorKind::Denied && !why.contains("to perform:") {
             why += &format!(" The credentials need {}:{action}.", service.facts().0);

@@ -173,7 +173,8 @@ async fn send(method: &str, url: &str, headers: &Headers, body: &str, limit: Dur
         let value = HeaderValue::from_str(value).map_err(|_| format!("the header {name} has a control character"))?;
         Ok((HeaderName::from_bytes(name.as_bytes()).expect("a header's name"), value))
     });
-    let (headers, tls) = (headers.collect::<Result<_, String>>()?, variable("AWS_CA_BUNDLE").map(Into::into));
+    let headers = headers.collect::<Result<_, String>>()?;
+    let tls = variable("AWS_CA_BUNDLE").map(Into::into);
     let request = Request { target, method, headers, body: body.as_bytes().to_vec(), tls: Tls::with_ca(tls) };
     let response = tokio::time::timeout(limit, regrow_http::send(request, RESPONSE_BYTES_MAX)).await;
     let response = response.unwrap_or_else(|_| Err(format!("no answer within {} s", limit.as_secs()).into()));

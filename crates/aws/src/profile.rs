@@ -78,7 +78,8 @@ fn read(setting: &str, name: &str) -> Result<String, String> {
 
 /// The settings below `[NAME]` or `[profile NAME]`.
 fn section<'a>(text: &'a str, name: &str) -> Vec<(String, &'a str)> {
-    let (mut is_inside, mut settings) = (false, Vec::new());
+    let mut is_inside = false;
+    let mut settings = Vec::new();
     for line in text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
         if let Some((heading, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
             is_inside = heading.trim().trim_start_matches("profile ").trim() == name;

@@ -19,7 +19,8 @@ pub struct Element {
 impl Element {
     /// The root of a document; `None` if it is incomplete or no XML.
     pub fn parse(document: &str) -> Option<Element> {
-        let (mut reader, mut open) = (Reader::from_str(document), vec![Element::default()]);
+        let mut reader = Reader::from_str(document);
+        let mut open = vec![Element::default()];
         reader.config_mut().expand_empty_elements = true;
         loop {
             match reader.read_event().ok()? {

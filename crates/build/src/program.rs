@@ -26,7 +26,8 @@ pub fn output(command: &mut Command, input: &str) -> Result<String> {
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned());
     }
-    let (program, said) = (command.get_program().display(), String::from_utf8_lossy(&output.stderr));
+    let program = command.get_program().display();
+    let said = String::from_utf8_lossy(&output.stderr);
     Err(Error::Failed(format!("{program} failed with {}: {}", ending(output.status), said.trim())))
 }
 

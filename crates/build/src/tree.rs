@@ -41,7 +41,8 @@ impl Entry {
 
 /// Lists `start` and all below it, except for what `skip` names. Links are not followed; sockets and devices are left out.
 pub fn list(root: &Path, start: &Path, skip: &dyn Fn(&Path) -> bool) -> Result<Listing> {
-    let (mut listing, mut open) = (Listing::new(), vec![start.to_owned()]);
+    let mut listing = Listing::new();
+    let mut open = vec![start.to_owned()];
     while let Some(path) = open.pop() {
         let whole = root.join(&path);
         let metadata = whole.symlink_metadata().cannot("read", &whole)?;
@@ -71,7 +72,8 @@ pub fn list_all(root: &Path) -> Result<Listing> {
 /// Copies the listed entries into another folder.
 pub fn copy(from: &Path, listing: &Listing, to: &Path) -> Result<()> {
     for (path, entry) in listing {
-        let (source, target) = (from.join(path), place(to, path)?);
+        let source = from.join(path);
+        let target = place(to, path)?;
         match entry {
             Entry::Folder => fs::create_dir_all(&target),
             Entry::File { .. } => fs::copy(&source, &target).map(drop),
@@ -107,7 +109,8 @@ pub fn place(root: &Path, path: &Path) -> Result<PathBuf> {
     for part in path.parent().into_iter().flatten() {
         folder.push(part);
         if folder.is_symlink() {
-            let (path, link) = (path.display(), part.display());
+            let path = path.display();
+            let link = part.display();
             return Err(Error::Input(format!("`{path}` is behind the link `{link}`: name its real path")));
         }
     }

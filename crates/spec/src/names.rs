@@ -40,8 +40,8 @@ pub fn add_prefixes(spec: &mut Spec, copy: &Name, stage: &str) -> Result<(), Nam
 
 /// Makes `${service.db}` and the like mean the objects of the copy, which have their prefixes already.
 pub fn use_own_addresses(spec: &mut Spec, copy: &Name) {
-    let (services, groups) =
-        (BTreeSet::from_iter(spec.services.keys().cloned()), BTreeSet::from_iter(spec.groups.keys().cloned()));
+    let services = BTreeSet::from_iter(spec.services.keys().cloned());
+    let groups = BTreeSet::from_iter(spec.groups.keys().cloned());
     let own = |all: &BTreeSet<Name>, name: Name| all.get(&Name::new(&format!("{copy}-{name}")).ok()?).cloned();
     let renamed = |variable| {
         let variable = match variable {
@@ -83,7 +83,11 @@ impl Renamer<'_> {
             EnvironmentValue::Text(text) => self.inline_secrets(text),
             EnvironmentValue::Secret(whole) => self.secret(&mut whole.secret),
         })?;
-        group.registry.iter_mut().flat_map(|it| &mut it.password.secret).try_for_each(|it| self.secret(it))?;
+        group
+            .registry
+            .iter_mut()
+            .flat_map(|registry| &mut registry.password.secret)
+            .try_for_each(|secret| self.secret(secret))?;
         let volumes = group.volumes.iter_mut().filter(|volume| !volume.is_path()).map(|volume| &mut volume.source);
         let networks = group.networks.iter_mut().filter(|network| *network != "host");
         volumes.chain(networks).for_each(|name| name.insert_str(0, &format!("{}-", self.copy)));
@@ -96,17 +100,26 @@ impl Renamer<'_> {
 
     fn route(&self, route: &mut Route) -> Result<(), NamingError> {
         route.service.iter_mut().try_for_each(|service| self.reference(Kind::Service, service))?;
-        let certificate = route.certificate.iter_mut().flat_map(|it| it.key.iter_mut().chain([&mut it.secret]));
-        certificate.chain(route.password.iter_mut().map(|it| &mut it.secret)).try_for_each(|it| self.secret(it))
+        let certificate = route
+            .certificate
+            .iter_mut()
+            .flat_map(|certificate| certificate.key.iter_mut().chain([&mut certificate.secret]));
+        certificate
+            .chain(route.password.iter_mut().map(|password| &mut password.secret))
+            .try_for_each(|secret| self.secret(secret))
     }
 
     fn template(&self, template: &mut Template) -> Result<(), NamingError> {
-        template.reload.iter_mut().flat_map(|it| &mut it.group).try_for_each(|it| self.reference(Kind::Group, it))?;
+        template
+            .reload
+            .iter_mut()
+            .flat_map(|reload| &mut reload.group)
+            .try_for_each(|group| self.reference(Kind::Group, group))?;
         for (mut service, count) in std::mem::take(&mut template.guard.min) {
             self.reference(Kind::Service, &mut service)?;
             template.guard.min.insert(service, count);
         }
-        template.secrets.values_mut().try_for_each(|it| self.secret(&mut it.secret))
+        template.secrets.values_mut().try_for_each(|used| self.secret(&mut used.secret))
     }
 
     fn job(&self, job: &mut Job) -> Result<(), NamingError> {
@@ -115,8 +128,8 @@ impl Renamer<'_> {
         job.secrets
             .values_mut()
             .chain(&mut job.webhook)
-            .flat_map(|it| &mut it.secret)
-            .try_for_each(|it| self.secret(it))
+            .flat_map(|source| &mut source.secret)
+            .try_for_each(|secret| self.secret(secret))
     }
 
     fn reference(&self, kind: Kind, name: &mut Name) -> Result<(), NamingError> {

@@ -112,7 +112,8 @@ impl Context {
 
 impl Snapshot {
     fn of(reconciler: &Reconciler) -> Snapshot {
-        let (all, node) = (reconciler.view(), reconciler.node());
+        let all = reconciler.view();
+        let node = reconciler.node();
         let own = all
             .checkouts
             .iter()
@@ -151,8 +152,11 @@ impl Task {
             Ok(None) => {}
             Ok(Some(revision)) => {
                 // A store that was restored from a backup may not reach this revision for long.
-                let _ =
-                    tokio::time::timeout(STORE_RETRY, self.snapshots.wait_for(|it| it.view.revision >= revision)).await;
+                let _ = tokio::time::timeout(
+                    STORE_RETRY,
+                    self.snapshots.wait_for(|snapshot| snapshot.view.revision >= revision),
+                )
+                .await;
                 self.snapshots.mark_changed();
             }
             Err(error) => {

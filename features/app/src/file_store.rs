@@ -46,7 +46,8 @@ impl FileStore<'_> {
         let all = tree.contents().chain([Digest::of_json(tree)]);
         let mut missing: BTreeSet<Digest> = all.filter(|digest| stored.get(digest) != Some(&true)).collect();
         contents.push(serde_json::to_vec(tree).expect("model types always serialise"));
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         for content in contents.into_iter().map(Bytes::from) {
             let digest = Digest::of([&*content]);
             if !missing.remove(&digest) {
@@ -112,7 +113,8 @@ impl FileStore<'_> {
 
     /// Each file, and whether it is complete.
     async fn list(&self) -> Result<BTreeMap<Digest, bool>, FileError> {
-        let (prefix, mut all) = (self.prefix(), BTreeMap::new());
+        let prefix = self.prefix();
+        let mut all = BTreeMap::new();
         for found in
             self.store.range(RangeRequest { keys_only: true, ..RangeRequest::prefix(prefix.clone()) }).await?.kvs
         {

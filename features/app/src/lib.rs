@@ -70,7 +70,8 @@ pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
 
 async fn supervise((context, git): (Arc<Context>, Arc<dyn GitSource>), mut ticker: Ticker) {
     let Ok(first) = context.snapshot().await else { return };
-    let (snapshots, mut running) = (watch::Sender::new(first), BTreeMap::<Name, Running>::new());
+    let snapshots = watch::Sender::new(first);
+    let mut running = BTreeMap::<Name, Running>::new();
     while let Ok(snapshot) = context.snapshot().await {
         snapshots.send_replace(snapshot.clone());
         let Snapshot { view, leads, .. } = &*snapshot;
@@ -92,7 +93,7 @@ async fn supervise((context, git): (Arc<Context>, Arc<dyn GitSource>), mut ticke
             tasks.spawn(tasks::checkout::run(task));
             running.insert(name.clone(), Running { settings: wanted.cause.clone(), leads: *leads, tasks });
         }
-        running.values_mut().for_each(|it| _ = it.tasks.propagate_panics().now_or_never());
+        running.values_mut().for_each(|app| _ = app.tasks.propagate_panics().now_or_never());
         ticker.ignore_instances(running.is_empty());
         ticker.tick_within(if running.is_empty() { IDLE_TICK } else { TICK }).await;
     }

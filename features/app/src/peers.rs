@@ -55,8 +55,9 @@ impl Context {
 
     /// The other control nodes, in an order that differs from node to node.
     async fn peers(&self) -> Result<Vec<Name>, FileError> {
-        let peers = self.agent.inspect(|it| {
-            let others = it.view().control_nodes().map(|(node, _)| node).filter(|node| *node != it.node());
+        let peers = self.agent.inspect(|reconciler| {
+            let others =
+                reconciler.view().control_nodes().map(|(node, _)| node).filter(|node| *node != reconciler.node());
             others.cloned().collect::<Vec<_>>()
         });
         let mut peers = peers.await?;

@@ -11,7 +11,7 @@ use regrow_node::clock::now;
 impl Context {
     /// The details of all apps.
     pub(crate) async fn list(&self) -> Result<Vec<DeployDetails>, AgentError> {
-        self.agent.report(|it| Deploy::all(&it.view).map(|deploy| deploy.details(now())).collect()).await
+        self.agent.report(|snapshot| Deploy::all(&snapshot.view).map(|deploy| deploy.details(now())).collect()).await
     }
 
     /// Previews the changes of a rollback.
@@ -30,7 +30,7 @@ impl Context {
         name: Name,
         look: impl FnOnce(Deploy<'_>) -> Result<T, DeployError> + Send + 'static,
     ) -> Result<T, AgentError> {
-        self.agent.dry_run(move |it| Deploy::of(&it.view, &name).and_then(look)).await?.map_err(refusal)
+        self.agent.dry_run(move |snapshot| Deploy::of(&snapshot.view, &name).and_then(look)).await?.map_err(refusal)
     }
 }
 

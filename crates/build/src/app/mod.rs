@@ -134,7 +134,8 @@ impl App {
 
     /// Returns the declared versions, and the folders of the interpreters that there are.
     fn check_interpreters(&self, installer: &Installer<'_>) -> Result<(Vec<Declared>, Vec<PathBuf>)> {
-        let (mut all, mut folders) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut folders = Vec::new();
         for language in self.interpreted().into_iter().filter(|_| self.options.check != TrialMode::Off) {
             let declared = Declared::read(language, &self.folder);
             let found = Interpreter::ask(language, |program, arguments| installer.command(program, arguments));
@@ -222,7 +223,9 @@ impl App {
                 Component::CurDir | Component::RootDir | Component::Prefix(_) => Some(depth),
             };
             if target.components().try_fold(inner.iter().skip(1).count(), step).is_none() {
-                let (inner, target, name) = (inner.display(), target.display(), &self.name);
+                let inner = inner.display();
+                let target = target.display();
+                let name = &self.name;
                 let help = "copy the files into the app, or leave the link out with --exclude";
                 return Err(Error::Input(format!("the link {inner} leads out of {name}, to {target}: {help}")));
             }

@@ -29,7 +29,8 @@ pub enum Behaviour {
 /// The process is left running: it ends with the sandbox.
 pub fn probe(command: &mut Command, path: &str, within: Duration) -> Result<Behaviour> {
     let mut child = program::spawn(command.stdin(Stdio::null()).stdout(std::io::stderr()))?;
-    let (mut end, mut last) = (Instant::now() + within, Behaviour::Silent);
+    let mut end = Instant::now() + within;
+    let mut last = Behaviour::Silent;
     while Instant::now() < end {
         match (status(path, within), child.try_wait()) {
             (Some(status @ ..500), _) => return Ok(Behaviour::Answered(status)),

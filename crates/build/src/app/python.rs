@@ -35,7 +35,8 @@ pub(super) fn is_used(folder: &Path) -> bool {
 
 pub(super) fn install(installer: &Installer<'_>) -> Result<()> {
     hook(installer, "bin/pre_compile")?;
-    let (home, vendor) = (installer.home, installer.home.join(VENDOR));
+    let home = installer.home;
+    let vendor = installer.home.join(VENDOR);
     let text = requirements(installer)?;
     if text.lines().map(str::trim).any(|it| !it.is_empty() && !it.starts_with('#')) {
         let mut copies = Vec::new();

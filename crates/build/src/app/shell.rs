@@ -10,10 +10,12 @@ pub(super) struct ShellWords<'a> {
 
 impl ShellWords<'_> {
     pub(super) fn of(line: &str) -> ShellWords<'_> {
-        let (mut words, mut is_single) = (Vec::new(), true);
+        let mut words = Vec::new();
+        let mut is_single = true;
         // The signs that will close what is open, the innermost last.
         let mut open = Vec::new();
-        let (mut start, mut previous) = (0, ' ');
+        let mut start = 0;
+        let mut previous = ' ';
         let mut signs = line.char_indices();
         while let Some((at, sign)) = signs.next() {
             match (open.last().copied(), sign) {

@@ -54,7 +54,8 @@ impl<'a> Slug<'a> {
         let runtime = runtime.map(runtime_folder).transpose()?;
         let languages = Language::of(self.folder);
         let installed = if installs { &languages[..] } else { &[] };
-        let (mut root, mut listing) = (self.folder.to_owned(), self.sources(installed)?);
+        let mut root = self.folder.to_owned();
+        let mut listing = self.sources(installed)?;
         if !installed.is_empty() || !build.is_empty() || runtime.is_some() {
             root = self.scratch.folder("app")?;
             tree::copy(self.folder, &listing, &root)?;
@@ -76,9 +77,11 @@ impl<'a> Slug<'a> {
     /// Builds and adds the image of the Dockerfile in `source`, a folder of the app that is empty for the top one. Returns the
     /// TCP ports that it exposes.
     pub fn add_image(&mut self, app: &Name, source: &str) -> Result<Vec<u16>> {
-        let (scratch, target) = (self.scratch, BuiltImage::folder(source));
+        let scratch = self.scratch;
+        let target = BuiltImage::folder(source);
         let repository = format!("regrow-app/{app}{}", target.trim_start_matches(BuiltImage::PREFIX));
-        let (context, unpacked) = (scratch.folder("context")?, scratch.folder(&target)?);
+        let context = scratch.folder("context")?;
+        let unpacked = scratch.folder(&target)?;
         if !self.folder.join(source).join("Dockerfile").exists() {
             return Err(Error::Input(format!("there is no Dockerfile in {}", self.folder.join(source).display())));
         }
@@ -190,7 +193,8 @@ impl<'a> Slug<'a> {
     /// The files that no ignore file names, without what a developer has installed for these languages.
     fn sources(&self, languages: &[Language]) -> Result<Listing> {
         let patterns: Vec<&str> = languages.iter().flat_map(|it| it.installed()).copied().chain(NEVER).collect();
-        let (folder, cache) = (self.folder.to_owned(), self.scratch.cache().root().canonicalize().unwrap_or_default());
+        let folder = self.folder.to_owned();
+        let cache = self.scratch.cache().root().canonicalize().unwrap_or_default();
         // Outside a repository, an ignore file further up is somebody else's.
         let is_in_git = self.folder.ancestors().any(|folder| folder.join(".git").exists());
         let mut walk = ignore::WalkBuilder::new(self.folder);

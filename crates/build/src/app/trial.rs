@@ -144,8 +144,9 @@ impl AppTrial<'_> {
 
     fn sandbox(&self) -> Result<Command> {
         let (AppTrial { scratch, app: App { name, .. }, staged }, mut bwrap) = (self, self.bwrap()?);
-        let (own, home, installed) =
-            (scratch.folder("trial")?, format!("/var/lib/{name}"), Path::new("/opt").join(name));
+        let own = scratch.folder("trial")?;
+        let home = format!("/var/lib/{name}");
+        let installed = Path::new("/opt").join(name);
         mount_host(&mut bwrap);
         // Inside another sandbox, the kernel mounts no new /proc.
         let has_own_proc =
@@ -172,7 +173,8 @@ impl AppTrial<'_> {
         let path = String::from_iter(folders.map(|folder| format!("{}:", folder.display()))) + SYSTEM_PATH;
         bwrap.args(shown.into_iter().flat_map(|(source, target)| ["--ro-bind".into(), source, target]));
         for (number, folder) in staged.writable.iter().enumerate() {
-            let (source, copy) = (staged.home.join(folder), scratch.folder(&format!("writable-{number}"))?);
+            let source = staged.home.join(folder);
+            let copy = scratch.folder(&format!("writable-{number}"))?;
             tree::copy(&source, &tree::list_all(&source)?, &copy)?;
             bwrap.arg("--bind").arg(copy).arg(installed.join(folder));
         }
@@ -209,7 +211,8 @@ impl AppTrial<'_> {
 }
 
 fn last_lines(log: &Path) -> std::io::Result<String> {
-    let (mut file, mut bytes) = (File::open(log)?, Vec::new());
+    let mut file = File::open(log)?;
+    let mut bytes = Vec::new();
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(BYTES_READ)))?;
     file.take(BYTES_READ).read_to_end(&mut bytes)?;
     let lines = Vec::from_iter(String::from_utf8_lossy(&bytes).lines().map(|line| format!("  | {line}\n")));

@@ -65,9 +65,11 @@ pub fn of_dockerfile(scratch: &Scratch, folder: &Path, destination: &Destination
 ///
 /// `base`: the path of an archive or of an OCI layout, or the name of an image for Docker.
 pub fn of_app(scratch: &Scratch, app: &App, base: &str, destination: &Destination<'_>) -> Result<String> {
-    let (mut image, results) = (read_base(scratch, base)?, results(base, destination));
+    let mut image = read_base(scratch, base)?;
+    let results = results(base, destination);
     let staged = app.stage(scratch, &|path| results.iter().any(|result| result == path))?;
-    let (own, theirs) = (archive::architecture(), image.config["architecture"].as_str().unwrap_or_default());
+    let own = archive::architecture();
+    let theirs = image.config["architecture"].as_str().unwrap_or_default();
     if staged.is_native && theirs != own {
         return Err(Error::Input(format!(
             "{} has code for {own}, and the base image {base} is for {theirs}",
@@ -91,14 +93,16 @@ pub fn of_folder(
     base: &str,
     destination: &Destination<'_>,
 ) -> Result<String> {
-    let (source, mut results) = (real_folder(folder.path)?, results(base, destination));
+    let source = real_folder(folder.path)?;
+    let mut results = results(base, destination);
     results.extend(scratch.cache().root().canonicalize());
     let patterns = || NEVER.into_iter().chain([".npmrc"]).chain(folder.exclude.iter().map(String::as_str));
     let files = tree::list(&source, Path::new(""), &|path| {
         patterns().any(|it| tree::matches(it, path)) || results.contains(&source.join(path))
     })?;
     App::refuse_private_files(&source, &files)?;
-    let (mut image, root) = (read_base(scratch, base)?, scratch.folder("root")?);
+    let mut image = read_base(scratch, base)?;
+    let root = scratch.folder("root")?;
     tree::copy(&source, &files, &root.join(folder.at))?;
     let mut listing = tree::list_all(&root)?;
     // An entry would replace a link of the base, such as /bin, or the owner and mode of its folder.
@@ -172,7 +176,8 @@ fn add_layer(
     listing: &tree::Listing,
     open: &[PathBuf],
 ) -> Result<()> {
-    let (time, file) = (source_date()?, scratch.root().join("layer.tar"));
+    let time = source_date()?;
+    let file = scratch.root().join("layer.tar");
     tree::pack_with_open_folders(root, listing, open, time, &file)?;
     let layer = Sha256::of_file(&file).cannot("read", &file)?;
     image.layers.push(file);

@@ -70,7 +70,8 @@ pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time:
 /// The files that Debian's policy asks of every package.
 fn add_documents(scratch: &Scratch, package: &Package, staged: &Staged, time: u64) -> Result<()> {
     let (Package { version, maintainer, .. }, name, root) = (package, &package.app.name, &staged.root);
-    let (date, folder) = (super::repository::date(time).replace("UTC", "+0000"), format!("usr/share/doc/{name}"));
+    let date = super::repository::date(time).replace("UTC", "+0000");
+    let folder = format!("usr/share/doc/{name}");
     let changes =
         format!("{name} ({version}) stable; urgency=medium\n\n  * Version {version}.\n\n -- {maintainer}  {date}\n");
     tree::write(root, &format!("{folder}/changelog"), &changes, false)?;

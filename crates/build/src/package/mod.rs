@@ -76,13 +76,15 @@ impl Package {
                 "`{user}` cannot be the app's user: use up to 32 of a-z, 0-9, - and _, and not root"
             )));
         }
-        (self.app.user, self.has_chosen_user) = (user.to_owned(), true);
+        self.app.user = user.to_owned();
+        self.has_chosen_user = true;
         Ok(())
     }
 
     /// Writes a file for each format into `folder`, and returns their paths. The same source gives the same bytes.
     pub fn build(&self, scratch: &Scratch, formats: &[Format], folder: &Path) -> Result<Vec<PathBuf>> {
-        let (time, real) = (source_date()?, folder.canonicalize().unwrap_or_default());
+        let time = source_date()?;
+        let real = folder.canonicalize().unwrap_or_default();
         let is_package = |path: &Path| path.extension().is_some_and(|end| end == "deb" || end == "rpm");
         let is_own =
             |path: &Path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&self.app.name));

@@ -53,10 +53,8 @@ impl<'a> Repository<'a> {
                 "every client could read the secret key there: keep it outside the repository".to_owned(),
             ));
         }
-        let (lock, home) = (
-            File::open(&folder).and_then(|it| it.lock().map(|()| it)).cannot("lock", &folder)?,
-            scratch.folder("gpg")?,
-        );
+        let lock = File::open(&folder).and_then(|it| it.lock().map(|()| it)).cannot("lock", &folder)?;
+        let home = scratch.folder("gpg")?;
         let keyring = fs::set_permissions(&home, PermissionsExt::from_mode(0o700))
             .and_then(|()| File::open(&home))
             .cannot("open", &home)?;
@@ -71,7 +69,8 @@ impl<'a> Repository<'a> {
 
     /// Adds a package, and returns its new path. Of its versions, it and the highest `keep` stay.
     pub fn publish(&self, file: &Path, keep: usize) -> Result<PathBuf> {
-        let (mut new, pool) = (self.read(file)?, self.folder.join("pool"));
+        let mut new = self.read(file)?;
+        let pool = self.folder.join("pool");
         // Its control file is in front, and can be read from half a download.
         program::output(self.scratch.command("dpkg-deb").args(["--contents", "--"]).arg(file), "")?;
         let name = ["Package", "Version", "Architecture"].map(|name| new.field(name)).join("_").replace(':', "_");
@@ -90,7 +89,8 @@ impl<'a> Repository<'a> {
             return Err(Error::Input(format!("{} is published with other content: {help}", other.path.display())));
         }
         all.retain(|other| other.path != new.path);
-        let (outdated, path) = (self.outdated(&all, &new, keep)?, new.path.clone());
+        let outdated = self.outdated(&all, &new, keep)?;
+        let path = new.path.clone();
         self.put(&path, &mut File::open(file).cannot("read", file)?, SystemTime::now())?;
         all.retain(|other| !outdated.contains(&other.path));
         all.insert(all.partition_point(|other| other.path < path), new);
@@ -181,7 +181,9 @@ impl<'a> Repository<'a> {
 
     fn write_index(&self, all: &[PackageFile]) -> Result<()> {
         let list = all.iter().map(PackageFile::entry).collect::<Result<String>>()?;
-        let (hash, release, lists) = (Sha256::of(list.as_bytes()), self.folder.join(RELEASE), self.folder.join(LISTS));
+        let hash = Sha256::of(list.as_bytes());
+        let release = self.folder.join(RELEASE);
+        let lists = self.folder.join(LISTS);
         let modified = |path: &PathBuf| path.metadata().and_then(|it| it.modified()).ok();
         // A client ignores a release that is not newer than the one it has, in whole seconds.
         let now = SystemTime::now().max(modified(&release).unwrap_or(SystemTime::UNIX_EPOCH) + Duration::from_secs(1));
@@ -223,10 +225,8 @@ impl PackageFile {
     }
 
     fn entry(&self) -> Result<String> {
-        let (name, size) = (
-            self.path.file_name().unwrap_or_default().display(),
-            self.path.metadata().cannot("read", &self.path)?.len(),
-        );
+        let name = self.path.file_name().unwrap_or_default().display();
+        let size = self.path.metadata().cannot("read", &self.path)?.len();
         Ok(format!("{}\nFilename: pool/{name}\nSize: {size}\nSHA256: {}\n\n", self.control, self.hash))
     }
 }

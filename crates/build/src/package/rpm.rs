@@ -36,7 +36,8 @@ pub(super) fn build(scratch: &Scratch, package: &Package, staged: &Staged, time:
     };
     let functions = service::functions(&package.app, staged, !package.has_chosen_user);
     let [maintainer, functions] = [maintainer, &functions].map(|text| text.replace('%', "%%"));
-    let (requires, units) = (package.dependencies(Format::Rpm, staged), service::UNITS);
+    let requires = package.dependencies(Format::Rpm, staged);
+    let units = service::UNITS;
     let spec = format!(
         "Name: {name}\nVersion: {version}\nRelease: 1\nSummary: The app {name}\nLicense: Unspecified\n\
          Packager: {maintainer}\nBuildArch: {architecture}\nAutoReqProv: no\nRequires: {requires}\n\n\

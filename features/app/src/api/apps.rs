@@ -65,8 +65,9 @@ pub(crate) fn api_for_workers(backend: Backend) -> Api {
 }
 
 async fn show(backend: State<Backend>, Path(app): Path<String>) -> Result<Json<AppDetails>, Refusal> {
-    let (app, node) = (name(&app)?, backend.agent.node.clone());
-    Ok(Json(backend.agent.report(move |it| running(&it.view, &app, node)).await?))
+    let app = name(&app)?;
+    let node = backend.agent.node.clone();
+    Ok(Json(backend.agent.report(move |snapshot| running(&snapshot.view, &app, node)).await?))
 }
 
 async fn missing(
@@ -74,7 +75,8 @@ async fn missing(
     Path(app): Path<String>,
     body: Bytes,
 ) -> Result<Json<BTreeSet<Digest>>, Refusal> {
-    let (blobs, tree) = (backend.deploys.blobs(&name(&app)?), read(body)?);
+    let blobs = backend.deploys.blobs(&name(&app)?);
+    let tree = read(body)?;
     blocking(move || blobs.missing(tree)).await.map(Json).map_err(|error| backend.not_stored(&error))
 }
 
@@ -102,10 +104,13 @@ async fn send_to_worker(
     body: Body,
 ) -> Result<Body, Refusal> {
     if let Some(Identity::Worker { name: worker }) = caller.caller().identity() {
-        let (app, worker) = (name(&path)?, name(worker)?);
+        let app = name(&path)?;
+        let worker = name(worker)?;
         if !backend
             .agent
-            .inspect(move |it| Deploy::of(it.view(), &app).is_ok_and(|it| it.is_needed_on(&worker)))
+            .inspect(move |reconciler| {
+                Deploy::of(reconciler.view(), &app).is_ok_and(|deploy| deploy.is_needed_on(&worker))
+            })
             .await?
         {
             caller.may_object(Access::Read, Kind::Deploy, &path)?;
@@ -130,7 +135,8 @@ async fn release(
     caller: Extension<RequestContext>,
     body: Bytes,
 ) -> Result<(Extension<CauseId>, Json<Queued>), Refusal> {
-    let (app, release) = (name(&app)?, NewRelease { new_secrets: Vec::new(), ..read(body)? });
+    let app = name(&app)?;
+    let release = NewRelease { new_secrets: Vec::new(), ..read(body)? };
     let Diff { commit, differences, refused } = backend.preview(&caller, app.clone(), &release).await?;
     let NewRelease { tree, author, subject, settings, project, new_secrets: _ } = release;
     if serde_json::json!(project).to_string().len() > PROJECT_BYTES_MAX {
@@ -159,13 +165,18 @@ async fn remove(
 impl Backend {
     /// Also refuses a caller who has no right to one of the app's secrets.
     async fn preview(&self, caller: &RequestContext, app: Name, release: &NewRelease) -> Result<Diff, Refusal> {
-        let (tree, settings, new_secrets) = (release.tree, release.settings.clone(), release.new_secrets.clone());
-        let (snapshot, folder) = (self.deploys.snapshot().await?, self.deploys.folder_of_new(&app));
+        let tree = release.tree;
+        let settings = release.settings.clone();
+        let new_secrets = release.new_secrets.clone();
+        let snapshot = self.deploys.snapshot().await?;
+        let folder = self.deploys.folder_of_new(&app);
         let cause = CauseId::new(now(), regrow_sys::random::random());
-        let (id, refusal) = (CommitId::of_upload(tree, &cause), |error: DeployError| order(&error.into()));
-        let wanted = Deploy::for_upload(&snapshot.view, &app, &folder, &settings, &cause, |it| it.wanted.clone())
-            .map_err(refusal)?;
-        wanted.spec.environment_secrets().try_for_each(|it| may_use(caller, it.as_str()))?;
+        let id = CommitId::of_upload(tree, &cause);
+        let refusal = |error: DeployError| order(&error.into());
+        let wanted =
+            Deploy::for_upload(&snapshot.view, &app, &folder, &settings, &cause, |deploy| deploy.wanted.clone())
+                .map_err(refusal)?;
+        wanted.spec.environment_secrets().try_for_each(|secret| may_use(caller, secret.as_str()))?;
         let build = match builder::read_upload(&self.deploys, &snapshot.view, &app, wanted, tree).await {
             Ok(build) => build,
             Err(why) => return Ok(Diff::new(id, Err(why))),
@@ -174,11 +185,11 @@ impl Backend {
             .resolved
             .definitions()
             .values()
-            .flat_map(|it| it.secrets())
-            .try_for_each(|it| may_use(caller, it.as_str()))?;
-        let planned = self.agent.dry_run(move |it| {
+            .flat_map(|definition| definition.secrets())
+            .try_for_each(|secret| may_use(caller, secret.as_str()))?;
+        let planned = self.agent.dry_run(move |snapshot| {
             Deploy::for_upload(
-                &with_secrets(&it.view, new_secrets.clone()),
+                &with_secrets(&snapshot.view, new_secrets.clone()),
                 &app,
                 &folder,
                 &settings,
@@ -211,7 +222,8 @@ fn with_secrets(view: &View, names: Vec<Name>) -> Cow<'_, View> {
 pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
     let (is_own, mut found) =
         (|kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app), AppDetails::default());
-    let prefix = view.deploys.get(app).and_then(|it| Some(format!("{}-", it.spec.copy.as_ref()?))).unwrap_or_default();
+    let prefix =
+        view.deploys.get(app).and_then(|wanted| Some(format!("{}-", wanted.spec.copy.as_ref()?))).unwrap_or_default();
     let in_spec = |name: &Name| name.as_str().strip_prefix(&prefix).unwrap_or(name.as_str()).to_owned();
     let mut groups: Vec<_> = view.groups.iter().filter(|(name, _)| is_own(Kind::Group, name)).collect();
     groups.sort_by_key(|(_, group)| !group.spec.has_data());
@@ -222,7 +234,8 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
     found.settings.node = Some(node.unwrap_or(this_node));
     found.settings.has_networks = groups.iter().any(|(_, group)| !group.spec.networks.is_empty());
     found.settings.is_private = network::is_in_use(view);
-    found.settings.is_pinned = !groups.is_empty() && groups.iter().all(|(_, it)| !it.spec.placement.nodes.is_empty());
+    found.settings.is_pinned =
+        !groups.is_empty() && groups.iter().all(|(_, group)| !group.spec.placement.nodes.is_empty());
     found.settings.env_file = view.deploys.get(app).and_then(|deploy| deploy.env_file.clone());
     found.settings.sizes = groups.iter().map(|(name, group)| (in_spec(name), group.spec.size)).collect();
     for route in route::statuses(view).into_iter().filter(|route| is_own(Kind::Route, &route.name)) {

@@ -70,8 +70,9 @@ impl<'a> AppFolder<'a> {
     /// `is_printed`: the spec is only printed, perhaps into the folder.
     pub(super) fn open(flags: &'a AppFlags, is_printed: bool) -> Result<AppFolder<'a>, Failure> {
         let named = flags.folder.as_deref().unwrap_or(Path::new("."));
-        let path =
-            named.canonicalize().map_err(|it| Failure::usage(format!("cannot open {}: {it}", named.display())))?;
+        let path = named
+            .canonicalize()
+            .map_err(|error| Failure::usage(format!("cannot open {}: {error}", named.display())))?;
         let file = AppFile::read(&path, flags.file.as_deref().map_or_else(|| default_file(&path, is_printed), Ok)?)?;
         if flags.spread.is_some() && !matches!(file, AppFile::Compose(_)) {
             return Err(Failure::usage("`--spread` is for Compose files; a spec has `placement`"));
@@ -122,7 +123,8 @@ impl<'a> AppFolder<'a> {
             }
             AppFile::Compose(file) => {
                 let translation = compose::translate(&self.path, file, &default, self.flags, values)?;
-                let secrets = translation.secrets.into_iter().map(|(name, it)| Ok((self.flags.prefixed(&name)?, it)));
+                let secrets =
+                    translation.secrets.into_iter().map(|(name, value)| Ok((self.flags.prefixed(&name)?, value)));
                 return Ok((translation.spec, secrets.collect::<Result<_, Failure>>()?));
             }
         };
@@ -154,8 +156,8 @@ impl<'a> AppFolder<'a> {
         let name = self.flags.file.as_deref().unwrap_or(DEFAULT).to_owned();
         let refuse = |errors: ResolveErrors| Failure::usage(errors.render(&[(name.clone(), text.to_owned())], false));
         let files = [SourceFile { name: name.clone(), text: text.to_owned() }];
-        let spec =
-            regrow_spec::load_as(&files, self.flags.copy.as_ref().map(Name::as_str)).map_err(|it| refuse(it.into()))?;
+        let spec = regrow_spec::load_as(&files, self.flags.copy.as_ref().map(Name::as_str))
+            .map_err(|errors| refuse(errors.into()))?;
         let mut sources = BTreeMap::new();
         for template in spec.templates.values() {
             for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {
@@ -193,9 +195,9 @@ impl AppFile {
             _ if name.contains('/') => {
                 return Err(Failure::usage("--file names a file in the app's folder; name that with --folder"));
             }
-            "Procfile" => {
-                AppFile::Procfile(procfile::read(folder)?.iter().map(|it| (it.name.clone(), it.shell_line())).collect())
-            }
+            "Procfile" => AppFile::Procfile(
+                procfile::read(folder)?.iter().map(|process| (process.name.clone(), process.shell_line())).collect(),
+            ),
             "Dockerfile" => AppFile::Dockerfile,
             _ if name.contains("compose") => AppFile::Compose(name.to_owned()),
             _ => {

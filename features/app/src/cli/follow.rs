@@ -35,7 +35,8 @@ pub(super) async fn run(client: &Client, app: &Name, queued: &Queued, json: bool
             "app": app, "release": info.id, "verdict": verdict, "reason": reason, "urls": urls, "failure": failure
         }))?;
     }
-    let (id, word) = (info.id, verdict.as_str());
+    let id = info.id;
+    let word = verdict.as_str();
     if !is_running {
         let reason = reason.replace('\n', "\n    ");
         return Err(Failure::failed(format!("release {id} was {word}: {reason}\n  {app} stays {position}")));
@@ -90,7 +91,7 @@ impl Follower<'_> {
                     Some(_) => {}
                 }
             }
-            match deploy.commits.iter().find(|it| it.info.id == queued.commit) {
+            match deploy.commits.iter().find(|commit| commit.info.id == queued.commit) {
                 Some(own) if !own.verdict.is_pending() && deploy.rollout.as_ref() != Some(&queued.commit) => {
                     return Ok((own.clone(), deploy.status.position()));
                 }
@@ -131,7 +132,10 @@ impl Follower<'_> {
         let start = Instant::now();
         loop {
             let AppDetails { routes, .. } = self.get("apps").await?;
-            match routes.iter().find(|it| it.state == RouteState::Starting && start.elapsed() < CERTIFICATE_WAIT_MAX) {
+            match routes
+                .iter()
+                .find(|route| route.state == RouteState::Starting && start.elapsed() < CERTIFICATE_WAIT_MAX)
+            {
                 Some(route) => self.report(format!("route/{} waits for its certificate", route.name)),
                 None => return Ok(routes),
             }
@@ -140,7 +144,8 @@ impl Follower<'_> {
     }
 
     async fn get<T: DeserializeOwned>(&mut self, collection: &str) -> Result<T, Failure> {
-        let (app, start) = (self.app, Instant::now());
+        let app = self.app;
+        let start = Instant::now();
         loop {
             match self.client.get(&format!("/api/{collection}/{app}")).await {
                 Err(Failure { code: code @ (Code::Unreachable | Code::TimedOut), message }) => {
@@ -163,7 +168,8 @@ impl Follower<'_> {
         let is_update = !self.canaries.is_empty() && words(&line) == words(&self.last_line);
         if line != self.last_line && (!is_update || self.said_at.elapsed() >= FIGURES_GAP) {
             say(format!("  {line}"));
-            (self.last_line, self.said_at) = (line, Instant::now());
+            self.last_line = line;
+            self.said_at = Instant::now();
         }
     }
 }

@@ -174,7 +174,8 @@ impl Deploy {
                 }
                 let rollback = Rollback { revision: Some(plan.commit.as_str().to_owned()), orphan_data };
                 let applied = client.post(&route(deploy, "back"), &rollback).await?;
-                let (commit, name) = (&plan.commit, &deploy.status.name);
+                let commit = &plan.commit;
+                let name = &deploy.status.name;
                 say(match deploy.status.source {
                     Source::Git => {
                         format!("Going back to {commit}. New commits wait until `regrow deploy resume {name}`.")
@@ -219,7 +220,7 @@ impl WhichCommit {
     /// A single word that names no deploy is the revision, if the deploy's name can be left out.
     fn choose(self, all: &[DeployDetails]) -> Result<(&DeployDetails, Revision), Failure> {
         match (choose(all, None), self.name, self.revision) {
-            (Ok(default), Some(word), None) if all.iter().all(|it| word != it.status.name.as_str()) => {
+            (Ok(default), Some(word), None) if all.iter().all(|deploy| word != deploy.status.name.as_str()) => {
                 Ok((default, Revision { revision: Some(word) }))
             }
             (_, name, revision) => {
@@ -231,8 +232,8 @@ impl WhichCommit {
 }
 
 async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool, force: bool) -> Result<(), Failure> {
-    let (name, objects) =
-        (&deploy.status.name, Vec::from_iter(deploy.objects.iter().map(ToString::to_string)).join(", "));
+    let name = &deploy.status.name;
+    let objects = Vec::from_iter(deploy.objects.iter().map(ToString::to_string)).join(", ");
     match (is_confirmed || objects.is_empty(), can_ask()) {
         (true, _) => {}
         (false, true) => confirm(&format!("Remove {objects}?"))?,

@@ -27,7 +27,8 @@ impl EnvFile {
     /// `DB_PASSWORD` becomes the secret `DEPLOY-db_password`. No error quotes the file.
     pub(super) fn read(path: &Path, deploy: &Name) -> Result<EnvFile, Failure> {
         let refuse = |why: &str| Failure::usage(format!("{}: {why}\n  nothing was changed", path.display()));
-        let (text, mut file) = (regrow_text::read(path).map_err(Failure::usage)?, EnvFile::default());
+        let text = regrow_text::read(path).map_err(Failure::usage)?;
+        let mut file = EnvFile::default();
         // As after a failed `sops --decrypt >FILE`.
         if text.trim().is_empty() {
             return Err(refuse("it is empty; to remove all variables, name a file with only a comment"));
@@ -58,7 +59,7 @@ impl EnvFile {
 pub(super) fn check_not_shipped(file: &Path, folder: &Path, sources: &[PathBuf]) -> Result<(), Failure> {
     if file
         .canonicalize()
-        .is_ok_and(|file| file.strip_prefix(folder).is_ok_and(|it| sources.iter().any(|other| other == it)))
+        .is_ok_and(|file| file.strip_prefix(folder).is_ok_and(|relative| sources.iter().any(|other| other == relative)))
     {
         return Err(Failure::usage(format!("{} would be shipped with the app\n  {REMEDY}", file.display())));
     }
@@ -68,8 +69,9 @@ pub(super) fn check_not_shipped(file: &Path, folder: &Path, sources: &[PathBuf])
 
 /// Names the environment files among the `sources` of an app.
 pub(super) fn report_shipped(sources: &[PathBuf]) {
-    let is_example = |name: &str| ["example", "sample", "template", "dist"].iter().any(|it| name.ends_with(it));
-    for name in sources.iter().filter_map(|path| path.to_str()).filter(|it| it.starts_with(".env.") && !is_example(it))
+    let is_example = |name: &str| ["example", "sample", "template", "dist"].iter().any(|suffix| name.ends_with(suffix));
+    for name in
+        sources.iter().filter_map(|path| path.to_str()).filter(|name| name.starts_with(".env.") && !is_example(name))
     {
         say(format!("{} is shipped with the app. If it has secrets, {REMEDY}.", plain(name)));
     }
@@ -81,7 +83,8 @@ pub(super) async fn set(client: &Client, values: &SecretValues, dry_run: bool) -
         return Ok(false);
     }
     let results: Vec<SetSecret> = client.post("/api/secrets", &json!({"values": values, "dry_run": dry_run})).await?;
-    let changed: Vec<&str> = results.iter().filter(|it| it.changed).map(|it| it.name.as_str()).collect();
+    let changed: Vec<&str> =
+        results.iter().filter(|secret| secret.changed).map(|secret| secret.name.as_str()).collect();
     if !changed.is_empty() {
         say(format!("{} the secrets: {}.", if dry_run { "Would set" } else { "Set" }, changed.join(", ")));
     }

@@ -43,7 +43,8 @@ impl Shipment {
                 "the app has {count} files, and the limit is {UPLOAD_FILES_MAX}: name some in .regrowignore"
             )));
         }
-        let (mut tree, mut blobs) = (Tree::default(), BTreeMap::new());
+        let mut tree = Tree::default();
+        let mut blobs = BTreeMap::new();
         let mut hashes = hash_all(&files);
         for (name, file) in files {
             let entry = match file {
@@ -69,7 +70,8 @@ impl Shipment {
 
     /// Returns the id of the tree. The node asks for the index, then for pages, then for files.
     pub(super) async fn send(mut self, client: &Client, app: &Name) -> Result<Digest, Failure> {
-        let (all, mut sent) = (self.blobs.values().map(Blob::length).sum(), 0);
+        let all = self.blobs.values().map(Blob::length).sum();
+        let mut sent = 0;
         loop {
             let missing: Vec<Digest> = client.post(&format!("/api/apps/{app}/missing"), &self.tree).await?;
             if missing.is_empty() {
@@ -79,8 +81,9 @@ impl Shipment {
             let batch: Option<Vec<_>> = missing.iter().map(|digest| self.blobs.remove_entry(digest)).collect();
             let batch = batch
                 .ok_or_else(|| Failure::failed("the node has lost files that were sent: run `regrow deploy` again"))?;
-            let (bytes, mut done, mut progress) =
-                (batch.iter().map(|(_, blob)| blob.length()).sum(), 0, Progress::new());
+            let bytes = batch.iter().map(|(_, blob)| blob.length()).sum();
+            let mut done = 0;
+            let mut progress = Progress::new();
             if bytes > ANNOUNCED_BYTES {
                 say(format!("Sending {}.", size(bytes)));
             }
@@ -96,7 +99,8 @@ impl Shipment {
     /// The same for the node that this runs on. Blocks.
     pub(super) fn store(mut self, to: &Blobs) -> io::Result<Digest> {
         loop {
-            let batch: Option<Vec<_>> = to.missing(self.tree)?.iter().map(|it| self.blobs.remove_entry(it)).collect();
+            let batch: Option<Vec<_>> =
+                to.missing(self.tree)?.iter().map(|blob| self.blobs.remove_entry(blob)).collect();
             let batch = batch.ok_or_else(|| io::Error::other("some were removed meanwhile"))?;
             if batch.is_empty() {
                 return Ok(self.tree);

@@ -30,7 +30,9 @@ impl Wait {
         goal: Option<&CommitId>,
     ) -> Result<(), Failure> {
         let Some(wait) = self.wait else { return if self.json { print_json(applied) } else { Ok(()) } };
-        let (start, name, mut known) = (Instant::now(), &before.status.name, before.commits.clone());
+        let start = Instant::now();
+        let name = &before.status.name;
+        let mut known = before.commits.clone();
         loop {
             let now: DeployDetails = client.get(&format!("/api/deploys/{name}")).await?;
             for commit in now.commits.iter().rev().filter(|commit| !commit.verdict.is_pending()) {
@@ -46,8 +48,8 @@ impl Wait {
                 return self.json.then(|| print_json(&now)).transpose().and_then(|_| result(&now, goal));
             }
             if start.elapsed() >= wait {
-                let (wait, why) =
-                    (humantime::format_duration(wait), now.status.notes.first().map_or("it fetches", String::as_str));
+                let wait = humantime::format_duration(wait);
+                let why = now.status.notes.first().map_or("it fetches", String::as_str);
                 return Err(Failure::new(
                     Code::TimedOut,
                     format!("deploy {name} has not finished after {wait}: {why}"),
@@ -67,10 +69,11 @@ fn result(DeployDetails { status, head, commits, .. }: &DeployDetails, goal: Opt
     match (status.state, goal) {
         (Progress::Unreachable, None) => Err(failure(Code::Failed, &status.notes.join("\n  "))),
         (Progress::Paused, None) => Err(failure(Code::Refused, &status.notes.join("\n  "))),
-        _ => match commits.iter().find(|it| Some(&it.info.id) == goal.or(head.as_ref())) {
+        _ => match commits.iter().find(|commit| Some(&commit.info.id) == goal.or(head.as_ref())) {
             Some(commit) if status.commit.as_ref() != Some(&commit.info.id) => {
-                let (id, verdict, reason) =
-                    (&commit.info.id, commit.verdict.as_str(), commit.reason.replace('\n', "\n  "));
+                let id = &commit.info.id;
+                let verdict = commit.verdict.as_str();
+                let reason = commit.reason.replace('\n', "\n  ");
                 Err(failure(Code::Failed, &format!("{} {id} was {verdict}: {reason}", status.source.noun())))
             }
             _ => {

@@ -37,6 +37,7 @@ const TRANSFER_PAUSE_MAX: Duration = Duration::from_secs(3_600);
 /// Held while blobs are removed, so that no tree is found complete and then loses some.
 static SWEEP: Mutex<()> = Mutex::new(());
 
+/// The uploaded files of one app on this node, by their digests.
 #[derive(Clone)]
 pub struct Blobs {
     /// The folder that has them.
@@ -63,11 +64,12 @@ impl Blobs {
         self.keep(id)?;
         let Some(index) = self.read_index(id)? else { return Ok(Presence::Lacks([id].into())) };
         let pages: BTreeSet<_> =
-            index.pages.into_iter().filter(|it| !self.path(*it).exists()).take(BATCH_MAX).collect();
+            index.pages.into_iter().filter(|page| !self.path(*page).exists()).take(BATCH_MAX).collect();
         if !pages.is_empty() {
             return Ok(Presence::Lacks(pages));
         }
-        let (known, present) = (self.read_tree(id)?, self.list("blobs")?);
+        let known = self.read_tree(id)?;
+        let present = self.list("blobs")?;
         // A damaged page is gone by now. If it has come again since, its entries are still unknown.
         let absent = known.tree.contents().filter(|blob| !present.contains(blob)).chain(known.unread.iter().copied());
         let absent: BTreeSet<_> = absent.take(BATCH_MAX).collect();
@@ -139,10 +141,14 @@ impl Blobs {
     /// Errors: `InvalidData`, the sender's fault.
     pub(crate) fn receive(&self, from: impl Read) -> io::Result<usize> {
         let incoming = tempfile::tempdir_in(self.create("incoming")?)?;
-        let (mut archive, mut unsynced, mut bytes, mut count) = (tar::Archive::new(from), BTreeSet::new(), 0, 0);
+        let mut archive = tar::Archive::new(from);
+        let mut unsynced = BTreeSet::new();
+        let mut bytes = 0;
+        let mut count = 0;
         for entry in archive.entries()?.raw(true) {
             let entry = entry?;
-            let (blob, length) = (Digest::parse(&String::from_utf8_lossy(&entry.path_bytes())), entry.size());
+            let blob = Digest::parse(&String::from_utf8_lossy(&entry.path_bytes()));
+            let length = entry.size();
             let blob = blob.ok_or_else(|| invalid("a file is not named by its digest".to_owned()))?;
             if length > UPLOAD_FILE_BYTES_MAX {
                 return Err(invalid(format!("a file is larger than {}", regrow_text::size(UPLOAD_FILE_BYTES_MAX))));
@@ -152,7 +158,8 @@ impl Blobs {
                 return Err(invalid("a file has changed while it was sent; deploy again".to_owned()));
             }
             unsynced.insert(blob);
-            (bytes, count) = (bytes + length, count + 1);
+            bytes += length;
+            count += 1;
             if bytes > UNSYNCED_BYTES_MAX {
                 self.commit(incoming.path(), &std::mem::take(&mut unsynced))?;
                 bytes = 0;
@@ -208,7 +215,8 @@ impl Blobs {
     }
 
     fn commit(&self, incoming: &Path, blobs: &BTreeSet<Digest>) -> io::Result<()> {
-        let (folder, received) = (File::open(self.create("blobs")?)?, |blob: &Digest| incoming.join(blob.to_string()));
+        let folder = File::open(self.create("blobs")?)?;
+        let received = |blob: &Digest| incoming.join(blob.to_string());
         match blobs.len() {
             0..=SYNCED_SINGLY_MAX => blobs.iter().try_for_each(|blob| File::open(received(blob))?.sync_all())?,
             _ => rustix::fs::syncfs(&folder)?,
@@ -225,7 +233,9 @@ impl Blobs {
         let Some(Index { pages, shared_folders, has_other_users }) = self.read_index(id)? else {
             return Ok(PartialTree { tree: Tree::default(), unread: vec![id] });
         };
-        let (mut entries, mut unread, mut room) = (Vec::new(), Vec::new(), MANIFEST_BYTES_MAX);
+        let mut entries = Vec::new();
+        let mut unread = Vec::new();
+        let mut room = MANIFEST_BYTES_MAX;
         for page in &pages {
             match if_exists(self.read(*page, room))? {
                 Some(json) => {
@@ -242,7 +252,9 @@ impl Blobs {
 
     fn list(&self, name: &str) -> io::Result<HashSet<Digest>> {
         let files = if_exists(fs::read_dir(self.folder.join(name)))?.into_iter().flatten();
-        files.filter_map(|file| file.map(|it| Digest::parse(&it.file_name().to_string_lossy())).transpose()).collect()
+        files
+            .filter_map(|file| file.map(|entry| Digest::parse(&entry.file_name().to_string_lossy())).transpose())
+            .collect()
     }
 
     fn create(&self, name: &str) -> io::Result<PathBuf> {
@@ -310,7 +322,8 @@ mod tests {
         let id = add_tree(&from, &["good", "bad"]);
         fs::write(from.path(digest("bad")), "rot").unwrap();
         for _ in ["index", "page", "files"] {
-            let (missing, mut archive) = (to.missing(id).unwrap(), Vec::new());
+            let missing = to.missing(id).unwrap();
+            let mut archive = Vec::new();
             from.send(&missing, &mut archive).unwrap();
             to.receive(&archive[..514]).unwrap_err();
             to.receive(&[&archive[..512], b"?", &archive[513..]].concat()[..]).unwrap_err();

@@ -50,8 +50,12 @@ impl DeployFolder<'_> {
             return Err(FileError::OpenToOthers(deploy.folder.clone()));
         }
         let file = path.join(".lock");
-        let locked =
-            File::options().append(true).create(true).mode(0o600).open(&file).and_then(|it| it.lock().map(|()| it));
+        let locked = File::options()
+            .append(true)
+            .create(true)
+            .mode(0o600)
+            .open(&file)
+            .and_then(|lock| lock.lock().map(|()| lock));
         let lock = locked.map_err(cannot("lock", &file))?;
         // The last holder of the lock has removed the folder.
         if !file.exists() {
@@ -99,7 +103,7 @@ impl DeployFolder<'_> {
 
     /// The tree that was created last.
     pub fn newest(&self) -> Option<Digest> {
-        self.trees().into_iter().max_by_key(|id| self.tree(*id).metadata().and_then(|it| it.modified()).ok())
+        self.trees().into_iter().max_by_key(|id| self.tree(*id).metadata().and_then(|folder| folder.modified()).ok())
     }
 
     /// Checks out a tree, or restores its edited files. Files that `base` has too, unedited, become hard links to those.
@@ -113,7 +117,8 @@ impl DeployFolder<'_> {
         if let Some(path) = tree.unsafe_path() {
             return Err(FileError::UnsafePath(path.clone()));
         }
-        let (folder, staging) = (self.tree(id), Path::new(&self.deploy.trees_folder()).join(".new"));
+        let folder = self.tree(id);
+        let staging = Path::new(&self.deploy.trees_folder()).join(".new");
         let edited = self.edited(id);
         let wanted =
             tree.entries.iter().filter(|(path, _)| edited.as_ref().is_none_or(|edited| edited.contains(*path)));
@@ -234,7 +239,8 @@ struct Base {
 
 impl Base {
     fn link(&self, path: &str, entry: &TreeEntry, target: &Path) -> Option<Stamp> {
-        let (source, known) = (self.folder.join(path), *self.stamps.get(path)?);
+        let source = self.folder.join(path);
+        let known = *self.stamps.get(path)?;
         let is_same = self.tree.entries.get(path) == Some(entry) && stamp(&source).ok() == Some(known);
         (is_same && fs::hard_link(source, target).is_ok()).then_some(known)
     }
@@ -261,8 +267,9 @@ fn write(path: &Path, entry: &TreeEntry, fill: Fill<'_>) -> io::Result<Stamp> {
 
 /// Saves an edited file, and puts the original in its place. It keeps its inode if it can: a container may have mounted it.
 fn restore(original: &Path, edited: &Path, saved: &Path) -> io::Result<()> {
-    let (wanted, found) = (original.symlink_metadata()?, edited.symlink_metadata().ok());
-    let is_plain = found.as_ref().is_some_and(|it| it.is_file() && it.nlink() == 1 && it.uid() == wanted.uid());
+    let wanted = original.symlink_metadata()?;
+    let found = edited.symlink_metadata().ok();
+    let is_plain = found.as_ref().is_some_and(|file| file.is_file() && file.nlink() == 1 && file.uid() == wanted.uid());
     let opened = (is_plain && wanted.is_file()).then(|| File::options().write(true).open(edited).ok());
     let Some(mut file) = opened.flatten() else {
         found.map(|_| rename(edited, saved)).transpose()?;

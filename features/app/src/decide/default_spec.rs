@@ -79,7 +79,8 @@ impl DefaultSpec<'_> {
     }
 
     fn group(&self, kind: &str, mut keys: Vec<String>) -> String {
-        let (name, is_web) = (self.name(kind), kind == "web");
+        let name = self.name(kind);
+        let is_web = kind == "web";
         keys.extend(self.current.sizes.get(&name).or(is_web.then_some(&WEB_SIZE)).map(|size| format!("size: {size}")));
         if is_web {
             keys.push("check: {tcp: true}".to_owned());

@@ -55,7 +55,8 @@ pub(super) fn keep_own_encrypted(deploy: &desired::Deploy, tree: &mut Tree) -> R
     let is_encrypted = |entry: &TreeEntry| matches!(entry, TreeEntry::Encrypted { .. });
     tree.entries.retain(|path, entry| !is_encrypted(entry) || is_covered(patterns, path));
     // A typo must not start an app without its secrets.
-    let is_used = |one: &[String]| tree.entries.iter().any(|(path, it)| is_encrypted(it) && is_covered(one, path));
+    let is_used =
+        |one: &[String]| tree.entries.iter().any(|(path, entry)| is_encrypted(entry) && is_covered(one, path));
     match patterns.chunks(1).find(|one| !is_used(one)) {
         Some(one) => Err(SourceError::NothingToDecrypt(one[0].clone())),
         None => Ok(()),
@@ -98,10 +99,12 @@ pub(super) fn secret_files(definition: &Definition) -> Vec<String> {
                 |check| if let CheckKind::Protocol(it) = check.kind() { it.secret()?.file.clone() } else { None },
             )
             .collect(),
-        Definition::Group { spec, .. } => spec.registry.iter().filter_map(|it| it.password.file.clone()).collect(),
-        Definition::Machines { spec, .. } => spec.secret().and_then(|it| it.file.clone()).into_iter().collect(),
+        Definition::Group { spec, .. } => {
+            spec.registry.iter().filter_map(|registry| registry.password.file.clone()).collect()
+        }
+        Definition::Machines { spec, .. } => spec.secret().and_then(|secret| secret.file.clone()).into_iter().collect(),
         Definition::Job { spec, .. } => {
-            spec.secrets.values().chain(&spec.webhook).filter_map(|it| it.file.clone()).collect()
+            spec.secrets.values().chain(&spec.webhook).filter_map(|secret| secret.file.clone()).collect()
         }
         Definition::Template { .. } | Definition::Schedule(_) | Definition::Route(_) => Vec::new(),
     }

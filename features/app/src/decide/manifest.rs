@@ -33,7 +33,8 @@ pub struct Manifest {
 impl Manifest {
     /// Splits a tree.
     pub fn of(tree: &Tree) -> Manifest {
-        let (entries, mut blobs) = (Vec::from_iter(&tree.entries), BTreeMap::new());
+        let entries = Vec::from_iter(&tree.entries);
+        let mut blobs = BTreeMap::new();
         let pages =
             entries.split_inclusive(|(path, _)| Digest::of([path.as_bytes()]).number().is_multiple_of(PAGE_ENTRIES));
         let pages = pages.map(|page| add(&mut blobs, &page.iter().copied().collect::<BTreeMap<_, _>>())).collect();

@@ -100,7 +100,7 @@ impl Build {
     pub fn release(&self, deploy: Deploy<'_>) -> Result<Release, ReleaseError> {
         let groups = &self.resolved.spec.groups;
         let is_command =
-            |object: &Ref| object.kind == Kind::Group && groups.get(&object.name).is_some_and(|it| it.once);
+            |object: &Ref| object.kind == Kind::Group && groups.get(&object.name).is_some_and(|group| group.once);
         let all = self.resolved.definitions().into_iter().map(|(object, mut definition)| {
             // The commands are gone by the time that the other groups are applied.
             if let Definition::Group { spec, .. } = &mut definition

@@ -87,7 +87,9 @@ fn no_command_starts_twice_when_transactions_are_lost_and_agents_restart() {
     for seed in 0..regrow_testing::size(10, 1_000) {
         let mut draws = (0..).map(|count| Digest::of_json(&(seed, count)).number());
         let mut draw = |below: u64| draws.next().expect("endless") % below;
-        let (mut shop, mut ended, mut succeeded) = (Shop::new("healthy_for: 0s"), BTreeSet::new(), Vec::new());
+        let mut shop = Shop::new("healthy_for: 0s");
+        let mut ended = BTreeSet::new();
+        let mut succeeded = Vec::new();
         ["v1", "v2", "v3"].iter().for_each(|version| _ = push(&mut shop, version));
         for _ in 0..5_000 {
             match draw(20) {

@@ -342,7 +342,8 @@ fn any_history_ends_at_a_healthy_commit() {
     for seed in 0..regrow_testing::size(10, 100) {
         let mut draws = (0..).map(|count| Digest::of_json(&(seed, count)).number());
         let mut draw = |below: u64| draws.next().expect("endless") % below;
-        let (mut shop, mut programs) = (Shop::new("healthy_for: 1s"), vec![("v0", "v0")]);
+        let mut shop = Shop::new("healthy_for: 1s");
+        let mut programs = vec![("v0", "v0")];
         shop.push("v0", "v0").pass(5);
         let current = |shop: &Shop| {
             let current = &shop.deploy().state.current.as_ref().expect("one was healthy").commit;

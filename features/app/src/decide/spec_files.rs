@@ -103,7 +103,8 @@ fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result
     if let Some(cluster) = cluster.filter(|cluster| named != *cluster && Some(named) != spec.app.as_ref()) {
         return Err(SourceError::OtherCluster { named: named.clone(), cluster: cluster.clone() });
     }
-    let (sections, empty) = (serde_json::json!(spec), serde_json::json!(Spec::empty(named)));
+    let sections = serde_json::json!(spec);
+    let empty = serde_json::json!(Spec::empty(named));
     let mut sections = sections.as_object().into_iter().flatten();
     match sections.find(|(key, value)| !DEPLOYED.contains(&key.as_str()) && empty.get(key) != Some(value)) {
         Some((key, _)) => {

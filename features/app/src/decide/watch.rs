@@ -24,7 +24,7 @@ pub(super) fn paths(definitions: &BTreeMap<Ref, Definition>, tree: &Tree) -> Res
                 let scripts = service
                     .checks
                     .iter()
-                    .filter_map(|it| if let CheckKind::Script(it) = it.kind() { Some(it) } else { None });
+                    .filter_map(|check| if let CheckKind::Script(words) = check.kind() { Some(words) } else { None });
                 of_commands(tree, scripts.flatten().collect(), &mut paths)
             }
             Definition::Template { spec, .. } => {
@@ -53,7 +53,7 @@ pub(super) fn digests(
     tree: &Tree,
 ) -> BTreeMap<Ref, BTreeMap<String, Digest>> {
     let sources: BTreeSet<String> =
-        resolved.sources.values().flatten().filter_map(|it| follow(tree, &it.name)).collect();
+        resolved.sources.values().flatten().filter_map(|source| follow(tree, &source.name)).collect();
     let is_unread = |path: &str| sources.contains(path) || UNREAD.iter().any(|start| path.starts_with(start));
     let digest = |watched: &String| {
         let mut found = entries(tree, watched);
@@ -67,7 +67,8 @@ pub(super) fn digests(
 
 /// The entries at or below a path, and those that links among them lead to.
 pub(super) fn entries<'a>(tree: &'a Tree, path: &str) -> BTreeMap<&'a String, &'a TreeEntry> {
-    let (mut found, mut seen) = (BTreeMap::new(), BTreeSet::new());
+    let mut found = BTreeMap::new();
+    let mut seen = BTreeSet::new();
     let mut next: Vec<String> = follow(tree, path).into_iter().chain([path.to_owned()]).collect();
     // A path behind a link to the shared folder needs that link.
     next.extend(

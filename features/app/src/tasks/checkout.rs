@@ -32,14 +32,16 @@ struct KnownTree {
 
 pub(crate) async fn run(mut task: Task) -> Option<()> {
     let mut trees = BTreeMap::new();
-    let (mut due, mut done) = (Instant::now(), None);
+    let mut due = Instant::now();
+    let mut done = None;
     loop {
         let snapshot = task.next().await?;
         let Ok(deploy) = Deploy::of(&snapshot.view, &task.name) else { continue };
         let known = deploy.checkout(&snapshot.node);
         let wanted = (deploy.needed_trees(), deploy.state.restores);
-        let has_result =
-            known.is_some_and(|it| wanted.0.iter().all(|id| it.trees.contains(id) || it.errors.contains_key(id)));
+        let has_result = known.is_some_and(|checkout| {
+            wanted.0.iter().all(|id| checkout.trees.contains(id) || checkout.errors.contains_key(id))
+        });
         if has_result && done.as_ref() == Some(&wanted) && Instant::now() < due {
             continue;
         }
@@ -55,7 +57,8 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
             }
         };
         if known == Some(&checkout) || task.submit(Request::CheckedOut(snapshot.node.clone(), checkout)).await {
-            (due, done) = (Instant::now() + deploy.wanted.spec.interval.0.min(SCAN_INTERVAL_MAX), Some(wanted));
+            due = Instant::now() + deploy.wanted.spec.interval.0.min(SCAN_INTERVAL_MAX);
+            done = Some(wanted);
         }
     }
 }

@@ -40,7 +40,7 @@ pub(super) async fn of_tree(folder: String) -> Result<Vec<(BuiltImage, PathBuf)>
         let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         let files = files.filter(|file| BuiltImage::is_file(&file.file_name().to_string_lossy()));
         files
-            .map(|it| Ok((serde_json::from_slice(&std::fs::read(it.path())?)?, it.path().with_extension(""))))
+            .map(|file| Ok((serde_json::from_slice(&std::fs::read(file.path())?)?, file.path().with_extension(""))))
             .collect()
     });
     all.await.map_err(FileError::Images)

@@ -59,7 +59,12 @@ async fn round(context: &Arc<Context>, complete: &mut BTreeSet<(Name, Digest)>) 
 pub(super) fn kept(view: &View) -> BTreeSet<(Name, Digest)> {
     let mut all = BTreeSet::new();
     for deploy in Deploy::all(view) {
-        let queued = deploy.state.commits.iter().filter(|it| it.verdict.is_pending()).filter_map(|it| it.info.upload);
+        let queued = deploy
+            .state
+            .commits
+            .iter()
+            .filter(|commit| commit.verdict.is_pending())
+            .filter_map(|commit| commit.info.upload);
         let trees: BTreeSet<Digest> = deploy.releases().flat_map(|(_, release)| release.trees()).collect();
         all.extend(
             trees.into_iter().filter(|id| deploy.is_shipped(*id)).chain(queued).map(|id| (deploy.name.clone(), id)),

@@ -39,7 +39,7 @@ impl<'a> Verifier<'a> {
                 .filter(|_| headers.contains_key("webhook-signature"));
         let of_form = (!regrow_api::mount::is_json(headers)).then(|| (start(key.as_bytes()), FormValue::default()));
         Verifier {
-            secret: secret.filter(|it| !it.is_empty()),
+            secret: secret.filter(|secret| !secret.is_empty()),
             headers,
             of_body: start(key.as_bytes()),
             of_form,
@@ -58,8 +58,11 @@ impl<'a> Verifier<'a> {
         let header = |name| text(self.headers, name);
         let in_hex = HEADERS.map(|name| header(name).trim_start_matches("sha256=").to_ascii_lowercase());
         let mut contexts = [self.of_body].into_iter().chain(self.of_form.map(|(context, _)| context));
-        let is_signed = contexts.any(|it| is_among(hex::encode(it.sign()), in_hex.iter().map(String::as_str)))
-            || self.standard.is_some_and(|it| is_among(it.finish(), header("webhook-signature").split(' ')));
+        let is_signed = contexts
+            .any(|context| is_among(hex::encode(context.sign()), in_hex.iter().map(String::as_str)))
+            || self
+                .standard
+                .is_some_and(|standard| is_among(standard.finish(), header("webhook-signature").split(' ')));
         let token = self.headers.get("x-gitlab-token");
         is_signed && self.secret.is_some() || token.is_some_and(|token| is_secret(self.secret, token.as_bytes()))
     }
@@ -109,7 +112,9 @@ mod tests {
 
     #[test]
     fn each_form_needs_the_secret_and_the_whole_body() {
-        let (secret, json, form) = ("whsec_a2V5", r#"{"a": "+"}"#, "payload=%7B%22a%22%3A+%22%2B%22%7D");
+        let secret = "whsec_a2V5";
+        let json = r#"{"a": "+"}"#;
+        let form = "payload=%7B%22a%22%3A+%22%2B%22%7D";
         for (name, value, body) in [
             ("x-hub-signature-256", format!("sha256={}", hex::encode(sign(secret, form))), form),
             ("x-gitea-signature", hex::encode(sign(secret, json)), form),

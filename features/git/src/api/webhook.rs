@@ -45,7 +45,9 @@ async fn pushed(
     let secret = secret_of(&apps, &name).await?;
     // Gitea can send its form in the URL.
     let body = if method == Method::GET { Body::from(query.unwrap_or_default()) } else { body };
-    let (mut verifier, mut pieces, mut bytes) = (Verifier::new(secret.as_ref(), &headers), body.into_data_stream(), 0);
+    let mut verifier = Verifier::new(secret.as_ref(), &headers);
+    let mut pieces = body.into_data_stream();
+    let mut bytes = 0;
     while let Some(piece) = pieces.next().await {
         let piece = piece.map_err(|error| usage(format!("cannot read the body: {error}")))?;
         bytes += piece.len();

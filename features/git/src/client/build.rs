@@ -49,7 +49,8 @@ impl BuildFolder {
         let failed = |error: io::Error| GitError::BuildFolder { folder: self.path.clone(), error };
         // An app without a spec is named after its folder.
         let app = deploy.wanted.preview_of.as_ref().unwrap_or(deploy.name);
-        let (source, archive) = (self.path.join(format!("commit/{app}")), self.path.join("commit/files.tar"));
+        let source = self.path.join(format!("commit/{app}"));
+        let archive = self.path.join("commit/files.tar");
         self.clear().await.map_err(failed)?;
         let built = async {
             let committed = mirror.export(commit, &deploy.wanted.spec.spec_location().0, &archive).await?;
@@ -72,7 +73,8 @@ impl BuildFolder {
     }
 
     fn command(&self, deploy: Deploy<'_>, source: &Path, node: Option<&Name>, blobs: &Blobs) -> Command {
-        let (mut command, spec) = (program::command(OWN_PROGRAM), &deploy.wanted.spec);
+        let mut command = program::command(OWN_PROGRAM);
+        let spec = &deploy.wanted.spec;
         command.arg0("regrow").args(["deploy", "pack", deploy.name.as_str()]);
         command.arg(std::path::absolute(&blobs.folder).unwrap_or_default()).arg("--folder").arg(source);
         command.args(spec.spec_location().1.map(|file| format!("--file={file}")));
@@ -96,7 +98,8 @@ fn unpack(archive: &Path, folder: &Path) -> io::Result<()> {
 /// Returns the id that the command prints. Errors: the cause, and then its last lines.
 async fn run(command: &mut Command, timeout: Duration) -> Result<Digest, GitError> {
     tracing::debug!("building with regrow {:?}", Vec::from_iter(command.get_args()));
-    let (mut id, mut tail) = (Vec::new(), Vec::new());
+    let mut id = Vec::new();
+    let mut tail = Vec::new();
     let keep = |stream, bytes: &[u8]| {
         let kept = if matches!(stream, Stream::Out) { &mut id } else { &mut tail };
         kept.extend(bytes);
@@ -108,7 +111,8 @@ async fn run(command: &mut Command, timeout: Duration) -> Result<Digest, GitErro
         running.finish(&[], timeout, Leftovers::Kill, keep).await
     };
     let status = status.await.map_err(GitError::BuildStart)?;
-    let (id, tail) = (String::from_utf8_lossy(&id), String::from_utf8_lossy(&tail));
+    let id = String::from_utf8_lossy(&id);
+    let tail = String::from_utf8_lossy(&tail);
     let (output, error) = tail.rsplit_once("regrow: ").unwrap_or((&tail, ""));
     match (status, id.lines().last().and_then(Digest::parse)) {
         (Some(status), Some(id)) if status.success() => Ok(id),

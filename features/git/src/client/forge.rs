@@ -65,8 +65,9 @@ impl Statuses<'_> {
     /// Shows the verdict of a commit. Doing so twice does no harm.
     pub(crate) async fn set(&self, commit: &Commit) -> Result<(), StatusError> {
         let (mut url, body) = self.request(commit).ok_or(StatusError::NoApi)?;
-        let (token, target, body) =
-            (self.token.expose().trim(), Target::url(&url).map_err(StatusError::Url)?, body.to_string());
+        let token = self.token.expose().trim();
+        let target = Target::url(&url).map_err(StatusError::Url)?;
+        let body = body.to_string();
         let mut answer = self.send("POST", &url, &body).await?;
         for _ in 0..REDIRECTS_MAX {
             let Some(moved) = self.after_rename(&url, &answer).await? else { break };
@@ -113,7 +114,8 @@ impl Statuses<'_> {
 
     fn request(&self, commit: &Commit) -> Option<(String, Value)> {
         let (api, repository) = GitUrl::parse(&self.deploy.spec.git).ok()?.at_forge(self.settings)?;
-        let (id, state) = (commit.info.id.as_str(), state(self.settings.forge, commit.verdict));
+        let id = commit.info.id.as_str();
+        let state = state(self.settings.forge, commit.verdict);
         let description: String = commit.summary().chars().filter(|c| c.len_utf8() < 4).take(DESCRIPTION_MAX).collect();
         Some(match self.settings.forge {
             Forge::Github | Forge::Gitea | Forge::Forgejo => (
@@ -176,7 +178,8 @@ mod tests {
             let mut headers = http::HeaderMap::new();
             headers.insert("x-ratelimit-remaining", remaining.into());
             headers.insert("x-ratelimit-reset", (regrow_node::clock::now().0 / 1_000 + 659).into());
-            let (status, body) = (String::new(), body.into());
+            let status = String::new();
+            let body = body.into();
             let answer = Response { code: 403, status, location: None, retry_after: None, headers, body };
             rate_limit_pause(&answer).map(|pause| pause.as_secs() / 60)
         };

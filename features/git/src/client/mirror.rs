@@ -83,7 +83,8 @@ impl Mirror {
         prefix: &str,
         pattern: &str,
     ) -> Result<Vec<(String, CommitId)>, GitError> {
-        let (mut git, private) = (self.git(), self.private_folder()?);
+        let mut git = self.git();
+        let private = self.private_folder()?;
         let url = remote.prepare(&mut git, private.path())?;
         git.args(PRERELEASES.iter().flat_map(|suffix| ["-c".to_owned(), format!("versionsort.suffix={suffix}")]));
         git.args(["ls-remote", "--refs", "--sort=version:refname", "--", &url]);
@@ -95,7 +96,10 @@ impl Mirror {
         };
         let reference = |line: &str| {
             let (id, name) = line.split_once('\t')?;
-            Some((name.strip_prefix(prefix).filter(|it| is_ref_name(it))?.to_owned(), id.to_owned().try_into().ok()?))
+            Some((
+                name.strip_prefix(prefix).filter(|name| is_ref_name(name))?.to_owned(),
+                id.to_owned().try_into().ok()?,
+            ))
         };
         Ok(String::from_utf8_lossy(&listed.map_err(cannot)?).lines().filter_map(reference).collect())
     }
@@ -152,7 +156,8 @@ impl Mirror {
     }
 
     async fn fetch(&self, remote: &Remote<'_>, from: &str, to: &str) -> Result<CommitId, GitError> {
-        let (_alone, private) = (self.fetching.lock().await, self.private_folder()?);
+        let _alone = self.fetching.lock().await;
+        let private = self.private_folder()?;
         let mut fetched = self.try_fetch(remote, from, to, private.path()).await;
         if let Err(GitError::Command { output }) = &fetched
             && DAMAGE.iter().any(|sign| output.contains(sign))
@@ -160,7 +165,8 @@ impl Mirror {
             self.clear();
             fetched = self.try_fetch(remote, from, to, private.path()).await;
         }
-        let (name, git) = (from.trim_start_matches("refs/heads/"), &remote.deploy.spec.git);
+        let name = from.trim_start_matches("refs/heads/");
+        let git = &remote.deploy.spec.git;
         fetched.map_err(|error| GitError::Fetch {
             name: name.to_owned(),
             url: git.clone(),

@@ -26,11 +26,12 @@ impl Mirror {
         check_size(&listed, &prefix)?;
         let ids: String = listed.iter().flat_map(|file| [file.id, "\n"]).collect();
         let output = self.run(&["cat-file", "--batch", "--buffer"], ids.as_bytes()).await.map_err(GitError::damaged)?;
-        let (mut rest, mut files) = (output.as_slice(), CommitFiles::new());
+        let mut rest = output.as_slice();
+        let mut files = CommitFiles::new();
         for Listed { mode, id, size, path } in listed {
             let object = rest
                 .strip_prefix(format!("{id} blob {size}\n").as_bytes())
-                .and_then(|it| it.split_at_checked(size + 1));
+                .and_then(|object| object.split_at_checked(size + 1));
             let (content, after) = object.ok_or_else(|| GitError::Unreadable(path.to_owned()).damaged())?;
             rest = after;
             let file = match mode {
@@ -59,7 +60,8 @@ impl Mirror {
         let bytes: u64 = listed.iter().map(|file| 3 * file.size as u64).sum();
         let room = check_room(archive.parent().unwrap_or(archive), bytes);
         room.map_err(GitError::NoRoom)?;
-        let (output, tree) = (format!("--output={}", archive.display()), format!("{}:{folder}", commit.as_str()));
+        let output = format!("--output={}", archive.display());
+        let tree = format!("{}:{folder}", commit.as_str());
         self.run(&["archive", "--format=tar", &output, &tree], &[]).await.map_err(GitError::damaged)?;
         Ok(listed.iter().map(|file| file.path.to_owned()).collect())
     }
@@ -99,6 +101,8 @@ fn check_size(all: &[Listed<'_>], prefix: &str) -> Result<(), GitError> {
 fn listed<'a>(line: &'a str, prefix: &str) -> Option<Listed<'a>> {
     let (fields, path) = line.split_once('\t')?;
     let mut fields = fields.split_whitespace();
-    let (mode, id, size) = (fields.next()?, fields.nth(1)?, fields.next()?);
+    let mode = fields.next()?;
+    let id = fields.nth(1)?;
+    let size = fields.next()?;
     Some(Listed { mode, id, size: size.parse().unwrap_or(0), path: path.strip_prefix(prefix).unwrap_or(path) })
 }

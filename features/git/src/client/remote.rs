@@ -99,7 +99,8 @@ impl Remote<'_> {
 /// Git reads a repository of another user only if a configuration file names it.
 fn local(git: &mut Command, path: &Path, private: &Path) -> Result<String, GitError> {
     let path = path.canonicalize().map_err(cannot("read", path))?.display().to_string();
-    let (config, quoted) = (private.join("config"), path.replace('\\', r"\\").replace('"', "\\\""));
+    let config = private.join("config");
+    let quoted = path.replace('\\', r"\\").replace('"', "\\\"");
     write_lines(&config, &format!("[safe]\ndirectory = \"{quoted}\"\ndirectory = \"{quoted}/.git\""))?;
     git.env("GIT_CONFIG_GLOBAL", config);
     Ok(path)

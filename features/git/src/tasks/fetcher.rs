@@ -17,7 +17,9 @@ const RETRY_MIN: Duration = Duration::from_secs(2);
 const SILENT_FAILURES: u32 = 2;
 
 pub(crate) async fn run(mut task: Task, git: Arc<Repositories>) -> Option<()> {
-    let (mut due, mut retry, mut failures) = (Instant::now(), RETRY_MIN, 0);
+    let mut due = Instant::now();
+    let mut retry = RETRY_MIN;
+    let mut failures = 0;
     loop {
         let snapshot = task.next().await?;
         let Ok(deploy @ Deploy(App { wanted, state, .. })) = Deploy::of(&snapshot.view, &task.name) else { continue };
@@ -25,18 +27,22 @@ pub(crate) async fn run(mut task: Task, git: Arc<Repositories>) -> Option<()> {
             continue;
         }
         let fetched = fetch(&git, deploy).await.map_err(|why| Reason(format!("node/{}: {why}", snapshot.node)));
-        let (settings, after, is_fetched) = (wanted.cause.clone(), state.head.clone(), fetched.is_ok());
+        let settings = wanted.cause.clone();
+        let after = state.head.clone();
+        let is_fetched = fetched.is_ok();
         failures = if is_fetched { 0 } else { failures + 1 };
         let is_awaited = state.head.is_none() || state.fetches_done < state.fetches_asked;
         // Before the fetch is recorded, so that the previews are there when `regrow deploy sync --wait` ends.
         if let Ok((_, Some(heads))) = &fetched {
             task.submit(Request::Branches { settings: settings.clone(), heads: heads.clone() }).await;
         }
-        let request = Request::Fetched { settings, after, asked: state.fetches_asked, result: fetched.map(|it| it.0) };
+        let request =
+            Request::Fetched { settings, after, asked: state.fetches_asked, result: fetched.map(|result| result.0) };
         let is_recorded = (is_awaited || !(1..=SILENT_FAILURES).contains(&failures)) && task.submit(request).await;
         let interval = wanted.spec.interval.0;
         let wait = if is_fetched && is_recorded { interval } else { retry.min(interval) };
-        (due, retry) = (Instant::now() + wait, if is_fetched && is_recorded { RETRY_MIN } else { 2 * wait });
+        due = Instant::now() + wait;
+        retry = if is_fetched && is_recorded { RETRY_MIN } else { 2 * wait };
     }
 }
 
@@ -45,7 +51,9 @@ async fn fetch(
     git: &Repositories,
     deploy: Deploy<'_>,
 ) -> Result<(Fetched, Option<BTreeMap<String, CommitId>>), GitError> {
-    let (mirror, remote, spec) = (git.mirror(deploy.name), git.remote(deploy.wanted).await?, &deploy.wanted.spec);
+    let mirror = git.mirror(deploy.name);
+    let remote = git.remote(deploy.wanted).await?;
+    let spec = &deploy.wanted.spec;
     let head = mirror.fetch_branch(&remote).await?;
     // The commits between two tags are no releases.
     let known = deploy.state.head.as_ref().filter(|old| spec.tag.is_none() || **old == head);

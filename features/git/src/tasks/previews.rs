@@ -28,16 +28,19 @@ pub(crate) async fn run(context: Arc<Context>, mut ticker: Ticker) {
 }
 
 async fn round(context: &Context) -> Result<(), RoundError> {
-    let parents = context.agent.inspect(|it| Vec::from_iter(it.view().deploys.values().map(|it| it.previews_folder())));
+    let parents = context.agent.inspect(|reconciler| {
+        Vec::from_iter(reconciler.view().deploys.values().map(|wanted| wanted.previews_folder()))
+    });
     let parents = parents.await?;
-    let found =
-        blocking(move || Ok(parents.iter().flat_map(fs::read_dir).flatten().flatten().map(|it| it.path()).collect()));
+    let found = blocking(move || {
+        Ok(parents.iter().flat_map(fs::read_dir).flatten().flatten().map(|entry| entry.path()).collect())
+    });
     let mut unused: Vec<PathBuf> = found.await?;
     if unused.is_empty() {
         return Ok(());
     }
     // After the listing, so that a preview that is new has its record by now.
-    let used = context.agent.inspect(|it| used_paths(it.view(), it.node())).await?;
+    let used = context.agent.inspect(|reconciler| used_paths(reconciler.view(), reconciler.node())).await?;
     let Some(used) = used else { return Ok(()) };
     unused.retain(|folder| !used.iter().any(|path| path.starts_with(folder)));
     // The clean-up of releases comes first, because it finds a preview's images in its trees.
@@ -51,6 +54,6 @@ fn used_paths(view: &View, node: &Name) -> Option<Vec<PathBuf>> {
     let here = view.assignments.on(node).map(|(_, assignment)| assignment);
     let running = here.flat_map(|assignment| assignment.value.workload.node_paths());
     let all = view.deploys.values().map(|deploy| &deploy.folder).chain(running);
-    (view.unknown.is_empty() && view.nodes.get(node).is_some_and(|it| !it.worker))
+    (view.unknown.is_empty() && view.nodes.get(node).is_some_and(|record| !record.worker))
         .then(|| all.map(PathBuf::from).collect())
 }

@@ -28,7 +28,8 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
         // Each attempt begins with another commit, so that one which the forge refuses does not block the rest.
         let Some(first) = (failures as usize).checked_rem(commits.len()) else { continue };
         commits.rotate_left(first);
-        let (mut done, mut failure) = (Vec::new(), None);
+        let mut done = Vec::new();
+        let mut failure = None;
         for commit in commits {
             match report(&task.context, &cluster.name, deploy, commit).await {
                 Err(error) if now().since(commit.at) < AGE_MAX => {

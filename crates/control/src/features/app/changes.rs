@@ -113,7 +113,8 @@ fn retry(view: &View, change: &Change) -> Option<Change> {
 
 /// Lets a group try this version again, if it has failed.
 pub(super) fn retry_group(view: &View, name: &Name, group: &desired::Group) -> Option<Change> {
-    let (mut status, version) = (observed::Group::clone(view.group_status.get(name)?), group.version());
+    let mut status = observed::Group::clone(view.group_status.get(name)?);
+    let version = group.version();
     status.bad.remove(status.bad.iter().position(|bad| bad.version == version)?);
     Some(Change::Put(Record::Group(name.clone(), Box::new(status))))
 }

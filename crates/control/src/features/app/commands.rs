@@ -45,7 +45,10 @@ fn awaited(release: &Release, follows: impl Fn(&Ref) -> bool) -> BTreeSet<Ref> {
         match &released.definition {
             Definition::Group { spec, .. } => {
                 next.extend(
-                    spec.after.iter().cloned().chain(spec.service.iter().map(|it| Ref::new(Kind::Service, it))),
+                    spec.after
+                        .iter()
+                        .cloned()
+                        .chain(spec.service.iter().map(|service| Ref::new(Kind::Service, service))),
                 );
                 next.extend(spec.hooks.on_boot.iter().map(|hook| Ref::new(Kind::Job, &hook.job)));
             }
@@ -81,17 +84,22 @@ fn predecessors(deploy: Deploy<'_>, release: &Release, created: &BTreeSet<Ref>) 
 }
 
 pub(super) fn is_running(view: &View, release: &Release) -> bool {
-    release.commands.keys().any(|it| view.assignments_of(&it.name).any(|(id, _)| view.instances.contains_key(id)))
+    release
+        .commands
+        .keys()
+        .any(|command| view.assignments_of(&command.name).any(|(id, _)| view.instances.contains_key(id)))
 }
 
 pub(super) fn have_begun(view: &View, release: &Release) -> bool {
-    is_running(view, release) || release.commands.keys().any(|it| view.group_status.contains_key(&it.name))
+    is_running(view, release) || release.commands.keys().any(|command| view.group_status.contains_key(&command.name))
 }
 
 /// A command of which an earlier run is still stopping, or has left its result.
 pub(super) fn left_over<'a>(view: &View, release: &'a Release) -> Option<&'a Ref> {
-    let mut removed = release.commands.keys().filter(|it| !view.groups.contains_key(&it.name));
-    removed.find(|it| view.group_status.contains_key(&it.name) || view.assignments_of(&it.name).next().is_some())
+    let mut removed = release.commands.keys().filter(|command| !view.groups.contains_key(&command.name));
+    removed.find(|command| {
+        view.group_status.contains_key(&command.name) || view.assignments_of(&command.name).next().is_some()
+    })
 }
 
 fn groups_of<'a>(release: &'a Release, service: &'a Ref) -> impl Iterator<Item = &'a Ref> {

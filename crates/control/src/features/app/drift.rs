@@ -16,9 +16,11 @@ const FILES_MAX: usize = 10;
 /// Reports new drift, and reverts each change when its time is over.
 pub(super) fn follow(edit: &mut Edit<'_>) {
     let Edit { deploy, now, .. } = *edit;
-    let (spec, known) = (&deploy.wanted.spec, &deploy.state.drift);
+    let spec = &deploy.wanted.spec;
+    let known = &deploy.state.drift;
     let reverts = spec.drift == DriftPolicy::Revert && deploy.state.paused.is_none() && !edit.is_held();
-    let (mut new, mut due) = (Vec::new(), Vec::new());
+    let mut new = Vec::new();
+    let mut due = Vec::new();
     edit.state.drift.clear();
     for difference in deploy.drift(now) {
         match known.get(&difference.object) {
@@ -49,14 +51,15 @@ pub(super) fn follow(edit: &mut Edit<'_>) {
 impl<'a> Deploy<'a> {
     /// What reverting all changes by hand would do. Edited files are a difference of the deploy itself.
     pub fn drift(self, now: Time) -> Vec<Difference> {
-        let (release, stopped) = (self.applied(), self.stopped().collect::<BTreeSet<_>>());
+        let release = self.applied();
+        let stopped = self.stopped().collect::<BTreeSet<_>>();
         let mut applied = Applied::default();
         for (object, released) in release.objects.iter().filter(|(object, _)| !stopped.contains(object)) {
             applied.define(self.view, object, &released.definition, &self.wanted.cause, now);
         }
         let checkouts = self.checkouts().filter(|(_, checkout)| checkout.restores == self.state.restores);
-        let edited =
-            checkouts.flat_map(|(node, it)| it.edited.iter().map(move |path| format!("edited on {node}: ./{path}")));
+        let edited = checkouts
+            .flat_map(|(node, checkout)| checkout.edited.iter().map(move |path| format!("edited on {node}: ./{path}")));
         let fields: Vec<String> = edited.take(FILES_MAX).collect();
         if !fields.is_empty() {
             applied.differences.push(Difference::new(self.object(), Verb::Update, fields));

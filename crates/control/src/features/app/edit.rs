@@ -54,10 +54,15 @@ impl<'a> Edit<'a> {
     }
 
     pub(super) fn set_verdict(&mut self, id: &CommitId, verdict: Verdict, reason: &str) {
-        let (at, cause, has_forge) = (self.now, self.cause.clone(), self.deploy.wanted.spec.status.is_some());
+        let at = self.now;
+        let cause = self.cause.clone();
+        let has_forge = self.deploy.wanted.spec.status.is_some();
         let Some(commit) = self.commit(id) else { return };
         commit.unreported |= has_forge && commit.verdict != verdict;
-        (commit.verdict, commit.reason, commit.at, commit.cause) = (verdict, shortened(reason), at, cause);
+        commit.verdict = verdict;
+        commit.reason = shortened(reason);
+        commit.at = at;
+        commit.cause = cause;
         if verdict.is_bad() {
             commit.release = None;
             self.event(
@@ -88,7 +93,8 @@ impl<'a> Edit<'a> {
             return recorded;
         }
         trim(&mut state);
-        let (name, kept) = (deploy.name, releases_in_use(&state));
+        let name = deploy.name;
+        let kept = releases_in_use(&state);
         let unused =
             deploy.releases().filter(|(id, _)| !kept.contains(id)).map(|(id, _)| Key::Release(name.clone(), id));
         let is_gone = |node: &Name| !deploy.view.nodes.contains_key(node);
@@ -104,7 +110,8 @@ impl<'a> Edit<'a> {
 
     pub(super) fn add_to(self, plan: &mut Plan) {
         self.recheck_at.iter().for_each(|at| plan.recheck(*at));
-        let (object, cause) = (self.deploy.object(), self.cause.clone());
+        let object = self.deploy.object();
+        let cause = self.cause.clone();
         let Recorded { changes, events } = self.finish();
         if !changes.is_empty() {
             let why = events.first().map_or("save the progress of the deploy", |event| &event.message).to_owned();
@@ -135,7 +142,8 @@ pub(super) fn shortened(text: &str) -> String {
 /// Forgets the oldest releases and commits. A kept release keeps the newest of its commits.
 fn trim(state: &mut DeployState) {
     let mut releases = BTreeSet::new();
-    let mut needed: BTreeSet<CommitId> = state.current.iter().chain(&state.back).map(|it| it.commit.clone()).collect();
+    let mut needed: BTreeSet<CommitId> =
+        state.current.iter().chain(&state.back).map(|kept| kept.commit.clone()).collect();
     needed.extend(state.head.clone());
     for commit in state.commits.iter_mut().rev() {
         let is_newest = releases.len() < RELEASES_KEPT && commit.release.is_some_and(|id| releases.insert(id));

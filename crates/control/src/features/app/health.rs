@@ -77,7 +77,7 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
     let groups = worst(names(Kind::Group).filter(|name| !is_back(name)).map(|name| of_group(view, name, since, now)));
     // The other groups wait for it.
     let mut canaries = names(Kind::Group).filter_map(|name| CanaryStatus::of(view, name, now));
-    let open = canaries.find(|it| it.verdict.is_none() && it.until.is_some());
+    let open = canaries.find(|canary| canary.verdict.is_none() && canary.until.is_some());
     let groups = match groups {
         Health::Waiting(_) if let Some(it) = open => Health::Waiting(format!("group/{}: {}", it.group, it.summary)),
         Health::Waiting(_) if now.since(since) >= PLACEMENT_GRACE => {
@@ -106,7 +106,7 @@ pub(super) fn watch_time(deploy: Deploy<'_>, release: &Release) -> Duration {
     let times = checks.map(|check| (check.interval.0 + check.timeout.0).saturating_mul(check.fall + 1));
     let is_unchecked = |object| match release.objects.get(object).map(|new| &new.definition) {
         Some(Definition::Group { spec, .. }) => {
-            spec.size > 0 && spec.service.as_ref().is_none_or(|it| !has_checks(deploy.view, it))
+            spec.size > 0 && spec.service.as_ref().is_none_or(|service| !has_checks(deploy.view, service))
         }
         _ => false,
     };
@@ -117,8 +117,9 @@ pub(super) fn watch_time(deploy: Deploy<'_>, release: &Release) -> Duration {
 /// Why a group has gone back by itself from the version that the newest release gave it. The other groups must follow.
 pub(super) fn late_failure(deploy: Deploy<'_>) -> Option<String> {
     let App { view, state, .. } = *deploy;
-    let head =
-        state.commit(state.head.as_ref()?).filter(|it| it.verdict == Verdict::Deployed && state.paused.is_none())?;
+    let head = state
+        .commit(state.head.as_ref()?)
+        .filter(|head| head.verdict == Verdict::Deployed && state.paused.is_none())?;
     deploy.current().objects.keys().filter(|object| object.kind == Kind::Group).find_map(|object| {
         let status = view.group_status.get(&object.name).filter(|status| !status.bad.is_empty())?;
         let version = view.groups.get(&object.name).filter(|group| group.cause == head.cause)?.version();
@@ -131,7 +132,7 @@ pub(super) fn late_failure(deploy: Deploy<'_>) -> Option<String> {
 /// The end of the standard error of a failed instance, with a line break before each line.
 pub(super) fn last_lines(view: &View, group: &Name, version: Digest) -> String {
     let instances = view.assignments_of(group).filter_map(|(id, _)| view.instances.get(id));
-    let exit = instances.filter(|it| it.version == version).find_map(|it| it.exit.as_ref());
+    let exit = instances.filter(|instance| instance.version == version).find_map(|instance| instance.exit.as_ref());
     let tail = exit.map_or("", |exit| &exit.tail);
     let start = tail.ceil_char_boundary(tail.len().saturating_sub(LAST_LINES_BYTES));
     tail[start..].lines().skip((start > 0).into()).flat_map(|line| ["\n", line]).collect()
@@ -195,10 +196,13 @@ pub(super) fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Heal
     }
     // A removed group cannot fail. Its instances stop when their load balancers allow it.
     let Some(wanted) = view.groups.get(name) else { return Health::Healthy };
-    let (object, version) = (Ref::new(Kind::Group, name), wanted.version());
-    if let Some(bad) = view.group_status.get(name).and_then(|status| status.bad.iter().find(|it| it.version == version))
+    let object = Ref::new(Kind::Group, name);
+    let version = wanted.version();
+    if let Some(bad) =
+        view.group_status.get(name).and_then(|status| status.bad.iter().find(|bad| bad.version == version))
     {
-        let (secret, lines) = (new_secret(view, name).unwrap_or_default(), last_lines(view, name, version));
+        let secret = new_secret(view, name).unwrap_or_default();
+        let lines = last_lines(view, name, version);
         return Health::Failed(format!("{object}: {}{secret}{lines}", bad.reason));
     }
     let mut restarted =
@@ -214,14 +218,17 @@ pub(super) fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Heal
     if wanted.spec.once {
         return Health::Waiting(format!("{object} has not finished; see `regrow logs {name}`"));
     }
-    let new = || view.assignments_of(name).filter(|(_, it)| it.version == version && it.goal == Goal::Run);
-    let Some((id, assignment)) = new().filter(|(id, _)| !view.is_healthy(id)).max_by_key(|(_, it)| it.crashes) else {
+    let new =
+        || view.assignments_of(name).filter(|(_, assigned)| assigned.version == version && assigned.goal == Goal::Run);
+    let Some((id, assignment)) =
+        new().filter(|(id, _)| !view.is_healthy(id)).max_by_key(|(_, assigned)| assigned.crashes)
+    else {
         if canary::is_pending(view, name) {
             return Health::Waiting(format!("{object}: the canary has not started; see `regrow explain {object}`"));
         }
         return Health::Waiting(format!(
             "{object}: {} of {} instances are up to date",
-            new().filter(|(_, it)| it.canary.is_none()).count(),
+            new().filter(|(_, assigned)| assigned.canary.is_none()).count(),
             wanted.spec.size
         ));
     };
@@ -240,8 +247,8 @@ pub(super) fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Heal
 
 /// A commit may fail only because it comes with a value that has never worked.
 pub(super) fn new_secret(view: &View, group: &Name) -> Option<String> {
-    let (wanted, good) =
-        (&view.groups.get(group)?.secrets, &view.group_status.get(group)?.good.as_ref()?.group.secrets);
+    let wanted = &view.groups.get(group)?.secrets;
+    let good = &view.group_status.get(group)?.good.as_ref()?.group.secrets;
     let (name, _) = wanted.iter().find(|(name, version)| good.get(*name).is_some_and(|good| good != *version))?;
     Some(format!("; the new value of the secret `{name}` may be the cause"))
 }
@@ -252,7 +259,7 @@ fn of_placement(deploy: Deploy<'_>, touched: &BTreeSet<Ref>, now: Time) -> Optio
     let mut held = group::plan(deploy.view, now).held.into_iter();
     let held = held.find(|held| held.rule == Rule::Placement && touched.contains(&group_of(&held.object)))?;
     let why = format!("{}: {}", held.object, held.why);
-    let makes_room = deploy.view.assignments.values().any(|it| it.goal != Goal::Run);
+    let makes_room = deploy.view.assignments.values().any(|assigned| assigned.goal != Goal::Run);
     let gives_way = !makes_room && history::queued(deploy.state).next().is_some();
     Some(if gives_way { Health::Failed(why) } else { Health::Waiting(why) })
 }
@@ -286,8 +293,9 @@ pub(super) fn of_template(view: &View, name: &Name, grace: Duration, now: Time) 
     let Some(template) = view.templates.get(name) else { return Health::Healthy };
     worst(active_nodes(view).map(|node| {
         let status = view.template_status.get(&(name.clone(), node.clone()));
-        let problem =
-            status.and_then(|status| status.problem.as_ref()).filter(|it| it.inputs.template == template.revision);
+        let problem = status
+            .and_then(|status| status.problem.as_ref())
+            .filter(|problem| problem.inputs.template == template.revision);
         let text = |reason: &str| format!("template/{name} on {node}: {reason}");
         match problem {
             Some(it) if it.stage != Stage::Guard && it.since.after(grace) <= now => Health::Failed(text(&it.reason)),

@@ -22,7 +22,7 @@ const DIGITS: usize = 4;
 /// Whether an object is a preview or belongs to one, also after a rollback has removed it.
 pub fn is_of_preview(view: &View, object: &Ref) -> bool {
     let has_prefix =
-        |copy: &Name| object.name.as_str().strip_prefix(copy.as_str()).is_some_and(|it| it.starts_with('-'));
+        |copy: &Name| object.name.as_str().strip_prefix(copy.as_str()).is_some_and(|rest| rest.starts_with('-'));
     let mut previews = Deploy::all(view).filter(|deploy| deploy.wanted.preview_of.is_some());
     previews.any(|preview| match object.kind {
         Kind::Deploy => *preview.name == object.name,
@@ -41,11 +41,12 @@ pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, CommitId>) {
     if parent.state.paused.is_some() || parent.is_held(edit.now) {
         return;
     }
-    let (mut new, mut count) = (heads.clone(), 0);
+    let mut new = heads.clone();
+    let mut count = 0;
     if parent.wanted.spec.tag.is_none() {
         new.remove(&parent.wanted.spec.branch);
     }
-    for preview in Deploy::all(parent.view).filter(|it| it.wanted.preview_of.as_ref() == Some(parent.name)) {
+    for preview in Deploy::all(parent.view).filter(|deploy| deploy.wanted.preview_of.as_ref() == Some(parent.name)) {
         match new.remove(&preview.wanted.spec.branch) {
             Some(head) => {
                 update(edit, rules, preview, &head);
@@ -54,7 +55,8 @@ pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, CommitId>) {
             None => edit.add(settings::remove_with_objects(preview, &edit.cause)),
         }
     }
-    let (mut taken, mut left_out) = (BTreeSet::from_iter(parent.view.deploys.keys().cloned()), 0);
+    let mut taken = BTreeSet::from_iter(parent.view.deploys.keys().cloned());
+    let mut left_out = 0;
     for branch in new.keys() {
         let free = names(branch).into_iter().find_map(|copy| {
             let name = Name::new(&format!("{copy}-{}", parent.name)).ok().filter(|name| !taken.contains(name))?;
@@ -105,7 +107,8 @@ fn record(edit: &Edit<'_>, rules: &Previews, branch: &str, copy: &Name) -> desir
         webhook: None,
         ..parent.spec.clone()
     };
-    let (preview_of, folder) = (Some(edit.deploy.name.clone()), format!("{}/{copy}", parent.previews_folder()));
+    let preview_of = Some(edit.deploy.name.clone());
+    let folder = format!("{}/{copy}", parent.previews_folder());
     desired::Deploy { spec, preview_of, folder, cause: edit.cause.clone(), ..parent.clone() }
 }
 

@@ -80,7 +80,8 @@ impl Request {
     /// The transaction that carries it out.
     pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, DeployError> {
         let deploy = Deploy::of(view, name)?;
-        let (mut edit, state) = (Edit::new(deploy, cause.clone(), now), deploy.state);
+        let mut edit = Edit::new(deploy, cause.clone(), now);
+        let state = deploy.state;
         match self {
             Request::Remove => {
                 let removal = upload::remove(deploy, cause)?;
@@ -140,7 +141,8 @@ fn resume(edit: &mut Edit<'_>) -> Result<(), DeployError> {
     edit.event(EventKind::Resumed, "follows its branch again");
     // Changes that were made during the pause get their full time.
     edit.state.drift.values_mut().for_each(|since| *since = edit.now);
-    let running = state.rollout.as_ref().map(|it| &it.commit).or(state.current.as_ref().map(|it| &it.commit));
+    let running =
+        state.rollout.as_ref().map(|rollout| &rollout.commit).or(state.current.as_ref().map(|current| &current.commit));
     let head = state.head.as_ref().filter(|head| Some(*head) != running).and_then(|head| state.commit(head));
     if let Some(head) = head.filter(|head| !head.verdict.is_bad() && !head.verdict.is_pending()) {
         history::queue(edit, &head.info);
@@ -182,7 +184,8 @@ fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
 }
 
 fn decide(edit: &mut Edit<'_>, request: &canary::Request) -> Result<(), DeployError> {
-    let (deploy, cause) = (edit.deploy, edit.cause.clone());
+    let deploy = edit.deploy;
+    let cause = edit.cause.clone();
     let groups = deploy.changing_groups();
     let decided = groups.iter().filter_map(|group| request.work_out(deploy.view, group, &cause).ok());
     decided.for_each(|recorded| edit.add(recorded));

@@ -56,7 +56,7 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
     let goes_on = match deploy.wanted.source {
         Source::Git => has_groups(release),
         // Another app can be in a folder of the same name.
-        Source::Upload => release.objects.keys().any(|it| it.kind == Kind::Group && deploy.owns(it)),
+        Source::Upload => release.objects.keys().any(|object| object.kind == Kind::Group && deploy.owns(object)),
     };
     if has_groups(deploy.current()) && !goes_on && deploy.state.confirmed.as_ref() != Some(commit) {
         edit.state.unconfirmed = Some(commit.clone());
@@ -69,7 +69,9 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
 }
 
 pub(super) fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
-    let (since, cause, is_return) = (Some(edit.now), edit.cause.clone(), edit.state.back.take().is_some());
+    let since = Some(edit.now);
+    let cause = edit.cause.clone();
+    let is_return = edit.state.back.take().is_some();
     edit.state.rollout =
         Some(Rollout { commit: commit.clone(), release, is_return, phase: Phase::CheckingOut, since, cause });
     edit.set_verdict(commit, Verdict::Deploying, "");
@@ -191,7 +193,9 @@ pub(super) fn withdraw(edit: &mut Edit<'_>, why: &str, earlier: Current) {
 
 /// `created`: the objects that were written ahead, for the release commands.
 fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release, created: &BTreeSet<Ref>) {
-    let (deploy, now, commit) = (edit.deploy, edit.now, &rollout.commit);
+    let deploy = edit.deploy;
+    let now = edit.now;
+    let commit = &rollout.commit;
     let touched = deploy.touched(release);
     let before = |object: &Ref| {
         let definition = if created.contains(object) {
@@ -219,11 +223,13 @@ fn apply(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release, created: &BT
 fn succeed(edit: &mut Edit<'_>, Rollout { commit, release, .. }: &Rollout) {
     if let Some(known) = edit.deploy.state.commit(commit) {
         let Edit { deploy, now, .. } = *edit;
-        let canaries = deploy.changing_groups().into_iter().filter_map(|it| CanaryStatus::of(deploy.view, &it, now));
-        let canaries: String = canaries.map(|it| format!("\ngroup/{}: {}", it.group, it.summary)).collect();
+        let canaries =
+            deploy.changing_groups().into_iter().filter_map(|group| CanaryStatus::of(deploy.view, &group, now));
+        let canaries: String = canaries.map(|canary| format!("\ngroup/{}: {}", canary.group, canary.summary)).collect();
         let (names, plan) = known.reason.split_once('\n').unwrap_or((&known.reason, ""));
         edit.set_verdict(commit, Verdict::Deployed, &format!("{names}{canaries}\n{plan}"));
-        let (subject, author) = (&known.info.subject, &known.info.author);
+        let subject = &known.info.subject;
+        let author = &known.info.author;
         edit.event(EventKind::Deployed, &format!("{} is deployed: {subject} ({author})", edit.deploy.title(commit)));
     }
     edit.state.rollout = None;
@@ -238,7 +244,8 @@ fn make_current(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
     }
     let mut from_here = edit.state.commits.iter_mut().skip_while(|known| known.info.id != *commit);
     if let Some(commit) = from_here.next() {
-        (commit.release, commit.abandoned) = (Some(release), false);
+        commit.release = Some(release);
+        commit.abandoned = false;
     }
     from_here.for_each(|later| later.abandoned = later.release.is_some());
 }
@@ -249,7 +256,8 @@ fn set_phase(edit: &mut Edit<'_>, rollout: &Rollout, phase: Phase, since: Time) 
 
 /// The names of the changed objects on one line, then the plan.
 pub(super) fn summary(differences: &[Difference]) -> String {
-    let mut names: Vec<String> = differences.iter().take(NAMED_MAX).map(|it| it.object.to_string()).collect();
+    let mut names: Vec<String> =
+        differences.iter().take(NAMED_MAX).map(|difference| difference.object.to_string()).collect();
     match differences.len() {
         0 => names.push("no changes".to_owned()),
         1..=NAMED_MAX => {}

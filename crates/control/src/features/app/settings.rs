@@ -38,7 +38,8 @@ pub fn check(view: &View, resolved: &Resolved) -> Result<(), DeployError> {
 
 pub(crate) fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time, applied: &mut Applied) {
     for (name, spec) in &resolved.spec.deploy {
-        let (old, root) = (Deploy::of(view, name).ok(), resolved.root.clone());
+        let old = Deploy::of(view, name).ok();
+        let root = resolved.root.clone();
         if old.is_some_and(|old| old.wanted.spec == *spec && old.wanted.root == root) {
             continue;
         }
@@ -92,7 +93,8 @@ pub(super) fn changed(mut edit: Edit<'_>, new: &spec::Deploy) -> Recorded {
     let is_other_source = (&old.git, &old.branch, &old.tag, &old.path, old.build)
         != (&new.git, &new.branch, &new.tag, &new.path, new.build);
     edit.state.fetches_asked += 1;
-    (edit.state.status_error, edit.state.without_preview) = (None, None);
+    edit.state.status_error = None;
+    edit.state.without_preview = None;
     let is_other_app = (&old.copy, &old.domain, &old.environment) != (&new.copy, &new.domain, &new.environment);
     if is_other_source || is_other_app || edit.deploy.failed_head().is_some_and(|head| head.verdict == Verdict::Refused)
     {

@@ -114,8 +114,8 @@ impl<'a> Deploy<'a> {
     /// The summary.
     pub fn status(self, now: Time) -> DeployStatus {
         let commit = self.state.current.as_ref().map(|current| current.commit.clone());
-        let (name, branch) =
-            (self.name.clone(), self.wanted.spec.tag.as_ref().unwrap_or(&self.wanted.spec.branch).clone());
+        let name = self.name.clone();
+        let branch = self.wanted.spec.tag.as_ref().unwrap_or(&self.wanted.spec.branch).clone();
         DeployStatus {
             name,
             source: self.wanted.source,
@@ -216,7 +216,8 @@ impl<'a> Deploy<'a> {
             self.stopped().map(|group| format!("{group} was stopped by hand, and stays so until a commit changes it")),
         );
         notes.extend(
-            self.checkouts().find_map(|(node, it)| Some(format!("node/{node}: {}", it.errors.values().next()?))),
+            self.checkouts()
+                .find_map(|(node, checkout)| Some(format!("node/{node}: {}", checkout.errors.values().next()?))),
         );
         notes.extend(state.status_error.clone());
         notes.extend(

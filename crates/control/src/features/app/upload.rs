@@ -71,7 +71,8 @@ impl Deploy<'_> {
         cause: &CauseId,
         work: impl FnOnce(Deploy<'_>) -> T,
     ) -> Result<T, DeployError> {
-        let (wanted, state) = (&desired::Deploy::of_folder(folder, cause.clone()), &DeployState::default());
+        let wanted = &desired::Deploy::of_folder(folder, cause.clone());
+        let state = &DeployState::default();
         let deploy = Deploy::of(view, name).unwrap_or(Deploy(App { view, name, wanted, state }));
         match (deploy.wanted.source, &deploy.state.paused) {
             (Source::Git, _) => Err(DeployError::FromGit(name.clone())),

@@ -21,7 +21,8 @@ pub(super) fn make(wanted: &desired::Deploy, original: &Spec, spec: &mut Spec) -
     names::add_prefixes(spec, name, stage)?;
     let domain = wanted.spec.domain.first().map(|domain| ("REGROW_DOMAIN", domain.to_string()));
     let variables = domain.into_iter().chain([("REGROW_COPY", name.to_string())]);
-    let variables: BTreeMap<_, _> = variables.map(|(name, it)| (name.to_owned(), EnvironmentValue::Text(it))).collect();
+    let variables: BTreeMap<_, _> =
+        variables.map(|(name, text)| (name.to_owned(), EnvironmentValue::Text(text))).collect();
     spec.groups.values_mut().for_each(|group| group.environment.extend(variables.clone()));
     spec.jobs.values_mut().for_each(|job| job.add_variables(&variables));
     Ok(())

@@ -11,7 +11,7 @@ pub(super) fn check(original: &Spec, copy: &Spec) -> Result<(), Overlap> {
         return Err(Overlap::Machines(name.clone()));
     }
     let taken = resources(original);
-    if let Some((resource, object)) = resources(copy).into_iter().find(|(it, _)| taken.contains_key(it)) {
+    if let Some((resource, object)) = resources(copy).into_iter().find(|(resource, _)| taken.contains_key(resource)) {
         return Err(Overlap::Resource { object, resource });
     }
     let ports: BTreeMap<u16, _> =
@@ -41,7 +41,8 @@ pub(super) fn check(original: &Spec, copy: &Spec) -> Result<(), Overlap> {
 /// The ports, paths and secrets outside the deploy that a spec uses, each with one of its users.
 fn resources(spec: &Spec) -> BTreeMap<String, Ref> {
     let mut all = BTreeMap::new();
-    let mut add = |kind, name, found: Vec<String>| all.extend(found.into_iter().map(|it| (it, Ref::new(kind, name))));
+    let mut add =
+        |kind, name, found: Vec<String>| all.extend(found.into_iter().map(|resource| (resource, Ref::new(kind, name))));
     for (name, group) in &spec.groups {
         add(Kind::Group, name, of_group(group));
     }
@@ -50,7 +51,7 @@ fn resources(spec: &Spec) -> BTreeMap<String, Ref> {
     }
     for (name, template) in &spec.templates {
         let written = template.destination.iter().chain(template.files.iter().map(|file| &file.destination));
-        add(Kind::Template, name, written.filter_map(|it| path(it)).collect());
+        add(Kind::Template, name, written.filter_map(|destination| path(destination)).collect());
     }
     for (name, job) in &spec.jobs {
         add(Kind::Job, name, job.secrets.values().filter_map(secret).collect());
@@ -59,14 +60,14 @@ fn resources(spec: &Spec) -> BTreeMap<String, Ref> {
 }
 
 fn of_group(group: &Group) -> Vec<String> {
-    let ports = group.node_ports().fixed().into_iter().chain(group.extra_ports.iter().map(|it| it.host));
+    let ports = group.node_ports().fixed().into_iter().chain(group.extra_ports.iter().map(|extra| extra.host));
     let outside = group.directory.as_deref().filter(|directory| directory.starts_with('/'));
     let data = group.data.iter().map(|data| match outside {
         Some(directory) if !data.starts_with('/') => format!("{directory}/{data}"),
         Some(_) | None => data.clone(),
     });
     let mounted = group.volumes.iter().filter(|volume| !volume.read_only).map(|volume| volume.source.clone());
-    ports.map(port).chain(data.chain(mounted).filter_map(|it| path(&it))).collect()
+    ports.map(port).chain(data.chain(mounted).filter_map(|written| path(&written))).collect()
 }
 
 fn port(number: u16) -> String {
