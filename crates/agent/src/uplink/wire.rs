@@ -21,10 +21,6 @@ use tokio::time::timeout;
 
 /// The route of the request.
 pub(crate) const UPLINK: &str = "/api/uplink";
-/// Time between two heartbeats of a worker.
-pub(crate) const HEARTBEAT: Duration = Duration::from_secs(1);
-/// After so long without a byte, a worker tries another control node, and a control node probes the worker.
-pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// Calls of one worker that wait for their replies, beside the renewal of its lease.
 pub(crate) const CALLS_MAX: usize = 32;
 

@@ -6,7 +6,7 @@ use futures_util::{StreamExt, stream};
 use regrow_api::AgentError;
 use regrow_client::keys::{CRL, Folder};
 use regrow_control::workers;
-use regrow_model::{Key, Name, Revision};
+use regrow_model::{Name, Revision};
 use regrow_node::clock::now;
 use regrow_sys::lock;
 use std::net::SocketAddr;
@@ -49,12 +49,8 @@ impl Workers {
     async fn suspects(self: &Arc<Self>) -> Result<Vec<Suspect>, AgentError> {
         let workers = self.clone();
         let suspects = self.agent.inspect(move |it| {
-            let (view, mut silent) = (it.view(), Vec::new());
-            lock(&workers.deadlines).retain(|worker, (session, at)| {
-                let is_silent = *at <= Instant::now();
-                silent.extend(is_silent.then(|| (worker.clone(), *session)));
-                !is_silent || view.revision_of(&Key::Session(worker.clone())) == *session
-            });
+            let view = it.view();
+            let silent = lock(&workers.deadlines).silent(view, Instant::now());
             let listener = |worker: &Name| view.members.get(worker)?.address.parse().ok();
             let suspects = workers::suspects(view, it.node(), it.leads(), &silent, now()).into_iter();
             suspects.map(|(worker, session)| Suspect { listener: listener(&worker), worker, session }).collect()
@@ -69,7 +65,7 @@ impl Workers {
             return;
         }
         let Err(probe) = self.probe(&worker, listener).await else { return };
-        if lock(&self.deadlines).get(&worker).is_some_and(|(_, at)| *at > Instant::now()) {
+        if lock(&self.deadlines).is_heard(&worker, Instant::now()) {
             return;
         }
         let why = match session {

@@ -21,8 +21,7 @@ use crate::{Agent, Feature, Task};
 use regrow_api::access::Guard;
 use regrow_api::mount::{Api, Permission};
 use regrow_control::access::Asked;
-use regrow_model::{Name, Revision};
-use std::collections::BTreeMap;
+use regrow_control::workers::SilenceWatch;
 use std::sync::{Arc, Mutex};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
@@ -45,7 +44,7 @@ struct Workers {
     /// The URL of this node's etcd API.
     etcd: Option<String>,
     /// The latest session of each worker, and when it counts as silent. It stays after the connection has ended.
-    deadlines: Mutex<BTreeMap<Name, (Revision, Instant)>>,
+    deadlines: Mutex<SilenceWatch<Instant>>,
     /// This node's `ca.crl`.
     revocations: watch::Sender<Option<String>>,
     store_calls: Semaphore,

@@ -7,7 +7,7 @@ use super::send_queue::SendQueue;
 use crate::inbox::Message;
 use crate::store_contact::LEASE_SECONDS;
 use crate::task::{TaskSet, spawn};
-use crate::uplink::wire::{CALLS_MAX, Call, CallError, Hello, LineReader, SILENCE_MAX, ToControl, ToWorker};
+use crate::uplink::wire::{CALLS_MAX, Call, CallError, Hello, LineReader, ToControl, ToWorker};
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
@@ -30,8 +30,6 @@ use tokio::time::{Instant, sleep};
 const LINE_BYTES_MAX: usize = 2 << 20;
 /// The connection of a silent worker is closed after this time.
 const IDLE_MAX: Duration = Duration::from_secs(15);
-/// A worker whose connection has closed is probed after this time, unless it has a new one.
-const RECONNECT_MAX: Duration = Duration::from_millis(750);
 /// Renewals of long leases wait for a multiple of this time. Those of one heartbeat then share a stream to etcd.
 const RENEWAL_PERIOD_MS: u64 = 250;
 
@@ -119,7 +117,7 @@ impl Session {
     ) -> Result<(), CallError> {
         let (mut calls, mut revocations) = (TaskSet::<ToWorker>::new(), self.workers.revocations.subscribe());
         revocations.mark_changed();
-        lock(&self.workers.deadlines).insert(self.worker.clone(), (self.revision, Instant::now() + SILENCE_MAX));
+        lock(&self.workers.deadlines).open(&self.worker, self.revision, Instant::now());
         loop {
             let message = tokio::select! {
                 // After the end of the feed, no reply may say that the worker has a newer revision.
@@ -136,10 +134,9 @@ impl Session {
                 }
                 message = reader.next(IDLE_MAX) => message,
             };
-            if let Some((_, at)) =
-                lock(&self.workers.deadlines).get_mut(&self.worker).filter(|it| it.0 == self.revision)
-            {
-                *at = Instant::now() + if message.is_ok() { SILENCE_MAX } else { RECONNECT_MAX };
+            match &message {
+                Ok(_) => lock(&self.workers.deadlines).heard(&self.worker, self.revision, Instant::now()),
+                Err(_) => lock(&self.workers.deadlines).closed(&self.worker, self.revision, Instant::now()),
             }
             match message? {
                 ToControl::Ping => self.outbox.send(ToWorker::Pong)?,

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 /// Beyond so many workers, new leases are long. In etcd 3.4 a renewal copies the read buffer, and costs more than all else at rest.
 const SMALL_FLEET_MAX: usize = 50;
-const SHORT_LEASE: Duration = Duration::from_secs(10);
+pub(super) const SHORT_LEASE: Duration = Duration::from_secs(10);
 const LONG_LEASE: Duration = Duration::from_secs(20);
 /// The lease of a connected worker has at least so much time left.
 const LEASE_RESERVE: Duration = Duration::from_secs(6);

@@ -10,6 +10,7 @@
 //! Why so: `docs/design/0072-workers.md`.
 
 mod feed;
+mod heartbeat;
 mod interests;
 mod membership;
 mod permit;
@@ -22,6 +23,7 @@ mod topic;
 mod writes;
 
 pub use feed::{Feeds, Update};
+pub use heartbeat::{Beat, HEARTBEAT, LeaseKeeper, SILENCE_MAX, SilenceWatch};
 pub use interests::{Interests, LOOKUPS_MAX, Lookup};
 pub use membership::{Departure, admit, depart, fail, lease, suspects};
 pub(crate) use permit::may_register;
