@@ -347,6 +347,9 @@ pub struct Assignment {
     /// Which life of the slot: 1 for the first, one more with each replacement. An outcome of another incarnation is
     /// stale.
     pub incarnation: u64,
+    /// The first incarnation of its version, if that is not 1. Earlier ones were replaced on purpose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_incarnation: Option<u64>,
     /// What it should be doing.
     pub goal: Goal,
     /// The group's version that it is of.

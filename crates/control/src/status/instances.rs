@@ -19,7 +19,7 @@ pub(super) fn lines(out: &mut String, status: &Status, instances: &[InstanceStat
         let age = age(instance, status.at);
         let container = instance.container.as_ref().map(|id| format!("container {id}"));
         let pid = container.or(instance.pid.map(|pid| format!("pid {pid}"))).unwrap_or_default();
-        let restarted = match restarts(instance) {
+        let restarted = match instance.restarts {
             0 => String::new(),
             1 => "restarted once".to_owned(),
             count => format!("restarted {count} times"),
@@ -53,7 +53,7 @@ pub(super) fn table(out: &mut String, status: &Status, instances: &[InstanceStat
             age(instance, status.at),
             instance.node.as_str(),
             instance.port,
-            restarts(instance),
+            instance.restarts,
         );
         reason(out, instance, width);
     }
@@ -93,11 +93,6 @@ fn age(instance: &InstanceStatus, now: Time) -> String {
     instance.since.map(|since| span(now.since(since))).unwrap_or_default()
 }
 
-/// Starts after the first one, planned ones too.
-fn restarts(instance: &InstanceStatus) -> u64 {
-    instance.incarnation.saturating_sub(1)
-}
-
 fn reason(out: &mut String, instance: &InstanceStatus, width: usize) {
     if let Some(reason) = &instance.reason {
         let _ = writeln!(out, "{}", indent(reason, width + 4));
@@ -129,6 +124,7 @@ mod tests {
 
     fn instance(id: &str, node: &str, incarnation: u64) -> InstanceStatus {
         InstanceStatus {
+            restarts: incarnation - 1,
             id: id.parse().expect("an instance"),
             incarnation,
             node: name(node),

@@ -26,7 +26,13 @@ pub(super) fn assignment(
     life: Life,
     now: Time,
 ) -> Assignment {
+    let same_version = view.assignments.get(id).filter(|before| before.version == target.version);
+    let first_incarnation = match same_version {
+        Some(before) => before.first_incarnation,
+        None => Some(life.incarnation).filter(|first| *first > 1),
+    };
     Assignment {
+        first_incarnation,
         workload: workload(view, target, id, &place),
         node: place.node,
         incarnation: life.incarnation,

@@ -14,6 +14,9 @@ pub struct InstanceStatus {
     pub id: InstanceId,
     /// Which life of the slot.
     pub incarnation: u64,
+    /// Its starts since its last planned replacement, apart from the first.
+    #[serde(default)]
+    pub restarts: u64,
     /// The node that runs it.
     pub node: Name,
     /// Its desired state.
@@ -126,6 +129,7 @@ pub(crate) fn instance(view: &View, id: &InstanceId, assignment: &desired::Assig
         .flatten();
     let process = seen.and_then(|seen| seen.handle).and_then(Handle::process);
     InstanceStatus {
+        restarts: assignment.incarnation.saturating_sub(assignment.first_incarnation.unwrap_or(1)),
         id: id.clone(),
         incarnation: assignment.incarnation,
         node: assignment.node.clone(),

@@ -91,7 +91,7 @@ pub(super) fn instances<'a>(all: impl Iterator<Item = &'a InstanceStatus>) -> Ma
                     td { (link("node", &instance.node)) }
                     td { (instance.port) }
                     td { @if let Some(since) = instance.since { (age(since)) } }
-                    td { (instance.incarnation.saturating_sub(1)) }
+                    td { (instance.restarts) }
                     td { code { (instance.version) } }
                 }
             }

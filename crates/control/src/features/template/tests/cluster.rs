@@ -81,6 +81,7 @@ impl Cluster {
         };
         let version = Digest::of([]);
         let assignment = Assignment {
+            first_incarnation: None,
             canary: None,
             node: name("n1"),
             incarnation: 1,
