@@ -30,6 +30,30 @@ fn a_staging_copy_has_its_own_of_everything() {
 }
 
 #[test]
+fn each_command_touches_only_its_app() {
+    needs!(SCRIPT, "busybox", "haproxy", "perl", "wrk");
+    run("apps/everyday.sh", 4, &[], &[]);
+}
+
+#[test]
+fn variables_belong_to_a_release() {
+    needs!(SCRIPT, "busybox", "haproxy");
+    run("apps/variables.sh", 1, &[], &[]);
+}
+
+#[test]
+fn deployed_means_that_the_site_works() {
+    needs!(SCRIPT, "haproxy", "perl");
+    run("apps/working.sh", 1, &[], &[]);
+}
+
+#[test]
+fn containers_follow_the_second_edition() {
+    needs!(SCRIPT, DOCKER, "busybox", "haproxy");
+    run("apps/containers.sh", 1, &[], &[]);
+}
+
+#[test]
 fn a_project_does_not_replace_another_of_its_name() {
     needs!(SCRIPT, "busybox", "git", "haproxy");
     run("apps/projects.sh", 1, &[], &[]);

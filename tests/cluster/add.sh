@@ -1,11 +1,11 @@
 #!/bin/bash
-# `node add` names each machine that is not ready, adds the others, and finishes when it is repeated, also after kills. Then the
+# `cluster create` names each machine that is not ready, adds the others, and finishes when it is repeated, also after kills. Then the
 # first node is lost, and the others go on with the secrets and the authority. A fourth machine becomes a worker.
 # shellcheck source=tests/cluster/machines.sh
 . "$REPOSITORY/tests/cluster/machines.sh"
 
 boot 2 3 4
-add=(regrow node add --cluster prod root@10.77.0.2 guest@10.77.0.3 root@10.77.0.4)
+add=(regrow cluster create --cluster prod root@10.77.0.2 guest@10.77.0.3 root@10.77.0.4)
 cp known_hosts right_keys
 printf '10.77.0.2 %s\n10.77.0.3,10.77.0.4 %s\n' "$(<user.pub)" "$(<host.pub)" >known_hosts
 start 4 squatter busybox httpd -f -p 8500
@@ -62,6 +62,8 @@ has 'n2 .* joins.*has 3 nodes, and survives' "${add[@]}"
 
 echo "--- a worker"
 boot 5
+is 2 regrow kv get /regrow/desired/edition
+has 'has a cluster already' exits 3 regrow cluster create root@10.77.0.5
 has 'n5 .* joins as a worker.*has 3 control nodes and 1 worker' regrow node add root@10.77.0.5
 has 'n5 has the other role' exits 3 regrow node add root@10.77.0.5 --role control
 sed -i 's/size: 2/placement: {per_node: 1}/' app/regrow.yaml

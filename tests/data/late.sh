@@ -89,7 +89,7 @@ soon is 'row late row row' xargs -a $shared/shop.db
 
 echo "--- a worker also keeps the releases of an app that its spec has stopped"
 echo '    size: 0' >>shop/regrow.yaml
-regrow deploy -C shop --yes
+deploy
 for _ in 1 2; do
     touch stopped
     soon has . find files2/shop/releases -mindepth 1 -maxdepth 1 -newer stopped

@@ -12,6 +12,7 @@ start_node() { # HOST: only n1 has Docker, and n4 is the worker
     DOCKER_HOST=$(socket 1)
 }
 all_pids() { group_pids site-web && group_pids wiki-web && group_pids blog; }
+editions() { regrow app ls --json | jq -r '[.[].edition] | join(" ")'; }
 node_versions() { regrow node ls --json | jq -r '[.[].version] | unique | join(" ")'; }
 
 new=$(command -v regrow)
@@ -44,6 +45,20 @@ regrow deploy -C site
 regrow deploy -C wiki
 has 'Nothing to do' regrow apply
 is "$pids_before" all_pids
+
+# An app changes its edition only on request, and nothing restarts for that.
+REGROW_EDITION=2 regrow deploy -C wiki
+has 'Nothing restarts.*add --yes' exits 3 regrow deploy -C wiki --edition 2 </dev/null
+is '1 1 1' editions
+regrow deploy -C wiki --edition 2 --yes
+echo 'edition: 2' >>blog/regrow.yaml
+git -C blog -c user.name=ops -c user.email=ops@example.com commit -qam edition
+regrow deploy sync blog --wait 1m
+is '2 1 2' editions
+is "$pids_before" all_pids
+# The new commands work in edition 1 too.
+regrow env set GREETING=hello --app site
+is hello regrow shell --app site -- printenv GREETING
 for app in site wiki blog; do end_load $app; done
 is swordfish page wiki
 is post page blog

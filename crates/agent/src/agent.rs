@@ -219,7 +219,12 @@ pub fn order(error: &regrow_control::apply::OrderError) -> AgentError {
         | OrderError::NoInstance(_)
         | OrderError::NoNode { .. }
         | OrderError::Data(regrow_control::features::data::DataError::NotFound(_))
-        | OrderError::Deploy(DeployError::NotFound(_) | DeployError::NoCommit { .. })
+        | OrderError::Deploy(
+            DeployError::NotFound(_)
+            | DeployError::NoCommit { .. }
+            | DeployError::NoGroup { .. }
+            | DeployError::NoDomain { .. },
+        )
         | OrderError::Pool(PoolError::NotFound(_))
         | OrderError::Secret(SecretError::NotFound(_))
         | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),

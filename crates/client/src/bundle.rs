@@ -25,18 +25,7 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
     let named = absolute(root).map_err(|error| missing(path, &error))?;
     let real = named.canonicalize().map_err(|error| missing(path, &error))?;
     let files = files(path)?;
-    let colour = rustix::termios::isatty(std::io::stderr()) && std::env::var_os("NO_COLOR").is_none();
-    let refuse = |errors: &regrow_control::apply::ResolveErrors, files: &[(String, String)]| {
-        let told = errors.render(files, colour);
-        Failure::usage(format!("the spec has errors; nothing was changed\n\n{}{}", told.trim_end(), alone(path, files)))
-    };
-    let sources: Vec<SourceFile> =
-        files.iter().map(|(name, text)| SourceFile { name: name.clone(), text: text.clone() }).collect();
-    let spec = regrow_spec::load(&sources).map_err(|errors| refuse(&errors.into(), &files))?;
-    for doubt in regrow_spec::doubts(&sources) {
-        let text = sources.iter().find(|file| file.name == doubt.file).map_or("", |file| &file.text);
-        say(doubt.render_warning(text, colour));
-    }
+    let spec = parse(path, &files, None)?;
     if let Some(note) = spec.governor.budget.scope_note() {
         say(format!("Note: {note}."));
     }
@@ -44,8 +33,35 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
     let text = |folder: &Path| folder.to_str().map(str::to_owned).ok_or_else(|| not_utf8(folder));
     let real_root = if real == named { None } else { Some(text(&real)?) };
     let bundle = Bundle { root: text(&named)?, real_root, replace_cluster: None, orphan_data: false, files, sources };
-    bundle.resolve().map_err(|errors| refuse(&errors, &bundle.files))?;
+    bundle.resolve().map_err(|errors| refusal(path, &errors, &bundle.files))?;
     Ok(bundle)
+}
+
+/// Reads the spec of an app, or of its copy `stage`. Returns it with its text.
+pub fn read_app(file: &Path, stage: Option<&str>) -> Result<(Spec, String), Failure> {
+    let text = text(file, limits::SPEC_BYTES_MAX)?;
+    Ok((parse(file, &[(file.display().to_string(), text.clone())], stage)?, text))
+}
+
+/// Also prints the warnings about its text.
+fn parse(path: &Path, files: &[(String, String)], stage: Option<&str>) -> Result<Spec, Failure> {
+    let sources: Vec<SourceFile> =
+        files.iter().map(|(name, text)| SourceFile { name: name.clone(), text: text.clone() }).collect();
+    let spec = regrow_spec::load_as(&sources, stage).map_err(|errors| refusal(path, &errors.into(), files))?;
+    for doubt in regrow_spec::doubts(&sources) {
+        let text = sources.iter().find(|file| file.name == doubt.file).map_or("", |file| &file.text);
+        say(doubt.render_warning(text, has_colours()));
+    }
+    Ok(spec)
+}
+
+fn refusal(path: &Path, errors: &regrow_control::apply::ResolveErrors, files: &[(String, String)]) -> Failure {
+    let told = errors.render(files, has_colours());
+    Failure::usage(format!("the spec has errors; nothing was changed\n\n{}{}", told.trim_end(), alone(path, files)))
+}
+
+fn has_colours() -> bool {
+    rustix::termios::isatty(std::io::stderr()) && std::env::var_os("NO_COLOR").is_none()
 }
 
 /// A hint for a folder that also has files of other programs: how to read only the spec.
@@ -124,7 +140,8 @@ fn is_part(name: &str) -> bool {
     regrow_model::spec::is_spec_file(name)
 }
 
-fn template_sources(spec: &Spec, root: &Path) -> Result<BTreeMap<String, String>, Failure> {
+/// The texts of a spec's templates, by their names in it.
+pub fn template_sources(spec: &Spec, root: &Path) -> Result<BTreeMap<String, String>, Failure> {
     let mut sources = BTreeMap::new();
     for (name, template) in &spec.templates {
         let one = template.source.iter();

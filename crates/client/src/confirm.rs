@@ -1,9 +1,10 @@
 //! Questions on the terminal: confirmations and passwords.
 
 use crate::exit::{Code, Failure};
+use regrow_model::limits::SECRET_BYTES_MAX;
 use regrow_text::Secret;
 use rustix::termios::{self, LocalModes, OptionalActions};
-use std::io::{BufRead, Write};
+use std::io::{BufRead, IsTerminal, Read, Write};
 
 /// Whether there is a terminal to ask on.
 pub fn can_ask() -> bool {
@@ -46,4 +47,20 @@ pub async fn ask_hidden(what: &str) -> Result<Secret, Failure> {
         let _ = termios::tcsetattr(std::io::stdin(), OptionalActions::Now, &before);
     }
     Secret::decode(line.ok_or_else(|| Failure::failed("nothing was entered"))?).map_err(Failure::usage)
+}
+
+/// A value from standard input, hidden on a terminal. A single line loses its line end.
+pub async fn read_value(name: &str) -> Result<Secret, Failure> {
+    if std::io::stdin().is_terminal() {
+        return ask_hidden(&format!("Value of {name}")).await;
+    }
+    let (mut bytes, most) = (Vec::new(), 2 * SECRET_BYTES_MAX as u64);
+    std::io::stdin()
+        .take(most)
+        .read_to_end(&mut bytes)
+        .map_err(|error| Failure::failed(format!("cannot read the value: {error}")))?;
+    let text =
+        regrow_text::decode_exact(bytes).map_err(|why| Failure::usage(format!("the value is not text: {why}")))?;
+    let line = text.strip_suffix("\r\n").or(text.strip_suffix('\n')).filter(|line| !line.contains('\n'));
+    Ok(Secret::new(line.unwrap_or(&text)))
 }

@@ -82,10 +82,12 @@ pub enum Feature {
     Dashboards,
     /// `assets` of a folder of scripts.
     ScriptAssets,
+    /// Edition 2, and the settings that `regrow env`, `domain`, `scale` and `app rename` store.
+    AppSettings,
 }
 
 impl Feature {
-    const ALL: [Feature; 36] = [
+    const ALL: [Feature; 37] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -122,6 +124,7 @@ impl Feature {
         Feature::CloudOptions,
         Feature::Dashboards,
         Feature::ScriptAssets,
+        Feature::AppSettings,
     ];
 
     /// Its name in records and messages.
@@ -151,6 +154,7 @@ impl Feature {
             Feature::CloudOptions => "ec2.queue, spot.zones",
             Feature::Dashboards => "dashboards",
             Feature::ScriptAssets => "scripts.assets",
+            Feature::AppSettings => "edition 2, env, domain, scale",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -202,6 +206,7 @@ impl Feature {
             | Feature::CloudOptions
             | Feature::Dashboards
             | Feature::ScriptAssets
+            | Feature::AppSettings
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -236,6 +241,7 @@ impl Feature {
                 used.into_iter().flatten().collect()
             }
             Record::DesiredDeploy(_, deploy) => Feature::of_deploy(deploy),
+            Record::Edition(_) => [Feature::AppSettings].into(),
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
             Record::StoreMembers(..) => [Feature::ReplicatedStore].into(),
             Record::DesiredGroup(_, group) => Feature::of_group(&group.spec),
@@ -250,7 +256,7 @@ impl Feature {
                     Definition::Route(_) => [Feature::Routes].into(),
                     _ => BTreeSet::new(),
                 });
-                used.collect()
+                used.chain((!release.settings.is_default()).then_some(Feature::AppSettings)).collect()
             }
             _ => BTreeSet::new(),
         }

@@ -43,6 +43,16 @@ impl Name {
         Ok(Name { head, long: (text.len() > HEAD_BYTES).then(|| Arc::new(text.to_owned())) })
     }
 
+    /// The same for a name that is put together from others. If it is too long, a digest replaces its end.
+    pub fn shortened(text: &str) -> Result<Name, NameError> {
+        if text.len() <= NAME_LENGTH_MAX {
+            return Name::new(text);
+        }
+        let digits = crate::Digest::of([text.as_bytes()]).short();
+        let kept = NAME_LENGTH_MAX - digits.len() - 1;
+        Name::new(&format!("{text:.kept$}-{digits}"))
+    }
+
     /// The name as text.
     pub fn as_str(&self) -> &str {
         if let Some(text) = &self.long {

@@ -145,6 +145,10 @@ pub struct CheckTarget {
     pub port: u16,
     /// It has not been healthy in this life: checked more often than the interval, at most every 100 ms.
     pub starting: bool,
+    /// While it is starting, the further conditions of its TCP check.
+    pub start_checks: Option<crate::app::StartChecks>,
+    /// While a process is starting, its id. A failed check then says where it listens.
+    pub starting_pid: Option<u32>,
     /// The checks other than `process`, which the end of the process answers.
     pub checks: Vec<Check>,
     /// The instance's secrets, which are masked in the output of its checks.

@@ -16,6 +16,9 @@ pub struct StoredSecret {
     pub versions: BTreeMap<u64, SealedValue>,
     /// When it was last set.
     pub at: Time,
+    /// The app whose variable it is. Such a secret has one version, and is removed with the last release that has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<Name>,
 }
 
 /// A value, sealed for its secret's name.

@@ -3,9 +3,11 @@
 use crate::error::error;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with, sockopt};
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::path::PathBuf;
 
 /// Most open files of other processes that are looked at to find who has a port.
 const OPEN_FILES_LOOKED_AT_MAX: usize = 200_000;
@@ -39,17 +41,27 @@ pub fn try_bind(at: SocketAddr) -> std::io::Result<()> {
     Ok(bind(&socket, &at)?)
 }
 
-/// The addresses at which something listens on `port` in the network namespace of a process; `None`: it cannot be read.
-pub(crate) fn listeners_of(pid: u32, port: u16) -> Option<Vec<IpAddr>> {
+/// The listeners in the network namespace of a process, each with the inode of its socket; `None`: they cannot be read.
+pub(crate) fn listeners_of(pid: u32) -> Option<Vec<(SocketAddr, u64)>> {
     let open = |table: &str| fs::File::open(format!("/proc/{pid}/net/{table}")).ok();
-    let mut addresses = Vec::new();
+    let mut listeners = Vec::new();
     for table in [Some(open("tcp")?), open("tcp6")].into_iter().flatten() {
         // Listeners come first, and there can be very many connections after them.
         let lines = BufReader::new(table).lines().skip(1).map_while(Result::ok);
-        let lines = lines.take_while(|line| line.split_ascii_whitespace().nth(3) == Some(LISTEN));
-        addresses.extend(lines.filter(|line| listener(line, port).is_some()).filter_map(|line| local_address(&line)));
+        listeners.extend(lines.map_while(|line| listener(&line)));
     }
-    Some(addresses)
+    Some(listeners)
+}
+
+/// The addresses that a process or another one of its session listens on.
+pub(crate) fn listeners_of_session(pid: u32) -> Vec<SocketAddr> {
+    let Ok(Some(first)) = crate::proc::stat(pid) else { return Vec::new() };
+    let processes = crate::proc::all().unwrap_or_default().into_iter().filter(|other| other.session == first.session);
+    let files = processes.flat_map(|process| fs::read_dir(format!("/proc/{}/fd", process.id.pid))).flatten().flatten();
+    let open: BTreeSet<PathBuf> =
+        files.take(OPEN_FILES_LOOKED_AT_MAX).flat_map(|file| fs::read_link(file.path())).collect();
+    let is_own = |inode: u64| open.contains(&PathBuf::from(format!("socket:[{inode}]")));
+    listeners_of(pid).into_iter().flatten().filter(|(_, inode)| is_own(*inode)).map(|(address, _)| address).collect()
 }
 
 /// The local address in a line of `/proc/net/tcp`: words of 32 bits in hex, in the byte order of the machine.
@@ -67,10 +79,10 @@ fn local_address(line: &str) -> Option<IpAddr> {
 
 /// The process that listens on `port`.
 fn holder(port: u16) -> Option<u32> {
-    let inode = ["/proc/net/tcp", "/proc/net/tcp6"]
+    let (_, inode) = ["/proc/net/tcp", "/proc/net/tcp6"]
         .iter()
         .filter_map(|table| fs::read_to_string(table).ok())
-        .find_map(|table| table.lines().find_map(|line| listener(line, port)))?;
+        .find_map(|table| table.lines().filter_map(listener).find(|(address, _)| address.port() == port))?;
     let wanted = format!("socket:[{inode}]");
     let mut looked_at = 0;
     for stat in crate::proc::all().unwrap_or_default() {
@@ -88,12 +100,13 @@ fn holder(port: u16) -> Option<u32> {
     None
 }
 
-/// The inode of the socket in a line of `/proc/net/tcp`, when it listens on `port`.
-fn listener(line: &str, port: u16) -> Option<u64> {
+/// The address and the inode of the socket in a line of `/proc/net/tcp`, if it listens.
+fn listener(line: &str) -> Option<(SocketAddr, u64)> {
     let fields: Vec<&str> = line.split_ascii_whitespace().collect();
-    let (_, local) = fields.get(1)?.rsplit_once(':')?;
-    let listens = u16::from_str_radix(local, 16).ok()? == port && *fields.get(3)? == LISTEN;
-    listens.then(|| fields.get(9)?.parse().ok()).flatten()
+    let (_, port) = fields.get(1)?.rsplit_once(':')?;
+    let address = SocketAddr::new(local_address(line)?, u16::from_str_radix(port, 16).ok()?);
+    let inode = fields.get(9)?.parse().ok()?;
+    (*fields.get(3)? == LISTEN).then_some((address, inode))
 }
 
 #[cfg(test)]

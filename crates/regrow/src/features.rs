@@ -2,16 +2,29 @@
 
 use regrow_agent::config::Settings;
 use regrow_agent::{Feature, ListeningAgent, Runtime, Setup};
+use regrow_app::cli::AppChoice;
 use regrow_client::exit::Failure;
 use regrow_client::target::Target;
 
 /// The commands of features.
 #[derive(clap::Subcommand)]
 pub(crate) enum Command {
-    Logs(regrow_logs::cli::Logs),
+    Logs {
+        #[command(flatten)]
+        app: AppChoice,
+        #[command(flatten)]
+        logs: regrow_logs::cli::Logs,
+    },
     Notify(regrow_notify::cli::Notify),
-    Deploy(regrow_app::cli::Deploy),
-    Shell(regrow_shell::cli::Shell),
+    #[command(flatten)]
+    App(regrow_app::cli::Command),
+    Shell {
+        #[command(flatten)]
+        app: AppChoice,
+        #[command(flatten)]
+        shell: regrow_shell::cli::Shell,
+    },
+    Cluster(regrow_cluster::cli::Cluster),
     Pool(regrow_ec2::cli::Pool),
     Ec2(regrow_ec2::cli::Ec2Command),
     Route(regrow_proxy::cli::Route),
@@ -51,10 +64,21 @@ pub(crate) enum Command {
 impl Command {
     pub(crate) async fn run(self, target: &Target) -> Result<(), Failure> {
         match self {
-            Command::Logs(command) => command.run(target).await,
+            Command::Logs { app, mut logs } => {
+                if let Some(found) = app.find_if_any(target).await? {
+                    logs.limit_to(&found, app.is_binding(&found))?;
+                }
+                logs.run(target).await
+            }
             Command::Notify(command) => command.run(target).await,
-            Command::Deploy(command) => command.run(target).await,
-            Command::Shell(command) => command.run(target).await,
+            Command::App(command) => command.run(target).await,
+            Command::Cluster(command) => command.run(target).await,
+            Command::Shell { app, mut shell } => {
+                if let Some(found) = app.find_if_any(target).await? {
+                    shell.limit_to(&found, app.is_binding(&found))?;
+                }
+                shell.run(target).await
+            }
             Command::Pool(command) => command.run(target).await,
             Command::Ec2(command) => command.run(target).await,
             Command::Route(command) => command.run(target).await,

@@ -18,7 +18,7 @@ mod validate;
 mod yaml;
 
 pub use diagnostic::Diagnostic;
-pub use load::{SourceFile, load, load_as, load_within};
+pub use load::{SourceFile, load, load_as, load_with_copy, load_within};
 pub use lookalike::doubts;
 pub use schema::schema;
 pub use validate::is_free_variable;

@@ -43,7 +43,20 @@ pub fn load_as(files: &[SourceFile], stage: Option<&str>) -> Result<Spec, Vec<Di
     read(files, SPEC_NODES_MAX, stage)
 }
 
+/// The spec of an app and that of its copy, from one parse.
+pub fn load_with_copy(files: &[SourceFile], stage: &str) -> Result<(Spec, Spec), Vec<Diagnostic>> {
+    let (root, wrong) = parse(files, SPEC_NODES_MAX)?;
+    let copy = checked(files, root.clone(), Some(stage), wrong)?;
+    Ok((checked(files, root, None, Wrongs::default())?, copy))
+}
+
 fn read(files: &[SourceFile], values: usize, stage: Option<&str>) -> Result<Spec, Vec<Diagnostic>> {
+    let (root, wrong) = parse(files, values)?;
+    checked(files, root, stage, wrong)
+}
+
+/// The merged tree of all files, and the errors of the merge.
+fn parse(files: &[SourceFile], values: usize) -> Result<(Node, Wrongs), Vec<Diagnostic>> {
     if let Some(refused) = refused(files) {
         return Err(vec![refused]);
     }
@@ -61,10 +74,19 @@ fn read(files: &[SourceFile], values: usize, stage: Option<&str>) -> Result<Spec
     if !wrong.is_empty() {
         return Err(told(files, wrong));
     }
-    let mut root = merged(files, roots, &mut wrong);
+    let root = merged(files, roots, &mut wrong);
     if matches!(&root.value, Value::Map(sections) if sections.is_empty()) && !wrong.is_empty() {
         return Err(told(files, wrong));
     }
+    Ok((root, wrong))
+}
+
+fn checked(
+    files: &[SourceFile],
+    mut root: Node,
+    stage: Option<&str>,
+    mut wrong: Wrongs,
+) -> Result<Spec, Vec<Diagnostic>> {
     copies::select(&mut root, stage, &mut wrong);
     let variables = app::variables(&root);
     app::expand(&mut root, &mut wrong);

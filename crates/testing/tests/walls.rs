@@ -12,13 +12,13 @@ const CORE: [&[&str]; 8] = [
     &["api", "aws", "node", "queue"],
     &["client"],
     &["agent", "build"],
-    // They stand above the features: the binary lists them, and the simulator also runs the decisions of `notify`.
+    // They stand above the features: the binary lists them, and the simulator also runs the decisions of `app` and `notify`.
     &["regrow", "sim"],
 ];
 
 /// The features that a feature may depend on. A new edge is a design decision.
 const FEATURE_EDGES: [(&str, &[&str]); 7] = [
-    ("app", &["compose"]),
+    ("app", &["compose", "logs"]),
     ("ec2", &["cluster", "jobs"]),
     ("git", &["app"]),
     ("jobs", &["hosts", "logs"]),
@@ -231,6 +231,34 @@ fn files_of_people_are_read_through_text() {
         .collect();
     let known: BTreeSet<String> = READS_OWN_FILES.iter().map(|path| (*path).to_owned()).collect();
     assert_eq!(found, known, "use regrow_text::read, or add the source here if nobody saves what it reads");
+}
+
+#[test]
+fn the_code_of_apps_has_typed_errors() {
+    for folder in [
+        "crates/model/src/app",
+        "crates/control/src/features/app",
+        "crates/build/src",
+        "features/app/src",
+        "features/git/src",
+    ] {
+        for (place, line) in code_lines(&root().join(folder)) {
+            let without_maps = line.replace("Map<String, String>", "");
+            assert!(
+                !(without_maps.contains("Result<") && without_maps.contains(", String>")),
+                "{place}: use an error type"
+            );
+        }
+    }
+}
+
+/// They read an app through `model::app`. Otherwise its planner and theirs would import each other.
+#[test]
+fn other_planners_do_not_know_that_of_apps() {
+    for (place, line) in code_lines(&root().join("crates/control/src/features")) {
+        let names_it = ["features::app", "super::app", "{app,"].iter().any(|path| line.contains(path));
+        assert!(!names_it || place.contains("features/app/"), "{place}");
+    }
 }
 
 /// Otherwise each edit of a planner would compile all end-to-end tests again.

@@ -4,6 +4,7 @@ use super::file_store::FileStore;
 use crate::client::blobs::Blobs;
 use crate::client::edit_watcher::EditWatcher;
 use crate::client::folder_list::FolderList;
+use crate::decide::SpecCache;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_control::features::app::Request;
@@ -27,6 +28,7 @@ pub struct Context {
     /// The folder with the [`Blobs`] of each app.
     pub(super) uploads: PathBuf,
     pub(super) edit_watcher: EditWatcher,
+    pub(super) specs: SpecCache,
 }
 
 /// A secret of an app's settings cannot be read. The message names its key.
@@ -61,6 +63,7 @@ impl Context {
             mirrors: agent.data.join("git"),
             uploads: agent.data.join("uploads"),
             edit_watcher: EditWatcher::default(),
+            specs: SpecCache::default(),
         })
     }
 

@@ -4,7 +4,6 @@
 //! reads the records and submits what it found, so it can be stopped at any time.
 
 pub mod api;
-/// `regrow deploy`.
 pub mod cli;
 pub mod client;
 pub mod context;
@@ -61,6 +60,9 @@ pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
             regrow_agent::Task::new("uploads", context.clone(), tasks::uploads::run).every(tasks::uploads::PERIOD),
             regrow_agent::Task::new("release-clean-up", context.clone(), tasks::cleanup::run)
                 .every(tasks::cleanup::PERIOD),
+            regrow_agent::Task::new("unused-variables", context.agent.clone(), tasks::variables::run)
+                .every(tasks::variables::PERIOD)
+                .on_leader(),
             regrow_agent::Task::new("deploys", (context, git), supervise).on_change(TICK),
         ],
         apis,

@@ -4,8 +4,9 @@ use super::context::Context;
 use crate::api::{Diff, Revision};
 use regrow_agent::agent::order;
 use regrow_api::AgentError;
-use regrow_control::features::app::{Deploy, DeployDetails, DeployError, ReleaseError};
+use regrow_control::features::app::{Deploy, DeployDetails, DeployError, variables};
 use regrow_model::Name;
+use regrow_model::app::{App, Release};
 use regrow_node::clock::now;
 
 impl Context {
@@ -14,12 +15,22 @@ impl Context {
         self.agent.report(|snapshot| Deploy::all(&snapshot.view).map(|deploy| deploy.details(now())).collect()).await
     }
 
+    /// The details of the app with this name, or with this first name.
+    pub(crate) async fn details(&self, name: Name) -> Result<DeployDetails, AgentError> {
+        let found = self.agent.report(move |snapshot| {
+            App::named(&snapshot.view, &name).map(|app| Deploy(app).details(now())).ok_or(DeployError::NotFound(name))
+        });
+        found.await?.map_err(refusal)
+    }
+
     /// Previews the changes of a rollback.
     pub(crate) async fn plan_back(&self, name: Name, Revision { revision }: Revision) -> Result<Diff, AgentError> {
         self.inspect(name, move |deploy| {
             let target = deploy.back_to(revision.as_deref())?;
-            let release = deploy.release(target.release).ok_or(ReleaseError::Gone);
-            Ok(Diff::new(target.commit, release.and_then(|release| deploy.preview(release, now()))))
+            let of_release = |release: &Release| deploy.variables(&release.settings);
+            let earlier = deploy.release(target.release).map(of_release).unwrap_or_default();
+            let variables = variables::changed(&of_release(deploy.applied()), &earlier);
+            Ok(Diff { variables, ..Diff::new(target.commit.clone(), deploy.preview_return(&target, now())) })
         })
         .await
     }
@@ -34,6 +45,6 @@ impl Context {
     }
 }
 
-fn refusal(error: DeployError) -> AgentError {
+pub(crate) fn refusal(error: DeployError) -> AgentError {
     order(&error.into())
 }

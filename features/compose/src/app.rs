@@ -56,7 +56,8 @@ pub(crate) fn image(build: &Node) -> Result<String, Error> {
 /// Keeps the value of a variable as a secret, and returns what the spec says in its place.
 pub(crate) fn secret(project: &Project<'_>, service: &Node, variable: &str, value: &str) -> Result<Value, Error> {
     let name = format!("{}-{}-{variable}", project.name, service.key).to_ascii_lowercase().replace('.', "_");
-    let name = Name::new(&name).map_err(|error| service.invalid(&format!("{variable} needs a secret, and {error}")))?;
+    let name =
+        Name::shortened(&name).map_err(|error| service.invalid(&format!("{variable} needs a secret, and {error}")))?;
     match project.secrets.borrow_mut().insert(name.clone(), value.to_owned()) {
         Some(other) if other != value => {
             Err(service.invalid(&format!("two variables would become the secret `{name}`")))
@@ -98,6 +99,20 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
         project.services.iter().for_each(|(name, _)| spread(name, spec));
     }
     Ok(())
+}
+
+/// The volumes and networks whose names the file gives in full.
+pub(crate) fn external_names(project: &Project<'_>, spec: &Value) -> Vec<String> {
+    let mut names = Vec::new();
+    for (name, _) in &project.services {
+        let group = &spec["groups"][name];
+        names.extend(volumes(group).filter(|volume| !volume.is_path()).map(|volume| volume.source));
+        names.extend(group["networks"].as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned));
+    }
+    names.retain(|name| name != "host" && !name.starts_with(&format!("{}_", project.name)));
+    names.sort();
+    names.dedup();
+    names
 }
 
 /// Notes the volumes that can start empty where Compose would have found data.

@@ -75,7 +75,12 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
         notes.retain(|note| note.severity == Severity::Lost);
     }
     let command = if project.is_app { "deploy" } else { "import compose" };
-    Ok(Translation { spec: write::spec(&spec, &notes, command), notes, secrets: project.secrets.take() })
+    Ok(Translation {
+        spec: write::spec(&spec, &notes, command),
+        notes,
+        secrets: project.secrets.take(),
+        external: app::external_names(&project, &spec),
+    })
 }
 
 fn variables(input: &Input<'_>, notes: &mut Vec<Note>) -> Result<Variables, Error> {

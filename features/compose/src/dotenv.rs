@@ -56,7 +56,7 @@ pub(crate) fn is_password(name: &str) -> bool {
     PASSWORD_WORDS.iter().any(|word| name.contains(word)) || name.split('_').any(|word| word == "PIN")
 }
 
-/// Why a value of a .env file would not be read as it was probably meant. No command shows a secret, so nobody would notice.
+/// Why a value of a .env file would not be read as it was probably meant. Secrets are hidden, so nobody would notice.
 fn doubt(text: &str) -> Option<String> {
     let is_base64 = |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));
     let lines: Vec<&str> = text.lines().map(str::trim).collect();

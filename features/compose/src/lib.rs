@@ -70,6 +70,8 @@ pub struct Translation {
     pub notes: Vec<Note>,
     /// For an app, the values of the secrets that the spec names.
     pub secrets: BTreeMap<Name, String>,
+    /// The value of `external`, for an app whose names are local.
+    pub external: Vec<String>,
 }
 
 /// Why there is no spec.

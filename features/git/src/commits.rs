@@ -5,17 +5,22 @@ use crate::client::{GitError, Mirror};
 use regrow_app::api::apps::running;
 use regrow_app::decide::Build;
 use regrow_app::tasks::builder::{self, BuildError, CommitReader};
-use regrow_control::features::app::Deploy;
+use regrow_control::features::app::{Deploy, ReleaseInputs};
 use regrow_model::app::{CommitFile, CommitFiles, CommitId, CommitInfo};
 use std::path::Path;
 use std::sync::Arc;
 
 impl CommitReader for Repositories {
-    async fn publish(&self, deploy: Deploy<'_>, commit: &CommitInfo) -> Result<Build, BuildError> {
+    async fn publish(
+        &self,
+        deploy: Deploy<'_>,
+        commit: &CommitInfo,
+        inputs: ReleaseInputs,
+    ) -> Result<Build, BuildError> {
         if deploy.wanted.spec.build {
-            return self.build(deploy, &commit.id).await;
+            return self.build(deploy, &commit.id, inputs).await;
         }
-        let (build, files) = self.read(deploy, &commit.id).await?;
+        let (build, files) = self.read(deploy, &commit.id, inputs).await?;
         let contents = files.into_values().filter_map(|file| match file {
             CommitFile::File { content, .. } => Some(content),
             CommitFile::Link(_) => None,
@@ -29,25 +34,30 @@ impl CommitReader for Repositories {
 
 impl Repositories {
     /// Reads and checks a commit, and runs none of its programs.
-    pub(crate) async fn read(&self, deploy: Deploy<'_>, commit: &CommitId) -> Result<(Build, CommitFiles), BuildError> {
-        let cluster = deploy.view.cluster.as_ref().ok_or(GitError::NoCluster)?.name.clone();
+    pub(crate) async fn read(
+        &self,
+        deploy: Deploy<'_>,
+        commit: &CommitId,
+        inputs: ReleaseInputs,
+    ) -> Result<(Build, CommitFiles), BuildError> {
+        inputs.cluster.as_ref().ok_or(GitError::NoCluster)?;
         let mirror = self.verified(deploy, commit).await?;
-        let wanted = deploy.wanted.clone();
         let (folder, _) = deploy.wanted.spec.spec_location();
         let files = mirror.files(commit, &folder).await.inspect_err(|error| repair(&mirror, deploy, error))?;
-        tokio::task::spawn_blocking(move || Ok((Build::read(&cluster, &wanted, &files)?, files))).await?
+        tokio::task::spawn_blocking(move || Ok((Build::read(inputs, &files)?, files))).await?
     }
 
-    async fn build(&self, deploy: Deploy<'_>, commit: &CommitId) -> Result<Build, BuildError> {
+    async fn build(&self, deploy: Deploy<'_>, commit: &CommitId, inputs: ReleaseInputs) -> Result<Build, BuildError> {
         let mirror = self.verified(deploy, commit).await?;
         let blobs = self.apps.blobs(deploy.name);
         let name = deploy.name.clone();
         let this_node = self.apps.agent.node.clone();
         let app = self.apps.agent.report(move |snapshot| running(&snapshot.view, &name, this_node)).await?;
         let folder = if deploy.wanted.preview_of.is_some() { &self.preview_builds } else { &self.builds };
-        let tree = folder.build((&mirror, commit), deploy, app.settings.node.as_ref(), blobs.clone()).await;
+        let tree =
+            folder.build((&mirror, commit), deploy, app.settings.node.as_ref(), inputs.settings.edition, blobs).await;
         let tree = tree.inspect_err(|error| repair(&mirror, deploy, error))?;
-        let build = builder::read_tree(tree, blobs, deploy.view, deploy.wanted.clone()).await?;
+        let build = builder::read_tree(&self.apps, inputs, tree).await?;
         builder::keep(&self.apps, deploy, build).await
     }
 

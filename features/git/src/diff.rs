@@ -31,7 +31,8 @@ pub(crate) async fn of_revision(
     }
     let fetched = fetch(git, deploy, revision.as_deref()).await;
     let commit = fetched.map_err(|error| AgentError::Unavailable(error.to_string()))?;
-    let build = match git.read(deploy, &commit).await {
+    let inputs = git.apps.inspect(name.clone(), |deploy| deploy.inputs(None)).await?;
+    let build = match git.read(deploy, &commit, inputs).await {
         Ok((build, _)) => build,
         Err(error) if error.is_retryable() => return Err(AgentError::Unavailable(error.to_string())),
         Err(error) => return Ok(Diff::new(commit, Err(error))),

@@ -18,7 +18,7 @@ impl Agent {
         self.keychain().newest(name.clone()).await
     }
 
-    /// Seals a value, which then opens only with the same `label`. A label has a slash, so that it is no secret's name.
+    /// Seals a value, which then opens only with the same `label`. That is the name of its secret, or else has a slash.
     pub async fn seal(&self, label: &str, value: Secret) -> Result<SealedValue, String> {
         self.create_first_master_key().await?;
         let (keyring, label) = (keyring(self).await.map_err(|error| error.to_string())?, label.to_owned());

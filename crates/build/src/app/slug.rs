@@ -10,6 +10,7 @@ use regrow_model::Name;
 use regrow_model::app::{BuiltImage, LAUNCHER};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// These count beside those of git, and before them.
 const IGNORE_FILES: [&str; 2] = [".slugignore", ".regrowignore"];
@@ -28,6 +29,8 @@ pub struct Slug<'a> {
     pub files: BTreeMap<String, SlugFile>,
     /// The paths of `VOLUME` in each built image, by the folder of its Dockerfile.
     volumes: BTreeMap<String, Vec<String>>,
+    /// The `--start-period` of the `HEALTHCHECK` in the last built image.
+    pub start_period: Option<Duration>,
 }
 
 /// One file of a slug.
@@ -46,7 +49,7 @@ pub enum SlugFile {
 impl<'a> Slug<'a> {
     /// An empty one for the app in `folder`.
     pub fn new(scratch: &'a Scratch, folder: &'a Path) -> Slug<'a> {
-        Slug { scratch, folder, files: BTreeMap::new(), volumes: BTreeMap::new() }
+        Slug { scratch, folder, files: BTreeMap::new(), volumes: BTreeMap::new(), start_period: None }
     }
 
     /// Adds the app's files, after its dependencies are installed if `installs`, and after `build` if that is not empty.
@@ -118,6 +121,7 @@ impl<'a> Slug<'a> {
         let config = docker::config(scratch, &id)?;
         self.add_text(&BuiltImage::file(source), &serde_json::json!(BuiltImage { name, id }).to_string(), false)?;
         self.volumes.insert(source.to_owned(), volumes(&config));
+        self.start_period = config["Healthcheck"]["StartPeriod"].as_u64().map(Duration::from_nanos);
         let exposed = config["ExposedPorts"].as_object().into_iter().flatten();
         Ok(exposed.filter_map(|(port, _)| port.strip_suffix("/tcp")?.parse().ok()).collect())
     }

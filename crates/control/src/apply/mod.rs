@@ -7,6 +7,7 @@ pub(crate) mod applied;
 pub(crate) mod cluster;
 mod define;
 pub(crate) mod difference;
+pub mod edition;
 mod error;
 mod feature;
 pub(crate) mod node;
@@ -74,6 +75,7 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
     let name = &resolved.spec.cluster;
     let mut applied = Applied::default();
     cluster::apply(view, resolved, cause, now, &mut applied);
+    edition::apply(view, &resolved.spec, &mut applied);
     let mut definitions = resolved.definitions();
     for (object, definition) in &mut definitions {
         define::keep_folder(view, &object.name, definition);

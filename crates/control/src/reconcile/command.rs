@@ -2,6 +2,7 @@
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
 use crate::features::{app, data, machines, network, pool, registry, route, secret};
+use regrow_model::app::Edition;
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::feature::Feature;
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
@@ -62,6 +63,10 @@ pub enum Command {
     Deploy(Name, Box<app::Request>),
     /// Queue a folder that was uploaded for this deploy.
     Upload(Name, Box<app::Upload>),
+    /// An everyday command on this app.
+    App(Name, Box<app::Operation>),
+    /// Choose the edition of a new cluster. One that has a spec or an app stays as it is.
+    FirstEdition(Edition),
     /// Change the canary of this group.
     Canary(Name, crate::features::canary::Request),
     /// Another command, whose events name this caller.
@@ -142,7 +147,7 @@ impl Command {
                 apply::keeps_data(view, resolved, &applied)?;
                 Ok((applied.differences, applied.recorded))
             }
-            Command::Scale(group, size) => plain(apply::scale(view, group, *size, cause)?),
+            Command::Scale(group, size) => plain(app::scale_group(view, group, *size, cause, now)?),
             Command::Replace { group, pinned, .. } => plain(apply::replace(view, group, pinned.as_deref(), cause)?),
             Command::Restart(Restart::Instance(id)) => plain(apply::restart(view, std::slice::from_ref(id), cause)?),
             Command::Restart(Restart::Group(group)) if view.machine_groups.contains_key(group) => {
@@ -172,6 +177,8 @@ impl Command {
             Command::Registry(request) => plain(request.work_out(view, cause)?),
             Command::Deploy(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Upload(name, upload) => plain(upload.work_out(view, name, cause, now)?),
+            Command::App(name, operation) => plain(operation.work_out(view, name, cause, now)?),
+            Command::FirstEdition(edition) => plain(apply::edition::choose_first(view, *edition)),
             Command::Canary(group, request) => plain(request.work_out(view, group, cause)?),
             Command::By(caller, command) => {
                 let (differences, mut recorded) = command.work_out(view, cause, now)?;

@@ -1,5 +1,6 @@
 //! The cluster at a glance: what `regrow status`, the API and the page show.
 
+mod app;
 mod backups;
 mod cloud;
 mod drain;

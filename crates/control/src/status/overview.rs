@@ -23,6 +23,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Status {
     /// The cluster's name; `None` before the first spec was applied.
     pub cluster: Option<Name>,
+    /// The app that it is limited to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<Name>,
     /// The store's revision that this is of.
     pub revision: Revision,
     /// When this was made.
@@ -281,6 +284,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         revision: view.revision,
         at: now,
         node: None,
+        app: None,
         partial: false,
         store_outage: None,
         health,
@@ -309,16 +313,27 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
     }
 }
 
+pub(super) fn is_broken(group: &GroupStatus) -> bool {
+    group.instances.iter().any(|instance| {
+        instance.blocked
+            || matches!(instance.state.as_str(), "failing" | "backing off" | "exited" | "lost" | "unreachable")
+    })
+}
+
+pub(super) fn is_whole(group: &GroupStatus) -> bool {
+    group.rollout.is_none()
+        && group.instances.len() == group.size as usize
+        && group.healthy == group.size as usize
+        && group.instances.iter().all(|instance| {
+            // One of another version is still to be replaced, even when that waits or has not begun yet.
+            instance.goal == desired::Goal::Run && instance.version == group.version
+        })
+}
+
 fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) -> Overall {
     if view.cluster.is_none() && view.deploys.is_empty() {
         return Overall::Empty;
     }
-    let broken = |group: &GroupStatus| {
-        group.instances.iter().any(|instance| {
-            instance.blocked
-                || matches!(instance.state.as_str(), "failing" | "backing off" | "exited" | "lost" | "unreachable")
-        })
-    };
     let is_refused = |(name, group): (&Name, &Entry<desired::Group>)| {
         let version = group.version();
         view.group_status.get(name).is_some_and(|status| status.bad.iter().any(|bad| bad.version == version))
@@ -329,18 +344,9 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
     // Ignore the template records of a node that is gone: nothing updates them.
     let is_lost = |template: &TemplateStatus| template.node.as_ref().is_some_and(|node| !view.nodes.contains_key(node));
     let templates: Vec<&TemplateStatus> = templates.iter().filter(|template| !is_lost(template)).collect();
-    if groups.iter().any(broken) || templates.iter().any(|template| template.state == "refused") {
+    if groups.iter().any(is_broken) || templates.iter().any(|template| template.state == "refused") {
         return Overall::Degraded;
     }
-    let whole = |group: &GroupStatus| {
-        group.rollout.is_none()
-            && group.instances.len() == group.size as usize
-            && group.healthy == group.size as usize
-            && group.instances.iter().all(|instance| {
-                // One of another version is still to be replaced, even when that waits or has not begun yet.
-                instance.goal == desired::Goal::Run && instance.version == group.version
-            })
-    };
     // Gossip here reports a node as failed, and that is not recorded yet: what it ran is still listed as healthy.
     let has_just_failed = |(name, member): (&Name, &Entry<observed::Member>)| {
         let peer = view.local.peers.by_name.get(name);
@@ -350,7 +356,7 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
     if view.members.iter().any(has_just_failed) || Deploy::all(view).any(is_deploying) {
         return Overall::Changing;
     }
-    if groups.iter().all(whole) && templates.iter().all(|template| template.state == "loaded") {
+    if groups.iter().all(is_whole) && templates.iter().all(|template| template.state == "loaded") {
         Overall::Healthy
     } else {
         Overall::Changing

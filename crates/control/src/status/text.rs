@@ -141,7 +141,7 @@ fn unknown_records(out: &mut String, status: &Status, paint: &Paint) {
 
 fn header(out: &mut String, status: &Status, paint: &Paint) {
     let unnamed = (status.partial || !status.deploys.is_empty()).then_some("(unnamed)");
-    let Some(cluster) = status.cluster.as_ref().map(|name| name.as_str()).or(unnamed) else {
+    let Some(cluster) = status.app.as_ref().or(status.cluster.as_ref()).map(|name| name.as_str()).or(unnamed) else {
         let _ = writeln!(out, "No spec was applied yet: `regrow apply regrow.yaml` does it.");
         return;
     };

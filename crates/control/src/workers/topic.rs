@@ -77,6 +77,7 @@ impl Topic {
             Key::DesiredDeploy(name) | Key::Deploy(name) | Key::Release(name, _) => vec![Topic::Deploy(name.clone())],
             Key::Secret(name) => vec![Topic::Secret(name.clone())],
             Key::Pause
+            | Key::Edition
             | Key::DesiredMachines(_)
             | Key::DesiredJob(_)
             | Key::DesiredSchedule(_)

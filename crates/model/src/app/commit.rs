@@ -1,5 +1,6 @@
 //! Commits and their verdicts.
 
+use super::SettingsChange;
 use crate::{CauseId, Digest, Time};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -38,6 +39,9 @@ pub struct CommitInfo {
     /// The tree of an upload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<Digest>,
+    /// Its change of the app's settings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<Box<SettingsChange>>,
 }
 
 /// A commit of a deploy's branch.
@@ -57,6 +61,9 @@ pub struct Commit {
     /// Its release, if it was healthy and the store still has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<Digest>,
+    /// For an amendment, the commit whose files it runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub based_on: Option<CommitId>,
     /// The deploy has gone back to an earlier commit. It returns to this one only if that is named.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub abandoned: bool,
@@ -115,6 +122,11 @@ impl CommitId {
         CommitId(format!("{}{tree}", Digest::of_json(&(tree, cause))))
     }
 
+    /// An id for an amendment.
+    pub fn of_amendment(change: &SettingsChange, cause: &CauseId) -> CommitId {
+        CommitId::of_upload(Digest::of_json(change), cause)
+    }
+
     /// All its digits.
     pub fn as_str(&self) -> &str {
         &self.0
@@ -132,6 +144,13 @@ impl TryFrom<String> for CommitId {
 impl fmt::Display for CommitId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0[..8])
+    }
+}
+
+impl CommitInfo {
+    /// The change of an amendment: a release that has the files of the current one, and other settings.
+    pub fn amendment(&self) -> Option<&SettingsChange> {
+        self.change.as_deref().filter(|_| self.upload.is_none())
     }
 }
 

@@ -4,19 +4,27 @@
 //! [`DeployState`] says which release runs and which one is rolled out. A node's [`Checkout`] lists the trees that it has.
 
 mod commit;
+mod edition;
 mod git_url;
+mod names;
 mod owners;
 mod project;
 mod records;
 mod release;
+mod settings;
+mod start_checks;
 mod state;
 mod tree;
 
 pub use commit::{ArchivedCommit, BadCommitId, Commit, CommitId, CommitInfo, Source, Verdict};
+pub use edition::{Edition, Rules, UnknownEdition};
 pub use git_url::{GitUrl, is_ref_name};
+pub use names::Prefix;
 pub use owners::Owners;
-pub use project::{Project, RemovedApp, Repository};
+pub use project::{Fingerprint, Project, RemovedApp, Repository};
 pub use records::{App, owner, stays};
 pub use release::{Release, ReleaseObject, UsedFiles};
+pub use settings::{AppSettings, KeptNames, SettingsChange, Variables, secret_of};
+pub use start_checks::{SiteRequest, StartChecks};
 pub use state::{Checkout, Current, DeployState, Phase, Rollout};
 pub use tree::{BuiltImage, CommitFile, CommitFiles, Encryption, LAUNCHER, Tree, TreeEntry, join};

@@ -1,7 +1,7 @@
 //! The project that an app was uploaded from.
 
-use super::CommitId;
-use crate::Name;
+use super::{AppSettings, CommitId};
+use crate::{Digest, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -30,6 +30,12 @@ pub struct RemovedApp {
     pub name: Name,
     /// The project that it came from.
     pub project: Project,
+    /// Its name from `regrow app rename`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renamed: Option<Name>,
+    /// Its data needs its names, and may need its passwords and keys.
+    #[serde(default, skip_serializing_if = "AppSettings::is_default")]
+    pub settings: AppSettings,
 }
 
 /// A clone of a git repository.
@@ -44,4 +50,24 @@ pub struct Repository {
     pub head: Option<CommitId>,
     /// The app's folder in it, as `services/api/`; empty for the top one.
     pub prefix: String,
+}
+
+/// Recognises the folder of a project, and does not reveal it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fingerprint {
+    /// The digest of the host and the path.
+    pub folder: Digest,
+    /// The digest of the remote and the folder in it, which all clones have.
+    pub repository: Option<Digest>,
+}
+
+impl Project {
+    /// Its fingerprint.
+    pub fn fingerprint(&self) -> Fingerprint {
+        let shared = self.repository.as_ref().filter(|repository| repository.remote.is_some());
+        Fingerprint {
+            folder: Digest::of_json(&(&self.host, &self.folder)),
+            repository: shared.map(|repository| Digest::of_json(&(&repository.remote, &repository.prefix))),
+        }
+    }
 }

@@ -1,12 +1,13 @@
 //! The records of an app, and the objects and files that belong to it.
 
-use super::{BuiltImage, Checkout, CommitId, DeployState, Phase, Release, ReleaseObject, Rollout};
+use super::{BuiltImage, Checkout, CommitId, DeployState, Phase, Prefix, Release, ReleaseObject, Rollout};
 use crate::spec::Spec;
 use crate::{Digest, InstanceId, Kind, Name, Ref, Time, View, desired};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 /// The empty release of a deploy before its first commit.
-static NO_RELEASE: Release = Release { objects: BTreeMap::new(), commands: BTreeMap::new() };
+static NO_RELEASE: LazyLock<Release> = LazyLock::new(Release::default);
 
 /// The records of one app. In the store and in references its kind is `deploy`.
 #[derive(Clone, Copy)]
@@ -44,6 +45,34 @@ impl<'a> App<'a> {
     /// The app that an object belongs to.
     pub fn owning(view: &'a View, object: &Ref) -> Option<App<'a>> {
         App::of(view, owner(view, object)?)
+    }
+
+    /// The app with this name, or with this first name.
+    pub fn named(view: &'a View, name: &Name) -> Option<App<'a>> {
+        App::of(view, name).or_else(|| App::all(view).find(|app| app.shown_name() == name))
+    }
+
+    /// The groups and jobs whose output is its log. A failed first release has left nothing else to look at.
+    pub fn log_owners(self) -> BTreeSet<Name> {
+        let failed = self.state.failed_groups.iter().filter(|group| !self.view.groups.contains_key(*group));
+        let present = self.objects().filter(|object| matches!(object.kind, Kind::Group | Kind::Job));
+        present.map(|object| &object.name).chain(failed).cloned().collect()
+    }
+
+    /// Its name for people.
+    pub fn shown_name(self) -> &'a Name {
+        self.state.renamed.as_ref().unwrap_or(self.name)
+    }
+
+    /// The start of its objects' names.
+    pub fn prefix(self) -> Prefix<'a> {
+        Prefix::new(self.name, self.wanted.spec.copy.as_ref())
+    }
+
+    /// The commit whose files run.
+    pub fn code_commit(self) -> Option<&'a CommitId> {
+        let current = &self.state.current.as_ref()?.commit;
+        Some(self.state.commit(current).and_then(|commit| commit.based_on.as_ref()).unwrap_or(current))
     }
 
     /// All apps of a view.

@@ -1,6 +1,7 @@
 //! What a commit makes the cluster run.
 
-use crate::{Definition, Digest, Ref};
+use super::{AppSettings, KeptNames, Variables};
+use crate::{Definition, Digest, Name, Ref, spec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -12,6 +13,13 @@ pub struct Release {
     /// The groups that run once before `objects` are applied.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub commands: BTreeMap<Ref, ReleaseObject>,
+    /// The app's edition, variables and domains.
+    #[serde(default, skip_serializing_if = "AppSettings::is_default")]
+    pub settings: AppSettings,
+    /// The app's variables in each object that does not have exactly those of `settings`: its spec sets one itself, or it is
+    /// a database that was not restarted for them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub other_variables: BTreeMap<Ref, Variables>,
 }
 
 /// One object of a release.
@@ -47,7 +55,39 @@ impl Release {
         self.objects.iter().chain(&self.commands)
     }
 
-    /// One of them.
+    /// Its groups of instances, without the commands.
+    pub fn groups(&self) -> impl Iterator<Item = (&Name, &spec::Group)> {
+        self.objects.iter().filter_map(|(object, released)| {
+            let Definition::Group { spec, .. } = &released.definition else { return None };
+            Some((&object.name, &**spec))
+        })
+    }
+
+    /// Its routes.
+    pub fn routes(&self) -> impl Iterator<Item = (&Name, &spec::Route)> {
+        self.objects.iter().filter_map(|(object, released)| {
+            let Definition::Route(route) = &released.definition else { return None };
+            Some((&object.name, &**route))
+        })
+    }
+
+    /// The names that its app keeps if its names become local, or has kept then.
+    pub fn kept_names(&self) -> KeptNames {
+        if self.settings.rules.local_names {
+            return self.settings.kept_names.clone();
+        }
+        let mut names = KeptNames::default();
+        for (object, released) in self.all() {
+            names.objects.insert(object.name.to_string());
+            if let Definition::Group { spec, .. } = &released.definition {
+                let volumes = spec.volumes.iter().filter(|volume| !volume.is_path());
+                names.in_docker.extend(volumes.map(|volume| &volume.source).chain(&spec.networks).cloned());
+            }
+        }
+        names
+    }
+
+    /// One of its objects or commands.
     pub fn get(&self, object: &Ref) -> Option<&ReleaseObject> {
         self.objects.get(object).or_else(|| self.commands.get(object))
     }

@@ -1,7 +1,7 @@
 //! How far a deploy is.
 
-use super::{Commit, CommitId, Project};
-use crate::{CauseId, Digest, Ref, Time};
+use super::{AppSettings, Commit, CommitId, Project, SiteRequest};
+use crate::{CauseId, Digest, Name, Ref, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +24,9 @@ pub struct DeployState {
     pub paused: Option<String>,
     /// The last commit that was rolled back since `current` was deployed, and its [`super::Release::effect`].
     pub failed: Option<(CommitId, Digest)>,
+    /// The new groups of the last rollout that failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed_groups: Vec<Name>,
     /// The commit that was refused because it would remove all groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed: Option<CommitId>,
@@ -36,6 +39,15 @@ pub struct DeployState {
     /// The last upload and its project, which replaces `project` if that upload becomes current.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_project: Option<(CommitId, Project)>,
+    /// The name from `regrow app rename`. Its records, objects and folders keep the first one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renamed: Option<Name>,
+    /// The sizes from `regrow scale`, by group. They outlast releases, until one has another size in its spec.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sizes: BTreeMap<Name, u32>,
+    /// Its settings until a release is healthy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_settings: Option<AppSettings>,
     /// Grows with each request to fetch at once.
     pub fetches_asked: u64,
     /// What `fetches_asked` was when the last fetch began.
@@ -72,6 +84,9 @@ pub struct Rollout {
     /// It returns to an earlier release, whose commands do not run again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_return: bool,
+    /// By service, the requests that its new instances must respond to, because the current release has.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub requests: BTreeMap<Name, SiteRequest>,
     /// How far it is.
     pub phase: Phase,
     /// When the time of this phase began to count. `None` while the cluster is paused or stopped.
@@ -88,7 +103,8 @@ pub enum Phase {
     CheckingOut,
     /// Its release commands run. Nothing that was there has changed.
     Releasing {
-        /// The commands, and the objects that they wait for and that were new or had lost their files.
+        /// The commands, the objects that they wait for and that were new or had lost their files, and the new groups
+        /// that take over a domain.
         created: BTreeSet<Ref>,
     },
     /// It is applied, and must become healthy.

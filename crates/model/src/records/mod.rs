@@ -18,7 +18,7 @@ pub use events::Events;
 pub use indexes::{Endpoints, HasNode, InstanceTable};
 pub use unknown::Unknown;
 
-use crate::app::{ArchivedCommit, Checkout, DeployState, Owners, Release};
+use crate::app::{ArchivedCommit, Checkout, DeployState, Edition, Owners, Release};
 use crate::condition::Condition;
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::machines::{MachineGroupState, Notice};
@@ -73,6 +73,8 @@ records! {
     Pause = "desired/pause", desired::Pause, pause: Option<Entry<desired::Pause>>;
     /// The request that everything stops.
     Halt = "desired/halt", desired::Halt, halt: Option<Entry<desired::Halt>>;
+    /// The edition of new apps; none for edition 1.
+    Edition = "desired/edition", Edition, edition: Option<Entry<Edition>>;
     /// A service as the spec has it.
     DesiredService(name: Name) = "desired/service", desired::Service,
         services: BTreeMap<Name, Entry<desired::Service>>;

@@ -23,6 +23,7 @@ fn keys_stay() {
         "/regrow/desired/cluster",
         "/regrow/desired/pause",
         "/regrow/desired/halt",
+        "/regrow/desired/edition",
         "/regrow/desired/service/web",
         "/regrow/desired/group/web",
         "/regrow/desired/template/web",

@@ -100,6 +100,13 @@ pub struct Spec {
     /// The name of the app that this spec describes. Such a spec is deployed, not applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<Name>,
+    /// The set of defaults of this app; in a cluster's spec, that of its new apps. Default: as it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<u32>", range(min = 1, max = 2))]
+    pub edition: Option<crate::app::Edition>,
+    /// In edition 2, the services, groups, volumes and networks outside this app that it uses, by their full names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub external: Vec<String>,
     /// A command that `regrow deploy` runs in a copy of the app's folder, after it has installed the dependencies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub build: Vec<String>,

@@ -8,6 +8,7 @@ mod clock;
 pub(crate) mod protocol;
 pub(crate) mod registered;
 pub(crate) mod request;
+mod start;
 
 use crate::probe;
 use crate::provider::docker::Containers;
@@ -15,6 +16,7 @@ use crate::release::Release;
 use crate::secrets::SecretReader;
 use clock::Clock;
 use regrow_http::Target;
+use regrow_model::app::StartChecks;
 use regrow_model::plan::CheckTarget;
 use regrow_model::secret::SecretVersion;
 use regrow_model::spec::protocol::Protocol;
@@ -67,6 +69,7 @@ struct What {
     user: Option<String>,
     secrets: Vec<SecretVersion>,
     paths: Vec<String>,
+    start_checks: Option<StartChecks>,
 }
 
 impl What {
@@ -139,30 +142,31 @@ impl Checks {
                     user: check.user.clone().or_else(|| target.user.clone()),
                     secrets: target.secrets.clone(),
                     paths: target.paths.clone(),
+                    start_checks: target.start_checks.clone(),
                 };
-                wanted.insert(id, (what, target.starting));
+                wanted.insert(id, (what, target.starting, target.starting_pid));
             }
         }
         running.retain(|id, known| {
-            let keep = wanted.get(id).is_some_and(|(what, _)| *what == known.what);
+            let keep = wanted.get(id).is_some_and(|(what, ..)| *what == known.what);
             if !keep {
                 known.task.abort();
             }
             keep
         });
-        for (id, (what, starting)) in wanted {
+        for (id, (what, starting, pid)) in wanted {
             match running.get(&id) {
                 Some(known) => known.pace.set(starting),
                 None => {
-                    running.insert(id.clone(), self.begin(id, what, starting));
+                    running.insert(id.clone(), self.begin(id, what, starting, pid));
                 }
             }
         }
     }
 
-    fn begin(&self, id: Id, what: What, starting: bool) -> Running {
+    fn begin(&self, id: Id, what: What, starting: bool, pid: Option<u32>) -> Running {
         let pace = Arc::new(Pace { starting: AtomicBool::new(starting), changed: Notify::new() });
-        let task = tokio::spawn(run(id, what.clone(), pace.clone(), self.shared.clone(), self.clock.clone()));
+        let task = tokio::spawn(run(id, what.clone(), pid, pace.clone(), self.shared.clone(), self.clock.clone()));
         Running { what, pace, task }
     }
 }
@@ -208,7 +212,7 @@ impl Pace {
     }
 }
 
-async fn run(id: Id, what: What, pace: Arc<Pace>, shared: Arc<Shared>, clock: Arc<Clock>) {
+async fn run(id: Id, what: What, starting_pid: Option<u32>, pace: Arc<Pace>, shared: Arc<Shared>, clock: Arc<Clock>) {
     let (service, instance, incarnation, label) = id;
     let look = Probe::of(&what, &instance, clock);
     let release = what.paths.iter().chain([&what.directory]).find_map(|path| Release::around(path));
@@ -216,10 +220,19 @@ async fn run(id: Id, what: What, pace: Arc<Pace>, shared: Arc<Shared>, clock: Ar
     let share = Digest::of_json(&(&service, &instance, &label)).number() % 512;
     let mut begun_at = Instant::now();
     let mut moved = pace.interval(&what.check).mul_f64(share as f64 / 1024.0);
+    let mut listeners = start::ListenerSearch::new();
     loop {
         let is_script = matches!(look, Probe::Script { .. } | Probe::Exec(_));
         let result = shared.room.run(is_script, look.once(&what, &shared.containers, &instance, incarnation)).await;
-        if let Some((passing, output)) = result {
+        if let Some((passing, mut output)) = result {
+            if let Some(pid) = starting_pid
+                && !passing
+                && pace.starting.load(Ordering::Relaxed)
+                && matches!(look, Probe::Http(_) | Probe::Tcp(_))
+                && let Some(finding) = listeners.finding(pid, &what.address, what.port).await
+            {
+                output = format!("{output}; {finding}");
+            }
             let observation = Observation::Checked {
                 service: service.clone(),
                 instance: instance.clone(),
@@ -301,7 +314,10 @@ impl Probe {
             },
             Probe::Tcp(address) => match unreachable() {
                 Some(why) => (false, why),
-                None => probe::check_tcp(address, timeout).await,
+                None => match (probe::check_tcp(address, timeout).await, &what.start_checks) {
+                    ((true, _), Some(checks)) => start::run(checks, address, containers, instance, incarnation).await?,
+                    (result, _) => result,
+                },
             },
             Probe::Script { command, environment } => {
                 match probe::check_exec(command, &what.directory, environment, what.user.as_deref(), timeout).await {

@@ -36,6 +36,8 @@ fn script(script: &str) -> Check {
 
 fn target(instance: &str, port: u16, checks: Vec<Check>) -> CheckTarget {
     CheckTarget {
+        start_checks: None,
+        starting_pid: None,
         service: Name::new("web").unwrap(),
         instance: id(instance),
         incarnation: 1,

@@ -4,19 +4,25 @@ use clap::Command;
 use std::fmt::Write;
 
 /// The commands that `regrow --help` describes, in this order.
-const EVERYDAY: [&str; 14] = [
-    "up", "apply", "plan", "status", "logs", "explain", "events", "doctor", "pause", "resume", "down", "init", "agent",
-    "example",
-];
+const FOR_APPS: [&str; 11] =
+    ["deploy", "status", "logs", "env", "scale", "restart", "rollback", "shell", "domain", "open", "app"];
+const FOR_CLUSTERS: [&str; 5] = ["cluster", "up", "apply", "explain", "doctor"];
 
 /// The width of the list of nouns.
 const COLUMNS: usize = 80;
 
 /// Makes `regrow --help` fit on one screen: the everyday commands, and the names of the nouns.
 pub(super) fn everyday(command: Command) -> Command {
-    let described = describe(&command, EVERYDAY.iter().filter_map(|name| command.find_subcommand(name)));
+    let section = |title, names: &[&str]| {
+        describe(&command, title, names.iter().filter_map(|name| command.find_subcommand(name)))
+    };
+    let described =
+        [section("In an app's folder, or with --app", &FOR_APPS), section("For servers", &FOR_CLUSTERS)].join("\n");
+    let is_described = |name: &&str| FOR_APPS.contains(name) || FOR_CLUSTERS.contains(name);
     let mut nouns = vec![String::new()];
-    for noun in sorted(&command).filter(|one| one.has_subcommands()).map(Command::get_name) {
+    for noun in
+        sorted(&command).filter(|one| one.has_subcommands()).map(Command::get_name).filter(|name| !is_described(name))
+    {
         match nouns.last_mut().filter(|line| line.len() + 2 + noun.len() <= COLUMNS) {
             Some(line) => *line += &format!("  {noun}"),
             None => nouns.push(format!("  {noun}")),
@@ -25,14 +31,14 @@ pub(super) fn everyday(command: Command) -> Command {
     let (header, nouns) = (*command.get_styles().get_header(), nouns.join("\n"));
     let about = command.get_about().map(ToString::to_string).unwrap_or_default();
     command.help_template(format!(
-        "{about}\n\n{{usage-heading}} {{usage}}\n\n{described}\n{header}Commands with subcommands, such as `regrow group scale`:{header:#}\n{nouns}\n\n\
+        "{about}\n{{usage-heading}} {{usage}}\n\n{described}\n{header}Commands with subcommands, such as `regrow group scale`:{header:#}\n{nouns}\n\n\
          `regrow COMMAND --help` has options and examples. `regrow help --all` lists all\ncommands, and the options for connecting to an agent.\n"
     ))
 }
 
 /// The text of `regrow help --all`.
 pub(super) fn all(command: Command) -> String {
-    let described = describe(&command, sorted(&command));
+    let described = describe(&command, "Commands", sorted(&command));
     let template =
         format!("{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{described}\nOptions:\n{{options}}\n");
     command.help_template(template).render_long_help().to_string()
@@ -44,11 +50,11 @@ fn sorted(command: &Command) -> impl Iterator<Item = &Command> {
     all.into_iter()
 }
 
-fn describe<'a>(regrow: &Command, commands: impl Iterator<Item = &'a Command>) -> String {
+fn describe<'a>(regrow: &Command, title: &str, commands: impl Iterator<Item = &'a Command>) -> String {
     let (header, literal, commands) =
         (regrow.get_styles().get_header(), regrow.get_styles().get_literal(), Vec::from_iter(commands));
     let width = commands.iter().map(|one| one.get_name().len()).max().unwrap_or(0);
-    let mut list = format!("{header}Commands:{header:#}\n");
+    let mut list = format!("{header}{title}:{header:#}\n");
     for one in commands {
         let about = one.get_about().map(ToString::to_string).unwrap_or_default();
         let _ = writeln!(list, "  {literal}{:<width$}{literal:#}  {about}", one.get_name());
@@ -65,7 +71,7 @@ mod tests {
     fn help_fits_on_one_screen() {
         let help = everyday(command()).render_long_help().to_string();
         assert!(help.lines().count() <= 30, "{help}");
-        assert!(EVERYDAY.iter().all(|name| help.contains(&format!("\n  {name} "))), "{help}");
+        assert!(FOR_APPS.iter().chain(&FOR_CLUSTERS).all(|name| help.contains(&format!("\n  {name} "))), "{help}");
         let all = all(command());
         let list = all.lines().skip_while(|line| *line != "Commands:").take_while(|line| !line.is_empty());
         for line in help.lines().chain(list) {

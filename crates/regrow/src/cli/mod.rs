@@ -6,6 +6,7 @@ mod completions;
 mod data;
 mod doctor;
 mod down;
+mod edition;
 mod events;
 mod example;
 mod explain;
@@ -34,9 +35,8 @@ use std::process::ExitCode;
 
 /// Run services on plain Linux servers and keep them running.
 ///
-/// A spec, usually regrow.yaml, describes the services. The agent on each server starts them, checks their health,
-/// restarts what fails and keeps the load balancer's configuration up to date. To start, run `regrow up` in a folder
-/// with a regrow.yaml.
+/// `regrow cluster create` sets up the servers, and `regrow deploy` runs the app in this folder on them. The agent on
+/// each server starts its instances, checks their health, routes requests to them and replaces what fails.
 #[derive(Parser)]
 #[command(name = "regrow", version = env!("REGROW_VERSION"), max_term_width = 100, arg_required_else_help = true)]
 struct Cli {

@@ -1,14 +1,18 @@
 use super::apply;
 use clap::Args;
+use regrow_app::cli::{AppChoice, until_settled};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, colours, old, print, print_json};
 use regrow_client::target::Target;
 use regrow_control::status::usage::Usage;
 use regrow_control::status::{self, StoreOutage, render, render_wide};
+use regrow_model::Name;
 use regrow_proxy::cli::{traffic, traffic_table};
 use std::time::Duration;
 
-/// Show the health of groups, services, templates and nodes
+/// Show the health of the app, or of the whole cluster
+///
+/// In the folder of an app of edition 2, it shows only that app.
 ///
 /// If the agent cannot reach the store, the status is as the agent last saw it. The
 /// output then begins with the reason, `store_outage` has it in JSON, and the exit
@@ -16,13 +20,22 @@ use std::time::Duration;
 ///
 /// Examples:
 ///   regrow status
-///   regrow status --wide
+///   regrow status shop
+///   regrow status --all --wide
 ///   regrow status --watch
 ///   regrow status --wait 1m
 ///   regrow status --json | jq '.groups[].instances[].pid'
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Status {
+    /// Only this app
+    #[arg(value_name = "APP", conflicts_with = "app")]
+    name: Option<Name>,
+    #[command(flatten)]
+    choice: AppChoice,
+    /// The whole cluster, also in an app's folder
+    #[arg(long, conflicts_with_all = ["name", "app"])]
+    all: bool,
     /// Also show CPU, memory and restarts of each instance, load, memory and disk of each node, and the traffic of routes. Takes a second
     #[arg(long)]
     wide: bool,
@@ -49,13 +62,23 @@ fn current(outage: Option<StoreOutage>) -> Result<(), Failure> {
 }
 
 impl Status {
-    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(mut self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
-        if let Some(wait) = self.wait {
-            apply::until_answers_healthy(target, wait).await?;
+        self.choice.app = self.name.take().or(self.choice.app);
+        if !self.all {
+            let app = self.choice.find_if_any(target).await?;
+            self.choice.app = app.filter(|app| self.choice.is_binding(app)).map(|app| app.status.name);
+        }
+        match (self.wait, &self.choice.app) {
+            (Some(wait), Some(app)) => until_settled(&client, app, None, wait).await?,
+            (Some(wait), None) => apply::until_answers_healthy(target, wait).await?,
+            (None, _) => {}
         }
         if self.json {
-            let mut status: serde_json::Value = client.get("/api/status").await?;
+            let mut status: serde_json::Value = match self.choice.app {
+                Some(_) => serde_json::json!(self.status(&client).await?),
+                None => client.get("/api/status").await?,
+            };
             if self.wide {
                 status["usage"] = client.get("/api/usage").await?;
                 if status["routes"].is_array() {
@@ -83,11 +106,19 @@ impl Status {
         }
     }
 
+    async fn status(&self, client: &Client) -> Result<status::Status, Failure> {
+        let mut status: status::Status = client.get("/api/status").await?;
+        if self.choice.app.is_some() {
+            status.limit_to(&self.choice.find(client).await?);
+        }
+        Ok(status)
+    }
+
     /// The status as text, and whether it is old.
     async fn screen(&self, client: &Client) -> Result<(String, Option<StoreOutage>), Failure> {
         // The status last, because the usage takes a while.
         let usage: Option<Usage> = if self.wide { Some(client.get("/api/usage").await?) } else { None };
-        let status: status::Status = client.get("/api/status").await?;
+        let status = self.status(client).await?;
         let mut screen = match usage {
             Some(usage) => render_wide(&status, &usage, colours()),
             None => render(&status, colours()),

@@ -1,3 +1,4 @@
+use super::edition::FirstEdition;
 use super::replace_cluster::ReplaceCluster;
 use crate::cli;
 use clap::Args;
@@ -42,6 +43,8 @@ pub(super) struct Up {
     #[command(flatten)]
     flags: Flags,
     #[command(flatten)]
+    edition: FirstEdition,
+    #[command(flatten)]
     replica: super::replica::Replica,
 }
 
@@ -56,6 +59,7 @@ impl Up {
             return Err(Failure::usage("a worker cannot apply a spec: start it with `regrow agent`"));
         }
         let runtime = crate::features::start_agent(settings).await?;
+        self.edition.choose(&runtime.agent()).await;
         let agent = runtime.agent();
         bundle.replace_cluster = match self.replace_cluster.name {
             None => {

@@ -1,44 +1,36 @@
 //! The routes below `/api/apps`, by which a folder is deployed.
 
 use super::http::Backend;
-use super::{AppDetails, Diff, NewRelease, Origin, Queued};
+use super::{AppDetails, Origin, commands, releases};
 use crate::client::blobs::BATCH_MAX;
 use crate::client::pipe::{self, blocking};
-use crate::tasks::builder;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, Query, State};
 use axum::response::IntoResponse;
 use axum::routing::{get, post, put};
 use axum::{Extension, Json};
 use futures_util::TryStreamExt;
-use regrow_agent::agent::order;
-use regrow_agent::api::cluster::{by, command, may_use};
+use regrow_agent::api::cluster::{by, command};
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, name, read, usage};
 use regrow_api::wire::{BODY_BYTES_MAX, Refusal};
 use regrow_control::access::{Access, Asked, Identity};
-use regrow_control::features::app::{Deploy, DeployError, Request, Upload};
+use regrow_control::apply::edition;
+use regrow_control::features::app::{Deploy, Operation, Request};
 use regrow_control::features::{data, network, route};
 use regrow_control::reconcile::Command;
-use regrow_model::app::{CommitId, CommitInfo, RemovedApp, owner};
-use regrow_model::key::Record;
+use regrow_model::app::{App, RemovedApp, owner};
 use regrow_model::limits::RELEASES_KEPT;
 use regrow_model::spec::NodeSelector;
-use regrow_model::{CauseId, Digest, Kind, Name, Ref, View};
+use regrow_model::{Digest, Kind, Name, Ref, View};
 use regrow_node::clock::now;
 use serde::Deserialize;
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::io;
 
 /// An upload runs any program on the nodes, so it needs as much as `apply`. The source code is for no one else.
 const PERMISSIONS: &[Permission] = &[("/api/apps/*", |_| Asked::Objects(Access::Write, Kind::Cluster))];
-
-/// Characters that the history keeps of an author or a subject.
-const TEXT_MAX: usize = 200;
-/// The limit of an upload's project as JSON.
-const PROJECT_BYTES_MAX: usize = 16 << 10;
 
 #[derive(Deserialize)]
 struct RemoveQuery {
@@ -51,8 +43,14 @@ pub(crate) fn api(backend: Backend) -> Api {
         .route("/api/apps/{name}", get(show))
         .route("/api/apps/{name}/missing", post(missing))
         .route("/api/apps/{name}/files", put(receive).post(send))
-        .route("/api/apps/{name}/plan", post(plan))
-        .route("/api/apps/{name}/releases", post(release))
+        .route("/api/apps/{name}/plan", post(releases::plan))
+        .route("/api/apps/{name}/releases", post(releases::release))
+        .route("/api/apps/{name}/changes", post(releases::amend))
+        .route("/api/apps/{name}/variables", post(commands::reveal))
+        .route("/api/apps/{name}/scale", commands::operation(|body| read(body).map(Operation::Scale)))
+        .route("/api/apps/{name}/restart", commands::operation(|body| read(body).map(Operation::Restart)))
+        .route("/api/apps/{name}/rename", commands::operation(|body| read(body).map(Operation::Rename)))
+        .route("/api/apps/{name}/visit", post(commands::visit))
         .route("/api/apps/{name}/remove", post(remove))
         .with_state(backend)
 }
@@ -120,38 +118,6 @@ async fn send_to_worker(
         .await
 }
 
-async fn plan(
-    backend: State<Backend>,
-    Path(app): Path<String>,
-    caller: Extension<RequestContext>,
-    body: Bytes,
-) -> Result<Json<Diff>, Refusal> {
-    Ok(Json(backend.preview(&caller, name(&app)?, &read(body)?).await?))
-}
-
-async fn release(
-    backend: State<Backend>,
-    Path(app): Path<String>,
-    caller: Extension<RequestContext>,
-    body: Bytes,
-) -> Result<(Extension<CauseId>, Json<Queued>), Refusal> {
-    let app = name(&app)?;
-    let release = NewRelease { new_secrets: Vec::new(), ..read(body)? };
-    let Diff { commit, differences, refused } = backend.preview(&caller, app.clone(), &release).await?;
-    let NewRelease { tree, author, subject, settings, project, new_secrets: _ } = release;
-    if serde_json::json!(project).to_string().len() > PROJECT_BYTES_MAX {
-        return Err(usage(format!("`project` has more than {PROJECT_BYTES_MAX} bytes")));
-    }
-    if let Some(why) = refused {
-        return Err(AgentError::Refused(format!("{app} was not deployed: {why}")).into());
-    }
-    let line = |text: String| text.chars().filter(|c| !c.is_control()).take(TEXT_MAX).collect();
-    let info = CommitInfo { id: commit.clone(), author: line(author), subject: line(subject), upload: Some(tree) };
-    let upload = Box::new(Upload { info, folder: backend.deploys.folder_of_new(&app), settings, project });
-    let answer = backend.agent.command(by(&caller, Command::Upload(app, upload))).await?;
-    Ok((Extension(answer.cause), Json(Queued { commit, differences, revision: answer.revision })))
-}
-
 async fn remove(
     backend: State<Backend>,
     Path(app): Path<String>,
@@ -163,65 +129,24 @@ async fn remove(
 }
 
 impl Backend {
-    /// Also refuses a caller who has no right to one of the app's secrets.
-    async fn preview(&self, caller: &RequestContext, app: Name, release: &NewRelease) -> Result<Diff, Refusal> {
-        let tree = release.tree;
-        let settings = release.settings.clone();
-        let new_secrets = release.new_secrets.clone();
-        let snapshot = self.deploys.snapshot().await?;
-        let folder = self.deploys.folder_of_new(&app);
-        let cause = CauseId::new(now(), regrow_sys::random::random());
-        let id = CommitId::of_upload(tree, &cause);
-        let refusal = |error: DeployError| order(&error.into());
-        let wanted =
-            Deploy::for_upload(&snapshot.view, &app, &folder, &settings, &cause, |deploy| deploy.wanted.clone())
-                .map_err(refusal)?;
-        wanted.spec.environment_secrets().try_for_each(|secret| may_use(caller, secret.as_str()))?;
-        let build = match builder::read_upload(&self.deploys, &snapshot.view, &app, wanted, tree).await {
-            Ok(build) => build,
-            Err(why) => return Ok(Diff::new(id, Err(why))),
-        };
-        build
-            .resolved
-            .definitions()
-            .values()
-            .flat_map(|definition| definition.secrets())
-            .try_for_each(|secret| may_use(caller, secret.as_str()))?;
-        let planned = self.agent.dry_run(move |snapshot| {
-            Deploy::for_upload(
-                &with_secrets(&snapshot.view, new_secrets.clone()),
-                &app,
-                &folder,
-                &settings,
-                &cause,
-                |deploy| {
-                    deploy.check_new_secrets(&new_secrets)?;
-                    deploy.preview_new(&build.release(deploy)?, now())
-                },
-            )
-        });
-        Ok(Diff::new(id, planned.await?.map_err(refusal)?))
-    }
-
     fn not_stored(&self, error: &io::Error) -> Refusal {
         let text = format!("node/{} cannot take the files: {error}", self.agent.node);
         if error.kind() == io::ErrorKind::InvalidData { usage(text) } else { AgentError::Refused(text).into() }
     }
 }
 
-/// The view as it will be when these secrets are set.
-fn with_secrets(view: &View, names: Vec<Name>) -> Cow<'_, View> {
-    let mut assumed = Cow::Borrowed(view);
-    for name in names.into_iter().filter(|name| !view.secrets.contains_key(name)) {
-        assumed.to_mut().put(Record::Secret(name, Default::default()), view.revision);
-    }
-    assumed
-}
-
 /// The settings have the names of the app's own spec, also for a copy. `this_node`: for an app that runs nowhere yet.
 pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
-    let (is_own, mut found) =
-        (|kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app), AppDetails::default());
+    let deploy = App::named(view, app).map(Deploy);
+    let removed = data::removed_app(view, app);
+    let app = deploy.map(|deploy| deploy.name).or(removed.map(|removed| &removed.name)).unwrap_or(app);
+    let is_own = |kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app);
+    let mut found = AppDetails {
+        id: Some(app.clone()),
+        edition: removed.map(|removed| removed.settings.edition),
+        default_edition: edition::of_cluster(view),
+        ..AppDetails::default()
+    };
     let prefix =
         view.deploys.get(app).and_then(|wanted| Some(format!("{}-", wanted.spec.copy.as_ref()?))).unwrap_or_default();
     let in_spec = |name: &Name| name.as_str().strip_prefix(&prefix).unwrap_or(name.as_str()).to_owned();
@@ -239,16 +164,22 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
     found.settings.env_file = view.deploys.get(app).and_then(|deploy| deploy.env_file.clone());
     found.settings.sizes = groups.iter().map(|(name, group)| (in_spec(name), group.spec.size)).collect();
     for route in route::statuses(view).into_iter().filter(|route| is_own(Kind::Route, &route.name)) {
-        found.settings.domains.insert(in_spec(&route.name), view.routes[&route.name].spec.domain.to_vec());
+        let mut domains = view.routes[&route.name].spec.domain.clone();
+        domains.retain(|domain| deploy.is_none_or(|deploy| !deploy.current().settings.domains.contains(domain)));
+        if !domains.is_empty() {
+            found.settings.domains.insert(in_spec(&route.name), domains);
+        }
         found.routes.push(route);
     }
-    let deploy = Deploy::of(view, app).ok();
     found.origin = Some(match deploy {
         Some(deploy) if deploy.wanted.source.is_git() => Origin::default(),
         Some(deploy) => origin(deploy),
-        None => data::removed_app(view, app).map(origin_of_data).unwrap_or_default(),
+        None => removed.map(origin_of_data).unwrap_or_default(),
     });
     if let Some(deploy) = deploy {
+        let settings = deploy.settings();
+        found.edition = Some(settings.edition);
+        found.variables = deploy.variables(&settings).into_keys().collect();
         found.health = deploy.health(now());
         found.groups_down = deploy.groups_down(now());
         found.postponed = deploy.postponed_updates().collect();

@@ -11,10 +11,10 @@ use regrow_agent::Agent;
 
 use regrow_agent::api::cluster::{by, command};
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, name, not_found, read};
+use regrow_api::mount::{Api, Permission, name, read};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
-use regrow_control::features::app::{DeployDetails, DeployError, Request};
+use regrow_control::features::app::{DeployDetails, Request};
 use regrow_control::features::canary;
 use regrow_control::reconcile::Command;
 use regrow_model::Kind;
@@ -53,9 +53,7 @@ async fn list(backend: State<Backend>) -> Answered<Vec<DeployDetails>> {
 }
 
 async fn one(backend: State<Backend>, Path(deploy): Path<String>) -> Answered<DeployDetails> {
-    let name = name(&deploy)?;
-    let found = backend.deploys.list().await?.into_iter().find(|deploy| deploy.status.name == name);
-    found.map(Json).ok_or_else(|| not_found(DeployError::NotFound(name).to_string()))
+    Ok(Json(backend.deploys.details(name(&deploy)?).await?))
 }
 
 async fn diff(backend: State<Backend>, Path(deploy): Path<String>, body: Bytes) -> Answered<Diff> {

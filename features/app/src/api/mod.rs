@@ -11,18 +11,26 @@
 //! | `PUT /api/apps/{name}/files` with a tar archive | 200 |
 //! | `POST /api/apps/{name}/files` with digests | a tar archive |
 //! | `POST /api/apps/{name}/plan`, `/releases` with [`NewRelease`] | [`Diff`], [`Queued`] |
+//! | `POST /api/apps/{name}/changes` with [`NewChange`] | [`Amended`] |
+//! | `POST /api/apps/{name}/variables` | the value of each variable |
+//! | `POST /api/apps/{name}/scale` with sizes by group, `/restart` with groups, `/rename` with a name | as for `/api/apply` |
+//! | `POST /api/apps/{name}/visit` | a [`SiteResponse`] for each site |
 //! | `POST /api/apps/{name}/remove`, with `?force=true` even if others call it | as for `/api/apply` |
 
 pub mod apps;
+mod commands;
 pub mod http;
+mod releases;
+mod values;
 
 use crate::decide::default_spec::Settings;
 use regrow_control::apply::Difference;
 use regrow_control::features::app::{Health, UploadSettings};
 use regrow_control::features::route::RouteStatus;
-use regrow_model::app::{CommitId, Project};
-use regrow_model::{Digest, Name};
+use regrow_model::app::{CommitId, Edition, Project};
+use regrow_model::{Digest, Domain, Name, Time};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Which commit is meant.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -60,11 +68,26 @@ pub struct Diff {
     pub differences: Vec<Difference>,
     /// Why it would be refused.
     pub refused: Option<String>,
+    /// The app's variables that would be set, changed or removed.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub variables: BTreeSet<String>,
 }
 
 /// An app as it runs; empty before its first release.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct AppDetails {
+    /// The name of its records, which the other routes take. It differs from the app's name after a rename.
+    #[serde(default)]
+    pub id: Option<Name>,
+    /// `None`: the app is new.
+    #[serde(default)]
+    pub edition: Option<Edition>,
+    /// The edition of the cluster's new apps.
+    #[serde(default)]
+    pub default_edition: Edition,
+    /// The names of its variables.
+    #[serde(default)]
+    pub variables: BTreeSet<String>,
     /// Its sizes and domains.
     pub settings: Settings,
     /// Its routes.
@@ -98,8 +121,8 @@ pub struct Origin {
     pub is_removed: bool,
 }
 
-/// An upload that is to be deployed.
-#[derive(Debug, Serialize, Deserialize)]
+/// An upload that is to be deployed. It can have secrets, so it has no `Debug`.
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NewRelease {
     /// Its files.
@@ -114,6 +137,15 @@ pub struct NewRelease {
     /// For a plan, secrets that count as present, because the client sets them before the release.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub new_secrets: Vec<Name>,
+    /// The edition that is asked for. Default: the app's, or the cluster's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edition: Option<Edition>,
+    /// Variables to set in this release. The others stay.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub variables: BTreeMap<String, String>,
+    /// The values of secrets in this release, by their names in its spec.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: BTreeMap<Name, String>,
     /// The project that it comes from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<Project>,
@@ -128,6 +160,51 @@ pub struct Queued {
     pub differences: Vec<Difference>,
     /// The store's revision that has it.
     pub revision: Option<regrow_model::Revision>,
+    /// When it was queued, by the agent's clock.
+    #[serde(default)]
+    pub at: Option<Time>,
+    /// The variables that it sets, changes or removes.
+    #[serde(default)]
+    pub variables: BTreeSet<String>,
+    /// The groups that do not get one of those: databases, and groups whose spec sets it.
+    #[serde(default)]
+    pub unreached: BTreeSet<Name>,
+}
+
+/// A change of an app's settings. It can have secrets, so it has no `Debug`.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct NewChange {
+    /// As the client says. Default: the caller.
+    pub author: String,
+    /// `null` removes a variable.
+    pub variables: BTreeMap<String, Option<String>>,
+    /// Restart the app's databases with its variables too.
+    pub databases: bool,
+    /// Domains to serve.
+    pub add_domains: Vec<Domain>,
+    /// Domains not to serve any more.
+    pub remove_domains: Vec<Domain>,
+}
+
+/// The result of a [`NewChange`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Amended {
+    /// `None`: the app has no healthy release yet, and its next deploy gets the change.
+    pub queued: Option<Queued>,
+}
+
+/// The response of a site to a request for its first page.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SiteResponse {
+    /// Its route.
+    pub route: Name,
+    /// `None`: there was no response.
+    pub status: Option<u16>,
+    /// Why there was none.
+    pub error: Option<String>,
+    /// No check says that the site works, so an error counts as a failure.
+    pub is_only_evidence: bool,
 }
 
 impl Diff {
@@ -137,6 +214,7 @@ impl Diff {
             commit,
             refused: result.as_ref().err().map(ToString::to_string),
             differences: result.unwrap_or_default(),
+            variables: BTreeSet::new(),
         }
     }
 }

@@ -60,3 +60,8 @@ fn remote_url(folder: &Path) -> Option<String> {
     let name = remotes.lines().find(|name| *name == "origin").or(remotes.lines().next())?;
     output(folder, &["remote", "get-url", "--", name])
 }
+
+/// The name for the history. Empty: the agent takes that of the caller.
+pub(super) fn author(folder: &Path) -> String {
+    output(folder, &["config", "user.name"]).or(std::env::var("USER").ok()).unwrap_or_default()
+}

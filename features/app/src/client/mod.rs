@@ -9,6 +9,7 @@ pub mod folder;
 pub(crate) mod folder_list;
 pub mod pipe;
 pub(crate) mod scan;
+pub(crate) mod sites;
 
 pub use decrypt::decrypt;
 pub use error::{FileError, cannot};

@@ -1,9 +1,11 @@
 //! The spec of an app that has only a Procfile or a Dockerfile.
 
+use regrow_model::spec::Update;
 use regrow_model::{Domain, Name};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// One of them survives the loss of a node.
 const WEB_SIZE: u32 = 2;
@@ -71,11 +73,16 @@ impl DefaultSpec<'_> {
         Ok(format!("app: {}\n{}groups:\n{groups}", self.app, release.unwrap_or_default()))
     }
 
-    /// `exposed`: the TCP ports of its image.
-    pub fn of_dockerfile(&self, exposed: &[u16]) -> String {
+    /// `exposed`: the TCP ports of its image. `start_period`: that of its `HEALTHCHECK`, if that counts.
+    pub fn of_dockerfile(&self, exposed: &[u16], start_period: Option<Duration>) -> String {
         let port = exposed.iter().copied().filter(|port| ![22, 443].contains(port)).min().unwrap_or(PORT);
         let keys = ["provider: docker", "image: .", "init: true", &format!("port: {port}")].map(str::to_owned);
-        format!("app: {}\ngroups:\n{}", self.app, self.group("web", keys.into()))
+        let mut keys = Vec::from(keys);
+        if let Some(period) = start_period {
+            let seconds = (period + Update::default().health_within.0).as_secs();
+            keys.extend([format!("grace: {seconds}s"), format!("update: {{health_within: {seconds}s}}")]);
+        }
+        format!("app: {}\ngroups:\n{}", self.app, self.group("web", keys))
     }
 
     fn group(&self, kind: &str, mut keys: Vec<String>) -> String {

@@ -73,6 +73,8 @@ pub enum SourceError {
     BadDomain(String),
     #[error(transparent)]
     Name(#[from] regrow_spec::names::NamingError),
+    #[error(transparent)]
+    Edition(#[from] regrow_control::features::app::DeployError),
 }
 
 /// Why a path cannot be written to or mounted. The message follows the path.

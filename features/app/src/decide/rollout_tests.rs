@@ -65,7 +65,7 @@ impl Shop {
     }
 
     pub(super) fn build(&self, files: &CommitFiles) -> Result<Build, super::SourceError> {
-        Build::read(&name("prod"), self.deploy().wanted, files)
+        Build::read(self.deploy().inputs(None)?, files)
     }
 
     pub(super) fn ask(&mut self, request: Request) {
@@ -77,7 +77,13 @@ impl Shop {
         let id = CommitId::try_from(format!("{:08}", self.commits.len()).repeat(5)).expect("an id");
         self.commits.insert(id.clone(), files);
         let result = Ok(Fetched {
-            commits: vec![CommitInfo { id, author: "ops".into(), subject: "change".into(), upload: None }],
+            commits: vec![CommitInfo {
+                id,
+                author: "ops".into(),
+                subject: "change".into(),
+                upload: None,
+                change: None,
+            }],
             continues,
         });
         let App { wanted, state, .. } = *self.deploy();
@@ -98,10 +104,21 @@ impl Shop {
     pub(super) fn work(&mut self) {
         let deploy = self.deploy();
         if let Some(commit) = next_to_build(deploy.state).cloned() {
-            let result =
-                self.build(&self.commits[&commit]).map_err(Reason::from).and_then(|build| Ok(build.release(deploy)?));
+            let result = match deploy.state.commit(&commit).and_then(|known| known.info.amendment()) {
+                Some(change) => deploy.amended(change).map_err(Reason::from),
+                None => self
+                    .build(&self.commits[&commit])
+                    .map_err(Reason::from)
+                    .and_then(|build| Ok(build.release(deploy)?)),
+            };
             let base = deploy.state.current.as_ref().map(|current| current.release);
-            self.ask(Request::Built { settings: deploy.wanted.cause.clone(), base, commit, result });
+            self.ask(Request::Built {
+                settings: deploy.wanted.cause.clone(),
+                base,
+                commit,
+                result: result.map(Box::new),
+                requests: BTreeMap::new(),
+            });
         }
         let checkout = Checkout { trees: self.deploy().needed_trees(), ..Checkout::default() };
         for node in self.world.view.nodes.clone().into_keys() {

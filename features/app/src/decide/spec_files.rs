@@ -2,44 +2,59 @@
 
 use super::error::SourceError;
 use super::files::follow;
-use super::{ReadText, copy};
+use super::{ReadText, SpecCache, copy};
 use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
-use regrow_model::app::{Source, Tree, TreeEntry};
+use regrow_control::features::app::ReleaseInputs;
+use regrow_model::app::{Prefix, Source, Tree, TreeEntry};
 use regrow_model::spec::{self, Spec};
-use regrow_model::{Kind, Name, Ref, desired};
+use regrow_model::{Kind, Name, Ref};
+use regrow_spec::names::{Naming, Resolver};
 use regrow_spec::{Diagnostic, SourceFile};
 use std::collections::BTreeMap;
 
 /// Reads the spec, and takes its files out of the tree: a change of the spec alone needs no new folder.
 pub(super) fn take(
-    cluster: Option<&Name>,
-    deploy: &desired::Deploy,
+    inputs: &mut ReleaseInputs,
+    cache: &SpecCache,
     tree: &mut Tree,
     read: ReadText<'_>,
 ) -> Result<Resolved, SourceError> {
     let read = |name: &str| text(tree, name, read);
     let source = |name: String| Ok(SourceFile { text: read(&name)?.replace("\r\n", "\n").replace('\r', "\n"), name });
     let specs: Vec<SourceFile> =
-        names(&deploy.spec, tree)?.into_iter().map(source).collect::<Result<_, SourceError>>()?;
-    let load = |stage| regrow_spec::load_as(&specs, stage).map_err(|errors| described(errors.into(), specs.len()));
-    let mut spec = load(deploy.stage()).map_err(|why| match specs.iter().any(|file| file.name == "package.json") {
-        true => SourceError::PackageJson,
-        false => why,
+        names(&inputs.wanted.spec, tree)?.into_iter().map(source).collect::<Result<_, SourceError>>()?;
+    let parsed = cache.parse(&specs, inputs.wanted.stage()).map_err(|errors| {
+        let has_package = specs.iter().any(|file| file.name == "package.json");
+        if has_package { SourceError::PackageJson } else { described(errors.into(), specs.len()) }
     })?;
-    check_sections(cluster, deploy.source, &spec)?;
-    if deploy.stage().is_some() {
-        copy::make(deploy, &load(None)?, &mut spec)?;
+    let mut spec = parsed.spec.clone();
+    inputs.choose_edition(spec.edition)?;
+    let ReleaseInputs { cluster, wanted, settings, .. } = &*inputs;
+    check_sections(cluster.as_ref(), wanted.source, &spec)?;
+    if let Some(original) = &parsed.original {
+        copy::make(wanted, original, &mut spec)?;
     }
-    add_variables(&deploy.spec, &mut spec)?;
-    deploy.spec.copy.iter().for_each(|name| regrow_spec::names::use_own_addresses(&mut spec, name));
+    let resolver = Resolver::new(&spec, naming(inputs))?;
+    resolver.rename(&mut spec)?;
+    // The variables of a release include those of an earlier `--env-file`.
+    if wanted.source == Source::Git || settings.variables.is_none() {
+        add_variables(&wanted.spec, &mut spec)?;
+    }
+    resolver.link(&mut spec)?;
     let mut sources = BTreeMap::new();
     for (name, template) in &spec.templates {
         for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {
-            sources.insert(source.clone(), read(source).map_err(|why| why.of(&Ref::new(Kind::Template, name)))?);
+            let text = read(source).map_err(|why| why.of(&Ref::new(Kind::Template, name)))?;
+            resolver.check_template(&text)?;
+            sources.insert(source.clone(), text);
         }
     }
     specs.iter().for_each(|file| _ = tree.entries.remove(&file.name));
     apply::with_sources("/", spec, &sources, SizeLimit::FULL).map_err(|errors| described(errors, 1))
+}
+
+pub(crate) fn naming(ReleaseInputs { app, wanted, settings, .. }: &ReleaseInputs) -> Naming<'_> {
+    Naming { prefix: Prefix::new(app, wanted.spec.copy.as_ref()), stage: wanted.stage(), settings }
 }
 
 pub(super) fn text(tree: &Tree, name: &str, read: ReadText<'_>) -> Result<String, SourceError> {
@@ -84,8 +99,10 @@ fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) -> Result<(), SourceErr
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
 fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result<(), SourceError> {
-    const DEPLOYED: [&str; 12] = [
+    const DEPLOYED: [&str; 14] = [
         "app",
+        "edition",
+        "external",
         "build",
         "services",
         "groups",

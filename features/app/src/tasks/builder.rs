@@ -2,17 +2,17 @@
 
 use super::checkout;
 use crate::client::FileError;
-use crate::client::blobs::Blobs;
 use crate::client::pipe::blocking;
+use crate::client::sites;
 use crate::context::{Context, Task};
 use crate::decide::manifest::Manifest;
 use crate::decide::{Build, SourceError, decode};
 use regrow_api::AgentError;
-use regrow_control::features::app::{Deploy, Reason, ReleaseError, Request, next_to_build};
-use regrow_model::app::{CommitInfo, Release, Tree};
+use regrow_control::features::app::{Deploy, Reason, ReleaseError, ReleaseInputs, Request, next_to_build};
+use regrow_model::app::{CommitInfo, Release, SettingsChange, Tree};
 use regrow_model::limits::SPEC_BYTES_MAX;
-use regrow_model::{Digest, Key, Name, View, desired};
-use std::collections::BTreeSet;
+use regrow_model::{Digest, Key, Name};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Why a commit has no release.
@@ -44,6 +44,7 @@ pub trait CommitReader: Send + Sync {
         &self,
         deploy: Deploy<'_>,
         commit: &CommitInfo,
+        inputs: ReleaseInputs,
     ) -> impl Future<Output = Result<Build, BuildError>> + Send;
 }
 
@@ -69,9 +70,14 @@ impl BuildError {
 
 /// Uploads.
 impl CommitReader for Context {
-    async fn publish(&self, deploy: Deploy<'_>, commit: &CommitInfo) -> Result<Build, BuildError> {
+    async fn publish(
+        &self,
+        deploy: Deploy<'_>,
+        commit: &CommitInfo,
+        inputs: ReleaseInputs,
+    ) -> Result<Build, BuildError> {
         let upload = commit.upload.ok_or(FileError::Lost)?;
-        let build = read_upload(self, deploy.view, deploy.name, deploy.wanted.clone(), upload).await;
+        let build = read_upload(self, inputs, upload).await;
         keep(self, deploy, build.map_err(|error| error.on_node(self))?).await
     }
 }
@@ -99,7 +105,11 @@ pub async fn run(mut task: Task, reader: Arc<impl CommitReader>) -> Option<()> {
                 task.wait_after(&error.to_string()).await;
                 continue;
             }
-            result => result.map_err(Reason::from),
+            result => result.map(Box::new).map_err(Reason::from),
+        };
+        let requests = match &result {
+            Ok(release) => sites::working_requests(&task.context.agent, deploy.name, release).await,
+            Err(_) => BTreeMap::new(),
         };
         let base = deploy.state.current.as_ref().map(|current| current.release);
         task.submit(Request::Built {
@@ -107,28 +117,34 @@ pub async fn run(mut task: Task, reader: Arc<impl CommitReader>) -> Option<()> {
             base,
             commit: commit.info.id.clone(),
             result,
+            requests,
         })
         .await;
     }
 }
 
 /// Fetches, reads and checks an upload.
-pub(crate) async fn read_upload(
-    context: &Context,
-    view: &View,
-    app: &Name,
-    wanted: desired::Deploy,
-    id: Digest,
-) -> Result<Build, BuildError> {
-    read_tree(context.fetch_tree(app, id).await?, context.blobs(app), view, wanted).await
+pub(crate) async fn read_upload(context: &Context, inputs: ReleaseInputs, id: Digest) -> Result<Build, BuildError> {
+    let tree = context.fetch_tree(&inputs.app, id).await?;
+    read_tree(context, inputs, tree).await
 }
 
-/// Reads and checks a tree whose files are in `blobs`.
-pub async fn read_tree(tree: Tree, blobs: Blobs, view: &View, wanted: desired::Deploy) -> Result<Build, BuildError> {
-    let cluster = view.cluster.as_ref().map(|cluster| cluster.name.clone());
+/// Reads and checks a tree whose files are on this node.
+pub async fn read_tree(context: &Context, inputs: ReleaseInputs, tree: Tree) -> Result<Build, BuildError> {
+    let blobs = context.blobs(&inputs.app);
+    let specs = context.specs.clone();
     let read = move |_: &str, content| decode(&blobs.read(content, SPEC_BYTES_MAX)?);
-    let reading = tokio::task::spawn_blocking(move || Build::of_tree(cluster.as_ref(), &wanted, tree, &read));
-    Ok(reading.await??)
+    Ok(tokio::task::spawn_blocking(move || Build::of_tree(inputs, &specs, tree, &read)).await??)
+}
+
+/// The inputs of an app's next release.
+async fn inputs(
+    context: &Context,
+    app: Name,
+    change: Option<Box<SettingsChange>>,
+) -> Result<ReleaseInputs, BuildError> {
+    let inputs = context.agent.report(move |snapshot| Deploy::of(&snapshot.view, &app)?.inputs(change.as_deref()));
+    Ok(inputs.await?.map_err(ReleaseError::from)?)
 }
 
 /// Builds the release of a commit, and puts its files where the nodes find them.
@@ -138,7 +154,11 @@ async fn publish(
     deploy: Deploy<'_>,
     commit: &CommitInfo,
 ) -> Result<Release, BuildError> {
-    let mut build = reader.publish(deploy, commit).await?;
+    if let Some(change) = commit.amendment() {
+        return Ok(deploy.amended(change)?);
+    }
+    let inputs = inputs(context, deploy.name.clone(), commit.change.clone()).await?;
+    let mut build = reader.publish(deploy, commit, inputs).await?;
     build.lost_trees = lost_trees(context, deploy).await;
     // The password for a registry may be among the files.
     if build.resolved.spec.groups.values().any(|group| group.registry.is_some()) && uses_own_tree(&build, deploy)? {

@@ -5,3 +5,4 @@ pub(crate) mod checkout;
 pub(crate) mod cleanup;
 mod images;
 pub(crate) mod uploads;
+pub(crate) mod variables;

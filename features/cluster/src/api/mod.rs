@@ -37,6 +37,9 @@ use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::credentials::Endpoints;
 use regrow_client::keys::{CA, CA_KEY, CRL, Folder};
 use regrow_control::access::{Access, Asked};
+use regrow_control::apply::edition;
+use regrow_control::reconcile::Command;
+use regrow_model::app::Edition;
 use regrow_model::feature::Feature;
 use regrow_model::{Kind, Name};
 use regrow_store::relocate::Switch;
@@ -55,6 +58,7 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/cluster/node-tokens/*", |request| Asked::Credentials(request.access())),
     (wire::UNCONFIRMED, |request| Asked::Credentials(request.access())),
     (wire::RETIRE, |_| Asked::Maintenance("take the keys from a node")),
+    (wire::EDITION, |_| Asked::Objects(Access::Write, Kind::Cluster)),
     (wire::EXPEL, |_| Asked::Maintenance("revoke a node")),
 ];
 
@@ -88,6 +92,7 @@ pub(crate) fn api(setup: &Setup, retired: Retired) -> Api {
         .route("/api/cluster/node-tokens/{node}/keep", post(removal::keep_tokens))
         .route(wire::UNCONFIRMED, get(unconfirmed).post(confirm))
         .route(wire::RETIRE, post(removal::retire))
+        .route(wire::EDITION, post(choose_edition))
         .route(wire::EXPEL, post(removal::expel))
         .with_state(Arc::new(ClusterApi {
             agent: setup.agent.clone(),
@@ -154,4 +159,12 @@ async fn confirm(State(api): Shared, body: Bytes) -> Answered<BTreeSet<NewPermis
 fn public_certificates(folder: &Folder) -> String {
     let all = regrow_client::keys::certificates(&folder.path(CA)).unwrap_or_default();
     all.iter().map(|der| regrow_client::keys::pem("CERTIFICATE", der)).collect()
+}
+
+async fn choose_edition(State(api): State<Arc<ClusterApi>>, body: Bytes) -> Result<Json<Edition>, Refusal> {
+    let asked = read(body)?;
+    if api.agent.command(Command::FirstEdition(asked)).await?.revision.is_some() {
+        return Ok(Json(asked));
+    }
+    Ok(Json(api.agent.inspect(|reconciler| edition::of_cluster(reconciler.view())).await?))
 }

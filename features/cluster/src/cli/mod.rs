@@ -1,7 +1,8 @@
-//! `regrow context`, and the verbs of `regrow node` that set up machines.
+//! `regrow cluster`, `regrow context`, and the verbs of `regrow node` that set up machines.
 
 mod add;
 mod affected;
+mod cluster;
 mod confirm;
 mod context;
 mod join;
@@ -13,6 +14,7 @@ mod upgrade;
 mod upgrade_pause;
 mod waiting;
 
+pub use cluster::Cluster;
 pub use context::Context;
 
 use regrow_client::exit::Failure;

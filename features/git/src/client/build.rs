@@ -6,7 +6,7 @@ use regrow_app::client::blobs::Blobs;
 use regrow_app::client::pipe::blocking;
 use regrow_app::decide::files::classify;
 use regrow_control::features::app::Deploy;
-use regrow_model::app::{CommitId, Tree, TreeEntry};
+use regrow_model::app::{CommitId, Edition, Tree, TreeEntry};
 use regrow_model::{Digest, Name};
 use regrow_node::child::{Leftovers, Running, Stream};
 use regrow_node::program;
@@ -43,6 +43,7 @@ impl BuildFolder {
         (mirror, commit): (&Mirror, &CommitId),
         deploy: Deploy<'_>,
         node: Option<&Name>,
+        edition: Edition,
         blobs: Blobs,
     ) -> Result<Tree, GitError> {
         let _turn = self.turn.lock().await;
@@ -55,6 +56,7 @@ impl BuildFolder {
         let built = async {
             let committed = mirror.export(commit, &deploy.wanted.spec.spec_location().0, &archive).await?;
             let mut command = self.command(deploy, &source, node, &blobs);
+            command.arg(format!("--edition={edition}"));
             blocking(move || unpack(&archive, &source)).await.map_err(failed)?;
             let id = run(&mut command, deploy.wanted.spec.timeout.0).await?;
             blocking(move || classified(&blobs, id, &committed)).await.map_err(GitError::Io)

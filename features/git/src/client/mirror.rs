@@ -215,7 +215,13 @@ impl Mirror {
             let mut lines = entry.lines();
             let mut ids = lines.next()?.split(' ').map_while(|id| CommitId::try_from(id.to_owned()).ok());
             Some((
-                CommitInfo { id: ids.next()?, author: text(lines.next()), subject: text(lines.next()), upload: None },
+                CommitInfo {
+                    id: ids.next()?,
+                    author: text(lines.next()),
+                    subject: text(lines.next()),
+                    upload: None,
+                    change: None,
+                },
                 ids.next(),
             ))
         };

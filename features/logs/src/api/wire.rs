@@ -10,8 +10,11 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SearchRequest {
-    /// A group, an instance, a job, or the cluster. Default: the cluster.
+    /// A group, an instance, a job, an app, or the cluster. Default: the cluster.
     pub name: Option<Name>,
+    /// Only the output of these groups and jobs. Default: of all.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub owners: Vec<Name>,
     /// See [`crate::Query`].
     pub query: String,
     /// A regular expression that the line must match too.
@@ -65,6 +68,9 @@ pub struct SearchResponse {
     /// The result of `grouping`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<AggregateTable>,
+    /// The name was that of an app.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_app: bool,
     /// The length of the histogram's steps; 0 without one.
     pub step_ms: u64,
     /// Where the logs of each node that answered end.

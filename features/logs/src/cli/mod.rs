@@ -1,5 +1,6 @@
 //! `regrow logs`. It has no subcommands, because a group may have any name: `load` is a load only with `--into`.
 
+mod app;
 mod groups;
 mod load;
 mod output;
@@ -15,7 +16,8 @@ use std::collections::BTreeMap;
 
 /// Show or search the output of instances and jobs, from any node
 ///
-/// With only the name of an instance or a group, it shows their latest output, the oldest first.
+/// In an app's folder, or with the name of an app, a group or an instance, it shows their latest
+/// output, the oldest first.
 /// With a query, --until, --limit, --by or --histogram, it searches the archives of all nodes, which
 /// have stopped and replaced instances too, and shows the newest first. If the output of a node
 /// is missing, the command shows the rest, names the node, and exits with code 5.
@@ -27,6 +29,7 @@ use std::collections::BTreeMap;
 ///   !TERM                             the opposite
 ///
 /// Examples:
+///   regrow logs --follow
 ///   regrow logs web-0
 ///   regrow logs web --follow
 ///   regrow logs web --since 10m --grep 'error|timeout'
@@ -39,14 +42,15 @@ use std::collections::BTreeMap;
 ///   regrow logs load --into elastic old.jsonl
 #[derive(Args, Clone)]
 #[command(verbatim_doc_comment)]
-#[command(override_usage = "regrow logs [OPTIONS] <NAME> [QUERY]...
-       regrow logs [OPTIONS] [NAME] [QUERY]... --by <FIELD>
+#[command(override_usage = "regrow logs [OPTIONS] [NAME] [QUERY]...
        regrow logs --status
        regrow logs load --into <TARGET> <FILE>...")]
 pub struct Logs {
-    /// An instance, such as web-0, a group, a job, the cluster, or route/NAME for an access log
-    #[arg(required_unless_present_any = ["status", "by", "stats"])]
+    /// An instance, such as web-0, a group, a job, an app, the cluster, or route/NAME for an access log
     name: Option<String>,
+    /// The groups and jobs of the app whose whole log is meant.
+    #[arg(skip)]
+    owners: Vec<Name>,
     /// What to search for
     query: Vec<String>,
     /// Keep printing new lines until Ctrl-C; without a search, until the instances are removed
@@ -104,6 +108,13 @@ impl Logs {
     /// Runs the command.
     pub async fn run(mut self, target: &Target) -> Result<(), Failure> {
         self.add_time_zone()?;
+        if !self.owners.is_empty() {
+            let client = &target.client()?;
+            return self.print_search(client, None, self.search(client, None).await?).await;
+        }
+        if self.name.is_none() && !self.status && self.grouping().is_none() {
+            return Err(Failure::usage("name an app, a group or an instance, or run this in an app's folder"));
+        }
         let has_name = self.name.as_ref().is_some_and(|word| Name::new(word).is_ok() || word.starts_with("route/"));
         if self.grouping().is_some() && !has_name {
             self.query.splice(..0, self.name.take());
@@ -157,22 +168,25 @@ impl Logs {
         search.show(client, &Name::new(regrow_model::proxy::LOG_NAME).expect("a name")).await
     }
 
-    async fn show(&self, client: &regrow_client::connection::Client, name: &Name) -> Result<(), Failure> {
-        if !self.query.is_empty()
+    fn is_search(&self) -> bool {
+        !self.query.is_empty()
             || self.until.is_some()
             || self.limit.is_some()
             || self.context.is_some()
             || self.histogram
             || self.grouping().is_some()
-        {
-            return self.print_search(client, name, self.search(client, name).await?).await;
+    }
+
+    async fn show(&self, client: &regrow_client::connection::Client, name: &Name) -> Result<(), Failure> {
+        if self.is_search() {
+            return self.print_search(client, Some(name), self.search(client, Some(name)).await?).await;
         }
         match self.show_output(client, name).await {
             // A job, the cluster, or a group that was removed. A token for jobs may not even ask for a group.
             Err(failure) if matches!(failure.code, Code::NotFound | Code::Refused) => {
-                match self.search(client, name).await {
-                    Ok(first) if first.positions.values().any(|logs| !logs.is_empty()) => {
-                        self.print_search(client, name, first).await
+                match self.search(client, Some(name)).await {
+                    Ok(first) if first.is_of_app || first.positions.values().any(|logs| !logs.is_empty()) => {
+                        self.print_search(client, Some(name), first).await
                     }
                     _ => Err(failure),
                 }

@@ -2,7 +2,7 @@
 
 use super::{Logs, check_complete, groups};
 use crate::api::{SearchRequest, SearchResponse};
-use crate::{Grouping, Hit, Passage, Stream, rfc3339};
+use crate::{Grouping, Hit, Passage, Source, Stream, rfc3339};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_client::format;
@@ -18,15 +18,15 @@ const FOLLOW_EVERY: Duration = Duration::from_millis(500);
 const BAR_COLUMNS: u64 = 44;
 
 impl Logs {
-    pub(super) async fn search(&self, client: &Client, name: &Name) -> Result<SearchResponse, Failure> {
-        client.post(PATH, &self.request(Some(name))).await
+    pub(super) async fn search(&self, client: &Client, name: Option<&Name>) -> Result<SearchResponse, Failure> {
+        client.post(PATH, &self.request(name)).await
     }
 
     /// Prints a response, and with `--follow` all that comes after it.
     pub(super) async fn print_search(
         &self,
         client: &Client,
-        name: &Name,
+        name: Option<&Name>,
         first: SearchResponse,
     ) -> Result<(), Failure> {
         if self.follow {
@@ -62,8 +62,14 @@ impl Logs {
         } else {
             // Programs get nothing but matches, unless they ask.
             let context = if self.json && self.context.is_none() { &[] } else { &response.context[..] };
-            self.print_passages(response.found.passages(context).iter())?;
-            if let Some(oldest) = response.found.hits.last().filter(|_| response.found.has_more) {
+            let mut passages = response.found.passages(context);
+            if self.is_latest_output(response) {
+                passages.reverse();
+            }
+            self.print_passages(passages.iter())?;
+            if let Some(oldest) =
+                response.found.hits.last().filter(|_| response.found.has_more && !self.is_latest_output(response))
+            {
                 // Other lines may have the same millisecond, so the next page includes it.
                 say(format!(
                     "regrow: there are older matches: raise --limit, or use --until {}",
@@ -74,6 +80,15 @@ impl Logs {
         check_complete(&response.missing)
     }
 
+    /// Whether the archive stands in for the output of an app or a removed group, which reads from the top.
+    fn is_latest_output(&self, response: &SearchResponse) -> bool {
+        let is_named = |hit: &Hit| {
+            let names = [hit.source.name(), hit.source.owner().1];
+            matches!(hit.source, Source::Instance(_)) && self.name.as_deref().is_some_and(|name| names.contains(&name))
+        };
+        !self.is_search() && (response.is_of_app || response.found.hits.iter().all(is_named))
+    }
+
     fn request(&self, name: Option<&Name>) -> SearchRequest {
         let Logs { grep, since, until, histogram, node, context, .. } = self.clone();
         let grouping = self.grouping();
@@ -82,6 +97,7 @@ impl Logs {
         let query = self.query.join(" ");
         SearchRequest {
             name,
+            owners: self.owners.clone(),
             query,
             grep,
             since,
@@ -96,9 +112,9 @@ impl Logs {
     }
 
     /// The positions are kept here, so it resumes after a restart of any agent.
-    async fn follow_search(&self, client: &Client, name: &Name, first: SearchResponse) -> Result<(), Failure> {
+    async fn follow_search(&self, client: &Client, name: Option<&Name>, first: SearchResponse) -> Result<(), Failure> {
         let (since, limit) = (Some(rfc3339(first.at)), Some(SearchRequest::LIMIT_MAX));
-        let mut request = SearchRequest { since, limit, ..self.request(Some(name)) };
+        let mut request = SearchRequest { since, limit, ..self.request(name) };
         let (mut next, mut reported) = (Ok::<_, Failure>(first), None);
         loop {
             let problem = match next {

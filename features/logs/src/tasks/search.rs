@@ -8,6 +8,7 @@ use regrow_agent::other_agents;
 use regrow_agent::output::parse_time;
 use regrow_api::AgentError;
 use regrow_client::connection::Client;
+use regrow_model::app::App;
 use regrow_model::secret::is_covered;
 use regrow_model::{InstanceId, Name, View};
 use regrow_node::clock::now;
@@ -37,8 +38,16 @@ impl LogArchive {
         }
         let (name, at, after) = (request.name.take(), now().0, std::mem::take(&mut request.after));
         let (search, steps) = plan(&request, &self.agent.node, at)?;
-        let (name, is_known) = self.agent.inspect(|it| resolve(it.view(), name)).await?;
+        let (mut name, is_known) = self.agent.inspect(|it| resolve(it.view(), name)).await?;
+        if let Some(unknown) = name.clone().filter(|_| !is_known)
+            && let Some(owners) =
+                self.agent.inspect(move |reconciler| owners_in_app(reconciler.view(), &unknown)).await?
+        {
+            request.owners = owners;
+            name = None;
+        }
         let mut all = SearchResponse { at, step_ms: search.step.map_or(0, NonZeroU64::get), ..Default::default() };
+        all.is_of_app = !request.owners.is_empty();
         all.found.histogram.extend(steps.into_iter().map(|start| (start, 0)));
         let ask = |node: Name, client: Option<Client>| {
             let after = after.get(&node).map(|positions| (node.clone(), positions.clone())).into_iter().collect();
@@ -95,6 +104,7 @@ impl LogArchive {
                 found,
                 context,
                 table: None,
+                is_of_app: false,
                 step_ms: 0,
                 positions: [(node, positions)].into(),
                 missing,
@@ -140,6 +150,12 @@ fn resolve(view: &View, name: Option<Name>) -> (Option<Name>, bool) {
     if is_cluster && !is_object { (None, true) } else { (Some(name), is_object) }
 }
 
+/// The groups and jobs of an app.
+fn owners_in_app(view: &View, name: &Name) -> Option<Vec<Name>> {
+    let owners = App::named(view, name)?.log_owners();
+    (!owners.is_empty()).then(|| owners.into_iter().collect())
+}
+
 fn is_wanted(request: &SearchRequest, source: &Source) -> bool {
     let is_left_out = match source {
         Source::Instance(_) => request.without_instances,
@@ -147,5 +163,8 @@ fn is_wanted(request: &SearchRequest, source: &Source) -> bool {
             request.without_jobs || !request.only_jobs.is_empty() && !is_covered(&request.only_jobs, source.name())
         }
     };
-    !is_left_out && request.name.as_ref().is_none_or(|name| [source.name(), source.owner().1].contains(&name.as_str()))
+    let has_owner = request.owners.is_empty() || request.owners.iter().any(|owner| owner.as_str() == source.owner().1);
+    has_owner
+        && !is_left_out
+        && request.name.as_ref().is_none_or(|name| [source.name(), source.owner().1].contains(&name.as_str()))
 }

@@ -309,7 +309,7 @@ async fn of_deploy(pages: &Pages, name: &Name, request: &app::Request) -> Result
         let deploy = Deploy::of(&it.view, &name).ok().filter(|_| is_back)?;
         let target = deploy.back_to(None).ok()?;
         let info = &deploy.find(target.commit.as_str()).ok()?.info;
-        let changes = deploy.preview(deploy.release(target.release)?, regrow_node::clock::now());
+        let changes = deploy.preview_return(&target, regrow_node::clock::now());
         let changes = changes.map_or_else(|why| why.to_string(), |all| all.iter().map(ToString::to_string).collect());
         Some(html! { "back to " b { (info.id) } ": " (info.subject) @if !changes.is_empty() { pre { (changes) } } })
     });

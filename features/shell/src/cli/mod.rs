@@ -5,8 +5,9 @@ use crate::frame::{self, DATA_BYTES_MAX, Frame, Frames, Message, Start, WINDOW_B
 use clap::Args;
 use regrow_client::exit::{Failure, plain, say};
 use regrow_client::target::Target;
+use regrow_control::features::app::{DeployDetails, DeployError};
 use regrow_control::features::group::one_off::Request;
-use regrow_model::{InstanceId, Name};
+use regrow_model::{InstanceId, Kind, Name};
 use regrow_node::one_off::Control;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -28,15 +29,14 @@ const BROKEN_PIPE: u8 = 141;
 /// The exit code is that of COMMAND, or 255 if Regrow refuses or loses it.
 ///
 /// Examples:
-///   regrow shell web
+///   regrow shell
 ///   regrow shell web -- python manage.py createsuperuser
 ///   regrow shell db -- pg_dump shop >shop.sql
 ///   regrow shell --in web-1 -- ps
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Shell {
-    /// The group
-    #[arg(required_unless_present = "instance")]
+    /// The group. Default: the app's `web`, or its only group
     group: Option<Name>,
     /// Run inside this instance's container; for processes, on its node with its variables
     #[arg(long = "in", value_name = "INSTANCE")]
@@ -67,6 +67,29 @@ impl Shell {
             OWN_FAILURE
         });
         std::process::exit(code.into())
+    }
+
+    /// Reads the names as those of an app. `is_binding`: a group outside the app is refused.
+    pub fn limit_to(&mut self, app: &DeployDetails, is_binding: bool) -> Result<(), Failure> {
+        let groups: Vec<&Name> =
+            app.objects.iter().filter(|object| object.kind == Kind::Group).map(|object| &object.name).collect();
+        if self.group.is_none() && self.instance.is_none() {
+            let only = groups.first().copied().filter(|_| groups.len() == 1);
+            self.group = app.find(Kind::Group, "web").or(only).cloned();
+        }
+        for group in self.group.iter_mut().chain(self.instance.as_mut().map(|id| &mut id.group)) {
+            match app.find(Kind::Group, group.as_str()) {
+                Some(full) => *group = full.clone(),
+                None if is_binding => {
+                    let known = groups.iter().map(|name| app.prefix().short(name).to_owned()).collect();
+                    let error =
+                        DeployError::NoGroup { app: app.status.shown_name().clone(), name: group.clone(), known };
+                    return Err(Failure::usage(error));
+                }
+                None => {}
+            }
+        }
+        Ok(())
     }
 
     fn start(self) -> Result<(Name, Start), Failure> {

@@ -7,7 +7,7 @@ use crate::apply::applied::Applied;
 use crate::apply::difference::{Difference, Verb};
 use crate::features::{data, network, route, secret};
 use regrow_model::app::owner;
-use regrow_model::app::{Release, Source, UsedFiles};
+use regrow_model::app::{App, Current, DeployState, Release, Source, UsedFiles};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Name, Ref, Time, View, desired, observed};
 use std::collections::BTreeSet;
@@ -26,6 +26,13 @@ impl Deploy<'_> {
         let commands = release.commands.keys().filter(|_| release != self.current());
         let run = |object: &Ref| Difference::new(object.clone(), Verb::Create, vec!["runs once, first".to_owned()]);
         Ok(commands.map(run).chain(self.preview(release, now)?).collect())
+    }
+
+    /// The same for a rollback.
+    pub fn preview_return(self, target: &Current, now: Time) -> Result<Vec<Difference>, ReleaseError> {
+        let release = self.restored(self.release(target.release).ok_or(ReleaseError::Gone)?);
+        let state = DeployState { back: Some(target.clone()), ..self.state.clone() };
+        Deploy(App { state: &state, ..*self }).preview(&release, now)
     }
 
     /// Refuses a release that would start an instance without its data.
@@ -47,6 +54,7 @@ impl Deploy<'_> {
         route::check_release(self.view, self.name, release)?;
         network::check_release(self.view, self.name, release)?;
         self.check_callers(release)?;
+        self.check_variables(release)?;
         self.check_secrets_of_copy(release)?;
         release.all().try_for_each(|(object, _)| self.check_name_is_free(object))
     }
@@ -79,7 +87,7 @@ impl Deploy<'_> {
                 applied.undefine(self.view, object, cause);
                 continue;
             };
-            applied.define(self.view, object, &new.definition, cause, now);
+            applied.define(self.view, object, &self.sized(object, &new.definition), cause, now);
             let old = self.current().objects.get(object).and_then(|old| old.files.as_ref());
             if let Some((old, new)) = old.zip(new.files.as_ref()).filter(|(old, new)| old.tree != new.tree) {
                 name_files(&mut applied.differences, object, old, new);

@@ -5,9 +5,15 @@ use super::edit::Edit;
 use super::health;
 use crate::features::data;
 use regrow_model::app::App;
-use regrow_model::app::{Release, ReleaseObject};
+use regrow_model::app::{Release, ReleaseObject, Rollout};
 use regrow_model::{Definition, Kind, Ref, View};
 use std::collections::BTreeSet;
+
+/// Whether a rollout brings new files. Otherwise its commands have run before.
+pub(super) fn are_due(deploy: Deploy<'_>, rollout: &Rollout) -> bool {
+    let is_amendment = deploy.state.commit(&rollout.commit).is_some_and(|commit| commit.info.amendment().is_some());
+    !rollout.is_return && !is_amendment
+}
 
 /// Creates the commands, and those objects that they wait for and that do not exist yet. A group whose data one of
 /// those takes over is removed at the same time. Returns all these objects.
@@ -81,6 +87,10 @@ fn predecessors(deploy: Deploy<'_>, release: &Release, created: &BTreeSet<Ref>) 
     };
     let removed = deploy.current().objects.iter().filter(|(object, _)| release.get(object).is_none());
     removed.filter(|(_, old)| has_successor(old)).map(|(object, _)| object.clone()).collect()
+}
+
+pub(super) fn are_among(release: &Release, created: &BTreeSet<Ref>) -> bool {
+    release.commands.keys().any(|command| created.contains(command))
 }
 
 pub(super) fn is_running(view: &View, release: &Release) -> bool {

@@ -55,7 +55,7 @@ impl<'a> Deploy<'a> {
         let stopped = self.stopped().collect::<BTreeSet<_>>();
         let mut applied = Applied::default();
         for (object, released) in release.objects.iter().filter(|(object, _)| !stopped.contains(object)) {
-            applied.define(self.view, object, &released.definition, &self.wanted.cause, now);
+            applied.define(self.view, object, &self.sized(object, &released.definition), &self.wanted.cause, now);
         }
         let checkouts = self.checkouts().filter(|(_, checkout)| checkout.restores == self.state.restores);
         let edited = checkouts

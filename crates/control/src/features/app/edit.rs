@@ -58,7 +58,7 @@ impl<'a> Edit<'a> {
         let cause = self.cause.clone();
         let has_forge = self.deploy.wanted.spec.status.is_some();
         let Some(commit) = self.commit(id) else { return };
-        commit.unreported |= has_forge && commit.verdict != verdict;
+        commit.unreported |= has_forge && commit.verdict != verdict && commit.info.amendment().is_none();
         commit.verdict = verdict;
         commit.reason = shortened(reason);
         commit.at = at;

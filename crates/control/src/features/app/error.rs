@@ -3,9 +3,9 @@
 use crate::features::network::NetworkError;
 use crate::features::route::RouteError;
 use crate::features::secret::SecretError;
-use regrow_model::app::{CommitId, Verdict};
+use regrow_model::app::{CommitId, Edition, Verdict};
 use regrow_model::limits::{RELEASE_BYTES_MAX, RELEASES_KEPT};
-use regrow_model::{Name, Ref};
+use regrow_model::{Domain, Name, Ref};
 
 /// Why a request is refused. It is the caller's fault, and nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -48,6 +48,33 @@ pub enum DeployError {
     StillNeeded(Box<DeployError>),
     #[error("the secret `{secret}` belongs to deploy/{deploy}; choose another name for this app or copy")]
     ForeignSecret { secret: Name, deploy: Name },
+    #[error("the app {app} has edition {has}, and cannot return to an earlier one: its names would change")]
+    EarlierEdition { app: Name, has: Edition },
+    #[error("the app {app} has no group `{name}`; it has {}", known.join(", "))]
+    NoGroup { app: Name, name: Name, known: Vec<String> },
+    #[error(
+        "each instance of group/{0} has data of its own, so a new one would start empty and a removed one would take its \
+         data along; if that is intended, change `size` in the spec"
+    )]
+    ScalesData(Name),
+    #[error("the app's spec or Compose file sets {0}, and that comes first; change or remove it there, and deploy")]
+    VariableInSpec(String),
+    #[error("the app has no group `web` with a check to serve {0}; give a group that `domain` in the spec")]
+    NoWebGroup(Domain),
+    #[error("{0} needs a certificate by DNS or your own; add it to `routes` in the spec")]
+    Wildcard(Domain),
+    #[error("the app {app} does not have the domain {domain}: `regrow domain ls` lists its domains")]
+    NoDomain { app: Name, domain: Domain },
+    #[error("the first release of {0} is under way; try again when it has ended")]
+    FirstRelease(Name),
+    #[error("too many releases of {0} are waiting; try again when they have ended")]
+    QueueFull(Name),
+    #[error("another app, or the data of a removed one, has the name {0}; choose another name")]
+    NameTaken(Name),
+    #[error("{0} is a copy, and follows the name of its app; rename that")]
+    RenamesCopy(Name),
+    #[error("that name is too long for the copy {0}")]
+    LongName(Name),
     #[error("deploy {0} is not paused")]
     NotPaused(Name),
     #[error("the newest commit of deploy {0} has not failed, so there is nothing to retry")]

@@ -52,13 +52,17 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
     let view = deploy.view;
     let touched = match &rollout.phase {
         Phase::CheckingOut => {
-            let earlier = commands::left_over(view, release).filter(|_| !rollout.is_return);
+            let earlier = commands::left_over(view, release).filter(|_| commands::are_due(deploy, rollout));
             let earlier = earlier.map(|command| Health::Waiting(format!("the last run of {command} is still ending")));
             let waited = now.since(rollout.since.unwrap_or(now));
             return worst(earlier.into_iter().chain([of_checkouts(deploy, &release.trees().collect(), waited)]));
         }
         // Nothing else may cut a migration short.
-        Phase::Releasing { .. } if commands::is_running(view, release) => release.commands.keys().cloned().collect(),
+        Phase::Releasing { created }
+            if commands::are_among(release, created) && commands::is_running(view, release) =>
+        {
+            release.commands.keys().cloned().collect()
+        }
         Phase::Releasing { created } => created.clone(),
         Phase::Applied { .. } | Phase::RollingBack => deploy.touched(release),
     };
@@ -117,8 +121,10 @@ pub(super) fn watch_time(deploy: Deploy<'_>, release: &Release) -> Duration {
 /// Why a group has gone back by itself from the version that the newest release gave it. The other groups must follow.
 pub(super) fn late_failure(deploy: Deploy<'_>) -> Option<String> {
     let App { view, state, .. } = *deploy;
-    let head = state
-        .commit(state.head.as_ref()?)
+    // An amendment of an app from git is not the head of its branch.
+    let amendment = state.commits.last().filter(|commit| commit.info.amendment().is_some());
+    let head = amendment
+        .or(state.commit(state.head.as_ref()?))
         .filter(|head| head.verdict == Verdict::Deployed && state.paused.is_none())?;
     deploy.current().objects.keys().filter(|object| object.kind == Kind::Group).find_map(|object| {
         let status = view.group_status.get(&object.name).filter(|status| !status.bad.is_empty())?;

@@ -62,8 +62,9 @@ pub(super) fn queue(edit: &mut Edit<'_>, info: &CommitInfo) {
         at: edit.now,
         cause: edit.cause.clone(),
         release: known.and_then(|known| known.release),
+        based_on: None,
         abandoned: false,
-        unreported: edit.deploy.wanted.spec.status.is_some(),
+        unreported: edit.deploy.wanted.spec.status.is_some() && info.amendment().is_none(),
     };
     edit.state.commits.retain(|commit| commit.info.id != info.id);
     edit.state.commits.push(commit);
@@ -99,9 +100,10 @@ impl<'a> Deploy<'a> {
             (None, None) => return Err(none()),
             (None, Some(current)) if self.state.rollout.is_some() => return Ok(current.clone()),
             (None, Some(current)) => {
+                let differs = |id| self.release(id).is_some_and(|release| *self.restored(release) != *self.current());
                 let earlier = self.history().take_while(|commit| commit.info.id != current.commit);
                 earlier
-                    .filter(|commit| !commit.abandoned && commit.release.is_some_and(|id| id != current.release))
+                    .filter(|commit| !commit.abandoned && commit.release.is_some_and(differs))
                     .last()
                     .ok_or_else(none)?
             }

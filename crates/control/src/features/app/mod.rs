@@ -1,4 +1,5 @@
-//! Deploys: each commit of a branch, or each upload of a folder (`upload`), is applied, watched, and kept or rolled back.
+//! The releases of apps: each commit of a branch, upload of a folder (`upload`) or change of settings (`amend`) is applied,
+//! watched, and kept or rolled back.
 //!
 //! Flow: the leader fetches and queues commits (`history`). It reads the next one and builds its release. The
 //! planner waits until all nodes have the files, runs the release `commands`, applies what differs from the current release, and watches it
@@ -10,31 +11,44 @@
 //!
 //! Caveats: a rollback restores definitions and files, not the data that the failed version has changed.
 
+mod amend;
 mod archive;
 mod changes;
 mod commands;
 mod deploy;
+pub mod domains;
 mod drift;
 mod edit;
 pub(crate) mod error;
 mod health;
 mod history;
+mod inputs;
 mod neighbours;
+mod operation;
 mod previews;
 mod request;
 mod rollout;
 mod running;
 pub mod settings;
+pub mod sites;
+mod sizes;
 mod status;
+mod step;
 mod upload;
+pub mod variables;
 
+pub use amend::{check_size, groups_without};
 pub use deploy::Deploy;
 pub use error::{DeployError, Reason, ReleaseError};
 pub use health::Health;
 pub use history::{Fetched, next_to_build};
+pub use inputs::ReleaseInputs;
+pub use operation::Operation;
+pub(crate) use operation::scale_group;
 pub use previews::is_of_preview;
 pub use request::Request;
 pub use status::{DeployDetails, DeployStatus, Progress};
+pub use step::Step;
 pub use upload::{Upload, UploadSettings};
 
 use edit::Edit;
@@ -49,9 +63,7 @@ pub fn plan(view: &View, now: Time) -> Plan {
         let mut edit = Edit::new(deploy, rollout.map_or_else(new_cause, |rollout| rollout.cause.clone()), now);
         match (rollout, &deploy.state.back) {
             (Some(rollout), _) => rollout::advance(&mut edit, rollout),
-            (None, Some(back)) => {
-                rollout::start(&mut edit, &back.commit, back.release);
-            }
+            (None, Some(back)) => rollout::start_return(&mut edit, back),
             (None, None) => match health::late_failure(deploy).zip(deploy.back_to(None).ok()) {
                 Some((why, earlier)) => rollout::withdraw(&mut edit, &why, earlier),
                 None => drift::follow(&mut edit),

@@ -27,6 +27,17 @@ impl Deploy<'_> {
         self.check_secrets(&secrets_of(release) - &named_in_full, |other| other.wanted.stage() != Some(stage))
     }
 
+    /// Refuses a release that names the value of another app's variable.
+    pub(super) fn check_variables(self, release: &Release) -> Result<(), DeployError> {
+        for secret in secrets_of(release) {
+            let owner = self.view.secrets.get(&secret).and_then(|stored| stored.app.clone());
+            if let Some(deploy) = owner.filter(|owner| owner != self.name) {
+                return Err(DeployError::ForeignSecret { secret, deploy });
+            }
+        }
+        Ok(())
+    }
+
     /// Refuses the removal of an object that others call. `next`: the objects that stay.
     pub(super) fn check_callers(self, next: &Release) -> Result<(), DeployError> {
         let removed: BTreeSet<&Ref> =

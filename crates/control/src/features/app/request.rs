@@ -7,7 +7,7 @@ use super::history::{Fetched, next_to_build};
 use super::{health, history, previews, rollout, upload};
 use crate::features::canary::{self, CanaryError};
 use regrow_model::app::App;
-use regrow_model::app::{Checkout, CommitId, Release, Source, Verdict};
+use regrow_model::app::{Checkout, CommitId, Release, SiteRequest, Source, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Digest, Name, Recorded, Time, View};
@@ -63,7 +63,9 @@ pub enum Request {
         /// The commit.
         commit: CommitId,
         /// Its release, or why it is refused.
-        result: Result<Release, Reason>,
+        result: Result<Box<Release>, Reason>,
+        /// See [`regrow_model::app::Rollout::requests`].
+        requests: BTreeMap<Name, SiteRequest>,
     },
     /// The leader has sent verdicts to the forge.
     Reported {
@@ -109,7 +111,9 @@ impl Request {
             Request::Fetched { asked, result, .. } => fetched(&mut edit, *asked, result),
             Request::Built { base, .. } if *base != state.current.as_ref().map(|current| current.release) => {}
             Request::Built { commit, .. } if next_to_build(state) != Some(commit) => {}
-            Request::Built { commit, result: Ok(release), .. } => rollout::built(&mut edit, commit, release),
+            Request::Built { commit, result: Ok(release), requests, .. } => {
+                rollout::built(&mut edit, commit, release, requests)
+            }
             Request::Built { commit, result: Err(Reason(why)), .. } => edit.set_verdict(commit, Verdict::Refused, why),
             Request::Reported { done, error } => {
                 for commit in &mut edit.state.commits {
@@ -141,8 +145,7 @@ fn resume(edit: &mut Edit<'_>) -> Result<(), DeployError> {
     edit.event(EventKind::Resumed, "follows its branch again");
     // Changes that were made during the pause get their full time.
     edit.state.drift.values_mut().for_each(|since| *since = edit.now);
-    let running =
-        state.rollout.as_ref().map(|rollout| &rollout.commit).or(state.current.as_ref().map(|current| &current.commit));
+    let running = state.rollout.as_ref().map(|rollout| &rollout.commit).or(edit.deploy.code_commit());
     let head = state.head.as_ref().filter(|head| Some(*head) != running).and_then(|head| state.commit(head));
     if let Some(head) = head.filter(|head| !head.verdict.is_bad() && !head.verdict.is_pending()) {
         history::queue(edit, &head.info);

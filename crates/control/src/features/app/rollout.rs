@@ -2,15 +2,18 @@
 
 use super::edit::Edit;
 use super::health::{self, Health};
-use super::{changes, commands};
+use super::{changes, commands, sizes};
 use crate::apply::difference::Difference;
 use crate::features::canary::CanaryStatus;
-use regrow_model::app::{Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, Source, Verdict};
+use regrow_model::app::{
+    Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, SiteRequest, Source, Verdict,
+};
 use regrow_model::duration::Span;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
-use regrow_model::{Definition, Digest, Kind, Ref, Time};
-use std::collections::BTreeSet;
+use regrow_model::{Definition, Digest, Kind, Name, Ref, Time};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Objects that the first line of a verdict names.
@@ -20,8 +23,11 @@ const NAMED_MAX: usize = 4;
 const ROLLBACK_WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// Takes the release of the next commit.
-pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
+pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release, requests: &BTreeMap<Name, SiteRequest>) {
     let Edit { deploy, .. } = *edit;
+    if let Some(amendment) = edit.commit(commit).filter(|known| known.info.amendment().is_some()) {
+        amendment.based_on = deploy.code_commit().cloned();
+    }
     if deploy.touched(release).is_empty() && release.commands == deploy.current().commands {
         let id = edit.store(release);
         let before = deploy.history().take_while(|known| known.info.id != *commit);
@@ -65,15 +71,24 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release) {
         return edit.set_verdict(commit, Verdict::Refused, &reason);
     }
     let id = edit.store(release);
-    start(edit, commit, id);
+    start(edit, commit, id, requests.clone());
 }
 
-pub(super) fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
+pub(super) fn start_return(edit: &mut Edit<'_>, earlier: &Current) {
+    let deploy = edit.deploy;
+    let id = match deploy.release(earlier.release).map(|release| deploy.restored(release)) {
+        Some(Cow::Owned(restored)) => edit.store(&restored),
+        Some(Cow::Borrowed(_)) | None => earlier.release,
+    };
+    start(edit, &earlier.commit, id, BTreeMap::new());
+}
+
+fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest, requests: BTreeMap<Name, SiteRequest>) {
     let since = Some(edit.now);
     let cause = edit.cause.clone();
     let is_return = edit.state.back.take().is_some();
     edit.state.rollout =
-        Some(Rollout { commit: commit.clone(), release, is_return, phase: Phase::CheckingOut, since, cause });
+        Some(Rollout { commit: commit.clone(), release, is_return, requests, phase: Phase::CheckingOut, since, cause });
     edit.set_verdict(commit, Verdict::Deploying, "");
     // The cause of an earlier error may be mended, so those nodes must try again.
     for (node, checkout) in edit.deploy.checkouts().filter(|(_, checkout)| !checkout.errors.is_empty()) {
@@ -107,16 +122,17 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
         (Phase::CheckingOut | Phase::Releasing { .. }, Health::Healthy) if let Err(why) = deploy.check(release) => {
             abort(edit, rollout, Verdict::Refused, &why.to_string());
         }
-        (Phase::CheckingOut, Health::Healthy) if rollout.is_return || release.commands.is_empty() => {
-            apply(edit, rollout, release, &BTreeSet::new());
+        (Phase::CheckingOut, Health::Healthy) if !commands::are_due(deploy, rollout) || release.commands.is_empty() => {
+            apply_when_ready(edit, rollout, release, &BTreeSet::new());
         }
         (Phase::CheckingOut, Health::Healthy) => {
             let created = commands::start(edit, release);
             set_phase(edit, rollout, Phase::Releasing { created }, now);
         }
         (Phase::Releasing { created }, Health::Healthy) => {
-            commands::undo(edit, &release.commands.keys().cloned().collect());
-            apply(edit, rollout, release, created);
+            let finished = release.commands.keys().cloned().collect();
+            commands::undo(edit, &finished);
+            apply_when_ready(edit, rollout, release, &(created - &finished));
         }
         (Phase::CheckingOut, Health::Waiting(_)) => {}
         (Phase::Releasing { created }, Health::Waiting(_)) => {
@@ -130,6 +146,7 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
             let healthy_since = healthy_since.unwrap_or(now);
             set_phase(edit, rollout, Phase::Applied { undo: *undo, healthy_since: Some(healthy_since) }, since);
             if edit.is_due(healthy_since.after(health::watch_time(deploy, release))) {
+                sizes::follow(edit, release);
                 succeed(edit, rollout);
             }
         }
@@ -162,6 +179,9 @@ fn canary_time(rollout: &Rollout, release: &Release) -> Duration {
 pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, reason: &str) {
     let Edit { deploy, now, .. } = *edit;
     edit.state.rollout = None;
+    let new_groups =
+        deploy.objects().filter(|object| object.kind == Kind::Group && deploy.current().get(object).is_none());
+    edit.state.failed_groups = new_groups.map(|group| group.name.clone()).collect();
     match rollout.phase {
         Phase::CheckingOut => {
             edit.set_verdict(&rollout.commit, verdict, reason);
@@ -189,6 +209,17 @@ pub(super) fn withdraw(edit: &mut Edit<'_>, why: &str, earlier: Current) {
     let Some(Current { commit, .. }) = &edit.deploy.state.current else { return };
     edit.set_verdict(commit, Verdict::RolledBack, why);
     edit.state.back = Some(earlier);
+}
+
+/// Applies a release, unless the groups that take over its domains must start first.
+fn apply_when_ready(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release, created: &BTreeSet<Ref>) {
+    let Edit { deploy, now, .. } = *edit;
+    let successors = &deploy.successors(release) - created;
+    if successors.is_empty() {
+        return apply(edit, rollout, release, created);
+    }
+    edit.add(deploy.write(&successors, release, &edit.cause, now).recorded);
+    set_phase(edit, rollout, Phase::Releasing { created: created | &successors }, now);
 }
 
 /// `created`: the objects that were written ahead, for the release commands.
@@ -239,6 +270,7 @@ fn succeed(edit: &mut Edit<'_>, Rollout { commit, release, .. }: &Rollout) {
 fn make_current(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
     edit.state.current = Some(Current { commit: commit.clone(), release });
     edit.state.failed = None;
+    edit.state.first_settings = None;
     if let Some((_, project)) = edit.state.next_project.take_if(|(upload, _)| upload == commit) {
         edit.state.project = Some(project);
     }

@@ -2,19 +2,24 @@
 
 use super::deploy::Deploy;
 use super::health::{self, Health};
-use super::history;
+use super::step::Step;
+use super::{history, variables};
 use crate::apply::difference::Difference;
 use crate::features::canary::CanaryStatus;
 use regrow_model::app::App;
-use regrow_model::app::{Commit, CommitId, Phase, Rollout, Source, Verdict};
-use regrow_model::{Kind, Name, Ref, Revision, Time};
+use regrow_model::app::{Commit, CommitId, Edition, Fingerprint, Phase, Prefix, Project, Rollout, Source, Verdict};
+use regrow_model::{Domain, InstanceId, Kind, Name, Ref, Revision, Time};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// A deploy at a glance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeployStatus {
     /// Its name.
     pub name: Name,
+    /// Its name from `regrow app rename`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renamed: Option<Name>,
     /// Where its releases come from.
     #[serde(default)]
     pub source: Source,
@@ -57,6 +62,33 @@ pub struct DeployDetails {
     pub status: DeployStatus,
     /// The store's revision that this is of.
     pub revision: Revision,
+    /// Its edition.
+    #[serde(default)]
+    pub edition: Edition,
+    /// Its name as a copy.
+    #[serde(default, rename = "as", skip_serializing_if = "Option::is_none")]
+    pub copy: Option<Name>,
+    /// Recognises the folder that it was deployed from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<Fingerprint>,
+    /// The entry of the history that runs. For an app from git, `commit` has the files of that entry.
+    #[serde(default)]
+    pub release: Option<CommitId>,
+    /// The progress of `rollout`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step: Option<Step>,
+    /// The release commands of the newest release.
+    #[serde(default)]
+    pub commands: Vec<Ref>,
+    /// The groups that restart only when they are named.
+    #[serde(default)]
+    pub databases: BTreeSet<Name>,
+    /// The groups and jobs whose output is its log.
+    #[serde(default)]
+    pub log_owners: BTreeSet<Name>,
+    /// The domains of its routes.
+    #[serde(default)]
+    pub domains: BTreeSet<Domain>,
     /// Its repository.
     pub git: String,
     /// Its commits are built.
@@ -98,7 +130,34 @@ impl Progress {
     }
 }
 
+impl DeployDetails {
+    /// The start of its objects' names.
+    pub fn prefix(&self) -> Prefix<'_> {
+        Prefix::new(&self.status.name, self.copy.as_ref())
+    }
+
+    /// The full names of its objects of one kind.
+    pub fn names(&self, kind: Kind) -> impl Iterator<Item = &Name> {
+        self.objects.iter().chain(&self.commands).filter(move |object| object.kind == kind).map(|object| &object.name)
+    }
+
+    /// The full id of the instance that a user means.
+    pub fn find_instance(&self, id: &InstanceId) -> Option<InstanceId> {
+        Some(InstanceId { group: self.find(Kind::Group, id.group.as_str())?.clone(), slot: id.slot })
+    }
+
+    /// The full name of the object that a user means.
+    pub fn find(&self, kind: Kind, word: &str) -> Option<&Name> {
+        self.prefix().find(self.names(kind), word)
+    }
+}
+
 impl DeployStatus {
+    /// Its name for people.
+    pub fn shown_name(&self) -> &Name {
+        self.renamed.as_ref().unwrap_or(&self.name)
+    }
+
     /// As `main at 3f9a1c07`.
     pub fn position(&self) -> String {
         match (self.source, &self.commit) {
@@ -113,11 +172,15 @@ impl DeployStatus {
 impl<'a> Deploy<'a> {
     /// The summary.
     pub fn status(self, now: Time) -> DeployStatus {
-        let commit = self.state.current.as_ref().map(|current| current.commit.clone());
+        let commit = match self.wanted.source {
+            Source::Git => self.code_commit().cloned(),
+            Source::Upload => self.state.current.as_ref().map(|current| current.commit.clone()),
+        };
         let name = self.name.clone();
         let branch = self.wanted.spec.tag.as_ref().unwrap_or(&self.wanted.spec.branch).clone();
         DeployStatus {
             name,
+            renamed: self.state.renamed.clone(),
             source: self.wanted.source,
             branch,
             preview_of: self.wanted.preview_of.clone(),
@@ -129,9 +192,19 @@ impl<'a> Deploy<'a> {
 
     /// The summary, the history and the drift.
     pub fn details(self, now: Time) -> DeployDetails {
+        let coming = self.state.rollout.as_ref().and_then(|rollout| self.release(rollout.release));
         DeployDetails {
             status: self.status(now),
             revision: self.view.revision,
+            edition: self.settings().edition,
+            copy: self.wanted.spec.copy.clone(),
+            fingerprint: self.state.project.as_ref().map(Project::fingerprint),
+            release: self.state.current.as_ref().map(|current| current.commit.clone()),
+            step: self.step(),
+            log_owners: self.log_owners(),
+            commands: coming.unwrap_or(self.current()).commands.keys().cloned().collect(),
+            databases: variables::databases(self.applied()),
+            domains: self.applied().routes().flat_map(|(_, route)| route.domain.clone()).collect(),
             git: self.wanted.spec.git.clone(),
             build: self.wanted.spec.build,
             head: self.state.head.clone(),
@@ -212,9 +285,11 @@ impl<'a> Deploy<'a> {
             true => format!("files were edited by hand; see `regrow deploy diff {name}`"),
             false => format!("{object} was changed by hand; see `regrow deploy diff {name}`"),
         }));
-        notes.extend(
-            self.stopped().map(|group| format!("{group} was stopped by hand, and stays so until a commit changes it")),
-        );
+        notes.extend(self.stopped().map(|group| {
+            let end =
+                if state.sizes.contains_key(&group.name) { "`regrow scale` starts it" } else { "a commit changes it" };
+            format!("{group} was stopped by hand, and stays so until {end}")
+        }));
         notes.extend(
             self.checkouts()
                 .find_map(|(node, checkout)| Some(format!("node/{node}: {}", checkout.errors.values().next()?))),
@@ -227,6 +302,7 @@ impl<'a> Deploy<'a> {
         );
         let domain = self.wanted.spec.domain.first().map(|domain| format!(" at {domain}")).unwrap_or_default();
         notes.extend(self.wanted.preview_of.iter().map(|parent| format!("a preview of deploy/{parent}{domain}")));
+        notes.extend(state.renamed.iter().map(|new| format!("the app is now called {new}")));
         notes.iter().filter_map(|note| note.lines().next()).map(str::to_owned).collect()
     }
 

@@ -5,9 +5,13 @@ use super::edit::Edit;
 use super::error::DeployError;
 use super::history::{self, Fetched};
 use super::settings;
+use crate::apply::{self, OrderError};
+use crate::features::{data, secret};
 use regrow_model::app::{App, CommitInfo, DeployState, Project, Source};
 use regrow_model::event::EventKind;
+use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
+use regrow_model::secret::SealedValue;
 use regrow_model::spec::EnvironmentValue;
 use regrow_model::{CauseId, Domain, Name, Recorded, Time, View, desired};
 use serde::{Deserialize, Serialize};
@@ -24,6 +28,8 @@ pub struct Upload {
     pub settings: UploadSettings,
     /// The project that it comes from, if the client says so.
     pub project: Option<Project>,
+    /// The new secrets that its change of settings names.
+    pub values: BTreeMap<Name, SealedValue>,
 }
 
 /// The flags of `regrow deploy` that become settings of the deploy. Those that are not given stay as they are.
@@ -75,6 +81,9 @@ impl Deploy<'_> {
         let state = &DeployState::default();
         let deploy = Deploy::of(view, name).unwrap_or(Deploy(App { view, name, wanted, state }));
         match (deploy.wanted.source, &deploy.state.paused) {
+            _ if App::named(view, name).is_some_and(|other| other.name != name) => {
+                Err(DeployError::NameTaken(name.clone()))
+            }
             (Source::Git, _) => Err(DeployError::FromGit(name.clone())),
             _ if view.deploys.contains_key(name) && deploy.wanted.spec.copy != settings.copy => {
                 Err(DeployError::OtherApp(name.clone()))
@@ -89,13 +98,23 @@ impl Deploy<'_> {
 
 impl Upload {
     /// The transaction that queues it.
-    pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, DeployError> {
+    pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, OrderError> {
+        if self.info.change.is_some() {
+            apply::require(view, Feature::AppSettings)?;
+        }
         Deploy::for_upload(view, name, &self.folder, &self.settings, cause, |deploy| {
             let mut edit = Edit::new(deploy, cause.clone(), now);
             if view.deploys.get(name).is_none_or(|old| **old != *deploy.wanted) {
                 edit.recorded
                     .changes
                     .push(Change::Put(Record::DesiredDeploy(name.clone(), deploy.wanted.clone().into())));
+            }
+            edit.add(secret::variables::store(view, name, &self.values, now)?);
+            if deploy.state.current.is_none() && self.info.change.is_some() {
+                edit.state.first_settings = Some(deploy.inputs(self.info.change.as_deref())?.settings);
+            }
+            if !view.deploys.contains_key(name) {
+                edit.state.renamed = data::removed_app(view, name).and_then(|removed| removed.renamed.clone());
             }
             // To deploy the same files again is to ask for another try.
             edit.state.failed = None;
@@ -108,8 +127,8 @@ impl Upload {
             }
             history::add(&mut edit, &Fetched { commits: vec![self.info.clone()], continues: true });
             edit.event(EventKind::DeployAsked, &format!("{} was uploaded", deploy.title(&self.info.id)));
-            edit.finish()
-        })
+            Ok(edit.finish())
+        })?
     }
 }
 

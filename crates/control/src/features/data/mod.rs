@@ -39,7 +39,12 @@ use regrow_model::{Entry, InstanceId, Name, View, observed};
 
 /// The removed app of this name, if it has left data.
 pub fn removed_app<'a>(view: &'a View, name: &Name) -> Option<&'a RemovedApp> {
-    all(view).filter_map(|(_, data)| data.value.removed_app.as_deref()).find(|app| app.name == *name)
+    removed_apps(view).find(|app| app.name == *name || app.renamed.as_ref() == Some(name))
+}
+
+/// The removed apps that have left data, once for each of their slots.
+pub(crate) fn removed_apps(view: &View) -> impl Iterator<Item = &RemovedApp> {
+    all(view).filter_map(|(_, data)| data.value.removed_app.as_deref())
 }
 
 /// The record of a slot that has data.

@@ -8,6 +8,7 @@ pub mod rotation;
 mod status;
 mod uses;
 mod validation;
+pub mod variables;
 
 pub use request::{Request, SecretError};
 pub use status::{KeyProblem, SecretStatus, SecretsStatus, encrypts_store, problems, status};

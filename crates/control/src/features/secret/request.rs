@@ -17,6 +17,8 @@ pub enum Request {
     Set(BTreeMap<Name, SealedValue>),
     /// Remove a secret that nothing uses.
     Remove(Name),
+    /// Remove the values of apps' variables that nothing needs.
+    PruneVariables,
     /// Write the first keyring, unless there is one.
     CreateKeyring(Keyring),
     /// Replace the keyring, if it still has the data keys of `old`.
@@ -44,6 +46,10 @@ pub enum SecretError {
     InVars { object: Ref, secret: Name },
     #[error("the secret `{secret}` is used by {object}; remove it there first")]
     InUse { secret: Name, object: Ref },
+    #[error(
+        "the secret `{secret}` is a variable of the app {app}, and goes with its releases; use `regrow env --app {app}`"
+    )]
+    Variable { secret: Name, app: Name },
     #[error("a cluster can have {OBJECTS_MAX} secrets")]
     TooMany,
     #[error("nothing is encrypted yet: no secret was set")]
@@ -69,6 +75,7 @@ impl Request {
             Request::Report(node, keys) => return only(Record::NodeKeys(node.clone(), keys.clone())),
             Request::Set(values) => recorded = set(view, values, cause, now)?,
             Request::Remove(name) => recorded = remove(view, name, cause)?,
+            Request::PruneVariables => recorded = super::variables::prune(view),
             Request::Reread => {
                 keyring.rereads += 1;
                 let gone =
@@ -94,6 +101,7 @@ fn set(view: &View, values: &BTreeMap<Name, SealedValue>, cause: &CauseId, now: 
     let (mut recorded, mut numbers) = (Recorded::default(), Pins::new());
     let in_use: BTreeSet<(&Name, u64)> = running(view).map(|(_, name, number)| (name, number)).collect();
     for (name, value) in values {
+        check_no_variable(view, name)?;
         let mut secret = view.secrets.get(name).map(|old| StoredSecret::clone(old)).unwrap_or_default();
         let number = secret.newest() + 1;
         secret.versions.retain(|old, _| number - old < SECRET_VERSIONS_KEPT as u64 || in_use.contains(&(name, *old)));
@@ -132,6 +140,7 @@ fn set(view: &View, values: &BTreeMap<Name, SealedValue>, cause: &CauseId, now: 
 
 fn remove(view: &View, name: &Name, cause: &CauseId) -> Result<Recorded, SecretError> {
     view.secrets.get(name).ok_or_else(|| SecretError::NotFound(name.clone()))?;
+    check_no_variable(view, name)?;
     let still_running =
         running(view).filter(|(_, used, _)| *used == name).map(|(group, ..)| Ref::new(Kind::Group, group));
     if let Some(object) = users(view).remove(name).into_iter().flatten().chain(still_running).next() {
@@ -141,8 +150,15 @@ fn remove(view: &View, name: &Name, cause: &CauseId) -> Result<Recorded, SecretE
     Ok(Recorded { changes: vec![Change::Delete(Key::Secret(name.clone()))], events: vec![event] })
 }
 
+fn check_no_variable(view: &View, name: &Name) -> Result<(), SecretError> {
+    match view.secrets.get(name).and_then(|secret| secret.app.clone()) {
+        Some(app) => Err(SecretError::Variable { secret: name.clone(), app }),
+        None => Ok(()),
+    }
+}
+
 /// The group, secret and version of what instances run with, or would be rolled back to.
-fn running(view: &View) -> impl Iterator<Item = (&Name, &Name, u64)> {
+pub(super) fn running(view: &View) -> impl Iterator<Item = (&Name, &Name, u64)> {
     let good = view.group_status.iter().flat_map(|(group, status)| {
         status.value.good.iter().flat_map(|good| &good.group.secrets).map(move |(name, number)| (group, name, *number))
     });

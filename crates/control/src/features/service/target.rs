@@ -1,9 +1,11 @@
 //! Which checks a node must run.
 
 use crate::features::release_files::folder_of;
+use regrow_model::app::{self, App, StartChecks};
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
-use regrow_model::{InstanceId, Key, Kind, Name, Ref, View, Workload, desired, observed};
+use regrow_model::spec::{Check, CheckKind};
+use regrow_model::{Handle, InstanceId, Key, Kind, Name, Ref, View, Workload, desired, observed};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The [`targets`] of one node. A change costs only the instances that it concerns.
@@ -69,7 +71,7 @@ fn of_instance(view: &View, node: &Name, id: &InstanceId) -> Vec<CheckTarget> {
 }
 
 fn of_endpoint(view: &View, node: &Name, service: &Name, id: &InstanceId, endpoint: &Endpoint) -> Option<CheckTarget> {
-    let (assignment, _) = checkable(view, node, id, endpoint)?;
+    let (assignment, instance) = checkable(view, node, id, endpoint)?;
     let mut checks = view.services.get(service)?.spec.checks.clone();
     checks.retain(|check| !check.is_process());
     if checks.is_empty() {
@@ -77,13 +79,19 @@ fn of_endpoint(view: &View, node: &Name, service: &Name, id: &InstanceId, endpoi
     }
     let directory = folder_of(view, &Ref::new(Kind::Service, service))
         .unwrap_or_else(|| view.cluster.as_ref().map_or_else(|| "/".to_owned(), |cluster| cluster.root.clone()));
+    let starting = endpoint.state == EndpointState::Starting;
     Some(CheckTarget {
         service: service.clone(),
         instance: id.clone(),
         incarnation: endpoint.incarnation,
         address: endpoint.address.clone(),
         port: endpoint.port,
-        starting: endpoint.state == EndpointState::Starting,
+        starting,
+        start_checks: if starting { start_checks(view, service, &checks) } else { None },
+        starting_pid: match instance.handle {
+            Some(Handle::Process(process)) if starting => Some(process.pid),
+            _ => None,
+        },
         checks,
         secrets: assignment.workload.secrets().values().map(|it| it.secret.clone()).collect(),
         paths: match &assignment.workload {
@@ -97,6 +105,15 @@ fn of_endpoint(view: &View, node: &Name, service: &Name, id: &InstanceId, endpoi
             Workload::Docker(_) => None,
         },
     })
+}
+
+fn start_checks(view: &View, service: &Name, checks: &[Check]) -> Option<StartChecks> {
+    let app = App::owning(view, &Ref::new(Kind::Service, service))?;
+    let rollout = app.state.rollout.as_ref().filter(|rollout| rollout.phase != app::Phase::RollingBack);
+    let release = rollout.and_then(|rollout| app.release(rollout.release)).unwrap_or(app.current());
+    let checks_only_port = checks.iter().all(|check| matches!(check.kind(), CheckKind::Tcp));
+    let request = rollout.and_then(|rollout| rollout.requests.get(service)).cloned();
+    (release.settings.rules.start_checks && checks_only_port).then_some(StartChecks { request })
 }
 
 /// The records behind an endpoint, when its checks count.

@@ -14,6 +14,9 @@ use regrow_model::{InstanceId, limits};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+/// Docker's default.
+const HEALTHCHECK_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Whether a check has passed, and what it said; `None`: it could not be run.
 type CheckResult = Option<(bool, String)>;
 
@@ -28,10 +31,18 @@ impl Containers {
     pub(crate) fn why_unreachable(&self, instance: &InstanceId, incarnation: u64) -> Option<String> {
         let watched = self.watched(instance, incarnation)?;
         let port = watched.state.port?;
-        let addresses = crate::port::listeners_of(watched.container.process.pid, port)?;
+        let listeners = crate::port::listeners_of(watched.container.process.pid)?;
+        let all = || listeners.iter().map(|(address, _)| address);
+        let addresses: Vec<_> = all().filter(|address| address.port() == port).map(|address| address.ip()).collect();
+        // Docker's own resolver listens on a loopback address.
+        let other = all().find(|address| !address.ip().is_loopback());
         match addresses.first() {
             _ if addresses.iter().any(|address| !address.is_loopback()) => None,
             Some(address) => Some(format!("the program listens only on {address} inside the container: use 0.0.0.0")),
+            None if let Some(other) = other => Some(format!(
+                "nothing listens on port {port} inside the container; the program listens on port {}",
+                other.port()
+            )),
             None => Some(format!("nothing listens on port {port} inside the container")),
         }
     }
@@ -47,6 +58,28 @@ impl Containers {
         let id = self.container(instance, incarnation)?.id.to_string();
         let client = self.engine.client().await.ok()?;
         run(&client, &id, command, timeout).await.map_or_else(|source| refusal("cannot run it", &source), Some)
+    }
+
+    /// Runs the image's `HEALTHCHECK` now: Docker's own first run comes only after its interval. An instance that has none
+    /// passes.
+    pub(crate) async fn run_healthcheck(&self, instance: &InstanceId, incarnation: u64) -> CheckResult {
+        let without = Some((true, "its port accepts connections".to_owned()));
+        let Some(container) = self.container(instance, incarnation) else { return without };
+        let config = engine::inspect(&self.engine.client().await.ok()?, &container.id.to_string()).await.ok()?.config?;
+        let healthcheck = config.healthcheck.unwrap_or_default();
+        let shell = config.shell.unwrap_or_else(|| vec!["/bin/sh".to_owned(), "-c".to_owned()]);
+        let command = match healthcheck.test.unwrap_or_default().split_first() {
+            Some((form, words)) if form == "CMD" => words.to_vec(),
+            Some((form, line)) if form == "CMD-SHELL" => [&shell, line].concat(),
+            _ => return without,
+        };
+        let nanoseconds = healthcheck.timeout.map(i64::unsigned_abs).filter(|timeout| *timeout > 0);
+        let timeout = nanoseconds.map_or(HEALTHCHECK_TIMEOUT, Duration::from_nanos);
+        let (passing, output) = self.exec(instance, incarnation, &command, timeout).await?;
+        Some((
+            passing,
+            if passing { "its HEALTHCHECK passes".to_owned() } else { format!("its HEALTHCHECK fails: {output}") },
+        ))
     }
 
     /// The result of the image's `HEALTHCHECK`, as Docker reports it.

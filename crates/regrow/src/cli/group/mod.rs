@@ -4,11 +4,13 @@ use super::apply::until_healthy;
 use clap::{Args, Subcommand};
 use regrow_api::wire::{Applied, Move, Replace, Scale};
 use regrow_client::confirm::{can_ask, confirm};
+use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::format;
 use regrow_client::target::Target;
+use regrow_control::features::app::DeployDetails;
 use regrow_control::status::Status;
-use regrow_model::{InstanceId, Name};
+use regrow_model::{InstanceId, Kind, Name};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -148,10 +150,23 @@ impl Group {
             }
             _ => say("Nothing to do: the group already is as requested."),
         }
-        match wait.wait {
-            Some(wait) => until_healthy(target, applied.revision, wait).await,
-            None => Ok(()),
+        let Some(wait) = wait.wait else { return Ok(()) };
+        match self.separate_app(&client).await {
+            Some(app) => regrow_app::cli::until_settled(&client, &app, applied.revision, wait).await,
+            None => until_healthy(target, applied.revision, wait).await,
         }
+    }
+
+    /// The group's app, if its names are local. For other groups, `--wait` means the whole cluster.
+    async fn separate_app(&self, client: &Client) -> Option<Name> {
+        let name = match &self.verb {
+            Verb::Scale { name, .. } | Verb::Replace { name, .. } | Verb::Promote { name, .. } => name.as_str(),
+            Verb::Restart { name, .. } => name.as_str(),
+            Verb::Move { .. } | Verb::Cost(_) | Verb::Ls { .. } | Verb::Abort { .. } => return None,
+        };
+        let apps: Vec<DeployDetails> = client.get("/api/deploys").await.ok()?;
+        let app = apps.into_iter().find(|app| app.names(Kind::Group).any(|group| group.as_str() == name))?;
+        app.edition.rules().local_names.then_some(app.status.name)
     }
 }
 

@@ -2,14 +2,13 @@
 
 use clap::Args;
 use regrow_agent::secrets::wire::SetSecret;
+use regrow_client::confirm::read_value;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_model::Name;
-use regrow_model::limits::SECRET_BYTES_MAX;
 use regrow_text::Secret;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::io::{IsTerminal, Read};
 
 /// Set a secret from standard input, and roll it out to what uses it
 ///
@@ -45,7 +44,8 @@ impl Set {
             return Err(Failure::usage("give the value on standard input: other users can read a command line"));
         }
         let name = Name::new(&self.name).map_err(Failure::usage)?;
-        let value = if self.random { regrow_encryption::Key::generate().to_text() } else { read(&name).await? };
+        let value =
+            if self.random { regrow_encryption::Key::generate().to_text() } else { read_value(name.as_str()).await? };
         self.options.send(client, &[(name, value)].into()).await
     }
 }
@@ -69,19 +69,4 @@ impl Options {
         }
         Ok(())
     }
-}
-
-async fn read(name: &Name) -> Result<Secret, Failure> {
-    if std::io::stdin().is_terminal() {
-        return regrow_client::confirm::ask_hidden(&format!("Value of {name}")).await;
-    }
-    let (mut bytes, most) = (Vec::new(), 2 * SECRET_BYTES_MAX as u64);
-    std::io::stdin()
-        .take(most)
-        .read_to_end(&mut bytes)
-        .map_err(|error| Failure::failed(format!("cannot read the value: {error}")))?;
-    let text =
-        regrow_text::decode_exact(bytes).map_err(|why| Failure::usage(format!("the value is not text: {why}")))?;
-    let line = text.strip_suffix("\r\n").or(text.strip_suffix('\n')).filter(|line| !line.contains('\n'));
-    Ok(Secret::new(line.unwrap_or(&text)))
 }

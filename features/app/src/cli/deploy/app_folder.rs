@@ -11,10 +11,11 @@ use regrow_client::bundle::{self, DEFAULT};
 use regrow_client::exit::{Failure, say};
 use regrow_compose::FILE_NAMES as COMPOSE_FILES;
 use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
-use regrow_model::spec::{Group, Provider};
+use regrow_model::app::{Edition, Prefix, Rules};
+use regrow_model::spec::{Group, Provider, Spec};
 use regrow_model::{Domain, Name};
 use regrow_spec::SourceFile;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// The flags that say which app is built.
@@ -27,7 +28,7 @@ pub(super) struct AppFlags {
     #[arg(long, short, value_name = "FILE")]
     file: Option<String>,
     /// Without regrow.yaml, the app's name. Default: that of its folder
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, visible_alias = "app", value_name = "NAME")]
     name: Option<Name>,
     /// Deploy a copy with its own names, data and secrets, which all begin with NAME
     #[arg(long = "as", value_name = "NAME")]
@@ -50,15 +51,15 @@ pub(super) struct AppFolder<'a> {
     flags: &'a AppFlags,
     pub(super) path: PathBuf,
     file: AppFile,
-    app: Name,
+    pub(super) app: Name,
     /// The name of its deploy: that of the app, or of the copy.
     pub(super) deploy: Name,
 }
 
 /// The file that describes an app.
 enum AppFile {
-    /// With the app's name, and its text.
-    Spec(Option<Name>, String),
+    /// With its text.
+    Spec(Box<Spec>, String),
     /// Each type of process with its line for the shell.
     Procfile(Vec<(String, String)>),
     Dockerfile,
@@ -73,13 +74,30 @@ impl<'a> AppFolder<'a> {
         let path = named
             .canonicalize()
             .map_err(|error| Failure::usage(format!("cannot open {}: {error}", named.display())))?;
-        let file = AppFile::read(&path, flags.file.as_deref().map_or_else(|| default_file(&path, is_printed), Ok)?)?;
+        let file = AppFile::read(
+            &path,
+            flags.file.as_deref().map_or_else(|| default_file(&path, is_printed), Ok)?,
+            flags.copy.as_ref(),
+        )?;
         if flags.spread.is_some() && !matches!(file, AppFile::Compose(_)) {
             return Err(Failure::usage("`--spread` is for Compose files; a spec has `placement`"));
         }
         let app = app_name(flags, &path, &file)?;
         let deploy = flags.prefixed(&app)?;
         Ok(AppFolder { flags, path, file, app, deploy })
+    }
+
+    /// A renamed app keeps the names of its records and groups.
+    pub(super) fn use_id(&mut self, id: Name) -> Result<(), Failure> {
+        self.app = Name::new(Prefix::new(&id, self.flags.copy.as_ref()).app()).map_err(Failure::usage)?;
+        self.deploy = id;
+        Ok(())
+    }
+
+    /// The `edition` of its regrow.yaml.
+    pub(super) fn written_edition(&self) -> Option<Edition> {
+        let AppFile::Spec(spec, _) = &self.file else { return None };
+        spec.edition
     }
 
     pub(super) fn is_compose(&self) -> bool {
@@ -112,6 +130,7 @@ impl<'a> AppFolder<'a> {
         slug: &mut Slug<'_>,
         current: &Settings,
         values: Values<'_>,
+        rules: Rules,
     ) -> Result<(String, SecretValues), Failure> {
         let default = DefaultSpec { app: &self.app, domains: &self.flags.domain, current };
         let text = match &self.file {
@@ -119,13 +138,16 @@ impl<'a> AppFolder<'a> {
             AppFile::Procfile(processes) => default.of_procfile(processes).map_err(Failure::usage)?,
             AppFile::Dockerfile => {
                 self.check_not_compose(current)?;
-                default.of_dockerfile(&slug.add_image(&self.deploy, "")?)
+                let exposed = slug.add_image(&self.deploy, "")?;
+                default.of_dockerfile(&exposed, slug.start_period.filter(|_| rules.start_checks))
             }
             AppFile::Compose(file) => {
                 let translation = compose::translate(&self.path, file, &default, self.flags, values)?;
-                let secrets =
-                    translation.secrets.into_iter().map(|(name, value)| Ok((self.flags.prefixed(&name)?, value)));
-                return Ok((translation.spec, secrets.collect::<Result<_, Failure>>()?));
+                let mut text = translation.spec;
+                if rules.local_names && !translation.external.is_empty() {
+                    text += &format!("external: {}\n", serde_json::json!(translation.external));
+                }
+                return Ok((text, translation.secrets));
             }
         };
         Ok((text, SecretValues::new()))
@@ -156,14 +178,13 @@ impl<'a> AppFolder<'a> {
         let name = self.flags.file.as_deref().unwrap_or(DEFAULT).to_owned();
         let refuse = |errors: ResolveErrors| Failure::usage(errors.render(&[(name.clone(), text.to_owned())], false));
         let files = [SourceFile { name: name.clone(), text: text.to_owned() }];
-        let spec = regrow_spec::load_as(&files, self.flags.copy.as_ref().map(Name::as_str))
-            .map_err(|errors| refuse(errors.into()))?;
-        let mut sources = BTreeMap::new();
-        for template in spec.templates.values() {
-            for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {
-                sources.insert(source.clone(), regrow_text::read(&self.path.join(source)).map_err(Failure::usage)?);
+        let spec = match &self.file {
+            AppFile::Spec(spec, _) => Spec::clone(spec),
+            AppFile::Procfile(_) | AppFile::Dockerfile | AppFile::Compose(_) => {
+                regrow_spec::load(&files).map_err(|errors| refuse(errors.into()))?
             }
-        }
+        };
+        let sources = bundle::template_sources(&spec, &self.path)?;
         apply::with_sources("/", spec, &sources, SizeLimit::FULL).map_err(refuse)
     }
 
@@ -183,14 +204,14 @@ impl<'a> AppFolder<'a> {
 
 impl AppFlags {
     /// A name of the app as its copy has it.
-    fn prefixed(&self, name: &Name) -> Result<Name, Failure> {
+    pub(super) fn prefixed(&self, name: &Name) -> Result<Name, Failure> {
         let prefix = self.copy.as_ref().map(|copy| format!("{copy}-")).unwrap_or_default();
-        Name::new(&format!("{prefix}{name}")).map_err(Failure::usage)
+        Name::shortened(&format!("{prefix}{name}")).map_err(Failure::usage)
     }
 }
 
 impl AppFile {
-    fn read(folder: &Path, name: &str) -> Result<AppFile, Failure> {
+    fn read(folder: &Path, name: &str, copy: Option<&Name>) -> Result<AppFile, Failure> {
         Ok(match name {
             _ if name.contains('/') => {
                 return Err(Failure::usage("--file names a file in the app's folder; name that with --folder"));
@@ -201,21 +222,32 @@ impl AppFile {
             "Dockerfile" => AppFile::Dockerfile,
             _ if name.contains("compose") => AppFile::Compose(name.to_owned()),
             _ => {
-                let mut bundle = bundle::read(&folder.join(name))?;
-                let resolved =
-                    bundle.resolve().map_err(|errors| Failure::usage(errors.render(&bundle.files, false)))?;
-                AppFile::Spec(resolved.spec.app, bundle.files.remove(0).1)
+                let (spec, text) = bundle::read_app(&folder.join(name), copy.map(Name::as_str))?;
+                AppFile::Spec(Box::new(spec), text)
             }
         })
     }
 }
 
+/// The app that the files in a folder describe.
+pub(crate) struct FolderApp {
+    pub(crate) name: Name,
+    /// Its folder, if it is only named after that.
+    pub(crate) named_after: Option<PathBuf>,
+}
+
 /// The app whose folder is the working directory.
-pub(super) fn app_here() -> Option<Name> {
-    let folder = std::env::current_dir().ok()?;
-    match bundle::read(&folder.join(DEFAULT)) {
-        Ok(bundle) => bundle.resolve().ok()?.spec.app,
-        Err(_) => Name::new(&default_name(&folder)).ok().filter(|_| default_file(&folder, true).is_ok()),
+///
+/// Errors: the folder's spec cannot be read.
+pub(crate) fn app_here() -> Result<Option<FolderApp>, Failure> {
+    let Ok(folder) = std::env::current_dir() else { return Ok(None) };
+    match default_file(&folder, true) {
+        Ok(DEFAULT) => {
+            let (spec, _) = bundle::read_app(Path::new(DEFAULT), None)?;
+            Ok(spec.app.map(|name| FolderApp { name, named_after: None }))
+        }
+        Ok(_) => Ok(Name::new(&default_name(&folder)).ok().map(|name| FolderApp { name, named_after: Some(folder) })),
+        Err(_) => Ok(None),
     }
 }
 
@@ -250,12 +282,14 @@ fn compose_file(folder: &Path) -> Option<&'static str> {
 
 fn app_name(flags: &AppFlags, folder: &Path, file: &AppFile) -> Result<Name, Failure> {
     match file {
-        AppFile::Spec(..) if flags.name.is_some() || !flags.domain.is_empty() && flags.copy.is_none() => {
+        AppFile::Spec(spec, _)
+            if flags.name.is_some() && flags.name != spec.app || !flags.domain.is_empty() && flags.copy.is_none() =>
+        {
             Err(Failure::usage(format!(
                 "this app has a {DEFAULT}: write `app` and `domain` there, instead of --name and --domain"
             )))
         }
-        AppFile::Spec(app, _) => app.clone().ok_or_else(|| {
+        AppFile::Spec(spec, _) => spec.app.clone().ok_or_else(|| {
             Failure::usage(format!(
                 "{DEFAULT} is the spec of a cluster\n  run `regrow apply`, or change its `cluster:` to `app:`"
             ))

@@ -28,7 +28,7 @@ pub(super) async fn run(
     let diff: Diff = client.post(&super::route(deploy, "diff"), revision).await?;
     let title = &format!("commit {}", diff.commit);
     if json {
-        let Diff { commit, differences, refused } = &diff;
+        let Diff { commit, differences, refused, .. } = &diff;
         print_json(&json!({"commit": commit, "differences": differences, "refused": refused, "drift": deploy.drift}))?;
         return accepted(&diff, title);
     }
@@ -36,7 +36,7 @@ pub(super) async fn run(
 }
 
 /// `title`: as `commit 3f9a1c07`.
-pub(super) fn show(diff: &Diff, title: &str, json: bool) -> Result<(), Failure> {
+pub(crate) fn show(diff: &Diff, title: &str, json: bool) -> Result<(), Failure> {
     if json {
         return print_json(diff).and_then(|()| accepted(diff, title));
     }
@@ -48,7 +48,7 @@ pub(super) fn show(diff: &Diff, title: &str, json: bool) -> Result<(), Failure> 
     }
 }
 
-fn accepted(Diff { refused, .. }: &Diff, title: &str) -> Result<(), Failure> {
+pub(crate) fn accepted(Diff { refused, .. }: &Diff, title: &str) -> Result<(), Failure> {
     let Some(why) = refused else { return Ok(()) };
     Err(Failure::new(Code::Refused, format!("{title} would be refused: {}", plain_lines(why))))
 }

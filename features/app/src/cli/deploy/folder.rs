@@ -2,10 +2,12 @@
 
 use super::app_folder::{AppFlags, AppFolder};
 use super::compose::Values;
+use super::edition::EditionFlags;
 use super::secrets::{self, EnvFile, SecretValues};
 use super::ship::Shipment;
-use super::{diff, follow, git, local_state, project};
+use super::{diff, local_state, project};
 use crate::api::{AppDetails, Diff, NewRelease, Queued};
+use crate::cli::{follow, git};
 use crate::decide::default_spec::Settings;
 use crate::decide::project::{Domains, Mismatch};
 use crate::decide::state_warnings::{AppState, LocalState, SpecSource};
@@ -14,18 +16,20 @@ use regrow_build::app::Slug;
 use regrow_build::cache::CacheFolder;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, say};
-use regrow_client::plan::differences;
 use regrow_control::apply::Verb;
 use regrow_control::features::app::UploadSettings;
-use regrow_model::app::Project;
+use regrow_model::app::{Edition, Project};
 use regrow_model::spec::{Group, Spec};
 use regrow_model::{Kind, Name};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 #[derive(Args, Default, PartialEq)]
 pub(super) struct Folder {
     #[command(flatten)]
     app: AppFlags,
+    #[command(flatten)]
+    edition: EditionFlags,
     /// Give the app the variables of this file, as secrets. Later releases keep them. For a Compose file, it replaces .env
     #[arg(long, value_name = "FILE")]
     env_file: Option<PathBuf>,
@@ -53,54 +57,82 @@ impl Folder {
     }
 
     pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
-        let folder = AppFolder::open(&self.app, self.print)?;
-        let app = &folder.deploy;
-        // Before the build, so that a wrong cluster or a missing right shows at once.
-        let current = match client.get::<AppDetails>(&format!("/api/apps/{app}")).await {
-            Err(failure) if self.print && failure.code == Code::Unreachable => Settings::default(),
-            running => running?.settings,
+        let mut folder = AppFolder::open(&self.app, self.print)?;
+        // Before the build, so that a wrong cluster or a missing permission shows at once.
+        let running = match client.get::<AppDetails>(&format!("/api/apps/{}", folder.deploy)).await {
+            Err(failure) if self.print && failure.code == Code::Unreachable => AppDetails::default(),
+            running => running?,
         };
+        let edition = self.edition.choose(client, &folder, &running).await?;
+        match running.id.clone() {
+            Some(id) => folder.use_id(id)?,
+            None if self.print || edition == Edition::First => {}
+            None => {
+                return Err(Failure::usage(format!("edition {edition} needs newer agents: run `regrow node upgrade`")));
+            }
+        }
+        let app = &folder.deploy;
+        let current = &running.settings;
         let scratch = CacheFolder::of_environment().scratch()?;
         let mut slug = Slug::new(&scratch, &folder.path);
         let sources = if self.print { Vec::new() } else { slug.source_paths()? };
-        let env_file = self.read_env_file(&folder, &sources, &current)?;
+        let variables = self.read_env_file(&folder, &sources, current)?;
         let values = if self.print && self.env_file.is_none() {
             Values::Stored
         } else {
             Values::Local(self.env_file.as_deref())
         };
-        let (text, mut secrets) = folder.spec(&mut slug, &current, values)?;
+        let (text, secrets) = folder.spec(&mut slug, current, values, edition.rules())?;
         if self.print {
             return print(&text);
         }
-        let environment = env_file.map(|file| {
-            secrets.extend(file.secrets);
-            file.variables
-        });
         let resolved = folder.build(&mut slug, &text)?;
         // The agent reports the errors of a derived spec.
         let spec = resolved
             .clone()
             .or_else(|| folder.resolve(&text).ok())
             .map_or_else(|| Spec::empty(app), |resolved| resolved.spec);
-        report_state(&folder, &slug, &spec, &secrets);
+        let mut all_values = EnvFile::of(variables.clone().unwrap_or_default(), app)?.secrets;
+        all_values.extend(secrets.clone());
+        report_state(&folder, &slug, &spec, &all_values);
         let tree = Shipment::of(slug.files, resolved.as_ref())?.send(client, app).await?;
         drop(scratch);
 
         let env_file = self.env_file.as_ref().filter(|_| folder.is_compose()).map(|path| path.display().to_string());
         let domain = self.app.copy.as_ref().map(|_| self.app.domain.clone()).unwrap_or_default();
-        let author = git::output(&folder.path, &["config", "user.name"]).or(std::env::var("USER").ok());
         let subject = self.message.clone().or_else(|| git::output(&folder.path, &["log", "-1", "--format=%h %s"]));
         let mut release = NewRelease {
             tree,
-            author: author.unwrap_or_else(|| "unknown".to_owned()),
+            author: git::author(&folder.path),
             subject: subject.unwrap_or_else(|| "from a folder".to_owned()),
-            settings: UploadSettings { copy: self.app.copy.clone(), domain, environment, env_file },
-            new_secrets: secrets.keys().cloned().collect(),
+            settings: UploadSettings { copy: self.app.copy.clone(), domain, environment: None, env_file },
+            new_secrets: Vec::new(),
+            edition: Some(edition).filter(|edition| *edition != running.edition.unwrap_or(running.default_edition)),
+            variables: BTreeMap::new(),
+            secrets: SecretValues::new(),
             project: None,
         };
+        let mut to_set = SecretValues::new();
+        if edition.rules().release_variables {
+            release.variables = variables.unwrap_or_default();
+            release.secrets = secrets;
+        } else {
+            for (name, value) in secrets {
+                to_set.insert(self.app.prefixed(&name)?, value);
+            }
+            if let Some(variables) = variables {
+                report_removed(&running, &variables);
+                let file = EnvFile::of(variables, app)?;
+                to_set.extend(file.secrets);
+                release.settings.environment = Some(file.variables);
+            }
+            release.new_secrets = to_set.keys().cloned().collect();
+        }
         release.project = self.identify(client, &folder, &sources, &spec, &release).await?;
-        self.release(client, app, &release, &secrets).await
+        if running.edition.is_some_and(|has| has != edition) && !self.dry_run {
+            self.edition.confirm_change(edition, &client.post(&format!("/api/apps/{app}/plan"), &release).await?)?;
+        }
+        self.release(client, app, &release, &to_set).await
     }
 
     /// The folder's project, if the agent records projects.
@@ -145,7 +177,7 @@ impl Folder {
         folder: &AppFolder<'_>,
         sources: &[PathBuf],
         current: &Settings,
-    ) -> Result<Option<EnvFile>, Failure> {
+    ) -> Result<Option<BTreeMap<String, String>>, Failure> {
         match &self.env_file {
             _ if self.print => Ok(None),
             None => {
@@ -156,7 +188,7 @@ impl Folder {
             }
             Some(path) => {
                 secrets::check_not_shipped(path, &folder.path, sources)?;
-                (!folder.is_compose()).then(|| EnvFile::read(path, &folder.deploy)).transpose()
+                (!folder.is_compose()).then(|| secrets::read_variables(path)).transpose()
             }
         }
     }
@@ -201,13 +233,21 @@ impl Folder {
             }
         }
         let queued: Queued = client.post(&format!("/api/apps/{app}/releases"), release).await?;
-        say(format!("Release {} of {app}\n{}", queued.commit, differences(&queued.differences)).trim_end());
-        follow::run(client, app, &queued, self.json).await.map_err(|mut failure| {
+        follow::run(client, app, &queued, follow::Purpose::Deploy, self.json).await.map_err(|mut failure| {
             if has_changed_secrets {
                 failure.message += "\n  the secrets keep their new values; to undo that, deploy with the earlier ones";
             }
             failure
         })
+    }
+}
+
+/// In edition 1, an environment file replaces all variables.
+fn report_removed(running: &AppDetails, variables: &BTreeMap<String, String>) {
+    let removed: Vec<&str> =
+        running.variables.iter().filter(|name| !variables.contains_key(*name)).map(String::as_str).collect();
+    if !removed.is_empty() {
+        say(format!("warning: --env-file removes {}; `regrow env set` changes single variables", removed.join(", ")));
     }
 }
 

@@ -23,12 +23,16 @@ pub(super) fn one(deploy: &DeployDetails, json: bool) -> Result<(), Failure> {
 }
 
 /// The newest `count` commits. Those that were not applied have `reason_lines` lines of their reason below them.
-fn text(DeployDetails { status, git, commits, .. }: &DeployDetails, count: usize, reason_lines: usize) -> String {
+fn text(
+    DeployDetails { status, git, commits, release, .. }: &DeployDetails,
+    count: usize,
+    reason_lines: usize,
+) -> String {
     let source = if status.source.is_git() { git } else { "from a folder" };
     let mut out = format!("deploy/{}  {}  {}  {source}\n", status.name, status.state.as_str(), status.position());
     out.extend(status.notes.iter().map(|note| format!("  {note}\n")));
     let row = |Commit { info, verdict, at, .. }: &Commit| {
-        let mark = if status.commit.as_ref() == Some(&info.id) { '*' } else { ' ' };
+        let mark = if release.as_ref().or(status.commit.as_ref()) == Some(&info.id) { '*' } else { ' ' };
         vec![
             format!("{mark} {}", info.id),
             verdict.as_str().to_owned(),

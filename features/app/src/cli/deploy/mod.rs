@@ -1,13 +1,12 @@
-mod app_folder;
+pub(super) mod app_folder;
 mod compose;
-mod diff;
+pub(super) mod diff;
+mod edition;
 mod folder;
-mod follow;
-mod git;
 mod local_state;
 mod ls;
 mod pack;
-mod project;
+pub(super) mod project;
 mod secrets;
 mod ship;
 mod wait;
@@ -15,7 +14,6 @@ mod wait;
 use crate::api::{Diff, Pause, Revision, Rollback};
 use clap::{Args, Subcommand};
 use regrow_api::wire::Applied;
-use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::plan::differences;
@@ -30,7 +28,7 @@ use wait::Wait;
 /// Without a command, it builds the app by its regrow.yaml, Procfile, Dockerfile or
 /// compose.yaml, sends the files that the cluster lacks, and follows the rollout.
 /// The exit code is 3 if the plan is not accepted, and 1 if the release or a new variable fails.
-/// Ctrl-C does not stop a rollout; `regrow deploy back` does.
+/// Ctrl-C does not stop a rollout; `regrow rollback` does.
 ///
 /// The commands are also for the repositories in the section `deploy` of the spec.
 /// The name can be left out in the app's folder, or if there is only one deploy.
@@ -199,7 +197,7 @@ impl Deploy {
                 say(format!("Deploy {} rolls its new release back.", deploy.status.name));
                 Ok(())
             }
-            Command::Rm { name, yes, force } => remove(client, choose(&all, Some(name))?, yes, force).await,
+            Command::Rm { name, yes, force } => super::app::remove(client, choose(&all, Some(name))?, yes, force).await,
             Command::Sync(change) => change.run(client, &all, "sync", "fetches its branch").await,
             Command::Resume(change) => change.run(client, &all, "resume", "is resumed").await,
             Command::Retry(change) => change.run(client, &all, "retry", "tries its newest release again").await,
@@ -220,7 +218,11 @@ impl WhichCommit {
     /// A single word that names no deploy is the revision, if the deploy's name can be left out.
     fn choose(self, all: &[DeployDetails]) -> Result<(&DeployDetails, Revision), Failure> {
         match (choose(all, None), self.name, self.revision) {
-            (Ok(default), Some(word), None) if all.iter().all(|deploy| word != deploy.status.name.as_str()) => {
+            (Ok(default), Some(word), None)
+                if all.iter().all(|deploy| {
+                    word != deploy.status.name.as_str() && word != deploy.status.shown_name().as_str()
+                }) =>
+            {
                 Ok((default, Revision { revision: Some(word) }))
             }
             (_, name, revision) => {
@@ -231,26 +233,12 @@ impl WhichCommit {
     }
 }
 
-async fn remove(client: &Client, deploy: &DeployDetails, is_confirmed: bool, force: bool) -> Result<(), Failure> {
-    let name = &deploy.status.name;
-    let objects = Vec::from_iter(deploy.objects.iter().map(ToString::to_string)).join(", ");
-    match (is_confirmed || objects.is_empty(), can_ask()) {
-        (true, _) => {}
-        (false, true) => confirm(&format!("Remove {objects}?"))?,
-        (false, false) => return Err(Failure::usage(format!("this would remove {objects}: add --yes"))),
-    }
-    let query = if force { "?force=true" } else { "" };
-    let _: Applied = client.post(&format!("/api/apps/{name}/remove{query}"), &()).await?;
-    say(format!("Deploy {name} is removed. Its data stays on the nodes."));
-    Ok(())
-}
-
 fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, Failure> {
     let has_apps = all.iter().any(|deploy| !deploy.status.source.is_git());
     let own: Vec<&DeployDetails> = all.iter().filter(|deploy| deploy.status.preview_of.is_none()).collect();
-    match (name.or_else(|| app_folder::app_here().filter(|_| has_apps)), &own[..]) {
+    match (name.or_else(|| Some(app_folder::app_here().ok()??.name).filter(|_| has_apps)), &own[..]) {
         (Some(name), _) => {
-            let found = all.iter().find(|deploy| deploy.status.name == name);
+            let found = all.iter().find(|deploy| deploy.status.name == name || *deploy.status.shown_name() == name);
             found.ok_or_else(|| Failure::new(Code::NotFound, DeployError::NotFound(name)))
         }
         (None, [only]) => Ok(only),

@@ -10,6 +10,7 @@ use regrow_build::app::Slug;
 use regrow_build::cache::CacheFolder;
 use regrow_client::exit::{Failure, print};
 use regrow_model::Name;
+use regrow_model::app::Edition;
 use std::path::PathBuf;
 
 /// Build a folder into the files that a node keeps, and print the id of its tree
@@ -24,6 +25,9 @@ pub(super) struct Pack {
     /// The node for the containers of a Compose file
     #[arg(long)]
     node: Option<Name>,
+    /// The app's edition
+    #[arg(long)]
+    edition: Edition,
 }
 
 impl Pack {
@@ -33,7 +37,12 @@ impl Pack {
         let scratch = CacheFolder::of_environment().scratch()?;
         let mut slug = Slug::new(&scratch, &folder.path);
         // A commit sets no secrets. If its spec names one that the cluster lacks, its verdict says so.
-        let (text, _) = folder.spec(&mut slug, &Settings { node: self.node, ..Settings::default() }, Values::Stored)?;
+        let (text, _) = folder.spec(
+            &mut slug,
+            &Settings { node: self.node, ..Settings::default() },
+            Values::Stored,
+            self.edition.rules(),
+        )?;
         folder.build(&mut slug, &text)?;
         let stored = Shipment::of(slug.files, None)?.store(&Blobs { folder: self.blobs });
         print(&format!("{}\n", stored.map_err(|error| Failure::failed(format!("cannot keep the files: {error}")))?))

@@ -1,8 +1,8 @@
 //! Gathers the facts by which `decide::project` tells projects apart, and asks before one takes over the app of another.
 
 use super::app_folder::AppFolder;
-use super::git;
 use crate::api::Origin;
+use crate::cli::git;
 use crate::decide::project::{Candidate, Domains, Mismatch};
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::exit::{Code, Failure, plain, say};
@@ -29,11 +29,19 @@ pub(super) fn describe(folder: &AppFolder<'_>, sources: &[PathBuf], env_file: Op
     let names: BTreeSet<&str> =
         names.filter(|name| !USUAL_ENTRIES.iter().any(|usual| name.starts_with(usual))).collect();
     Project {
-        host: rustix::system::uname().nodename().to_string_lossy().into_owned(),
-        folder: folder.path.display().to_string(),
         entries: names.into_iter().take(ENTRIES_MAX).map(str::to_owned).collect(),
         compose_name: folder.compose_name(env_file),
-        repository: git::repository(&folder.path),
+        ..locate(&folder.path)
+    }
+}
+
+/// The place of a folder: on this machine, and in its repository.
+pub(crate) fn locate(folder: &Path) -> Project {
+    Project {
+        host: rustix::system::uname().nodename().to_string_lossy().into_owned(),
+        folder: folder.display().to_string(),
+        repository: git::repository(folder),
+        ..Project::default()
     }
 }
 

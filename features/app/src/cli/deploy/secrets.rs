@@ -15,7 +15,7 @@ const REMEDY: &str = "add it to .gitignore or .regrowignore";
 /// Values by the names of their secrets.
 pub(super) type SecretValues = BTreeMap<Name, String>;
 
-/// The variables of an environment file.
+/// The variables of an environment file, as edition 1 keeps them.
 #[derive(Default)]
 pub(super) struct EnvFile {
     pub(super) variables: BTreeMap<String, EnvironmentValue>,
@@ -23,29 +23,40 @@ pub(super) struct EnvFile {
     pub(super) secrets: SecretValues,
 }
 
-impl EnvFile {
-    /// `DB_PASSWORD` becomes the secret `DEPLOY-db_password`. No error quotes the file.
-    pub(super) fn read(path: &Path, deploy: &Name) -> Result<EnvFile, Failure> {
-        let refuse = |why: &str| Failure::usage(format!("{}: {why}\n  nothing was changed", path.display()));
-        let text = regrow_text::read(path).map_err(Failure::usage)?;
-        let mut file = EnvFile::default();
-        // As after a failed `sops --decrypt >FILE`.
-        if text.trim().is_empty() {
-            return Err(refuse("it is empty; to remove all variables, name a file with only a comment"));
+/// The variables of an environment file. No error quotes the file.
+pub(super) fn read_variables(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
+    let refuse = |why: &str| Failure::usage(format!("{}: {why}\n  nothing was changed", path.display()));
+    let text = regrow_text::read(path).map_err(Failure::usage)?;
+    // As after a failed `sops --decrypt >FILE`.
+    if text.trim().is_empty() {
+        return Err(refuse("it is empty; `regrow env unset` removes variables"));
+    }
+    let mut variables = BTreeMap::new();
+    for (variable, value) in dotenv::read_secrets(&text).map_err(|why| refuse(&why))? {
+        if regrow_spec::is_free_variable(&variable) {
+            variables.insert(variable, value);
+        } else {
+            let why = if variable.starts_with(char::is_numeric) { "it begins with a digit" } else { "Regrow sets it" };
+            say(format!("Skipped {variable}: {why}."));
         }
-        for (variable, value) in dotenv::read_secrets(&text).map_err(|why| refuse(&why))? {
-            let name = Name::new(&format!("{deploy}-{}", variable.to_ascii_lowercase().replace('.', "_")));
-            let secret = name.map_err(|_| {
-                refuse("with the app's name, each name must be at most 63 letters, digits, `-` and `_`")
-            })?;
-            if !regrow_spec::is_free_variable(&variable) {
-                let why =
-                    if variable.starts_with(char::is_numeric) { "it begins with a digit" } else { "Regrow sets it" };
-                say(format!("Skipped {variable}: {why}."));
-            } else if dotenv::is_common(&variable, &value) {
+    }
+    Ok(variables)
+}
+
+impl EnvFile {
+    /// `DB_PASSWORD` becomes the secret `DEPLOY-db_password`.
+    pub(super) fn of(variables: BTreeMap<String, String>, deploy: &Name) -> Result<EnvFile, Failure> {
+        let mut file = EnvFile::default();
+        for (variable, value) in variables {
+            let secret = Name::shortened(&format!("{deploy}-{}", variable.to_ascii_lowercase().replace('.', "_")));
+            let secret =
+                secret.map_err(|_| Failure::usage("the name of a variable may have letters, digits, `-` and `_`"))?;
+            if dotenv::is_common(&variable, &value) {
                 file.variables.insert(variable, EnvironmentValue::Text(value));
             } else if file.secrets.insert(secret.clone(), value.clone()).is_some_and(|other| other != value) {
-                return Err(refuse(&format!("two variables would become the secret `{secret}`")));
+                return Err(Failure::usage(format!(
+                    "two variables would become the secret `{secret}`; nothing was changed"
+                )));
             } else {
                 file.variables.insert(variable, EnvironmentValue::Secret(EnvironmentSecret { secret, as_file: false }));
             }

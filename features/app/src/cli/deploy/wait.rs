@@ -61,7 +61,10 @@ impl Wait {
     }
 }
 
-fn result(DeployDetails { status, head, commits, .. }: &DeployDetails, goal: Option<&CommitId>) -> Result<(), Failure> {
+fn result(
+    DeployDetails { status, head, commits, release, .. }: &DeployDetails,
+    goal: Option<&CommitId>,
+) -> Result<(), Failure> {
     let on = if status.source.is_git() { "on " } else { "" };
     let failure = |code, why: &str| {
         Failure::new(code, format!("deploy {} stays {on}{}\n  {why}", status.name, status.position()))
@@ -70,7 +73,7 @@ fn result(DeployDetails { status, head, commits, .. }: &DeployDetails, goal: Opt
         (Progress::Unreachable, None) => Err(failure(Code::Failed, &status.notes.join("\n  "))),
         (Progress::Paused, None) => Err(failure(Code::Refused, &status.notes.join("\n  "))),
         _ => match commits.iter().find(|commit| Some(&commit.info.id) == goal.or(head.as_ref())) {
-            Some(commit) if status.commit.as_ref() != Some(&commit.info.id) => {
+            Some(commit) if ![status.commit.as_ref(), release.as_ref()].contains(&Some(&commit.info.id)) => {
                 let id = &commit.info.id;
                 let verdict = commit.verdict.as_str();
                 let reason = commit.reason.replace('\n', "\n  ");

@@ -1,127 +1,261 @@
-//! Follows a release from a folder to its verdict, and then until the app works.
+//! Follows a release to its verdict, and then until the app works.
 
-use crate::api::{AppDetails, Queued};
+use super::output::CommandOutput;
+use super::{OUTAGE_MAX, POLL, STALL_MAX, Steps, get};
+use crate::api::{Amended, AppDetails, NewChange, Queued, SiteResponse};
+use crate::cli::{choice, git};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
-use regrow_control::features::app::{DeployDetails, DeployError, Health};
+use regrow_client::plan::differences;
+use regrow_control::features::app::{DeployDetails, DeployError, Health, Progress, Step};
 use regrow_control::features::route::{RouteState, RouteStatus};
 use regrow_model::Name;
-use regrow_model::app::{Commit, Verdict};
-use serde::de::DeserializeOwned;
+use regrow_model::app::{Commit, SiteRequest, Verdict};
+use serde_json::json;
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-const POLL: Duration = Duration::from_millis(100);
-/// Least time between two lines that differ only in their figures, as those of a canary do.
-const FIGURES_GAP: Duration = Duration::from_secs(10);
-
-/// How long the agent may be away, as for a restart.
-const OUTAGE_MAX: Duration = Duration::from_secs(60);
 /// How long a new domain may take to get its certificate.
 const CERTIFICATE_WAIT_MAX: Duration = Duration::from_secs(60);
-/// How long the groups may make no progress with a new secret. A rollout has the same limit.
-const STALL_MAX: Duration = Duration::from_secs(900);
+/// How long a site may respond that its app is not there yet, as a front server in a container does.
+const GATEWAY_WAIT_MAX: Duration = Duration::from_secs(30);
+/// The archive has a line of output after at most this time.
+const OUTPUT_DELAY: Duration = Duration::from_millis(1_500);
 
-pub(super) async fn run(client: &Client, app: &Name, queued: &Queued, json: bool) -> Result<(), Failure> {
-    let mut follower =
-        Follower { client, app, last_line: String::new(), said_at: Instant::now(), canaries: BTreeSet::new() };
-    let (Commit { info, verdict, reason, .. }, position) = follower.verdict(queued).await?;
-    let is_running = matches!(verdict, Verdict::Deployed | Verdict::Unchanged);
-    let failure = if is_running { follower.failure().await? } else { None };
-    let routes = if is_running && failure.is_none() { follower.routes().await? } else { Vec::new() };
-    let urls: Vec<&String> = routes.iter().flat_map(|route| &route.urls).collect();
-    if json {
-        print_json(&serde_json::json!({
-            "app": app, "release": info.id, "verdict": verdict, "reason": reason, "urls": urls, "failure": failure
-        }))?;
-    }
-    let id = info.id;
-    let word = verdict.as_str();
-    if !is_running {
-        let reason = reason.replace('\n', "\n    ");
-        return Err(Failure::failed(format!("release {id} was {word}: {reason}\n  {app} stays {position}")));
-    }
-    if let Some(why) = failure {
-        let why = why.replace('\n', "\n    ");
-        return Err(Failure::failed(format!("{app} fails with release {id} and its variables: {why}")));
-    }
-    say(format!("Release {id} is {word}."));
-    for route in &routes {
-        if route.state == RouteState::Starting {
-            say(format!("warning: route/{0} does not serve yet; see `regrow explain route/{0}`", route.name));
-        }
-        route.problems.iter().for_each(|problem| say(format!("warning: route/{}: {problem}", route.name)));
-    }
-    match (json, urls.is_empty()) {
-        (true, _) => {}
-        (false, true) => say("It has no domain."),
-        (false, false) => urls.iter().try_for_each(|url| print(&format!("{url}\n")))?,
-    }
-    Ok(())
+/// The command that has queued a release.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Deploy,
+    Amendment,
+    Rollback,
 }
 
 struct Follower<'a> {
     client: &'a Client,
     app: &'a Name,
-    last_line: String,
-    said_at: Instant,
+    queued: &'a Queued,
+    purpose: Purpose,
+    steps: Steps,
     /// The groups whose canary was seen without a verdict.
     canaries: BTreeSet<Name>,
+    /// The output of the release commands, and when they last ran.
+    output: Option<(CommandOutput, Instant)>,
+    warnings: Vec<String>,
+}
+
+/// Sends a change of settings, and follows its release.
+pub(crate) async fn change(client: &Client, app: &DeployDetails, change: NewChange, json: bool) -> Result<(), Failure> {
+    let change = NewChange { author: git::author(Path::new(".")), ..change };
+    let Amended { queued } = client.post(&choice::route(app, "changes"), &change).await?;
+    if let Some(queued) = queued {
+        return run(client, &app.status.name, &queued, Purpose::Amendment, json).await;
+    }
+    let name = app.status.shown_name();
+    say(format!("{name} has no healthy release yet. Its next deploy gets this change."));
+    if json { print_json(&json!({"app": name, "release": null})) } else { Ok(()) }
+}
+
+pub(crate) async fn run(
+    client: &Client,
+    app: &Name,
+    queued: &Queued,
+    purpose: Purpose,
+    json: bool,
+) -> Result<(), Failure> {
+    let start = Instant::now();
+    let mut follower = Follower {
+        client,
+        app,
+        queued,
+        purpose,
+        steps: Steps::new(),
+        canaries: BTreeSet::new(),
+        output: None,
+        warnings: Vec::new(),
+    };
+    let (Commit { info, verdict, reason, .. }, details) = follower.verdict().await?;
+    let is_running = matches!(verdict, Verdict::Deployed | Verdict::Unchanged);
+    let mut failure = if is_running { follower.failure_of_groups().await? } else { None };
+    let mut urls = Vec::new();
+    if is_running && failure.is_none() {
+        let routes = follower.routes().await?;
+        failure = follower.failure_of_sites(&routes).await;
+        urls.extend(routes.into_iter().flat_map(|route| route.urls).filter(|_| failure.is_none()));
+    }
+    follower.steps.end();
+
+    let app = details.status.shown_name();
+    let id = info.id;
+    if json {
+        print_json(&json!({
+            "app": app, "release": id, "verdict": verdict, "reason": reason, "urls": urls, "failure": failure,
+            "variables": queued.variables
+        }))?;
+    }
+    let word = verdict.as_str();
+    if !is_running {
+        let reason = reason.replace('\n', "\n    ");
+        return Err(Failure::failed(format!(
+            "release {id} was {word}: {reason}\n  {app} stays {}",
+            details.status.position()
+        )));
+    }
+    if let Some(why) = failure {
+        let why = why.replace('\n', "\n    ");
+        return Err(Failure::failed(format!("{app} fails with release {id} and its variables: {why}")));
+    }
+    say(format!("Release {id} is {word}. It took {:.0} s.", start.elapsed().as_secs_f32().ceil()));
+    follower.warnings.iter().for_each(|warning| say(format!("warning: {warning}")));
+    if json {
+        return Ok(());
+    }
+    if urls.is_empty() && purpose == Purpose::Deploy {
+        say("It has no domain.");
+    }
+    urls.iter().try_for_each(|url| print(&format!("{url}\n")))
 }
 
 impl Follower<'_> {
-    /// Also waits for the end of a rollback, and returns the deploy's position then.
-    async fn verdict(&mut self, queued: &Queued) -> Result<(Commit, String), Failure> {
-        let start = Instant::now();
-        let mut was_seen = false;
+    /// Also waits for the end of a rollback.
+    async fn verdict(&mut self) -> Result<(Commit, DeployDetails), Failure> {
+        let id = &self.queued.commit;
+        let mut details = self.first_details().await?;
+        self.announce(&details);
         loop {
-            tokio::time::sleep(POLL).await;
-            let deploy: DeployDetails = match self.get("deploys").await {
-                // The agent may not have seen its own write yet.
-                Err(failure) if failure.code == Code::NotFound && !was_seen && start.elapsed() < OUTAGE_MAX => continue,
-                answer => answer?,
+            let Some(own) = details.commits.iter().find(|commit| commit.info.id == *id) else {
+                return Err(Failure::failed(DeployError::NoCommit {
+                    deploy: self.app.clone(),
+                    digits: id.to_string(),
+                }));
             };
-            was_seen = true;
-            for canary in deploy.canaries.iter().filter(|_| deploy.rollout.as_ref() == Some(&queued.commit)) {
-                match &canary.verdict {
-                    None => _ = self.canaries.insert(canary.group.clone()),
-                    Some(_) if self.canaries.remove(&canary.group) => {
-                        self.report(format!("group/{}: {}", canary.group, canary.summary));
-                    }
-                    Some(_) => {}
-                }
+            let is_rolling = details.rollout.as_ref() == Some(id);
+            // An earlier release has its old verdict until its rollout starts.
+            let is_awaited = self.purpose == Purpose::Rollback && details.status.state == Progress::Deploying;
+            if !own.verdict.is_pending() && !is_rolling && !is_awaited {
+                self.end_output(own.verdict).await;
+                return Ok((own.clone(), details));
             }
-            match deploy.commits.iter().find(|commit| commit.info.id == queued.commit) {
-                Some(own) if !own.verdict.is_pending() && deploy.rollout.as_ref() != Some(&queued.commit) => {
-                    return Ok((own.clone(), deploy.status.position()));
-                }
-                None if Some(deploy.revision) >= queued.revision => {
-                    return Err(Failure::failed(DeployError::NoCommit {
-                        deploy: self.app.clone(),
-                        digits: queued.commit.to_string(),
-                    }));
-                }
-                Some(_) | None => deploy.status.notes.into_iter().take(1).for_each(|note| self.report(note)),
+            if is_rolling {
+                self.show_progress(&details).await;
+            }
+            details.status.notes.iter().take(1).for_each(|note| self.steps.waiting_for(note));
+            tokio::time::sleep(POLL).await;
+            details = self.details().await?;
+        }
+    }
+
+    /// The agent may not have seen its own write yet.
+    async fn first_details(&self) -> Result<DeployDetails, Failure> {
+        let start = Instant::now();
+        loop {
+            match self.details().await {
+                response if start.elapsed() >= OUTAGE_MAX => return response,
+                Ok(details) if Some(details.revision) < self.queued.revision => {}
+                Err(failure) if failure.code == Code::NotFound => {}
+                response => return response,
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    fn announce(&self, details: &DeployDetails) {
+        let Queued { commit, variables, unreached, .. } = self.queued;
+        let title = if self.purpose == Purpose::Rollback { "Rolling back to release" } else { "Release" };
+        say(format!("{title} {commit} of {}", details.status.shown_name()));
+        let mut changes = self.queued.differences.clone();
+        if !variables.is_empty() {
+            say(format!("Changed variables: {}", Vec::from_iter(variables.iter().map(String::as_str)).join(", ")));
+            // Each group would repeat them.
+            let is_variable = |field: &str| {
+                let name = field.strip_prefix("environment.").and_then(|rest| rest.split([':', '.']).next());
+                name.is_some_and(|name| variables.contains(name))
+            };
+            changes.iter_mut().for_each(|change| change.fields.retain(|field| !is_variable(field)));
+        }
+        if !changes.is_empty() {
+            say(differences(&changes).trim_end());
+        }
+        for group in unreached {
+            let name = details.prefix().short(group);
+            if details.databases.contains(group) {
+                say(format!(
+                    "The database {name} keeps its variables; `regrow env set --databases` restarts it with them."
+                ));
+            } else {
+                say(format!("The group {name} keeps the values that the spec gives it."));
             }
         }
     }
 
+    async fn show_progress(&mut self, details: &DeployDetails) {
+        let has_commands = self.purpose == Purpose::Deploy && !details.commands.is_empty();
+        if let Some(since) = self.queued.at.filter(|_| has_commands && details.step != Some(Step::Files)) {
+            let commands = || details.commands.iter().map(|command| command.name.clone()).collect();
+            let (output, ran_at) =
+                self.output.get_or_insert_with(|| (CommandOutput::new(commands(), since), Instant::now()));
+            if details.step == Some(Step::Commands) {
+                self.steps.at("Running the release command");
+                *ran_at = Instant::now();
+            }
+            if ran_at.elapsed() < OUTPUT_DELAY {
+                output.show(self.client, &self.steps).await;
+            }
+        }
+        match details.step {
+            Some(Step::Files) if self.purpose == Purpose::Deploy => self.steps.at("Copying files to the nodes"),
+            Some(Step::Instances { ready, wanted: wanted @ 1.. }) => {
+                self.steps.counted("Starting instances", ready, wanted)
+            }
+            Some(Step::RollingBack) => self.steps.at("Rolling back"),
+            Some(Step::Files | Step::Commands | Step::Instances { .. }) | None => {}
+        }
+        for canary in &details.canaries {
+            let is_news = match canary.verdict {
+                None => self.canaries.insert(canary.group.clone()),
+                Some(_) => self.canaries.remove(&canary.group),
+            };
+            if is_news {
+                self.steps.note(&format!("group/{}: {}", canary.group, canary.summary));
+            }
+        }
+    }
+
+    /// The last lines of a failed command matter most.
+    async fn end_output(&mut self, verdict: Verdict) {
+        let Some((mut output, ran_at)) = self.output.take() else { return };
+        if verdict.is_bad() {
+            tokio::time::sleep(OUTPUT_DELAY.saturating_sub(ran_at.elapsed())).await;
+        }
+        output.show(self.client, &self.steps).await;
+    }
+
     /// Waits for the groups that the verdict does not cover, and returns why one has failed.
-    async fn failure(&mut self) -> Result<Option<String>, Failure> {
-        self.said_at = Instant::now();
+    async fn failure_of_groups(&mut self) -> Result<Option<String>, Failure> {
+        let mut last_reason = String::new();
+        let mut changed_at = Instant::now();
         loop {
-            let AppDetails { health, groups_down, postponed, .. } = self.get("apps").await?;
+            let AppDetails { health, groups_down, postponed, settings, .. } = self.running().await?;
             match health {
                 Health::Healthy => {
-                    postponed.iter().for_each(|update| say(format!("warning: {update}")));
+                    self.warnings.extend(postponed);
                     for group in groups_down {
-                        say(format!(
-                            "warning: group/{group} has no healthy instance; see `regrow explain group/{group}`"
-                        ));
+                        self.warnings
+                            .push(format!("group/{group} has no healthy instance; see `regrow explain group/{group}`"));
+                    }
+                    if settings.sizes.values().all(|size| *size == 0) && !settings.sizes.is_empty() {
+                        self.warnings.push("all its groups have the size 0; `regrow scale` starts them".to_owned());
                     }
                     return Ok(None);
                 }
-                Health::Waiting(why) if self.said_at.elapsed() < STALL_MAX => self.report(why),
+                Health::Waiting(why) if changed_at.elapsed() < STALL_MAX => {
+                    self.steps.at("Waiting for the other groups");
+                    self.steps.waiting_for(&why);
+                    if why != last_reason {
+                        last_reason = why;
+                        changed_at = Instant::now();
+                    }
+                }
                 Health::Waiting(why) | Health::Failed(why) => return Ok(Some(why)),
             }
             tokio::time::sleep(2 * POLL).await;
@@ -130,46 +264,72 @@ impl Follower<'_> {
 
     async fn routes(&mut self) -> Result<Vec<RouteStatus>, Failure> {
         let start = Instant::now();
-        loop {
-            let AppDetails { routes, .. } = self.get("apps").await?;
-            match routes
-                .iter()
-                .find(|route| route.state == RouteState::Starting && start.elapsed() < CERTIFICATE_WAIT_MAX)
-            {
-                Some(route) => self.report(format!("route/{} waits for its certificate", route.name)),
-                None => return Ok(routes),
-            }
+        let is_starting = |route: &RouteStatus| route.state == RouteState::Starting;
+        let mut routes = self.running().await?.routes;
+        while routes.iter().any(is_starting) && start.elapsed() < CERTIFICATE_WAIT_MAX {
+            self.steps.at("Getting the certificate");
             tokio::time::sleep(5 * POLL).await;
+            routes = self.running().await?.routes;
         }
+        for RouteStatus { name, state, problems, .. } in &routes {
+            match state {
+                RouteState::Starting => {
+                    self.warnings.push(format!("route/{name} does not serve yet; see `regrow explain route/{name}`"))
+                }
+                RouteState::Empty => self.warnings.push(format!("route/{name} has no instance to send requests to")),
+                _ => {}
+            }
+            self.warnings.extend(problems.iter().map(|problem| format!("route/{name}: {problem}")));
+        }
+        Ok(routes)
     }
 
-    async fn get<T: DeserializeOwned>(&mut self, collection: &str) -> Result<T, Failure> {
-        let app = self.app;
+    /// Requests each site. An error is a failure only if no check says that the site works.
+    async fn failure_of_sites(&mut self, routes: &[RouteStatus]) -> Option<String> {
+        routes.first()?;
+        for SiteResponse { route, status, error, is_only_evidence } in self.visit().await {
+            let Some(url) = routes.iter().find(|known| known.name == route).and_then(|known| known.urls.first()) else {
+                continue;
+            };
+            self.warnings.extend(error.map(|why| format!("cannot request {url}: {why}")));
+            if let Some(status) = status.filter(|status| SiteRequest::is_error(*status)) {
+                let finding = format!("{url} responds with status {status}; see `regrow logs --app {}`", self.app);
+                if is_only_evidence {
+                    return Some(finding);
+                }
+                self.warnings.push(finding);
+            }
+        }
+        None
+    }
+
+    async fn visit(&mut self) -> Vec<SiteResponse> {
         let start = Instant::now();
         loop {
-            match self.client.get(&format!("/api/{collection}/{app}")).await {
-                Err(Failure { code: code @ (Code::Unreachable | Code::TimedOut), message }) => {
-                    if start.elapsed() > OUTAGE_MAX {
-                        return Err(Failure::new(
-                            code,
-                            format!("{message}\n  the release goes on: see `regrow deploy ls {app}`"),
-                        ));
+            let responses: Vec<SiteResponse> =
+                match self.client.post(&format!("/api/apps/{}/visit", self.app), &()).await {
+                    Ok(responses) => responses,
+                    // An agent of release 0.2.0.
+                    Err(failure) if failure.code == Code::NotFound => Vec::new(),
+                    Err(failure) => {
+                        self.warnings.push(format!("its URLs were not requested: {failure}"));
+                        Vec::new()
                     }
-                    self.report("the agent does not answer; the release goes on".to_owned());
-                }
-                answer => return answer,
+                };
+            let is_starting = |site: &SiteResponse| site.is_only_evidence && matches!(site.status, Some(502..=504));
+            if !responses.iter().any(is_starting) || start.elapsed() >= GATEWAY_WAIT_MAX {
+                return responses;
             }
-            tokio::time::sleep(5 * POLL).await;
+            self.steps.at("Waiting for the site");
+            tokio::time::sleep(10 * POLL).await;
         }
     }
 
-    fn report(&mut self, line: String) {
-        let words = |line: &str| line.replace(|c: char| c.is_ascii_digit(), "");
-        let is_update = !self.canaries.is_empty() && words(&line) == words(&self.last_line);
-        if line != self.last_line && (!is_update || self.said_at.elapsed() >= FIGURES_GAP) {
-            say(format!("  {line}"));
-            self.last_line = line;
-            self.said_at = Instant::now();
-        }
+    async fn details(&self) -> Result<DeployDetails, Failure> {
+        get(self.client, &self.steps, &format!("/api/deploys/{}", self.app)).await
+    }
+
+    async fn running(&self) -> Result<AppDetails, Failure> {
+        get(self.client, &self.steps, &format!("/api/apps/{}", self.app)).await
     }
 }

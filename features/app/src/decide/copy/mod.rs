@@ -1,4 +1,5 @@
-//! Turns the spec of an app into that of a copy, which runs beside the app with its own names, domains and secrets.
+//! Turns the spec of an app into that of a copy, which runs beside the app with its own domains.
+//! `regrow_spec::names` gives it its own names and secrets.
 //!
 //! Relative data is separate already, because each deploy has its own folder. What cannot be separated is refused.
 
@@ -10,7 +11,6 @@ mod tests;
 use crate::decide::error::SourceError;
 use regrow_model::desired;
 use regrow_model::spec::{EnvironmentValue, Spec};
-use regrow_spec::names;
 use std::collections::BTreeMap;
 
 /// `original`: the spec without the keys of `copies`; `spec`: with them.
@@ -18,7 +18,6 @@ pub(super) fn make(wanted: &desired::Deploy, original: &Spec, spec: &mut Spec) -
     let Some((name, stage)) = wanted.spec.copy.as_ref().zip(wanted.stage()) else { return Ok(()) };
     overlap::check(original, spec).map_err(|why| SourceError::Overlap { overlap: why, stage: stage.to_owned() })?;
     domains::replace(original, spec, &wanted.spec.domain)?;
-    names::add_prefixes(spec, name, stage)?;
     let domain = wanted.spec.domain.first().map(|domain| ("REGROW_DOMAIN", domain.to_string()));
     let variables = domain.into_iter().chain([("REGROW_COPY", name.to_string())]);
     let variables: BTreeMap<_, _> =

@@ -16,6 +16,7 @@ use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::ssh::{Ssh, SshHost};
 use regrow_client::target::Target;
 use regrow_model::Name;
+use regrow_model::app::Edition;
 use regrow_text::{columns, counted};
 
 /// Make machines nodes of a cluster, over ssh
@@ -50,6 +51,12 @@ pub struct Add {
     /// The role of the new nodes. Default: control nodes until three run, then workers
     #[arg(long, value_enum)]
     role: Option<Role>,
+    /// The edition of a new cluster's apps. Default: 2 for `cluster create`, 1 for `node add`
+    #[arg(long, env = "REGROW_EDITION", value_name = "N")]
+    edition: Option<Edition>,
+    /// New machines must not join a cluster that none of them is in.
+    #[arg(skip)]
+    is_founding: bool,
     #[command(flatten)]
     flags: MachineFlags,
 }
@@ -71,6 +78,11 @@ struct Candidate {
 }
 
 impl Add {
+    /// The same command as `regrow cluster create`.
+    pub(super) fn founding(self) -> Add {
+        Add { edition: self.edition.or(Some(Edition::Second)), is_founding: true, ..self }
+    }
+
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         // Not by clap, whose message would repeat a password in front of the host.
         let machines = self
@@ -88,6 +100,15 @@ impl Add {
             return Err(Failure::usage("a worker needs a cluster: first add a machine without `--role worker`"));
         }
         let (candidates, mut failures) = self.plan(&machines, remotes, &destination, &package);
+        let are_all_new =
+            !candidates.is_empty() && candidates.iter().all(|candidate| candidate.plan.entry == Entry::New);
+        if self.is_founding && !destination.is_new() && are_all_new {
+            return Err(Failure::new(
+                Code::Refused,
+                "this context has a cluster already; nothing was changed\n  \
+                 for a second cluster, add `--cluster NAME`; for more nodes in this one, run `regrow node add`",
+            ));
+        }
         if !candidates.is_empty() {
             show(&candidates, &destination)?;
             failures
@@ -111,11 +132,28 @@ impl Add {
             }
         }
         if !nodes.is_empty() {
+            failures.extend(self.choose_edition(&nodes, &destination).await.err());
             let secured = redundancy::ensure(&nodes, &destination).await;
             failures.extend(destination.save(&nodes, target).await.err());
             failures.extend(secured.map(say).err());
         }
         combined("not all is done: remove the cause, and run the same command again", &failures)
+    }
+
+    async fn choose_edition(&self, nodes: &[&Candidate], destination: &Destination) -> Result<(), Failure> {
+        let Some(asked) = self.edition.filter(|_| self.is_founding || destination.is_new()) else { return Ok(()) };
+        for node in nodes {
+            if !node.remote.is_worker().await? {
+                let chosen: Edition = node.remote.client().post(crate::wire::EDITION, &asked).await?;
+                if chosen != asked {
+                    say(format!(
+                        "The cluster keeps edition {chosen}. To change that, apply its spec with `edition: {asked}`."
+                    ));
+                }
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Refuses a role that a running node does not have, and tags that would not reach a worker.

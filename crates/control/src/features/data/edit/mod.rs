@@ -7,7 +7,7 @@ use super::risk::DataRisk;
 use crate::apply::applied::Applied;
 use crate::features::group::{data_locations, reaches};
 use regrow_model::app::App;
-use regrow_model::app::RemovedApp;
+use regrow_model::app::{AppSettings, RemovedApp};
 use regrow_model::data::DataState;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -206,7 +206,10 @@ impl<'a> DataEdit<'a> {
             let Change::Delete(Key::DesiredDeploy(name)) = change else { continue };
             let Some(deploy) = App::of(self.view, name) else { continue };
             let Some(project) = deploy.state.project.clone() else { continue };
-            let app = RemovedApp { name: name.clone(), project };
+            let known = deploy.state.first_settings.as_ref().unwrap_or(&deploy.current().settings);
+            let settings =
+                AppSettings { domains: Vec::new(), kept_names: deploy.current().kept_names(), ..known.clone() };
+            let app = RemovedApp { name: name.clone(), project, renamed: deploy.state.renamed.clone(), settings };
             for (_, data) in self.records.iter_mut().filter(|(id, _)| deploy.owns(&Ref::new(Kind::Group, &id.group))) {
                 data.removed_app = Some(Box::new(app.clone()));
             }

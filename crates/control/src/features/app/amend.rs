@@ -1,0 +1,84 @@
+//! Releases that need no files: an existing release with other variables or domains.
+
+use super::deploy::Deploy;
+use super::error::{DeployError, ReleaseError};
+use super::{domains, variables};
+use regrow_model::app::{Release, SettingsChange};
+use regrow_model::limits::RELEASE_BYTES_MAX;
+use regrow_model::{Kind, Name, Ref};
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+impl<'a> Deploy<'a> {
+    /// The current release with a change of its settings.
+    pub fn amended(self, change: &SettingsChange) -> Result<Release, ReleaseError> {
+        let current = self.current();
+        let mut release = Release { settings: self.inputs(Some(change))?.settings, ..current.clone() };
+        if !change.variables.is_empty() {
+            let spared = if change.reaches_databases { BTreeSet::new() } else { variables::databases(current) };
+            let new = self.variables(&release.settings);
+            variables::replace(&mut release, &self.variables(&current.settings), &new, &spared);
+        }
+        domains::remove(&mut release, &change.removed_domains);
+        domains::add(&mut release)?;
+        check_size(&release)?;
+        Ok(release)
+    }
+
+    /// Refuses a change that would not do what it says. `amended` is its result.
+    pub fn check_amendment(self, change: &SettingsChange, amended: &Release) -> Result<(), DeployError> {
+        let settings = self.settings();
+        let known = self.variables(&settings);
+        let groups = amended.groups().count();
+        for (name, value) in &change.variables {
+            let is_from_spec = match value {
+                Some(_) => groups_without(amended, name).len() == groups,
+                None => {
+                    !known.contains_key(name) && amended.groups().all(|(_, group)| group.environment.contains_key(name))
+                }
+            };
+            if is_from_spec && groups > 0 {
+                return Err(DeployError::VariableInSpec(name.clone()));
+            }
+        }
+        if let Some(wildcard) = change.added_domains.iter().find(|domain| domain.is_wildcard()) {
+            return Err(DeployError::Wildcard(wildcard.clone()));
+        }
+        let mut removed = change.removed_domains.iter().filter(|domain| !settings.domains.contains(domain));
+        match removed.find(|domain| !domains::is_served(self.current(), domain)) {
+            Some(domain) => Err(DeployError::NoDomain { app: self.shown_name().clone(), domain: domain.clone() }),
+            None => Ok(()),
+        }
+    }
+
+    /// An earlier release as a rollback restores it. It gets today's domains, because DNS does not roll back.
+    pub fn restored(self, earlier: &'a Release) -> Cow<'a, Release> {
+        let today = &self.current().settings.domains;
+        if earlier.settings.domains == *today {
+            return Cow::Borrowed(earlier);
+        }
+        let mut release = earlier.clone();
+        let mut removed = std::mem::replace(&mut release.settings.domains, today.clone());
+        removed.retain(|domain| !today.contains(domain));
+        domains::remove(&mut release, &removed);
+        match domains::add(&mut release) {
+            Ok(()) => Cow::Owned(release),
+            // That release had nothing to serve them.
+            Err(_) => Cow::Borrowed(earlier),
+        }
+    }
+}
+
+/// The groups of a release that do not get the app's value of a variable.
+pub fn groups_without(release: &Release, variable: &str) -> BTreeSet<Name> {
+    let names = release.groups().map(|(name, _)| name);
+    names.filter(|name| !variables::reaches(release, &Ref::new(Kind::Group, name), variable)).cloned().collect()
+}
+
+/// Errors: `TooLarge`.
+pub fn check_size(release: &Release) -> Result<(), ReleaseError> {
+    match serde_json::to_vec(release).map_or(0, |json| json.len()) {
+        0..=RELEASE_BYTES_MAX => Ok(()),
+        bytes => Err(ReleaseError::TooLarge(bytes)),
+    }
+}

@@ -1,0 +1,83 @@
+//! The domains that commands add to an app's main site, and remove.
+
+use super::error::DeployError;
+use regrow_model::app::{Release, ReleaseObject};
+use regrow_model::spec::{Group, Route, Update};
+use regrow_model::{Definition, Domain, Kind, Name, Ref};
+
+/// Whether a full name is that of a `web`.
+pub(super) fn is_web(name: &Name) -> bool {
+    name.as_str().rsplit('-').next() == Some("web")
+}
+
+pub(super) fn is_served(release: &Release, domain: &Domain) -> bool {
+    release.routes().any(|(_, route)| route.domain.contains(domain))
+}
+
+/// Whether a second instance can start before the first one stops.
+pub(super) fn can_run_twice(group: &Group) -> bool {
+    !group.has_data() && !group.at_most_one && group.node_ports().fixed().is_none()
+}
+
+/// Gives the domains of a release's settings to all routes of its main site.
+///
+/// Errors: `NoWebGroup`.
+pub fn add(release: &mut Release) -> Result<(), DeployError> {
+    let mut missing = release.settings.domains.clone();
+    missing.retain(|domain| !is_served(release, domain));
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let Some(main) = main_domain(release).cloned() else { return create_route(release, missing) };
+    for released in release.objects.values_mut() {
+        if let Definition::Route(route) = &mut released.definition
+            && route.domain.contains(&main)
+        {
+            route.domain.extend(missing.clone());
+        }
+    }
+    Ok(())
+}
+
+/// A route goes with its last domain.
+pub(super) fn remove(release: &mut Release, domains: &[Domain]) {
+    release.objects.retain(|_, released| match &mut released.definition {
+        Definition::Route(route) if !route.domain.is_empty() => {
+            route.domain.retain(|domain| !domains.contains(domain));
+            !route.domain.is_empty()
+        }
+        _ => true,
+    });
+}
+
+fn main_domain(release: &Release) -> Option<&Domain> {
+    let sites = || release.routes().filter(|(_, route)| route.redirect.is_none() && !route.domain.is_empty());
+    let of_web = sites().find(|(name, route)| is_web(name) || route.service.as_ref().is_some_and(is_web));
+    let has_web = release.groups().any(|(name, _)| is_web(name));
+    let (_, route) = if has_web { of_web? } else { of_web.or(sites().next())? };
+    route.domain.first()
+}
+
+fn create_route(release: &mut Release, domains: Vec<Domain>) -> Result<(), DeployError> {
+    let is_alone = release.groups().count() == 1;
+    let web = release.groups().find(|(name, _)| is_alone || is_web(name));
+    let web = web.filter(|(name, _)| !release.objects.contains_key(&Ref::new(Kind::Route, name)));
+    let Some((name, service)) = web.and_then(|(name, group)| Some((name.clone(), group.service.clone()?))) else {
+        return Err(DeployError::NoWebGroup(domains[0].clone()));
+    };
+    let route = Route { domain: domains, service: Some(service), ..Route::default() };
+    let released = ReleaseObject { definition: Definition::Route(Box::new(route)), files: None };
+    release.objects.insert(Ref::new(Kind::Route, &name), released);
+    // The same default as for a `domain` in the spec.
+    if let Some(released) = release.objects.get_mut(&Ref::new(Kind::Group, &name))
+        && let Definition::Group { spec, .. } = &mut released.definition
+        && spec.size == 1
+        && spec.placement.per_node.is_none()
+        && spec.update.max_surge == Update::default().max_surge
+        && can_run_twice(spec)
+    {
+        spec.update.max_surge = 1;
+        spec.update.max_unavailable = 0;
+    }
+    Ok(())
+}

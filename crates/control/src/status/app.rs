@@ -1,0 +1,44 @@
+//! The part of the status that is about one app.
+
+use super::overview::{is_broken, is_whole};
+use super::{Overall, Status};
+use crate::features::app::{DeployDetails, Progress};
+use crate::features::route::RouteState;
+use regrow_model::{Kind, Name, Ref};
+use std::collections::BTreeSet;
+
+impl Status {
+    /// Leaves out the objects of others, and judges the health by the rest. The nodes stay: the app runs on them.
+    pub fn limit_to(&mut self, app: &DeployDetails) {
+        let objects: BTreeSet<&Ref> = app.objects.iter().chain(&app.commands).collect();
+        let owns = |kind, name: &Name| objects.contains(&Ref::new(kind, name));
+        self.deploys.retain(|deploy| deploy.name == app.status.name);
+        self.groups.retain(|group| owns(Kind::Group, &group.name));
+        self.machine_groups.retain(|group| owns(Kind::Group, &group.name));
+        self.services.retain(|service| owns(Kind::Service, &service.name));
+        self.routes.retain(|route| owns(Kind::Route, &route.name));
+        self.templates.retain(|template| owns(Kind::Template, &template.name));
+        self.waiting.retain(|waiting| {
+            let Ok(object) = waiting.object.parse::<Ref>() else { return false };
+            objects.contains(&object) || object.instance_id().is_some_and(|id| owns(Kind::Group, &id.group))
+        });
+        self.app = Some(app.status.shown_name().clone());
+        self.pools.clear();
+        self.health = self.health_of(app);
+    }
+
+    fn health_of(&self, app: &DeployDetails) -> Overall {
+        let has_route = |state| self.routes.iter().any(|route| route.state == state);
+        let is_deploying = app.status.state == Progress::Deploying;
+        let is_failing = self.groups.iter().any(|group| is_broken(group) || group.refused.is_some())
+            || self.templates.iter().any(|template| template.problem.is_some())
+            || has_route(RouteState::Failing);
+        if is_failing || app.status.commit.is_none() && !is_deploying {
+            Overall::Degraded
+        } else if is_deploying || has_route(RouteState::Starting) || !self.groups.iter().all(is_whole) {
+            Overall::Changing
+        } else {
+            Overall::Healthy
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! The settings of an app that are in none of its files.
+
+use super::{Edition, Rules};
+use crate::spec::EnvironmentValue;
+use crate::{Domain, Name};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Variables by name. A value that may be confidential is a secret of its own, which never changes.
+pub type Variables = BTreeMap<String, EnvironmentValue>;
+
+/// Part of each release. The next release begins with those of the current one, so a failed change leaves no trace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct AppSettings {
+    /// The edition that `rules` come from.
+    pub edition: Edition,
+    /// The app's defaults.
+    pub rules: Rules,
+    /// `None`: those of the last `--env-file`, which edition 1 keeps outside of releases.
+    pub variables: Option<Variables>,
+    /// For each secret that a Compose file has brought along, the stored one with this release's value.
+    pub secrets: BTreeMap<Name, Name>,
+    /// The domains from `regrow domain add`.
+    pub domains: Vec<Domain>,
+    /// The names that the app had before its names were local.
+    pub kept_names: KeptNames,
+}
+
+/// Names that stay as they are, so that nothing restarts and no volume starts empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct KeptNames {
+    /// Those of groups, services, routes, templates, jobs and schedules.
+    pub objects: BTreeSet<String>,
+    /// Those of Docker's volumes and networks.
+    pub in_docker: BTreeSet<String>,
+}
+
+/// A difference to whichever settings are current when its turn comes, so that concurrent changes add up.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SettingsChange {
+    /// The edition that was asked for.
+    pub edition: Option<Edition>,
+    /// `None` removes a variable.
+    pub variables: BTreeMap<String, Option<EnvironmentValue>>,
+    /// An `--env-file` of edition 1 replaces all variables.
+    pub resets_variables: bool,
+    /// Databases get the variables too, and restart for them.
+    pub reaches_databases: bool,
+    /// Replaces [`AppSettings::secrets`], unless it is empty.
+    pub secrets: BTreeMap<Name, Name>,
+    /// Domains to serve.
+    pub added_domains: Vec<Domain>,
+    /// Domains not to serve any more.
+    pub removed_domains: Vec<Domain>,
+}
+
+impl AppSettings {
+    /// Those of a new app.
+    pub fn of_edition(edition: Edition) -> AppSettings {
+        AppSettings { edition, rules: edition.rules(), ..AppSettings::default() }
+    }
+
+    /// Whether release 0.2.0 has all of them.
+    pub fn is_default(&self) -> bool {
+        *self == AppSettings::default()
+    }
+
+    /// The stored secrets with its values.
+    pub fn stored_secrets(&self) -> impl Iterator<Item = &Name> {
+        self.variables.iter().flat_map(Variables::values).filter_map(secret_of).chain(self.secrets.values())
+    }
+}
+
+impl SettingsChange {
+    /// The stored secrets with its values.
+    pub fn stored_secrets(&self) -> impl Iterator<Item = &Name> {
+        self.variables.values().flatten().filter_map(secret_of).chain(self.secrets.values())
+    }
+}
+
+/// The secret that has the whole value of a variable.
+pub fn secret_of(value: &EnvironmentValue) -> Option<&Name> {
+    match value {
+        EnvironmentValue::Secret(whole) => Some(&whole.secret),
+        EnvironmentValue::Text(_) => None,
+    }
+}

@@ -1,0 +1,75 @@
+//! The additions to the checks of an instance that has not been healthy yet.
+
+use super::request;
+use crate::provider::docker::Containers;
+use regrow_model::InstanceId;
+use regrow_model::app::{SiteRequest, StartChecks};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The first request often loads the whole app.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+/// Each failed request may write a stack trace into the app's log.
+const FAILURE_PAUSE: Duration = Duration::from_millis(500);
+/// A search for listeners reads all processes of the machine.
+const SEARCH_PERIOD: Duration = Duration::from_secs(3);
+
+/// Explains a failed check by the addresses that the process listens on instead.
+pub(super) struct ListenerSearch {
+    searched_at: Instant,
+    finding: Option<String>,
+}
+
+/// Whether an instance with an open port works, and the reason. `None`: that cannot be found out now.
+pub(super) async fn run(
+    checks: &StartChecks,
+    authority: &str,
+    containers: &Containers,
+    instance: &InstanceId,
+    incarnation: u64,
+) -> Option<(bool, String)> {
+    let mut result = containers.run_healthcheck(instance, incarnation).await?;
+    if let ((true, _), Some(site)) = (&result, &checks.request) {
+        let failure = |why| (false, format!("GET {} worked in the last release, and now gets {why}", site.path));
+        result = match request::look(&site.to(&format!("http://{authority}")), REQUEST_TIMEOUT).await {
+            // The page of an error can show anything, so it is left out.
+            Ok((status, _)) if SiteRequest::is_error(status) => failure(format!("status {status}")),
+            Ok((status, _)) => (true, format!("GET {} gets status {status}", site.path)),
+            Err(why) => failure(format!("no response ({why})")),
+        };
+    }
+    if let (false, _) = result {
+        tokio::time::sleep(FAILURE_PAUSE).await;
+    }
+    Some(result)
+}
+
+impl ListenerSearch {
+    pub(super) fn new() -> ListenerSearch {
+        ListenerSearch { searched_at: Instant::now(), finding: None }
+    }
+
+    pub(super) async fn finding(&mut self, pid: u32, address: &str, port: u16) -> Option<String> {
+        if self.searched_at.elapsed() >= SEARCH_PERIOD {
+            let expected = SocketAddr::new(address.parse::<IpAddr>().ok()?, port);
+            let listeners = tokio::task::spawn_blocking(move || crate::port::listeners_of_session(pid)).await.ok()?;
+            self.finding = mismatch(&listeners, expected);
+            self.searched_at = Instant::now();
+        }
+        self.finding.clone()
+    }
+}
+
+fn mismatch(listeners: &[SocketAddr], expected: SocketAddr) -> Option<String> {
+    let on_port = || listeners.iter().filter(|listener| listener.port() == expected.port());
+    if on_port().any(|listener| listener.ip().is_unspecified() || listener.ip() == expected.ip()) {
+        return None;
+    }
+    Some(match on_port().next() {
+        Some(other) => {
+            format!("the program listens only on {}: use $ADDRESS ({}) or 0.0.0.0", other.ip(), expected.ip())
+        }
+        None => format!("the program listens on port {}: use $PORT ({})", listeners.first()?.port(), expected.port()),
+    })
+}

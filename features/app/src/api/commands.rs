@@ -1,0 +1,54 @@
+//! The routes of the everyday commands that make no release.
+
+use super::SiteResponse;
+use super::http::Backend;
+use crate::client::sites;
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::routing::{MethodRouter, post};
+use axum::{Extension, Json};
+use regrow_agent::api::cluster::{by, command, may_use};
+use regrow_api::AgentError;
+use regrow_api::access::RequestContext;
+use regrow_api::mount::name;
+use regrow_api::wire::Refusal;
+use regrow_control::features::app::Operation;
+use regrow_control::reconcile::Command;
+use regrow_model::spec::EnvironmentValue;
+use std::collections::BTreeMap;
+
+pub(super) fn operation(read: fn(Bytes) -> Result<Operation, Refusal>) -> MethodRouter<Backend> {
+    post(
+        move |backend: State<Backend>, Path(app): Path<String>, caller: Extension<RequestContext>, body: Bytes| async move {
+            command(&backend.agent, by(&caller, Command::App(name(&app)?, Box::new(read(body)?)))).await
+        },
+    )
+}
+
+/// It needs the permissions of a deploy, whose code could print the values too. As a `POST`, it is in the audit log.
+pub(super) async fn reveal(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    caller: Extension<RequestContext>,
+) -> Result<Json<BTreeMap<String, String>>, Refusal> {
+    let variables = backend.deploys.inspect(name(&app)?, |deploy| Ok(deploy.variables(&deploy.settings()))).await?;
+    let mut values = BTreeMap::new();
+    for (variable, value) in variables {
+        let text = match value {
+            EnvironmentValue::Text(text) => text,
+            EnvironmentValue::Secret(whole) => {
+                may_use(&caller, whole.secret.as_str())?;
+                backend.agent.secret(&whole.secret).await.map_err(AgentError::Unavailable)?.expose().to_owned()
+            }
+        };
+        values.insert(variable, text);
+    }
+    Ok(Json(values))
+}
+
+pub(super) async fn visit(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+) -> Result<Json<Vec<SiteResponse>>, Refusal> {
+    Ok(Json(sites::visit(&backend.agent, name(&app)?).await?))
+}

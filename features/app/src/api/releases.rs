@@ -1,0 +1,267 @@
+//! Plans and queues a release: that of an upload, or an amendment. Both are checked before anything is stored.
+
+use super::http::Backend;
+use super::values::{NewValues, with_secrets};
+use super::{Amended, Diff, NewChange, NewRelease, Queued};
+use crate::decide::spec_files::naming;
+use crate::requests::refusal;
+use crate::tasks::builder;
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::{Extension, Json};
+use regrow_agent::api::cluster::{by, may_use};
+use regrow_api::AgentError;
+use regrow_api::access::RequestContext;
+use regrow_api::mount::{name, read, usage};
+use regrow_api::wire::Refusal;
+use regrow_control::apply::Difference;
+use regrow_control::features::app::{Deploy, DeployError, Operation, ReleaseError, Upload, groups_without, variables};
+use regrow_control::reconcile::{Answer, Command};
+use regrow_model::app::{CommitId, CommitInfo, Release, SettingsChange};
+use regrow_model::{CauseId, Name};
+use regrow_node::clock::now;
+use std::collections::BTreeSet;
+
+/// Characters that the history keeps of an author or a subject.
+const TEXT_MAX: usize = 200;
+/// The limit of an upload's project as JSON.
+const PROJECT_BYTES_MAX: usize = 16 << 10;
+
+type Changed<T> = Result<(Extension<CauseId>, Json<T>), Refusal>;
+
+/// The effect of a release that would be accepted.
+struct ReleasePlan {
+    differences: Vec<Difference>,
+    variables: BTreeSet<String>,
+    unreached: BTreeSet<Name>,
+}
+
+/// One request about an upload.
+struct UploadRequest<'a> {
+    backend: &'a Backend,
+    caller: &'a RequestContext,
+    app: &'a Name,
+    release: &'a NewRelease,
+}
+
+pub(super) async fn plan(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    caller: Extension<RequestContext>,
+    body: Bytes,
+) -> Result<Json<Diff>, Refusal> {
+    let request = UploadRequest { backend: &backend, caller: &caller, app: &name(&app)?, release: &read(body)? };
+    let (change, values) = request.change().await?;
+    let plan = request.plan(change, &values).await?;
+    let variables = plan.as_ref().map(|plan| plan.variables.clone()).unwrap_or_default();
+    let id = CommitId::of_upload(request.release.tree, &new_cause());
+    Ok(Json(Diff { variables, ..Diff::new(id, plan.map(|plan| plan.differences)) }))
+}
+
+pub(super) async fn release(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    caller: Extension<RequestContext>,
+    body: Bytes,
+) -> Changed<Queued> {
+    let app = name(&app)?;
+    let release = NewRelease { new_secrets: Vec::new(), ..read(body)? };
+    if serde_json::json!(release.project).to_string().len() > PROJECT_BYTES_MAX {
+        return Err(usage(format!("`project` has more than {PROJECT_BYTES_MAX} bytes")));
+    }
+    let request = UploadRequest { backend: &backend, caller: &caller, app: &app, release: &release };
+    let (change, values) = request.change().await?;
+    let plan = request.plan(change.clone(), &values).await?;
+    let plan = plan.map_err(|why| AgentError::Refused(format!("{app} was not deployed: {why}")))?;
+    let id = CommitId::of_upload(release.tree, &new_cause());
+    let info = CommitInfo {
+        id: id.clone(),
+        author: author(&release.author, &caller),
+        subject: one_line(&release.subject),
+        upload: Some(release.tree),
+        change: (change != SettingsChange::default()).then(|| Box::new(change)),
+    };
+    let values = values.seal().await?;
+    let folder = backend.deploys.folder_of_new(&app);
+    let upload = Upload { info, folder, settings: release.settings, project: release.project, values };
+    let answer = backend.agent.command(by(&caller, Command::Upload(app, Box::new(upload)))).await?;
+    Ok((Extension(answer.cause.clone()), Json(plan.queued(id, &answer))))
+}
+
+pub(super) async fn amend(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    caller: Extension<RequestContext>,
+    body: Bytes,
+) -> Changed<Amended> {
+    let app = name(&app)?;
+    let asked: NewChange = read(body)?;
+    let known =
+        backend.deploys.inspect(app.clone(), |deploy| Ok((deploy.variables(&deploy.settings()), secrets_of(deploy))));
+    let (current, secrets) = known.await?;
+    // A variable such as `LD_PRELOAD` can send the app's secrets anywhere.
+    may_use_all(&caller, &secrets)?;
+    let mut change = SettingsChange {
+        reaches_databases: asked.databases,
+        added_domains: asked.add_domains,
+        removed_domains: asked.remove_domains,
+        ..SettingsChange::default()
+    };
+    let mut values = NewValues::new(&backend.agent, &app);
+    for (variable, text) in asked.variables {
+        let value = match text {
+            Some(text) => Some(values.variable(&variable, &text, &current).await?),
+            None => None,
+        };
+        change.variables.insert(variable, value);
+    }
+    may_use_all(&caller, change.stored_secrets())?;
+    let plan = plan_amendment(&backend, app.clone(), change.clone(), values.names()).await?;
+    let id = CommitId::of_amendment(&change, &new_cause());
+    let info = CommitInfo {
+        id: id.clone(),
+        author: author(&asked.author, &caller),
+        subject: one_line(&subject_of(&change)),
+        upload: None,
+        change: Some(Box::new(change)),
+    };
+    let operation = Operation::Amend(info, values.seal().await?);
+    let answer = backend.agent.command(by(&caller, Command::App(app, Box::new(operation)))).await?;
+    Ok((Extension(answer.cause.clone()), Json(Amended { queued: plan.map(|plan| plan.queued(id, &answer)) })))
+}
+
+impl<'a> UploadRequest<'a> {
+    /// The upload's change of the app's settings, and the values that it needs.
+    async fn change(&self) -> Result<(SettingsChange, NewValues<'a>), Refusal> {
+        let known = self.inspect(Vec::new(), |deploy| {
+            Ok((deploy.inputs(None)?, deploy.variables(&deploy.settings()), secrets_of(deploy)))
+        });
+        let (inputs, variables, in_use) = known.await?;
+        let mut change = SettingsChange {
+            edition: self.release.edition,
+            resets_variables: self.release.settings.environment.is_some() && inputs.settings.variables.is_some(),
+            ..SettingsChange::default()
+        };
+        let mut values = NewValues::new(&self.backend.agent, self.app);
+        for (variable, text) in &self.release.variables {
+            change.variables.insert(variable.clone(), Some(values.variable(variable, text, &variables).await?));
+        }
+        let naming = naming(&inputs);
+        for (secret, text) in &self.release.secrets {
+            let stored = values.secret(naming.prefix.short(secret), text, in_use.get(&naming.secret(secret))).await?;
+            change.secrets.insert(secret.clone(), stored);
+        }
+        // The plan says whether a value is the present one.
+        if !change.variables.is_empty() || !change.secrets.is_empty() {
+            may_use_all(self.caller, &in_use)?;
+        }
+        Ok((change, values))
+    }
+
+    /// The inner error is the reason for which the release would be refused.
+    async fn plan(
+        &self,
+        change: SettingsChange,
+        values: &NewValues<'_>,
+    ) -> Result<Result<ReleasePlan, builder::BuildError>, Refusal> {
+        let inputs = self.inspect(Vec::new(), move |deploy| deploy.inputs(Some(&change))).await?;
+        may_use_all(self.caller, &Vec::from_iter(inputs.wanted.spec.environment_secrets()))?;
+        may_use_all(self.caller, inputs.settings.stored_secrets())?;
+        let build = match builder::read_upload(&self.backend.deploys, inputs, self.release.tree).await {
+            Ok(build) => build,
+            Err(why) => return Ok(Err(why)),
+        };
+        for definition in build.resolved.definitions().values() {
+            may_use_all(self.caller, &definition.secrets())?;
+        }
+        let set_by_client = self.release.new_secrets.clone();
+        let assumed = [values.names(), set_by_client.clone()].concat();
+        let plan = move |deploy: Deploy<'_>| -> Result<ReleasePlan, ReleaseError> {
+            deploy.check_new_secrets(&set_by_client)?;
+            let release = build.release(deploy)?;
+            Ok(ReleasePlan::new(deploy, &release, deploy.preview_new(&release, now())?))
+        };
+        Ok(self.inspect(assumed, move |deploy| Ok(plan(deploy))).await?.map_err(Into::into))
+    }
+
+    /// Computes something from the app as it will be with the upload's flags, and with the `assumed` secrets.
+    async fn inspect<T: Send + 'static>(
+        &self,
+        assumed: Vec<Name>,
+        look: impl FnOnce(Deploy<'_>) -> Result<T, DeployError> + Send + 'static,
+    ) -> Result<T, AgentError> {
+        let app = self.app.clone();
+        let folder = self.backend.deploys.folder_of_new(&app);
+        let settings = self.release.settings.clone();
+        let result = self.backend.agent.dry_run(move |snapshot| {
+            Deploy::for_upload(&with_secrets(&snapshot.view, assumed), &app, &folder, &settings, &new_cause(), look)
+        });
+        result.await?.flatten().map_err(refusal)
+    }
+}
+
+impl ReleasePlan {
+    fn new(deploy: Deploy<'_>, release: &Release, differences: Vec<Difference>) -> ReleasePlan {
+        let variables = variables::changed(&deploy.variables(&deploy.settings()), &deploy.variables(&release.settings));
+        let unreached = variables.iter().flat_map(|variable| groups_without(release, variable)).collect();
+        ReleasePlan { differences, variables, unreached }
+    }
+
+    fn queued(self, commit: CommitId, answer: &Answer) -> Queued {
+        let ReleasePlan { differences, variables, unreached } = self;
+        Queued { commit, differences, revision: answer.revision, at: Some(now()), variables, unreached }
+    }
+}
+
+/// `None`: the app has no release to amend.
+async fn plan_amendment(
+    backend: &Backend,
+    app: Name,
+    change: SettingsChange,
+    assumed: Vec<Name>,
+) -> Result<Option<ReleasePlan>, AgentError> {
+    let plan = backend.agent.dry_run(move |snapshot| -> Result<_, ReleaseError> {
+        let view = with_secrets(&snapshot.view, assumed);
+        let deploy = Deploy::of(&view, &app)?;
+        if deploy.state.current.is_none() {
+            deploy.check_amendment(&change, deploy.current())?;
+            return Ok(None);
+        }
+        let release = deploy.amended(&change)?;
+        deploy.check_amendment(&change, &release)?;
+        Ok(Some(ReleasePlan::new(deploy, &release, deploy.preview(&release, now())?)))
+    });
+    plan.await?.map_err(|why| AgentError::Refused(format!("{why}\n  nothing was changed")))
+}
+
+fn secrets_of(deploy: Deploy<'_>) -> BTreeSet<Name> {
+    let of_objects = deploy.current().all().flat_map(|(_, object)| object.definition.secrets());
+    of_objects.chain(deploy.settings().stored_secrets().cloned()).collect()
+}
+
+fn may_use_all<'a>(caller: &RequestContext, secrets: impl IntoIterator<Item = &'a Name>) -> Result<(), Refusal> {
+    secrets.into_iter().try_for_each(|secret| may_use(caller, secret.as_str()))
+}
+
+/// As `set API_KEY, unset DEBUG`.
+fn subject_of(change: &SettingsChange) -> String {
+    let variables = change.variables.iter().map(|(name, value)| match value {
+        Some(_) => format!("set {name}"),
+        None => format!("unset {name}"),
+    });
+    let added = change.added_domains.iter().map(|domain| format!("add {domain}"));
+    let removed = change.removed_domains.iter().map(|domain| format!("remove {domain}"));
+    Vec::from_iter(variables.chain(added).chain(removed)).join(", ")
+}
+
+fn author(reported: &str, caller: &RequestContext) -> String {
+    if reported.is_empty() { caller.caller().name().to_string() } else { one_line(reported) }
+}
+
+fn one_line(text: &str) -> String {
+    text.chars().filter(|c| !c.is_control()).take(TEXT_MAX).collect()
+}
+
+fn new_cause() -> CauseId {
+    CauseId::new(now(), regrow_sys::random::random())
+}

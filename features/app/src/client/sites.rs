@@ -1,0 +1,74 @@
+//! Requests the first page of an app's sites, before and after a release.
+
+use crate::api::SiteResponse;
+use futures_util::future::join_all;
+use regrow_agent::Agent;
+use regrow_api::AgentError;
+use regrow_control::features::app::{Deploy, sites};
+use regrow_control::features::route;
+use regrow_http::authority;
+use regrow_model::app::{App, Release, SiteRequest};
+use regrow_model::{Name, View};
+use regrow_node::look_request;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(8);
+
+/// A request through a proxy.
+struct Visit {
+    route: Name,
+    request: SiteRequest,
+    proxy: String,
+    is_only_evidence: bool,
+}
+
+/// The requests that the running release responds to without an error, by the service that gets them in the next one.
+pub(crate) async fn working_requests(agent: &Agent, app: &Name, next: &Release) -> BTreeMap<Name, SiteRequest> {
+    let name = app.clone();
+    let next = next.clone();
+    let baselines =
+        agent.report(move |snapshot| Deploy::of(&snapshot.view, &name).map(|deploy| deploy.baselines(&next)));
+    let Ok(Ok(baselines)) = baselines.await else { return BTreeMap::new() };
+    let tried = baselines.into_iter().map(|baseline| async move {
+        let origin = format!("http://{}", authority(&baseline.address, baseline.port));
+        let status = look_request(&baseline.request.to(&origin), TIMEOUT).await.map(|(status, _)| status);
+        tracing::debug!("deploy/{app}: the running release at {origin} responds with {status:?}");
+        status.is_ok_and(|status| !SiteRequest::is_error(status)).then_some((baseline.service, baseline.request))
+    });
+    join_all(tried).await.into_iter().flatten().collect()
+}
+
+/// Requests each site from one of the cluster's proxies. DNS may not point there yet.
+pub(crate) async fn visit(agent: &Agent, app: Name) -> Result<Vec<SiteResponse>, AgentError> {
+    let node = agent.node.clone();
+    let visits = agent.report(move |snapshot| visits(&snapshot.view, &app, &node)).await?;
+    let responses = visits.into_iter().flatten().map(|Visit { route, request, proxy, is_only_evidence }| async move {
+        let result = look_request(&request.to(&proxy), TIMEOUT).await.map(|(status, _)| status);
+        tracing::debug!("route/{route} at {proxy} responds with {result:?}");
+        SiteResponse { route, status: result.clone().ok(), error: result.err(), is_only_evidence }
+    });
+    Ok(join_all(responses).await)
+}
+
+fn visits(view: &View, app: &Name, this_node: &Name) -> Option<Vec<Visit>> {
+    let release = App::of(view, app)?.current();
+    let settings = view.cluster.as_ref().map(|cluster| cluster.proxy.clone()).unwrap_or_default();
+    let mut nodes = [this_node].into_iter().chain(view.nodes.keys());
+    let node = view.nodes.get(nodes.find(|node| route::runs_proxy(view, node) && !view.is_unreachable(node))?)?;
+    let fixed = settings.address.filter(|address| !address.is_unspecified());
+    let address = fixed.map_or_else(|| node.address.clone(), |address| address.to_string());
+    let visits = release.routes().filter(|(_, route)| route.maintenance.is_none()).filter_map(|(name, route)| {
+        let service =
+            route.service.as_ref().filter(|service| view.endpoints.get(*service).is_some_and(|all| !all.is_empty()))?;
+        let request = sites::first_page(route)?;
+        let proxy = if request.is_secure {
+            format!("https://{}", authority(&address, settings.https))
+        } else {
+            format!("http://{}", authority(&address, settings.http))
+        };
+        let is_only_evidence = release.settings.rules.start_checks && sites::checks_only_port(release, service);
+        Some(Visit { route: name.clone(), request, proxy, is_only_evidence })
+    });
+    Some(visits.collect())
+}

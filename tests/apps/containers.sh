@@ -1,0 +1,50 @@
+#!/bin/bash
+# Edition 2 with Docker: an image's HEALTHCHECK counts, and the values of a Compose file belong to its release.
+# shellcheck source=tests/delivery/lib.sh
+. "$REPOSITORY/tests/delivery/lib.sh"
+
+mount -t tmpfs none /dev/shm
+mkdir -p /var/lib/docker shop/bin wiki
+mount -t tmpfs none /var/lib/docker
+start 1 docker dockerd
+soon docker version
+export REGROW_DATA=$PWD/n1
+agent 1 --master-key master.key --edition 2
+page() { curl -fsSk "https://$1.localhost" | xargs; }
+
+cp /bin/busybox shop/bin
+echo one | tee shop/index.html >shop/ready
+cat >shop/Dockerfile <<'END'
+FROM scratch
+COPY . /
+EXPOSE 3000
+HEALTHCHECK --interval=10m --start-period=1s CMD ["busybox", "cat", "/ready"]
+CMD ["busybox", "httpd", "-f", "-p", "3000"]
+END
+regrow deploy -C shop --domain shop.localhost
+docker tag "$(docker ps --latest --format '{{.Image}}')" box
+rm shop/ready
+echo two >shop/index.html
+has 'rolled back.*its HEALTHCHECK fails.*/ready' exits 1 regrow deploy -C shop
+is one page shop
+
+docker run --rm -v old-pages:/pages box busybox sh -c 'echo old >/pages/index.html'
+cat >wiki/compose.yaml <<'END'
+services:
+  web:
+    image: box
+    init: true
+    ports: ["8000:3000"]
+    environment: ["PASSWORD=${PASSWORD}"]
+    volumes: ["old-pages:/pages"]
+    command: [busybox, sh, -c, 'echo "$$PASSWORD" >>/pages/index.html; exec busybox httpd -f -h /pages -p 3000']
+volumes: {old-pages: {external: true}}
+END
+echo PASSWORD=first >wiki/.env
+regrow deploy -C wiki --domain wiki.localhost
+has 'is unchanged' regrow deploy -C wiki
+echo PASSWORD=second >wiki/.env
+regrow deploy -C wiki
+has 'Compose file sets PASSWORD' exits 3 regrow env set PASSWORD=third --app wiki
+regrow rollback --app wiki
+is 'old first second first' page wiki

@@ -1,0 +1,25 @@
+# A web server that responds with its file `version`, its variable GREETING, and the row of its database if it has one.
+use strict;
+use IO::Socket::INET;
+
+die "cannot use this greeting\n" if $ENV{GREETING} eq 'wrong';
+$SIG{PIPE} = 'IGNORE';
+chomp(my $version = `cat version`);
+my $address = $ENV{LISTEN} // "$ENV{ADDRESS}:$ENV{PORT}";
+my $listener = IO::Socket::INET->new(LocalAddr => $address, Listen => 50, ReuseAddr => 1) or die $!;
+print STDERR "serving $version\n";
+
+sub row {
+    my $database = IO::Socket::INET->new($ENV{DATABASE}) or return '';
+    print $database "GET /row HTTP/1.0\r\n\r\n";
+    return (<$database>)[-1] =~ s/\n//r;
+}
+
+while (my $client = $listener->accept) {
+    my $request = <$client> or next;
+    while (<$client>) { last if /^\r?$/ }
+    my @row = $ENV{DATABASE} ? row() : ();
+    my $status = $ENV{STATUS} // (@row && !$row[0] ? 500 : 200);
+    my $body = join ' ', $version, $ENV{GREETING} // '-', @row;
+    print $client "HTTP/1.0 $status Status\r\nContent-Length: ", length $body, "\r\n\r\n$body";
+}

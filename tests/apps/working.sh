@@ -1,0 +1,40 @@
+#!/bin/bash
+# Without a check, a release must respond as well as the last one did. Each failure names its cause.
+# shellcheck source=tests/apps/lib.sh
+. "$REPOSITORY/tests/apps/lib.sh"
+
+own_node 1
+cp "$REPOSITORY/tests/apps/server.pl" shop
+echo one >shop/version
+cat >shop/regrow.yaml <<'END'
+edition: 2
+app: shop
+groups:
+  web: {command: [perl, server.pl], domain: shop.test, drain: 0s, update: {health_within: 12s}}
+END
+change() { regrow env "$@" --app shop; }
+
+echo "--- a first release of only errors gets no URL, and does not hold up its repair"
+echo STATUS=500 >first.env
+exits 1 deploy --env-file first.env --json >result
+is '[]' jq .urls result
+has 'https://shop.test responds with status 500' jq .failure result
+has 'responds with status 501' exits 1 change set STATUS=501
+change set STATUS=404
+change unset STATUS
+
+echo "--- a later one never gets a request"
+regrow proxy ca >roots.pem
+web=$(group_pids shop-web)
+has 'rolled back.*GET / worked in the last release, and now gets status 500' exits 1 change set STATUS=500
+is "$web" group_pids shop-web
+is 'one -' get https://shop.test
+
+echo "--- causes"
+has 'listens on port 3000: use .PORT' exits 1 change set LISTEN=0.0.0.0:3000
+# shellcheck disable=SC2016
+sed -i 's/drain:/environment: {LISTEN: "127.0.0.1:${PORT}"}, &/' shop/regrow.yaml
+has 'listens only on 127.0.0.1: use .ADDRESS' exits 1 deploy
+sed -i 's/perl,/perl7,/' shop/regrow.yaml
+has 'rolled back.*perl7' exits 1 deploy
+is "$web" group_pids shop-web
