@@ -101,7 +101,7 @@ def named_blocks(page: Path, mark: str) -> dict[str, str]:
 def find_cases() -> Iterator[Case]:
     for page in [ROOT / "docs" / TUTORIAL, ROOT / "docs/concepts.md", *sorted((ROOT / "docs/guide").glob("*.md"))]:
         for block in blocks(page):
-            if not re.search(r"(?m)^cluster:", block.text):
+            if not re.search(r"(?m)^app:" if page.name == TUTORIAL else r"(?m)^cluster:", block.text):
                 continue
             if block.words[:1] == ["yaml"]:
                 yield Case(page, block)
@@ -223,17 +223,20 @@ def run_tutorial(case: Case) -> str:
     write_files(case)
     session = "".join(block.text for block in blocks(case.page) if block.words == ["console", "run"])
     first, *steps = re.split(r"(?m)^\$ ", session)[1:]
-    if first != "regrow up\n":
-        raise Failure("the first command is not `regrow up`")
-    up = start("up")
-    wait_for_start(up, lambda: "Press Ctrl-C" in Path("agent.log").read_text())
+    if not first.startswith("regrow agent "):
+        raise Failure("the first command is not `regrow agent`")
+    # The page puts the agent's files outside the app's folder. Here they are inside, and must not be shipped.
+    Path(".regrowignore").write_text("/.*\nagent.log\n*.key\n")
+    os.environ["REGROW_DATA"] = str(Path(".regrow").resolve())
+    agent = start(*first.split()[1:])
+    wait_for_start(agent, lambda: shell("regrow status --all").returncode == 0)
     for step in steps:
         command, _, shown = step.partition("\n")
         printed = shell(command).stdout
         if not fits(shown, printed):
             raise Failure(f"`{command}` printed\n{printed}\nbut the page shows\n{shown}")
-    if up.wait(WAIT_S) != 0:
-        raise Failure(f"`regrow up` exited with {up.returncode}")
+    if agent.wait(WAIT_S) != 0:
+        raise Failure(f"the agent exited with {agent.returncode}")
     return f"{len(steps) + 1} commands print what the page shows"
 
 
