@@ -1,5 +1,6 @@
 //! The planners under faults.
 
+mod apps;
 mod edits;
 mod fleet;
 mod planted;

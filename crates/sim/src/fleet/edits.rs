@@ -263,7 +263,7 @@ impl Fleet<'_> {
     }
 
     /// Carries out a command as an agent with a current view does.
-    fn command(&mut self, command: &Command) -> Result<(), OrderError> {
+    pub(super) fn command(&mut self, command: &Command) -> Result<(), OrderError> {
         let now = self.timeline.now();
         let (_, recorded) = command.work_out(self.store.truth(), &CauseId::new(now, 0), now)?;
         if !recorded.changes.is_empty() {
@@ -282,7 +282,7 @@ impl Fleet<'_> {
         self.editor.as_mut().expect("a run with edits")
     }
 
-    fn draw_below(&mut self, count: usize) -> usize {
+    pub(super) fn draw_below(&mut self, count: usize) -> usize {
         self.rng.between(0, count as u64 - 1) as usize
     }
 }

@@ -7,7 +7,7 @@ impl Fleet<'_> {
     pub(super) fn run_failover(&mut self, host: usize) {
         let (now, judge) = (self.timeline.now(), &mut self.hosts[host]);
         let before = std::mem::take(&mut judge.silent_since);
-        let Some(agent) = judge.agent.as_ref().filter(|_| !judge.paused && self.network.store[host]) else { return };
+        let Some(agent) = judge.agent.as_ref().filter(|_| judge.gossips() && self.network.store[host]) else { return };
         if is_accused(agent.view(), &judge.name) && judge.lease.is_some() {
             judge.lease = Some(now.after(LEASE));
         }

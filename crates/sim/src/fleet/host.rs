@@ -4,13 +4,15 @@ use super::network::Opinion;
 use super::proxy::Proxy;
 use super::sickness::Sickness;
 use super::watchdog::Watchdog;
+use super::worker::Uplink;
 use super::{BEAT, CHECKS, Fleet, LEASE, Step};
 use crate::seam::Operation;
 use crate::spec_generator::name;
 use crate::volumes::Volumes;
 use regrow_control::features::{group::at_most_one, instance, member::failover::Candidate};
 use regrow_control::reconcile::{CommitError, Input, Output, Reconciler, StoreChange, Ticket, Transaction};
-use regrow_model::key::{Change, Record};
+use regrow_control::workers::{Feeds, SilenceWatch};
+use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::Node;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::plan::CheckTarget;
@@ -44,6 +46,11 @@ pub(super) struct Host {
     pub(super) proxy: Proxy,
     pub(super) volumes: Volumes,
     pub(super) agent: Option<Reconciler>,
+    /// `None` on a control node.
+    pub(super) uplink: Option<Uplink>,
+    /// Of a control node, the feeds of its workers.
+    pub(super) feeds: Feeds,
+    pub(super) silence: SilenceWatch<Duration>,
     /// Which of its agents this is.
     pub(super) life: u64,
     pub(super) started: Time,
@@ -57,7 +64,7 @@ pub(super) struct Host {
     /// The revision at which its plans from the index and from a scan were last compared.
     compared: Revision,
     undelivered: Vec<StoreChange>,
-    delivering: bool,
+    pub(super) delivering: bool,
     wakes_at: Option<Time>,
     targets: Vec<CheckTarget>,
     pids: u32,
@@ -77,6 +84,9 @@ impl Host {
             proxy: Proxy::default(),
             volumes: Volumes::default(),
             agent: None,
+            uplink: None,
+            feeds: Feeds::default(),
+            silence: SilenceWatch::default(),
             life: 0,
             started: Time(0),
             slots: BTreeMap::new(),
@@ -96,14 +106,26 @@ impl Host {
     }
 
     /// The record that its agent writes.
-    fn record(&self, number: usize) -> Node {
+    pub(super) fn record(&self, number: usize) -> Node {
         let capacity = Some(Resources { memory_mib: self.memory_mib, millicpus: 2_000 });
         let (address, features) = (format!("10.0.0.{}", number + 1), regrow_model::feature::Feature::known());
-        Node { address, version: "1".to_owned(), since: self.started, capacity, features, ..Node::default() }
+        Node {
+            address,
+            version: "1".to_owned(),
+            since: self.started,
+            capacity,
+            features,
+            worker: self.uplink.is_some(),
+            ..Node::default()
+        }
     }
 
     /// Whether it answers gossip.
     pub(super) fn gossips(&self) -> bool {
+        self.is_running() && self.uplink.is_none()
+    }
+
+    pub(super) fn is_running(&self) -> bool {
         self.agent.is_some() && !self.paused
     }
 }
@@ -114,11 +136,18 @@ impl Fleet<'_> {
         if !self.hosts[host].up || self.hosts[host].agent.is_some() {
             return;
         }
-        if !self.network.store[host] || self.hosts[host].paused {
-            return self.timeline.plan(Duration::from_secs(1), Step::Start { host });
-        }
         let now = self.timeline.now();
-        let (changes, revision) = self.store.content();
+        let content = if self.hosts[host].paused {
+            None
+        } else if self.is_worker(host) {
+            self.hosts[host].started = now;
+            self.connect(host, true)
+        } else {
+            self.network.store[host].then(|| self.store.content())
+        };
+        let Some((changes, revision)) = content else {
+            return self.timeline.plan(Duration::from_secs(1), Step::Start { host });
+        };
         let one = &mut self.hosts[host];
         one.life += 1;
         (one.started, one.wakes_at, one.delivering, one.told_members, one.led) = (now, None, false, None, None);
@@ -150,6 +179,8 @@ impl Fleet<'_> {
     pub(super) fn kill_agent(&mut self, host: usize) {
         self.hosts[host].agent = None;
         self.hosts[host].targets.clear();
+        self.hosts[host].feeds = Feeds::default();
+        self.hosts[host].silence = SilenceWatch::default();
     }
 
     fn is(&self, host: usize, life: u64) -> bool {
@@ -162,9 +193,18 @@ impl Fleet<'_> {
         }
         let Some(input) = self.seam.tell(input) else { return };
         let now = self.timeline.now();
-        if let Some(agent) = &mut self.hosts[host].agent {
+        if let Host { agent: Some(agent), feeds, silence, .. } = &mut self.hosts[host] {
+            let keys: Vec<Key> = match &input {
+                Input::Changed { changes, .. } if !silence.is_empty() => {
+                    changes.iter().filter_map(|change| Key::parse(&change.key)).collect()
+                }
+                _ => Vec::new(),
+            };
+            keys.iter().for_each(|key| feeds.note(agent.view(), key));
             agent.input(input, now);
+            keys.iter().for_each(|key| feeds.note(agent.view(), key));
         }
+        self.flush_feeds(host);
         self.poll(host);
     }
 
@@ -244,19 +284,25 @@ impl Fleet<'_> {
         // What is put under a lease that has ended is refused.
         let leased = !transaction.changes.iter().any(|change| matches!(change, Change::Put(Record::Node(..))))
             || self.hosts[host].lease.is_some();
-        let result = if !self.network.store[host] || !leased {
+        let result = if self.is_worker(host) && leased {
+            self.commit_of_worker(host, transaction)
+        } else if !self.network.store[host] || !leased {
             Err(CommitError::Unavailable("the store does not answer".to_owned()))
         } else if !fenced || !self.store.holds(&transaction) {
             Err(CommitError::Conflict)
         } else {
-            self.judge_commit(host, &transaction);
-            let name = self.hosts[host].name.clone();
-            self.note(|| format!("{name} commits {}", said(&transaction)));
-            Ok(self.write(transaction))
+            Ok(self.commit(host, transaction))
         };
         let delay = self.rng.millis(0, 8);
         let input = Box::new(Input::Committed { ticket, result });
         self.timeline.plan(delay, Step::Tell { host, life, input });
+    }
+
+    pub(super) fn commit(&mut self, host: usize, transaction: Transaction) -> Revision {
+        self.judge_commit(host, &transaction);
+        let name = self.hosts[host].name.clone();
+        self.note(|| format!("{name} commits {}", said(&transaction)));
+        self.write(transaction)
     }
 
     /// Writes, and has every agent told.
@@ -265,13 +311,16 @@ impl Fleet<'_> {
         let Ok(revision) = self.store.commit(transaction) else { return self.store.revision() };
         let (changes, _) = self.store.deliver();
         for host in 0..self.hosts.len() {
-            self.hosts[host].undelivered.extend(changes.iter().cloned());
-            self.plan_delivery(host);
+            if !self.is_worker(host) {
+                self.hosts[host].undelivered.extend(changes.iter().cloned());
+                self.plan_delivery(host);
+            }
         }
+        self.follow_releases();
         revision
     }
 
-    fn plan_delivery(&mut self, host: usize) {
+    pub(super) fn plan_delivery(&mut self, host: usize) {
         if self.hosts[host].delivering || self.hosts[host].agent.is_none() {
             return;
         }
@@ -284,6 +333,9 @@ impl Fleet<'_> {
     pub(super) fn deliver(&mut self, host: usize, life: u64) {
         if !self.is(host, life) {
             return;
+        }
+        if self.is_worker(host) {
+            return self.deliver_to_worker(host, life);
         }
         if !self.network.store[host] {
             return self.timeline.plan(Duration::from_millis(500), Step::Deliver { host, life });
@@ -298,6 +350,9 @@ impl Fleet<'_> {
     pub(super) fn beat(&mut self, host: usize, life: u64) {
         if !self.is(host, life) {
             return;
+        }
+        if self.is_worker(host) {
+            return self.beat_of_worker(host, life);
         }
         self.timeline.plan(BEAT, Step::Beat { host, life });
         self.examine_disk(host, life);
@@ -383,6 +438,7 @@ impl Fleet<'_> {
         self.note(|| format!("{name} does {}", crate::cluster::acted(action)));
         if matches!(outcome, Outcome::Started { adopted: false, .. }) {
             self.use_data(host, action);
+            self.run_app_program(host, action);
         }
         self.tell(host, life, Input::Ended { ticket, outcome });
     }

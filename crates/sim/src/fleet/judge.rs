@@ -47,6 +47,10 @@ pub enum Rule {
     Whole,
     /// No two nodes have the same private address, and an instance gets one only on the active node that has it.
     Private,
+    /// In the end, all processes of an app have the code and the variables of one release that its users have asked for.
+    WholeRelease,
+    /// The release command of an upload starts at most once, and has succeeded before any other process has that code.
+    CommandOnce,
     /// Planning only what has changed gives the same plan as planning everything.
     Plans,
 }

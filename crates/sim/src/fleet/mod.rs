@@ -5,9 +5,11 @@
 //! some never come. Leases, the leader and its fence are etcd's. Processes start at once and are healthy,
 //! unless their node is sick. Nodes have different amounts of memory. With odd seeds, each runs a proxy. With every fifth,
 //! the private network is turned on and off. In the runs of [`run_edits`], an operator edits the spec of a database meanwhile.
+//! Those of [`run_apps`] have workers, and users who deploy two apps.
 //!
 //! What must hold is in [`Rule`]; a run is its seed.
 
+mod apps;
 mod edits;
 mod failover;
 mod host;
@@ -19,6 +21,7 @@ mod sickness;
 mod trouble;
 mod tunnel;
 mod watchdog;
+mod worker;
 
 pub use judge::Rule;
 
@@ -65,6 +68,8 @@ pub enum Scenario {
     FixedSpec,
     /// One database, whose spec changes all the time.
     Edits,
+    /// Two apps with the same names, whose code and variables change, on control nodes and workers.
+    Apps,
 }
 
 /// What was broken, and how it came to it.
@@ -91,6 +96,7 @@ impl fmt::Display for Broken {
         let tests = match self.scenario {
             Scenario::FixedSpec => "fleet",
             Scenario::Edits => "edits",
+            Scenario::Apps => "apps",
         };
         write!(f, "replay: SEED={} make t T={tests}::one_seed", self.seed)
     }
@@ -129,6 +135,16 @@ pub struct Tally {
     pub refused_edits: u32,
     /// Starts that did not find their data.
     pub refused_starts: u32,
+    /// Sessions that workers have opened.
+    pub sessions: u32,
+    /// Processes of apps that started on workers.
+    pub starts_on_workers: u32,
+    /// Releases that became current.
+    pub releases: u32,
+    /// Changes of variables among those.
+    pub amendments: u32,
+    /// Leaders that were lost while a release was queued, checked out, ran its command, was applied, and was rolled back.
+    pub lost_leaders: [u32; 5],
 }
 
 /// Something that is to happen.
@@ -145,6 +161,9 @@ enum Step {
     Tick,
     Begin,
     Edit,
+    ChangeApp,
+    LoseLeader { phase: usize },
+    Exit { host: usize, instance: InstanceId, incarnation: u64, code: i32 },
     End(Trouble),
 }
 
@@ -165,6 +184,7 @@ pub(crate) struct Fleet<'s> {
     /// The first node that each instance started on.
     data: BTreeMap<InstanceId, usize>,
     editor: Option<edits::SpecEditor>,
+    apps: Option<apps::Apps>,
     troubled: bool,
     switches_network: bool,
     tally: Tally,
@@ -181,6 +201,11 @@ pub fn run<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken
 /// The same for [`Scenario::Edits`].
 pub fn run_edits<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
     run_scenario(Scenario::Edits, seed, seam)
+}
+
+/// The same for [`Scenario::Apps`].
+pub fn run_apps<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
+    run_scenario(Scenario::Apps, seed, seam)
 }
 
 fn run_scenario<S: Seam>(scenario: Scenario, seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
@@ -200,7 +225,7 @@ pub fn judge(seed: u64, seam: &mut dyn Seam) -> Result<Tally, Rule> {
 fn attempt(scenario: Scenario, seed: u64, seam: &mut dyn Seam, traced: bool) -> Result<Tally, Broken> {
     let mut rng = Rng::new(seed);
     let trouble = rng.millis(TROUBLE.0 * 1_000, TROUBLE.1 * 1_000);
-    let mut fleet = Fleet::new(rng, seam, traced);
+    let mut fleet = Fleet::new(scenario, rng, seam, traced);
     let result = match scenario {
         Scenario::FixedSpec => {
             if seed % 2 == 1 {
@@ -210,6 +235,7 @@ fn attempt(scenario: Scenario, seed: u64, seam: &mut dyn Seam, traced: bool) -> 
             fleet.through(trouble)
         }
         Scenario::Edits => fleet.through_edits(trouble),
+        Scenario::Apps => fleet.through_releases(trouble / 2),
     };
     match result {
         Ok(()) => Ok(fleet.tally),
@@ -218,8 +244,11 @@ fn attempt(scenario: Scenario, seed: u64, seam: &mut dyn Seam, traced: bool) -> 
 }
 
 impl<'s> Fleet<'s> {
-    fn new(mut rng: Rng, seam: &'s mut dyn Seam, traced: bool) -> Fleet<'s> {
-        let count = usize::try_from(rng.between(2, 6)).unwrap_or(3);
+    fn new(scenario: Scenario, mut rng: Rng, seam: &'s mut dyn Seam, traced: bool) -> Fleet<'s> {
+        let count = match scenario {
+            Scenario::FixedSpec | Scenario::Edits => usize::try_from(rng.between(2, 6)).unwrap_or(3),
+            Scenario::Apps => apps::CONTROL_NODES + apps::WORKERS,
+        };
         let size = u32::try_from(rng.between(1, 8)).unwrap_or(3);
         let generator = SpecGenerator::fleet(&mut rng, size);
         let mut memory_mib = || rng.pick(&MEMORY_MIB).copied().unwrap_or_default();
@@ -237,6 +266,7 @@ impl<'s> Fleet<'s> {
             size,
             data: BTreeMap::new(),
             editor: None,
+            apps: None,
             troubled: true,
             switches_network: false,
             tally: Tally::default(),
@@ -327,6 +357,11 @@ impl<'s> Fleet<'s> {
             Step::Tick => self.tick(),
             Step::Begin => self.begin_trouble(),
             Step::Edit => self.edit(),
+            Step::ChangeApp => self.change_app(),
+            Step::LoseLeader { phase } => self.lose_leader(phase),
+            Step::Exit { host, instance, incarnation, code } => {
+                self.exit_app_program(host, instance, incarnation, code)
+            }
             Step::End(trouble) => self.end_trouble(trouble),
             Step::Start { host } => self.start_agent(host),
             Step::Tell { host, .. }

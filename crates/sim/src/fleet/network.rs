@@ -51,6 +51,8 @@ impl Fleet<'_> {
                 self.lease_ends(host);
             }
             self.run_failover(host);
+            self.watch_workers(host);
+            self.run_app_tasks(host);
             self.run_watchdog(host);
             self.run_proxy(host);
             self.report_tunnel(host);
@@ -79,7 +81,7 @@ impl Fleet<'_> {
             self.leader = None;
         }
         self.note(|| format!("the lease of {name} ends"));
-        let changes = vec![Change::Delete(Key::Node(name))];
+        let changes = vec![Change::Delete(Key::Session(name.clone())), Change::Delete(Key::Node(name))];
         self.write(Transaction { changes, ..Transaction::default() });
     }
 

@@ -74,6 +74,10 @@ impl Fleet<'_> {
             20..=22 => Trouble::NoRegistry { host },
             _ => return self.misjudge(host, other),
         };
+        self.suffer(trouble, length);
+    }
+
+    pub(super) fn suffer(&mut self, trouble: Trouble, length: Duration) {
         self.note(|| format!("--- {trouble:?} for {length:?}"));
         self.apply(&trouble, false);
         self.timeline.plan(length, Step::End(trouble));
@@ -163,7 +167,7 @@ impl Fleet<'_> {
 
     /// Asks the first agent that is there to drain a node, or to use it again.
     pub(super) fn drain(&mut self, host: usize, drained: bool) {
-        let Some(asked) = self.hosts.iter().position(|host| host.agent.is_some() && !host.paused) else { return };
+        let Some(asked) = self.hosts.iter().position(|host| host.gossips()) else { return };
         let goal = drained.then_some(NodeGoal::Drain);
         let command = Command::NodeGoal { node: self.hosts[host].name.clone(), goal, why: None };
         let life = self.hosts[asked].life;
@@ -187,9 +191,14 @@ impl Fleet<'_> {
     }
 
     pub(super) fn kill(&mut self, host: usize, instance: InstanceId) {
+        self.end_process(host, instance, None);
+    }
+
+    /// `code`: `None` for a kill.
+    pub(super) fn end_process(&mut self, host: usize, instance: InstanceId, code: Option<i32>) {
         let (now, life) = (self.timeline.now(), self.hosts[host].life);
         let Some(slot) = self.hosts[host].slots.get_mut(&instance) else { return };
-        let exit = Exit { code: None, signal: Some(9), at: now, reason: None, tail: String::new() };
+        let exit = Exit { code, signal: code.is_none().then_some(9), at: now, reason: None, tail: String::new() };
         (slot.alive, slot.exit) = (false, Some(exit.clone()));
         let (incarnation, handle) = (slot.incarnation, Some(Handle::Process(slot.process)));
         let seen = Observation::Exited { instance, incarnation, handle, exit };

@@ -37,7 +37,7 @@ impl Fleet<'_> {
         }
     }
 
-    fn view_of(&self, host: usize) -> Option<&View> {
+    pub(super) fn view_of(&self, host: usize) -> Option<&View> {
         self.hosts[host].agent.as_ref().filter(|_| !self.hosts[host].paused).map(|agent| agent.view())
     }
 
