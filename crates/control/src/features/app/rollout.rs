@@ -1,12 +1,13 @@
 //! The way of one commit: check out, run its commands, apply, watch, and keep or roll back.
 
+use super::deploy::Deploy;
 use super::edit::Edit;
 use super::health::{self, Health};
 use super::{changes, commands, sizes};
 use crate::apply::difference::Difference;
 use crate::features::canary::CanaryStatus;
 use regrow_model::app::{
-    Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, SiteRequest, Source, Verdict,
+    App, Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, SiteRequest, Source, Verdict,
 };
 use regrow_model::duration::Span;
 use regrow_model::event::EventKind;
@@ -197,8 +198,11 @@ pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, re
         Phase::Applied { undo, .. } => {
             edit.set_verdict(&rollout.commit, verdict, reason);
             let Some((release, undo)) = deploy.release(rollout.release).zip(deploy.release(undo)) else { return };
-            edit.add(deploy.write(&deploy.touched(release), undo, &edit.cause, now).recorded);
             set_phase(edit, rollout, Phase::RollingBack, now);
+            // The sizes depend on the direction.
+            let going_back = Deploy(App { state: &edit.state, ..*deploy });
+            let restored = going_back.write(&deploy.touched(release), undo, &edit.cause, now);
+            edit.add(restored.recorded);
         }
         Phase::RollingBack => {}
     }
@@ -211,15 +215,15 @@ pub(super) fn withdraw(edit: &mut Edit<'_>, why: &str, earlier: Current) {
     edit.state.back = Some(earlier);
 }
 
-/// Applies a release, unless the groups that take over its domains must start first.
+/// Applies a release, unless its domains must move to other groups first.
 fn apply_when_ready(edit: &mut Edit<'_>, rollout: &Rollout, release: &Release, created: &BTreeSet<Ref>) {
     let Edit { deploy, now, .. } = *edit;
-    let successors = &deploy.successors(release) - created;
-    if successors.is_empty() {
+    let ahead = deploy.next_for_takeover(release, created);
+    if ahead.is_empty() {
         return apply(edit, rollout, release, created);
     }
-    edit.add(deploy.write(&successors, release, &edit.cause, now).recorded);
-    set_phase(edit, rollout, Phase::Releasing { created: created | &successors }, now);
+    edit.add(deploy.write(&ahead, release, &edit.cause, now).recorded);
+    set_phase(edit, rollout, Phase::Releasing { created: created | &ahead }, now);
 }
 
 /// `created`: the objects that were written ahead, for the release commands.

@@ -48,9 +48,20 @@ impl Deploy<'_> {
         unchecked.filter_map(|service| self.baseline(next, service)).collect()
     }
 
+    /// The objects to write next while domains move to new groups: first those groups, and the routes when they are healthy.
+    /// Empty when the proxies have the routes, so that the old groups can go.
+    pub(super) fn next_for_takeover(self, next: &Release, written: &BTreeSet<Ref>) -> BTreeSet<Ref> {
+        let successors = self.successors(next);
+        if successors.is_empty() || !successors.is_subset(written) {
+            return &successors - written;
+        }
+        let is_due = |object: &Ref| object.kind == Kind::Route && !written.contains(object);
+        self.touched(next).into_iter().filter(is_due).collect()
+    }
+
     /// The new groups and services that must be healthy before a domain moves to them, as after a group was renamed. Empty
     /// if one of them cannot run beside its predecessor.
-    pub(super) fn successors(self, next: &Release) -> BTreeSet<Ref> {
+    fn successors(self, next: &Release) -> BTreeSet<Ref> {
         let is_new = |object: &Ref| !self.current().objects.contains_key(object);
         let moves_domain = next.routes().any(|(_, route)| {
             let has_new_service =

@@ -37,8 +37,10 @@ pub(super) fn released_size(release: &Release, group: &Name) -> Option<u32> {
 /// Forgets the sizes that a healthy release has replaced.
 pub(super) fn follow(edit: &mut Edit<'_>, release: &Release) {
     let deploy = edit.deploy;
-    edit.state.sizes.retain(|group, _| {
-        let released = release.get(&Ref::new(Kind::Group, group));
-        released.is_some_and(|released| deploy.scaled_size(group, &released.definition).is_some())
+    edit.state.sizes.retain(|group, size| {
+        let Some(released) = release.get(&Ref::new(Kind::Group, group)) else { return false };
+        // It can have been scaled while the release was rolled out.
+        let is_in_force = deploy.view.groups.get(group).is_some_and(|wanted| wanted.spec.size == *size);
+        is_in_force || deploy.scaled_size(group, &released.definition).is_some()
     });
 }
