@@ -50,6 +50,7 @@ is "$pids_before" all_pids
 REGROW_EDITION=2 regrow deploy -C wiki
 has 'Nothing restarts.*add --yes' exits 3 regrow deploy -C wiki --edition 2 </dev/null
 is '1 1 1' editions
+has 'apps of edition 1: blog, .*wiki' cat <(regrow doctor 2>&1)
 regrow deploy -C wiki --edition 2 --yes
 echo 'edition: 2' >>blog/regrow.yaml
 git -C blog -c user.name=ops -c user.email=ops@example.com commit -qam edition

@@ -8,6 +8,7 @@ pub mod cli;
 pub mod client;
 pub mod context;
 pub mod decide;
+mod doctor;
 pub mod file_store;
 mod peers;
 mod requests;
@@ -17,7 +18,7 @@ use context::{Context, Snapshot, Task};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use regrow_agent::task::TaskSet;
-use regrow_agent::{Feature, Ticker};
+use regrow_agent::{Feature, Ticker, source};
 use regrow_api::AgentError;
 use regrow_model::app::Source;
 use regrow_model::{CauseId, Name};
@@ -56,6 +57,7 @@ pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
     let apis = [api::apps::api, api::apps::api_for_workers, api::http::api];
     let apis = apis.iter().filter(|_| !context.agent.is_worker()).map(|api| api(backend.clone())).collect();
     Feature {
+        findings: source(context.agent.clone(), doctor::findings),
         tasks: vec![
             regrow_agent::Task::new("uploads", context.clone(), tasks::uploads::run).every(tasks::uploads::PERIOD),
             regrow_agent::Task::new("release-clean-up", context.clone(), tasks::cleanup::run)

@@ -275,7 +275,6 @@ fn report_state(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets: &
         say(format!("warning: {}\n  {}", plain(&finding), plain(&remedy)));
     }
     if state.has_data() {
-        let app = &folder.deploy;
-        say(format!("{app} has data. Data with one copy does not survive the loss of its machine, so back it up."));
+        say("The app has data. Data with one copy does not survive the loss of its machine, so back it up.");
     }
 }

@@ -2,38 +2,71 @@
 
 use super::steps::Steps;
 use regrow_client::connection::Client;
+use regrow_logs::Stream;
 use regrow_logs::api::{SearchRequest, SearchResponse};
 use regrow_model::{Name, Time};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A search waits for every node, and one that hangs must not hold up the deploy.
 const SEARCH_MAX: Duration = Duration::from_secs(2);
 const LINES_MAX: usize = 1_000;
+/// The archive has a line of output after at most this time.
+const ARCHIVE_DELAY: Duration = Duration::from_millis(1_500);
 
-pub(super) struct CommandOutput(SearchRequest);
+pub(super) struct CommandOutput {
+    request: SearchRequest,
+    /// Regrow's own lines that are still to come. It notes the start and the end of each command.
+    notes_left: usize,
+    /// When the commands were last seen running.
+    ran_at: Instant,
+}
 
 impl CommandOutput {
     pub(super) fn new(commands: Vec<Name>, since: Time) -> CommandOutput {
-        let since = Some(regrow_logs::rfc3339(since.0));
-        CommandOutput(SearchRequest {
+        let notes_left = 2 * commands.len();
+        let request = SearchRequest {
             owners: commands,
-            since,
+            since: Some(regrow_logs::rfc3339(since.0)),
             limit: Some(LINES_MAX),
             without_jobs: true,
             ..SearchRequest::default()
-        })
+        };
+        CommandOutput { request, notes_left, ran_at: Instant::now() }
     }
 
-    /// Prints the new lines. A caller who may not read logs sees none.
+    /// Prints the new lines of commands that are running.
     pub(super) async fn show(&mut self, client: &Client, steps: &Steps) {
-        let search = tokio::time::timeout(SEARCH_MAX, client.post("/api/logs/search", &self.0)).await;
+        self.ran_at = Instant::now();
+        self.print_new(client, steps).await;
+    }
+
+    /// Prints the last lines of commands that have ended, and waits for those that are on their way.
+    pub(super) async fn finish(&mut self, client: &Client, steps: &Steps) {
+        while self.notes_left > 0 {
+            let is_last_try = self.ran_at.elapsed() >= ARCHIVE_DELAY;
+            self.print_new(client, steps).await;
+            if is_last_try {
+                self.notes_left = 0;
+            }
+            tokio::time::sleep(super::POLL).await;
+        }
+    }
+
+    /// A caller who may not read logs sees no lines.
+    async fn print_new(&mut self, client: &Client, steps: &Steps) {
+        let search = tokio::time::timeout(SEARCH_MAX, client.post("/api/logs/search", &self.request)).await;
         let Ok(Ok(SearchResponse { found, positions, .. })) = search else { return };
         if found.has_more {
             steps.note("| (`regrow logs release` has more lines)");
         }
         for hit in found.hits.iter().rev() {
-            steps.note(&format!("| {}", regrow_text::without_colours(&hit.line)));
+            match hit.stream {
+                Stream::Regrow => self.notes_left = self.notes_left.saturating_sub(1),
+                Stream::Stdout | Stream::Stderr => {
+                    steps.note(&format!("| {}", regrow_text::without_colours(&hit.line)))
+                }
+            }
         }
-        self.0.after.extend(positions);
+        self.request.after.extend(positions);
     }
 }

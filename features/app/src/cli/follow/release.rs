@@ -20,8 +20,6 @@ use std::time::{Duration, Instant};
 const CERTIFICATE_WAIT_MAX: Duration = Duration::from_secs(60);
 /// How long a site may respond that its app is not there yet, as a front server in a container does.
 const GATEWAY_WAIT_MAX: Duration = Duration::from_secs(30);
-/// The archive has a line of output after at most this time.
-const OUTPUT_DELAY: Duration = Duration::from_millis(1_500);
 
 /// The command that has queued a release.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,8 +37,7 @@ struct Follower<'a> {
     steps: Steps,
     /// The groups whose canary was seen without a verdict.
     canaries: BTreeSet<Name>,
-    /// The output of the release commands, and when they last ran.
-    output: Option<(CommandOutput, Instant)>,
+    output: Option<CommandOutput>,
     warnings: Vec<String>,
 }
 
@@ -133,7 +130,9 @@ impl Follower<'_> {
             // An earlier release has its old verdict until its rollout starts.
             let is_awaited = self.purpose == Purpose::Rollback && details.status.state == Progress::Deploying;
             if !own.verdict.is_pending() && !is_rolling && !is_awaited {
-                self.end_output(own.verdict).await;
+                if let Some(output) = &mut self.output {
+                    output.finish(self.client, &self.steps).await;
+                }
                 return Ok((own.clone(), details));
             }
             if is_rolling {
@@ -192,14 +191,12 @@ impl Follower<'_> {
         let has_commands = self.purpose == Purpose::Deploy && !details.commands.is_empty();
         if let Some(since) = self.queued.at.filter(|_| has_commands && details.step != Some(Step::Files)) {
             let commands = || details.commands.iter().map(|command| command.name.clone()).collect();
-            let (output, ran_at) =
-                self.output.get_or_insert_with(|| (CommandOutput::new(commands(), since), Instant::now()));
+            let output = self.output.get_or_insert_with(|| CommandOutput::new(commands(), since));
             if details.step == Some(Step::Commands) {
                 self.steps.at("Running the release command");
-                *ran_at = Instant::now();
-            }
-            if ran_at.elapsed() < OUTPUT_DELAY {
                 output.show(self.client, &self.steps).await;
+            } else {
+                output.finish(self.client, &self.steps).await;
             }
         }
         match details.step {
@@ -219,15 +216,6 @@ impl Follower<'_> {
                 self.steps.note(&format!("group/{}: {}", canary.group, canary.summary));
             }
         }
-    }
-
-    /// The last lines of a failed command matter most.
-    async fn end_output(&mut self, verdict: Verdict) {
-        let Some((mut output, ran_at)) = self.output.take() else { return };
-        if verdict.is_bad() {
-            tokio::time::sleep(OUTPUT_DELAY.saturating_sub(ran_at.elapsed())).await;
-        }
-        output.show(self.client, &self.steps).await;
     }
 
     /// Waits for the groups that the verdict does not cover, and returns why one has failed.
