@@ -2,10 +2,32 @@
 
 use super::Supervisor;
 use regrow_control::features::network::NodeRouting;
-use regrow_model::link::{LOOPBACK, PORT, Served};
+use regrow_model::link::{CallOrigin, LOOPBACK, PORT, Served};
 use regrow_node::port::must_be_free;
 
 impl Supervisor {
+    /// Makes new callers wait for the links that `routing` lacks, before HAProxy closes them. Returns whether an instance
+    /// was assigned since `routing` was computed that needs one of them: it may have started already.
+    pub(super) async fn withdraw_links(&self, routing: &NodeRouting) -> bool {
+        let agent = &self.proxy.agent;
+        let mut withdrawn = Served::new();
+        agent.world.links().served.send_if_modified(|served| {
+            withdrawn.extend(served.extract_if(.., |link, _| !routing.served.contains_key(link)));
+            !withdrawn.is_empty()
+        });
+        if withdrawn.is_empty() {
+            return false;
+        }
+        let is_needed = agent.inspect(move |reconciler| {
+            reconciler.view().assignments.on(reconciler.node()).any(|(_, assignment)| {
+                let caller = CallOrigin::of(&assignment.workload);
+                let mut addresses = assignment.workload.connectivity().links.keys();
+                addresses.any(|address| withdrawn.contains_key(&(*address, caller)))
+            })
+        });
+        is_needed.await == Ok(true)
+    }
+
     pub(super) fn publish_links(&self, routing: &NodeRouting) {
         let loaded = self.links.as_ref().map_or(Ok(()), |(_, loaded)| loaded.clone());
         let served: Served =

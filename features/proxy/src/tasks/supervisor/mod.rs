@@ -58,6 +58,11 @@ pub(crate) async fn run(supervisor: Arc<Mutex<Supervisor>>, mut ticker: Ticker) 
         agent.inspect(move |it| (wanted(it.view(), it.node(), known), it.view().halt.is_some())).await
     {
         let routing = routings.borrow_and_update().clone().unwrap_or_default();
+        let is_outdated = supervisor.withdraw_links(&routing).await;
+        if is_outdated {
+            let _ = tokio::time::timeout(RETRY, routings.changed()).await;
+            continue;
+        }
         let (routes, links) = (version.map(|(_, version)| version), Links::of(&routing));
         let is_same = supervisor.links.as_ref().is_some_and(|(tried, _)| *tried == links);
         (known, supervisor.is_halting) = (version, is_halting);
