@@ -1,6 +1,7 @@
 //! The step before a start: the node prepares the slot's data, and that is recorded.
 
 use crate::features::{instance, record};
+use regrow_model::app::App;
 use regrow_model::data::{DataCheck, DataState, Dataset, ExpectedData};
 use regrow_model::desired::{Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
@@ -60,7 +61,11 @@ pub fn outcome(view: &View, check: &DataCheck, outcome: &Outcome, now: Time) -> 
             };
             data.state = DataState::Identified;
             data.moved_after = None;
-            data.removed_app = None;
+            // If the first release of its return fails, the app needs its names and variables for the next one.
+            let is_returning = |name| App::of(view, name).is_some_and(|app| app.state.current.is_none());
+            if !data.removed_app.as_ref().is_some_and(|removed| is_returning(&removed.name)) {
+                data.removed_app = None;
+            }
             note_successor(&mut data, check, datasets);
             datasets.iter().cloned().for_each(|dataset| data.put(dataset));
             let events = emptied(check, datasets, &assignment.cause);

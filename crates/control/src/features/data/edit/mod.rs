@@ -206,11 +206,13 @@ impl<'a> DataEdit<'a> {
             let Change::Delete(Key::DesiredDeploy(name)) = change else { continue };
             let Some(deploy) = App::of(self.view, name) else { continue };
             let Some(project) = deploy.state.project.clone() else { continue };
-            let known = deploy.state.first_settings.as_ref().unwrap_or(&deploy.current().settings);
-            let settings =
-                AppSettings { domains: Vec::new(), kept_names: deploy.current().kept_names(), ..known.clone() };
+            let settings = settings_for_return(deploy);
             let app = RemovedApp { name: name.clone(), project, renamed: deploy.state.renamed.clone(), settings };
-            for (_, data) in self.records.iter_mut().filter(|(id, _)| deploy.owns(&Ref::new(Kind::Group, &id.group))) {
+            let is_of_app = |id: &InstanceId, data: &Data| {
+                deploy.owns(&Ref::new(Kind::Group, &id.group))
+                    || data.removed_app.as_ref().is_some_and(|earlier| earlier.name == *name)
+            };
+            for (_, data) in self.records.iter_mut().filter(|(id, data)| is_of_app(id, data)) {
                 data.removed_app = Some(Box::new(app.clone()));
             }
         }
@@ -273,4 +275,22 @@ impl<'a> DataEdit<'a> {
     fn after(&self, name: &Name) -> Option<&'a desired::Group> {
         self.groups.get(name).copied()
     }
+}
+
+/// The settings that a removed app needs to find and open its data again.
+fn settings_for_return(app: App<'_>) -> AppSettings {
+    let mut settings = if app.state.current.is_some() {
+        AppSettings { kept_names: app.current().kept_names(), ..app.current().settings.clone() }
+    } else {
+        let earlier = super::removed_app(app.view, app.name).map(|removed| &removed.settings);
+        let known = app.state.first_settings.as_ref().or(earlier).unwrap_or(&app.applied().settings);
+        let kept_names = earlier.map_or_else(|| app.applied().kept_names(), |earlier| earlier.kept_names.clone());
+        AppSettings { kept_names, ..known.clone() }
+    };
+    settings.domains.clear();
+    // Those from before a change of edition are still in the record that is removed now.
+    if settings.rules.release_variables {
+        settings.variables.get_or_insert_with(|| app.wanted.spec.environment.clone());
+    }
+    settings
 }
