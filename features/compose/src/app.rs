@@ -93,6 +93,11 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
         if project.services.len() == 1 {
             group["placement"]["nodes"] = Value::Null;
         }
+        // With a TCP check alone, the image's `HEALTHCHECK` would count.
+        if port.is_some() && service.get("healthcheck").is_some_and(crate::health::is_disabled) {
+            group["service"] = json!(name);
+            spec["services"][name] = json!({"checks": [{"tcp": true}, {"process": true}]});
+        }
     }
     let can_move = |(name, _): &(String, &Node)| can_move(&spec["groups"][name]);
     if app.may_spread && project.services.len() > 1 && project.services.iter().any(can_move) {

@@ -21,7 +21,7 @@ pub(crate) fn translate(project: &Project<'_>, service: &Node, group: &mut Value
         return project.awaits(service, "service_healthy").then(|| of_image(service, group));
     };
     let test: Vec<&str> = node.list("test").iter().filter_map(Node::as_text).collect();
-    if node.flag("disable") == Some(true) || test == ["NONE"] {
+    if is_disabled(node) {
         node.skip();
         return None;
     }
@@ -54,6 +54,11 @@ pub(crate) fn translate(project: &Project<'_>, service: &Node, group: &mut Value
         "timeout": (timeout != default.timeout.0).then_some(Span(timeout)),
         "fall": (retries != default.fall).then_some(retries),
     }))
+}
+
+/// Whether a `healthcheck` turns off that of the image.
+pub(crate) fn is_disabled(healthcheck: &Node) -> bool {
+    healthcheck.flag("disable") == Some(true) || healthcheck.list("test").iter().filter_map(Node::as_text).eq(["NONE"])
 }
 
 fn of_image(service: &Node, group: &mut Value) -> Value {

@@ -4,7 +4,7 @@ use crate::features::release_files::folder_of;
 use regrow_model::app::{self, App, StartChecks};
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
-use regrow_model::spec::{Check, CheckKind};
+use regrow_model::spec::CheckKind;
 use regrow_model::{Handle, InstanceId, Key, Kind, Name, Ref, View, Workload, desired, observed};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -87,7 +87,7 @@ fn of_endpoint(view: &View, node: &Name, service: &Name, id: &InstanceId, endpoi
         address: endpoint.address.clone(),
         port: endpoint.port,
         starting,
-        start_checks: if starting { start_checks(view, service, &checks) } else { None },
+        start_checks: if starting { start_checks(view, service) } else { None },
         starting_pid: match instance.handle {
             Some(Handle::Process(process)) if starting => Some(process.pid),
             _ => None,
@@ -107,10 +107,15 @@ fn of_endpoint(view: &View, node: &Name, service: &Name, id: &InstanceId, endpoi
     })
 }
 
-fn start_checks(view: &View, service: &Name, checks: &[Check]) -> Option<StartChecks> {
+fn start_checks(view: &View, service: &Name) -> Option<StartChecks> {
     let app = App::owning(view, &Ref::new(Kind::Service, service))?;
     let rollout = app.state.rollout.as_ref().filter(|rollout| rollout.phase != app::Phase::RollingBack);
     let release = rollout.and_then(|rollout| app.release(rollout.release)).unwrap_or(app.current());
+    // What has run since edition 1 may never have passed them, and must come back after a crash all the same.
+    if rollout.is_none() && release.settings.kept_names.objects.contains(service.as_str()) {
+        return None;
+    }
+    let checks = &view.services.get(service)?.spec.checks;
     let checks_only_port = checks.iter().all(|check| matches!(check.kind(), CheckKind::Tcp));
     let request = rollout.and_then(|rollout| rollout.requests.get(service)).cloned();
     (release.settings.rules.start_checks && checks_only_port).then_some(StartChecks { request })

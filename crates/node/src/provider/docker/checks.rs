@@ -76,10 +76,12 @@ impl Containers {
         let nanoseconds = healthcheck.timeout.map(i64::unsigned_abs).filter(|timeout| *timeout > 0);
         let timeout = nanoseconds.map_or(HEALTHCHECK_TIMEOUT, Duration::from_nanos);
         let (passing, output) = self.exec(instance, incarnation, &command, timeout).await?;
-        Some((
-            passing,
-            if passing { "its HEALTHCHECK passes".to_owned() } else { format!("its HEALTHCHECK fails: {output}") },
-        ))
+        if passing {
+            return Some((true, "its HEALTHCHECK passes".to_owned()));
+        }
+        let starts_slowly = healthcheck.start_period.is_some_and(|period| period > 0);
+        let advice = if starts_slowly { " (for a slow start, raise `grace` and `update.health_within`)" } else { "" };
+        Some((false, format!("its HEALTHCHECK fails{advice}: {output}")))
     }
 
     /// The result of the image's `HEALTHCHECK`, as Docker reports it.
