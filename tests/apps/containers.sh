@@ -48,3 +48,48 @@ regrow deploy -C wiki
 has 'Compose file sets PASSWORD' exits 3 regrow env set PASSWORD=third --app wiki
 regrow rollback --app wiki
 is 'old first second first' page wiki
+
+echo "--- a HEALTHCHECK that the Compose file turns off"
+mkdir docs
+cat >docs/compose.yaml <<'END'
+services:
+  web:
+    image: box
+    init: true
+    expose: [3000]
+    healthcheck: {disable: true}
+    command: [busybox, sh, -c, 'busybox rm /ready; exec busybox httpd -f -p 3000']
+END
+regrow deploy -C docs --domain docs.localhost
+is one page docs
+
+notes() { # APP VOLUME COMMAND
+    mkdir -p "$1"
+    cat >"$1/regrow.yaml" <<END
+app: $1
+groups:
+  store:
+    provider: docker
+    image: box
+    init: true
+    port: 3000
+    check: /
+    volumes: ['$2:/notes']
+    command: [busybox, sh, -c, '$3 && busybox env >>/notes/starts && exec busybox httpd -f -p 3000']
+END
+    regrow deploy -C "$1" "${@:4}"
+}
+
+echo "--- an app from edition 1 is removed, and its first return fails"
+echo KEY=opens-the-notes >notes.env
+notes notes pages true --edition 1 --env-file notes.env
+notes notes pages true --edition 2 --yes
+regrow app rm notes --yes
+has 'rolled back' exits 1 notes notes pages false
+regrow app rm notes --yes
+notes notes pages true
+is 2 docker run --rm -v pages:/notes box busybox grep -c KEY=opens-the-notes /notes/starts
+
+echo "--- two apps do not get one volume"
+notes desk api-data true
+has 'the app desk has the volume' exits 3 notes desk-api data true

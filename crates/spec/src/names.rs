@@ -27,6 +27,8 @@ pub enum NamingError {
     TooLong(String),
     #[error("two entries of the spec would both become {0}; rename one")]
     Duplicate(Ref),
+    #[error("the volumes `{0}` and `{1}` would get the same name; rename one")]
+    SameVolume(String, String),
     #[error("the app has no {0}; to use one from outside the app, add its full name to the spec: `external: [NAME]`")]
     Foreign(Ref),
     #[error("the service `{short}` of this app is `{full}` in templates: write `services['{full}']`")]
@@ -87,7 +89,22 @@ impl<'a> Resolver<'a> {
             }
             own.insert(object, full);
         }
-        Ok(Resolver { naming, own, external: spec.external.iter().cloned().collect() })
+        let resolver = Resolver { naming, own, external: spec.external.iter().cloned().collect() };
+        if naming.settings.rules.local_names {
+            resolver.check_volumes(spec)?;
+        }
+        Ok(resolver)
+    }
+
+    fn check_volumes(&self, spec: &Spec) -> Result<(), NamingError> {
+        let mut by_full_name = BTreeMap::new();
+        for volume in spec.groups.values().flat_map(|group| &group.volumes).filter(|volume| !volume.is_path()) {
+            let name = &volume.source;
+            if let Some(other) = by_full_name.insert(self.in_docker(name), name).filter(|other| *other != name) {
+                return Err(NamingError::SameVolume(other.clone(), name.clone()));
+            }
+        }
+        Ok(())
     }
 
     /// Resolves all names but those in `${service.db}` and the like.

@@ -165,6 +165,7 @@ mod tests {
     #[test]
     fn instances_with_nodes() {
         let mut status = Status {
+            app: None,
             routes: Vec::new(),
             proxies: Vec::new(),
             network: Vec::new(),

@@ -55,12 +55,12 @@ fn a_preview_gets_nothing_of_the_app() {
     shop.push_files(files("groups: {staging-db: {command: [db]}}", &[]), true).pass(10);
     shop.list(&["staging"]);
     let view = &shop.world.view;
-    let wanted = Deploy::of(view, &name("staging-shop")).expect("a preview").wanted;
+    let preview = Deploy::of(view, &name("staging-shop")).expect("a preview");
+    let wanted = preview.wanted;
     assert!(!wanted.spec.adopt && wanted.spec.age_key.is_none());
     let commit =
         files("groups: {web: {command: [a], domain: shop.test, environment: {A: {secret: db}}}}", &[("key.age", "")]);
-    let build =
-        Build::read(&name("prod"), wanted, &commit, |it| Ok(String::from_utf8_lossy(it).into_owned())).expect("read");
+    let build = Build::read(preview.inputs(None).expect("inputs"), &commit).expect("read");
     assert_eq!(build.resolved.spec.groups[&name("staging-web")].secrets(), [name("preview-db")]);
     assert!(build.tree.entries.is_empty());
     let objects = ["deploy/staging-shop", "group/staging-web", "deploy/shop", "group/staging-db", "node/staging-1"];

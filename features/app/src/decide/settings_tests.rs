@@ -123,3 +123,37 @@ fn a_size_by_command_lasts_until_the_spec_has_a_new_one() {
     assert_eq!(shop.group("web").command, ["v1"]);
     assert_eq!(shop.group("web").size, 5);
 }
+
+#[test]
+fn a_size_that_is_set_during_a_rollout_outlasts_it() {
+    for (program, size, verdict) in [("broken", 1, "rolled back"), ("v2", 4, "deployed")] {
+        let spec = |program, size| format!("groups: {{web: {{command: [{program}], check: /, size: {size}}}}}");
+        let mut shop = Shop::new("");
+        shop.push_spec(&spec("v1", 1));
+        shop.operate(Operation::Scale([(name("web"), 2)].into()));
+        shop.push_files(files(&format!("app: shop, {}", spec(program, size)), &[]), true).pass(3);
+        assert_eq!(shop.deploy().progress(), Progress::Deploying);
+        shop.operate(Operation::Scale([(name("web"), 3)].into()));
+        shop.pass(120);
+        assert!(shop.last().starts_with(verdict), "{}", shop.last());
+        assert_eq!(shop.group("web").size, 3);
+        assert!(shop.deploy().state.drift.is_empty());
+    }
+}
+
+#[test]
+fn a_new_domain_does_not_open_a_closed_site() {
+    let mut shop = Shop::new("");
+    let spec = "app: shop, groups: {web: {command: [v1], check: /}},
+        routes: {web: {domain: old.test, service: web, allow: [192.0.2.1]}}";
+    // No proxy runs here, so none may be waited for.
+    shop.apply("", "proxy: {nodes: [elsewhere]}").expect("applied");
+    shop.push_files(files(spec, &[]), true).pass(60);
+    shop.amend(json!({"removed_domains": ["old.test"]}));
+    assert!(shop.last().contains("add the new domain first"), "{}", shop.last());
+    shop.amend(json!({"added_domains": ["new.test"]}));
+    shop.amend(json!({"removed_domains": ["old.test"]}));
+    let route = &shop.world.view.routes[&name("web")].spec;
+    assert_eq!(json!(route.domain), json!(["new.test"]));
+    assert!(route.allow.is_some());
+}

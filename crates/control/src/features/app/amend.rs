@@ -19,6 +19,7 @@ impl<'a> Deploy<'a> {
             let new = self.variables(&release.settings);
             variables::replace(&mut release, &self.variables(&current.settings), &new, &spared);
         }
+        domains::check_removal(current, &change.removed_domains)?;
         domains::remove(&mut release, &change.removed_domains);
         domains::add(&mut release)?;
         check_size(&release)?;

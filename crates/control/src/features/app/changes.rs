@@ -55,6 +55,7 @@ impl Deploy<'_> {
         network::check_release(self.view, self.name, release)?;
         self.check_callers(release)?;
         self.check_variables(release)?;
+        self.check_volumes(release)?;
         self.check_secrets_of_copy(release)?;
         release.all().try_for_each(|(object, _)| self.check_name_is_free(object))
     }

@@ -39,6 +39,17 @@ pub fn add(release: &mut Release) -> Result<(), DeployError> {
     Ok(())
 }
 
+/// Refuses to remove a route that [`add`] would not bring back as it is.
+pub(super) fn check_removal(release: &Release, domains: &[Domain]) -> Result<(), DeployError> {
+    for (name, route) in release.routes().filter(|(_, route)| !route.domain.is_empty() && route.redirect.is_none()) {
+        let plain = Route { domain: route.domain.clone(), service: route.service.clone(), ..Route::default() };
+        if *route != plain && route.domain.iter().all(|domain| domains.contains(domain)) {
+            return Err(DeployError::LastDomain(name.clone()));
+        }
+    }
+    Ok(())
+}
+
 /// A route goes with its last domain.
 pub(super) fn remove(release: &mut Release, domains: &[Domain]) {
     release.objects.retain(|_, released| match &mut released.definition {

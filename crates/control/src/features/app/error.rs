@@ -65,6 +65,15 @@ pub enum DeployError {
     Wildcard(Domain),
     #[error("the app {app} does not have the domain {domain}: `regrow domain ls` lists its domains")]
     NoDomain { app: Name, domain: Domain },
+    #[error(
+        "route/{0} would go with its last domain, and so would its settings, such as a password; add the new domain \
+         first, or remove the route from the spec"
+    )]
+    LastDomain(Name),
+    #[error(
+        "the app {other} has the volume `{volume}` too, because the two apps' names begin alike; rename the volume"
+    )]
+    ForeignVolume { volume: String, other: Name },
     #[error("the first release of {0} is under way; try again when it has ended")]
     FirstRelease(Name),
     #[error("too many releases of {0} are waiting; try again when they have ended")]

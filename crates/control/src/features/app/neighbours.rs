@@ -38,6 +38,31 @@ impl Deploy<'_> {
         Ok(())
     }
 
+    /// Refuses a new volume whose full name another app has derived too: `api-data` of the app `shop`, and `data` of the
+    /// app `shop-api`.
+    pub(super) fn check_volumes(self, release: &Release) -> Result<(), DeployError> {
+        if !release.settings.rules.local_names {
+            return Ok(());
+        }
+        for volume in &self.local_volumes(release) - &self.local_volumes(self.current()) {
+            let mut others = Deploy::all(self.view).filter(|other| other.name != self.name);
+            if let Some(other) = others.find(|other| other.local_volumes(other.applied()).contains(volume)) {
+                return Err(DeployError::ForeignVolume {
+                    volume: volume.to_owned(),
+                    other: other.shown_name().clone(),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    fn local_volumes(self, release: &Release) -> BTreeSet<&str> {
+        let named = release.groups().flat_map(|(_, group)| &group.volumes).filter(|volume| !volume.is_path());
+        let is_local =
+            |name: &&str| name.strip_prefix(self.name.as_str()).is_some_and(|rest| rest.starts_with(['-', '_']));
+        named.map(|volume| volume.source.as_str()).filter(is_local).collect()
+    }
+
     /// Refuses the removal of an object that others call. `next`: the objects that stay.
     pub(super) fn check_callers(self, next: &Release) -> Result<(), DeployError> {
         let removed: BTreeSet<&Ref> =
