@@ -54,6 +54,12 @@ echo "{app: other, groups: {web: {command: [env], environment: {KEY: {secret: $s
 has 'belongs to deploy/shop' exits 3 regrow deploy -C other
 is "$long B KEY" names
 
+echo "--- a token that permits only rollbacks"
+shop env set KEY=third-value
+regrow token create back --role operator --kind deploy >back.token
+has 'is deployed' regrow rollback --app shop --agent https://10.77.0.1:8500 --tls-ca n1/keys/ca.pem --token-file back.token
+is second-value cat www/key
+
 echo "--- the values go with the app"
 shop app rm --yes
 soon lacks shop- regrow secret ls

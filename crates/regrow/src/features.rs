@@ -65,7 +65,9 @@ impl Command {
     pub(crate) async fn run(self, target: &Target) -> Result<(), Failure> {
         match self {
             Command::Logs { app, mut logs } => {
-                if let Some(found) = app.find_if_any(target).await? {
+                let found =
+                    if logs.needs_app() { app.find_if_here(target).await? } else { app.find_if_any(target).await? };
+                if let Some(found) = found {
                     logs.limit_to(&found, app.is_binding(&found))?;
                 }
                 logs.run(target).await
@@ -74,7 +76,9 @@ impl Command {
             Command::App(command) => command.run(target).await,
             Command::Cluster(command) => command.run(target).await,
             Command::Shell { app, mut shell } => {
-                if let Some(found) = app.find_if_any(target).await? {
+                let found =
+                    if shell.needs_app() { app.find_if_here(target).await? } else { app.find_if_any(target).await? };
+                if let Some(found) = found {
                     shell.limit_to(&found, app.is_binding(&found))?;
                 }
                 shell.run(target).await

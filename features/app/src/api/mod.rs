@@ -169,6 +169,9 @@ pub struct Queued {
     /// The groups that do not get one of those: databases, and groups whose spec sets it.
     #[serde(default)]
     pub unreached: BTreeSet<Name>,
+    /// The groups of its release commands, if they will run.
+    #[serde(default)]
+    pub commands: Vec<Name>,
 }
 
 /// A change of an app's settings. It can have secrets, so it has no `Debug`.

@@ -34,6 +34,7 @@ struct ReleasePlan {
     differences: Vec<Difference>,
     variables: BTreeSet<String>,
     unreached: BTreeSet<Name>,
+    commands: Vec<Name>,
 }
 
 /// One request about an upload.
@@ -137,11 +138,15 @@ impl<'a> UploadRequest<'a> {
             Ok((deploy.inputs(None)?, deploy.variables(&deploy.settings()), secrets_of(deploy)))
         });
         let (inputs, variables, in_use) = known.await?;
-        let mut change = SettingsChange {
-            edition: self.release.edition,
-            resets_variables: self.release.settings.environment.is_some() && inputs.settings.variables.is_some(),
-            ..SettingsChange::default()
-        };
+        let mut change = SettingsChange { edition: self.release.edition, ..SettingsChange::default() };
+        match &self.release.settings.environment {
+            // The `--env-file` of a client from before editions.
+            Some(of_file) if inputs.settings.rules.release_variables && change.edition.is_none() => {
+                change.variables = of_file.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+            }
+            Some(_) => change.resets_variables = inputs.settings.variables.is_some(),
+            None => {}
+        }
         let mut values = NewValues::new(&self.backend.agent, self.app);
         for (variable, text) in &self.release.variables {
             change.variables.insert(variable.clone(), Some(values.variable(variable, text, &variables).await?));
@@ -204,12 +209,15 @@ impl ReleasePlan {
     fn new(deploy: Deploy<'_>, release: &Release, differences: Vec<Difference>) -> ReleasePlan {
         let variables = variables::changed(&deploy.variables(&deploy.settings()), &deploy.variables(&release.settings));
         let unreached = variables.iter().flat_map(|variable| groups_without(release, variable)).collect();
-        ReleasePlan { differences, variables, unreached }
+        let planned = differences.iter().map(|difference| &difference.object);
+        let commands =
+            planned.filter(|object| release.commands.contains_key(object)).map(|object| object.name.clone()).collect();
+        ReleasePlan { differences, variables, unreached, commands }
     }
 
     fn queued(self, commit: CommitId, answer: &Answer) -> Queued {
-        let ReleasePlan { differences, variables, unreached } = self;
-        Queued { commit, differences, revision: answer.revision, at: Some(now()), variables, unreached }
+        let ReleasePlan { differences, variables, unreached, commands } = self;
+        Queued { commit, differences, revision: answer.revision, at: Some(now()), variables, unreached, commands }
     }
 }
 

@@ -92,7 +92,10 @@ pub(super) async fn remove(
         confirm(&format!("Remove {objects}? The app's variables go too, unless it leaves data."))?;
     }
     let _: Applied = client.post(&route(app, if force { "remove?force=true" } else { "remove" }), &()).await?;
-    say(format!("The app {} is removed. Its data stays on the nodes.", app.status.shown_name()));
+    say(format!(
+        "The app {} is removed. Its data stays on the nodes, and its copies keep running.",
+        app.status.shown_name()
+    ));
     Ok(())
 }
 

@@ -41,6 +41,14 @@ impl AppChoice {
         }
     }
 
+    /// The same for a command that has nothing else to work on, so that an error in an app's folder is shown.
+    pub async fn find_if_here(&self, target: &Target) -> Result<Option<DeployDetails>, Failure> {
+        if self.app.is_none() && matches!(app_here(), Ok(None)) {
+            return Ok(None);
+        }
+        self.find(&target.client()?).await.map(Some)
+    }
+
     /// Whether a command that is older than apps is limited to this app. Scripts in a folder of edition 1 mean the cluster.
     pub fn is_binding(&self, app: &DeployDetails) -> bool {
         self.app.is_some() || app.edition.rules().local_names

@@ -131,7 +131,7 @@ async fn from_input(name: &str) -> Result<String, Failure> {
 fn check_names<'a>(mut names: impl Iterator<Item = &'a str>) -> Result<(), Failure> {
     match names.position(|name| !regrow_spec::is_free_variable(name)) {
         Some(index) => Err(Failure::usage(format!(
-            "argument {} has no valid name of a variable, or one that Regrow sets, such as PORT; nothing was changed",
+            "the name in argument {} is not valid, or Regrow sets it, such as PORT; nothing was changed",
             index + 1
         ))),
         None => Ok(()),

@@ -50,8 +50,15 @@ impl Rollback {
         if app.source.is_git() {
             say(format!("New commits wait until `regrow deploy resume {}`.", app.name));
         }
-        let queued =
-            Queued { commit, differences, revision: applied.revision, at: None, variables, unreached: BTreeSet::new() };
+        let queued = Queued {
+            commit,
+            differences,
+            revision: applied.revision,
+            at: None,
+            variables,
+            unreached: BTreeSet::new(),
+            commands: Vec::new(),
+        };
         follow::run(client, &app.name, &queued, Purpose::Rollback, self.json).await
     }
 }

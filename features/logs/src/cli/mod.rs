@@ -105,6 +105,11 @@ const FILTERS: [&str; 10] =
     ["context", "follow", "tail", "limit", "since", "until", "grep", "histogram", "by", "stats"];
 
 impl Logs {
+    /// Whether its arguments leave open whose logs it shows.
+    pub fn needs_app(&self) -> bool {
+        self.name.is_none() && !self.status && self.grouping().is_none()
+    }
+
     /// Runs the command.
     pub async fn run(mut self, target: &Target) -> Result<(), Failure> {
         self.add_time_zone()?;
@@ -112,7 +117,7 @@ impl Logs {
             let client = &target.client()?;
             return self.print_search(client, None, self.search(client, None).await?).await;
         }
-        if self.name.is_none() && !self.status && self.grouping().is_none() {
+        if self.needs_app() {
             return Err(Failure::usage("name an app, a group or an instance, or run this in an app's folder"));
         }
         let has_name = self.name.as_ref().is_some_and(|word| Name::new(word).is_ok() || word.starts_with("route/"));

@@ -69,11 +69,16 @@ impl Shell {
         std::process::exit(code.into())
     }
 
+    /// Whether its arguments name no group.
+    pub fn needs_app(&self) -> bool {
+        self.group.is_none() && self.instance.is_none()
+    }
+
     /// Reads the names as those of an app. `is_binding`: a group outside the app is refused.
     pub fn limit_to(&mut self, app: &DeployDetails, is_binding: bool) -> Result<(), Failure> {
         let groups: Vec<&Name> =
             app.objects.iter().filter(|object| object.kind == Kind::Group).map(|object| &object.name).collect();
-        if self.group.is_none() && self.instance.is_none() {
+        if self.needs_app() {
             let only = groups.first().copied().filter(|_| groups.len() == 1);
             self.group = app.find(Kind::Group, "web").or(only).cloned();
         }

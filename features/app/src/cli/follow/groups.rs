@@ -96,8 +96,9 @@ fn have_settled(groups: &[GroupStatus], steps: &Steps) -> Result<bool, Failure> 
         wanted += size;
     }
     steps.counted("Waiting for the instances", ready, wanted);
-    Ok(ready == wanted
-        && groups.iter().all(|group| group.rollout.is_none() && group.instances.len() == group.size as usize))
+    let has_its_size = |group: &GroupStatus| group.instances.len() == group.size as usize;
+    let is_rolling = |group: &GroupStatus| group.size > 0 && group.rollout.is_some();
+    Ok(ready == wanted && groups.iter().all(has_its_size) && !groups.iter().any(is_rolling))
 }
 
 fn check_not_refused(groups: &[GroupStatus]) -> Result<(), Failure> {

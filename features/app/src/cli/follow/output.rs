@@ -11,14 +11,12 @@ use std::time::{Duration, Instant};
 const SEARCH_MAX: Duration = Duration::from_secs(2);
 const LINES_MAX: usize = 1_000;
 /// The archive has a line of output after at most this time.
-const ARCHIVE_DELAY: Duration = Duration::from_millis(1_500);
+const ARCHIVE_DELAY: Duration = Duration::from_secs(2);
 
 pub(super) struct CommandOutput {
     request: SearchRequest,
     /// Regrow's own lines that are still to come. It notes the start and the end of each command.
     notes_left: usize,
-    /// When the commands were last seen running.
-    ran_at: Instant,
 }
 
 impl CommandOutput {
@@ -31,29 +29,25 @@ impl CommandOutput {
             without_jobs: true,
             ..SearchRequest::default()
         };
-        CommandOutput { request, notes_left, ran_at: Instant::now() }
-    }
-
-    /// Prints the new lines of commands that are running.
-    pub(super) async fn show(&mut self, client: &Client, steps: &Steps) {
-        self.ran_at = Instant::now();
-        self.print_new(client, steps).await;
+        CommandOutput { request, notes_left }
     }
 
     /// Prints the last lines of commands that have ended, and waits for those that are on their way.
     pub(super) async fn finish(&mut self, client: &Client, steps: &Steps) {
-        while self.notes_left > 0 {
-            let is_last_try = self.ran_at.elapsed() >= ARCHIVE_DELAY;
-            self.print_new(client, steps).await;
-            if is_last_try {
-                self.notes_left = 0;
-            }
+        let start = Instant::now();
+        while self.notes_left > 0 && start.elapsed() < ARCHIVE_DELAY {
             tokio::time::sleep(super::POLL).await;
+            self.show(client, steps).await;
         }
+        self.notes_left = 0;
     }
 
-    /// A caller who may not read logs sees no lines.
-    async fn print_new(&mut self, client: &Client, steps: &Steps) {
+    /// Prints the new lines. A caller who may not read logs sees none.
+    pub(super) async fn show(&mut self, client: &Client, steps: &Steps) {
+        // A search without owners finds the lines of all apps.
+        if self.request.owners.is_empty() {
+            return;
+        }
         let search = tokio::time::timeout(SEARCH_MAX, client.post("/api/logs/search", &self.request)).await;
         let Ok(Ok(SearchResponse { found, positions, .. })) = search else { return };
         if found.has_more {

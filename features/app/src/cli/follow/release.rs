@@ -68,14 +68,19 @@ pub(crate) async fn run(
         purpose,
         steps: Steps::new(),
         canaries: BTreeSet::new(),
-        output: None,
+        output: queued.at.map(|since| CommandOutput::new(queued.commands.clone(), since)),
         warnings: Vec::new(),
     };
     let (Commit { info, verdict, reason, .. }, details) = follower.verdict().await?;
     let is_running = matches!(verdict, Verdict::Deployed | Verdict::Unchanged);
-    let mut failure = if is_running { follower.failure_of_groups().await? } else { None };
+    let is_checked = is_running && follower.may_check().await;
+    let mut failure = if is_checked { follower.failure_of_groups().await? } else { None };
+    // A change of domains touches no group.
+    if purpose == Purpose::Amendment && verdict == Verdict::Deployed && queued.variables.is_empty() {
+        follower.warnings.extend(failure.take());
+    }
     let mut urls = Vec::new();
-    if is_running && failure.is_none() {
+    if is_checked && failure.is_none() {
         let routes = follower.routes().await?;
         failure = follower.failure_of_sites(&routes).await;
         urls.extend(routes.into_iter().flat_map(|route| route.urls).filter(|_| failure.is_none()));
@@ -108,7 +113,7 @@ pub(crate) async fn run(
         return Ok(());
     }
     if urls.is_empty() && purpose == Purpose::Deploy {
-        say("It has no domain.");
+        say("It has no domain. `regrow domain add` gives it one.");
     }
     urls.iter().try_for_each(|url| print(&format!("{url}\n")))
 }
@@ -188,15 +193,14 @@ impl Follower<'_> {
     }
 
     async fn show_progress(&mut self, details: &DeployDetails) {
-        let has_commands = self.purpose == Purpose::Deploy && !details.commands.is_empty();
-        if let Some(since) = self.queued.at.filter(|_| has_commands && details.step != Some(Step::Files)) {
-            let commands = || details.commands.iter().map(|command| command.name.clone()).collect();
-            let output = self.output.get_or_insert_with(|| CommandOutput::new(commands(), since));
-            if details.step == Some(Step::Commands) {
-                self.steps.at("Running the release command");
-                output.show(self.client, &self.steps).await;
-            } else {
-                output.finish(self.client, &self.steps).await;
+        if let Some(output) = &mut self.output {
+            match details.step {
+                Some(Step::Files) | None => {}
+                Some(Step::Commands) => {
+                    self.steps.at("Running the release command");
+                    output.show(self.client, &self.steps).await;
+                }
+                Some(Step::Instances { .. } | Step::RollingBack) => output.finish(self.client, &self.steps).await,
             }
         }
         match details.step {
@@ -216,6 +220,11 @@ impl Follower<'_> {
                 self.steps.note(&format!("group/{}: {}", canary.group, canary.summary));
             }
         }
+    }
+
+    /// A token can permit a rollback and nothing else.
+    async fn may_check(&self) -> bool {
+        self.purpose != Purpose::Rollback || !self.running().await.is_err_and(|failure| failure.code == Code::Refused)
     }
 
     /// Waits for the groups that the verdict does not cover, and returns why one has failed.
