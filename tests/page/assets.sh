@@ -50,5 +50,5 @@ has 'is not the URL of a site' exits 2 regrow apply
 
 echo '--- in a spec without assets, a script can be the source of an image'
 sed -i '/^  styled:/d' regrow.yaml
-regrow apply --yes
+regrow apply
 soon curl -fs -H 'Sec-Fetch-Dest: image' 127.0.0.1:8500/cgi-bin/plain/change
