@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 /// A search waits for every node, and one that hangs must not hold up the deploy.
 const SEARCH_MAX: Duration = Duration::from_secs(2);
 const LINES_MAX: usize = 1_000;
-/// The archive has a line of output after at most this time.
-const ARCHIVE_DELAY: Duration = Duration::from_secs(2);
+/// How long a line of output may take to reach the archive on a busy node.
+const ARCHIVE_DELAY: Duration = Duration::from_secs(5);
 
 pub(super) struct CommandOutput {
     request: SearchRequest,

@@ -107,7 +107,8 @@ pub(crate) async fn run(
         let why = why.replace('\n', "\n    ");
         return Err(Failure::failed(format!("{app} fails with release {id} and its variables: {why}")));
     }
-    say(format!("Release {id} is {word}. It took {:.0} s.", start.elapsed().as_secs_f32().ceil()));
+    say(format!("  Done after {:.0} s", start.elapsed().as_secs_f32().ceil()));
+    say(format!("Release {id} is {word}."));
     follower.warnings.iter().for_each(|warning| say(format!("warning: {warning}")));
     if json {
         return Ok(());
