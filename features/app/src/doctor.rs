@@ -1,4 +1,4 @@
-//! What `regrow doctor` says about apps.
+//! The findings of `regrow doctor` about apps.
 
 use regrow_agent::Agent;
 use regrow_control::doctor::Finding;
